@@ -63,9 +63,9 @@ export interface Cluster {
 }
 
 /** Three members that speak etcd's or ZooKeeper's protocol. */
-export interface DoorCluster extends Pick<Cluster, 'description' | 'pids' | 'leader' | 'stop'> {
+export interface EndpointCluster extends Pick<Cluster, 'description' | 'pids' | 'leader' | 'stop'> {
   /** `host:port` where each member speaks it. */
-  readonly doorAddresses: readonly string[]
+  readonly endpointAddresses: readonly string[]
 }
 
 /** Who can be measured, and how it is started. */

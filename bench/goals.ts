@@ -10,7 +10,7 @@ const tail: Goal = { must: 1.67 }
 const frugal: Goal = { must: 1.25, aim: 2 }
 
 /** For every rate through a front door: at least that of the real etcd or ZooKeeper. */
-export const doorGoal: Goal = { must: 1 }
+export const endpointGoal: Goal = { must: 1 }
 
 /** By peer, then by the figure's name. Figures without a goal are measured for the record. */
 export const goals: Readonly<Record<'etcd' | 'nats', Readonly<Record<string, Goal>>>> = {

@@ -15,7 +15,7 @@ import { benchFailover } from './areas/failover.ts'
 import { benchFiles } from './areas/files.ts'
 import { benchFilesSize } from './areas/files-size.ts'
 import { benchFleet } from './areas/fleet.ts'
-import { benchFrontDoors } from './areas/front-doors.ts'
+import { benchEndpoints } from './areas/front-doors.ts'
 import { benchGateway } from './areas/gateway.ts'
 import { benchIds } from './areas/ids.ts'
 import { benchResilience } from './areas/resilience.ts'
@@ -89,7 +89,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'agora-size') return benchAgoraSize(options.agora as AgoraOptions, print)
   if (area === 'engines') return benchEngines(options, print)
   if (area === 'protocols') return benchProtocols(options, print)
-  if (area === 'front-doors') return benchFrontDoors(options, print)
+  if (area === 'front-doors') return benchEndpoints(options, print)
   if (area === 'discovery') return benchDiscovery(ourCluster, etcd, options, print)
   if (area === 'lock') return benchLock(ourCluster, etcd, options, print)
   if (area === 'queue') return benchQueue(options, print)

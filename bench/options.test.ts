@@ -32,12 +32,16 @@ describe('options of a benchmark', () => {
   })
 
   test('front doors are measured beside both peers, unless a peer or an operation chooses one', () => {
-    const doorsOf = (...args: string[]) => parseOptions(['front-doors', ...args]).doors
-    expect(doorsOf()?.map(({ door }) => door)).toEqual(['etcd', 'zookeeper'])
-    expect(doorsOf('--operation', 'create')).toEqual([{ door: 'zookeeper', operations: ['create'] }])
-    expect(doorsOf('--peer', 'etcd', '--operation', 'get')).toEqual([{ door: 'etcd', operations: ['get'] }])
-    expect(() => doorsOf('--peer', 'nats')).toThrow(/--peer is nats.*etcd, zookeeper/)
-    expect(() => doorsOf('--peer', 'etcd', '--operation', 'set')).toThrow(/--operation is set.*put, get, txn/)
+    const endpointsOf = (...args: string[]) => parseOptions(['front-doors', ...args]).doors
+    expect(endpointsOf()?.map(({ door }) => door)).toEqual(['etcd', 'zookeeper'])
+    expect(endpointsOf('--operation', 'create')).toEqual([{ door: 'zookeeper', operations: ['create'] }])
+    expect(endpointsOf('--peer', 'etcd', '--operation', 'get')).toEqual([
+      { door: 'etcd', operations: ['get'] },
+    ])
+    expect(() => endpointsOf('--peer', 'nats')).toThrow(/--peer is nats.*etcd, zookeeper/)
+    expect(() => endpointsOf('--peer', 'etcd', '--operation', 'set')).toThrow(
+      /--operation is set.*put, get, txn/,
+    )
   })
 
   test('Agora runs for seconds or minutes, and its flags are refused elsewhere', () => {

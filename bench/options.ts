@@ -81,14 +81,17 @@ export const engineMeasurements = ['put', 'get', 'lock', 'watch', 'discovery'] a
 export type EngineMeasurement = (typeof engineMeasurements)[number]
 
 /** What the area `front-doors` can measure, by the protocol that is spoken. */
-export const doorOperations = { etcd: ['put', 'get', 'txn'], zookeeper: ['set', 'get', 'create'] } as const
-export type Door = keyof typeof doorOperations
-export type DoorOperation = (typeof doorOperations)[Door][number]
+export const endpointOperations = {
+  etcd: ['put', 'get', 'txn'],
+  zookeeper: ['set', 'get', 'create'],
+} as const
+export type Endpoint = keyof typeof endpointOperations
+export type EndpointOperation = (typeof endpointOperations)[Endpoint][number]
 
 /** The operations to measure on one front door. */
-export interface DoorWork {
-  readonly door: Door
-  readonly operations: readonly DoorOperation[]
+export interface EndpointWork {
+  readonly door: Endpoint
+  readonly operations: readonly EndpointOperation[]
 }
 
 const queueOperations = ['done', 'add', 'delay', 'serial', 'mixed', 'cold'] as const
@@ -173,7 +176,7 @@ export interface BenchOptions {
   /** Of area `engines`; undefined: all. */
   readonly engines: readonly EngineName[] | undefined
   /** Of area `front-doors`. */
-  readonly doors?: readonly DoorWork[]
+  readonly doors?: readonly EndpointWork[]
   /** Of Agora's areas. */
   readonly agora?: AgoraOptions
   /** Of areas `queue` and `queue-size`. */
@@ -295,7 +298,7 @@ Options
                      of area front-doors: etcd or zookeeper (default both)
   --operation NAME[,NAME]  of area store: ${measurements.join(', ')} (default all)
                      of area engines: ${engineMeasurements.join(', ')} (default all)
-                     of area front-doors: ${doorOperations.etcd.join(', ')} (etcd); ${doorOperations.zookeeper.join(', ')} (ZooKeeper)
+                     of area front-doors: ${endpointOperations.etcd.join(', ')} (etcd); ${endpointOperations.zookeeper.join(', ')} (ZooKeeper)
                      of area actors: ${actorOperations.join(', ')} (default all but timers, whose number is --jobs)
                      of area scale-out: ${scaleOutParts.join(', ')} (default all)
                      of area queue: ${queueOperations.join(', ')} (default all)
@@ -392,9 +395,9 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     options: { ...texts, ...agoraFlags, json: { type: 'boolean', default: false } },
   })
   const area = oneOf('area', positionals[0], areas)
-  const isOfDoors = area === 'front-doors'
+  const isOfEndpoints = area === 'front-doors'
   const isOfQueues = area === 'queue' || area === 'queue-size' || area.startsWith('workflows-')
-  const peer = isOfDoors ? peers[0] : oneOf('--peer', values.peer ?? peers[0], peers)
+  const peer = isOfEndpoints ? peers[0] : oneOf('--peer', values.peer ?? peers[0], peers)
   const defaults = defaultsOf(area, peer)
   return {
     area,
@@ -412,7 +415,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     ...operationsOf(
       area,
       peer,
-      isOfDoors || isOfQueues || ['store-size', 'actors', 'scale-out', 'fleet'].includes(area)
+      isOfEndpoints || isOfQueues || ['store-size', 'actors', 'scale-out', 'fleet'].includes(area)
         ? undefined
         : values.operation,
     ),
@@ -422,7 +425,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     ...(area === 'scale-out' && {
       scaleOut: values.operation?.split(',').map((each) => oneOf('--operation', each, scaleOutParts)),
     }),
-    ...(isOfDoors && { doors: doorsOf(values.peer, values.operation) }),
+    ...(isOfEndpoints && { doors: endpointsOf(values.peer, values.operation) }),
     engines:
       values.engine === undefined
         ? undefined
@@ -526,13 +529,16 @@ function operationsOf(
   return { measurements: listed(peer === 'nats' ? (['put'] as const) : measurements), engineMeasurements }
 }
 
-function doorsOf(peer: string | undefined, given: string | undefined): readonly DoorWork[] {
+function endpointsOf(peer: string | undefined, given: string | undefined): readonly EndpointWork[] {
   const all = ['etcd', 'zookeeper'] as const
-  const doors = peer === undefined ? all : [oneOf('--peer', peer, all)]
-  const allowed = [...new Set(doors.flatMap((door) => doorOperations[door]))]
+  const endpoints = peer === undefined ? all : [oneOf('--peer', peer, all)]
+  const allowed = [...new Set(endpoints.flatMap((endpoint) => endpointOperations[endpoint]))]
   const wanted = given?.split(',').map((each) => oneOf('--operation', each, allowed)) ?? allowed
-  return doors
-    .map((door) => ({ door, operations: doorOperations[door].filter((each) => wanted.includes(each)) }))
+  return endpoints
+    .map((endpoint) => ({
+      door: endpoint,
+      operations: endpointOperations[endpoint].filter((each) => wanted.includes(each)),
+    }))
     .filter(({ operations }) => operations.length > 0)
 }
 

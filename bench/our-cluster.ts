@@ -3,13 +3,13 @@ import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { NodeClient } from 'althing/engines'
 import { createNodeWorld } from 'althing/world'
-import type { Cluster, Contender, DoorCluster, LoadTarget, StoreDriver } from './cluster.ts'
+import type { Cluster, Contender, EndpointCluster, LoadTarget, StoreDriver } from './cluster.ts'
 import { reservePorts } from '../test/engines/servers/reserve-ports.ts'
 import { ensureMemberSecret } from '../src/server/member-secret.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../src/protocols/consensus.ts'
 import { publicKeyOf } from '../src/protocols/member-keys.ts'
 import { NodeRandom } from '../src/world/random.ts'
-import type { Door } from './options.ts'
+import type { Endpoint } from './options.ts'
 import { openOurs } from './our-driver.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../test/engines/servers/server-process.ts'
 
@@ -28,8 +28,8 @@ export function startOurs(size: number, protocol: ConsensusProtocol = 'raft'): P
 }
 
 /** The same three nodes, each with a front door open. */
-export function ourDoors(door: Door): Contender<DoorCluster> {
-  return { ...ourCluster, start: () => OurCluster.start(3, 'raft', door) }
+export function ourEndpoints(endpoint: Endpoint): Contender<EndpointCluster> {
+  return { ...ourCluster, start: () => OurCluster.start(3, 'raft', endpoint) }
 }
 
 /** The flags of each member that choose the protocol. Makes the secrets in `folder`, where they are needed. */
@@ -41,9 +41,9 @@ function protocolFlags(protocol: ConsensusProtocol, size: number, folder: string
   return files.map((file) => ['--protocol', protocol, '--member-secret', file, '--member-keys', keys])
 }
 
-class OurCluster implements Cluster, DoorCluster {
+class OurCluster implements Cluster, EndpointCluster {
   readonly description: string
-  readonly doorAddresses: readonly string[]
+  readonly endpointAddresses: readonly string[]
   readonly #members: readonly ServerProcess[]
   readonly #addresses: readonly string[]
   readonly #httpAddresses: readonly string[]
@@ -59,16 +59,18 @@ class OurCluster implements Cluster, DoorCluster {
     this.#members = members
     this.#addresses = addresses
     this.#httpAddresses = others.http
-    this.doorAddresses = others.door
+    this.endpointAddresses = others.door
     this.#removeData = removeData
   }
 
-  static async start(size: number, protocol: ConsensusProtocol, door?: Door): Promise<OurCluster> {
+  static async start(size: number, protocol: ConsensusProtocol, endpoint?: Endpoint): Promise<OurCluster> {
     const folder = temporaryFolder('althing')
-    const all = (await reservePorts(size * (door === undefined ? 2 : 3))).map((port) => `127.0.0.1:${port}`)
+    const all = (await reservePorts(size * (endpoint === undefined ? 2 : 3))).map(
+      (port) => `127.0.0.1:${port}`,
+    )
     const addresses = all.slice(0, size)
     const httpAddresses = all.slice(size, size * 2)
-    const doorAddresses = all.slice(size * 2)
+    const endpointAddresses = all.slice(size * 2)
     const members = addresses.map((address, index) => `${index + 1}=${address}`).join(',')
     const flags = protocolFlags(protocol, size, folder.path)
     const nodes = addresses.map((_, index) => {
@@ -85,14 +87,14 @@ class OurCluster implements Cluster, DoorCluster {
         http,
         '--http-insecure',
       ]
-      if (door !== undefined) args.push(`--${door}`, doorAddresses[index] as string)
+      if (endpoint !== undefined) args.push(`--${endpoint}`, endpointAddresses[index] as string)
       return new ServerProcess(process.execPath, [command, 'node', ...args, ...(flags[index] ?? [])])
     })
     for (const node of nodes) node.start()
     const cluster = new OurCluster(
       nodes,
       addresses,
-      { http: httpAddresses, door: doorAddresses },
+      { http: httpAddresses, door: endpointAddresses },
       folder.remove,
     )
     try {

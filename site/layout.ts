@@ -72,9 +72,9 @@ function topBar(place: Place): Html {
 </header>`
 }
 
-function sidebar(place: Place, groupsMax: number): Html {
+function sidebar(place: Place, maxGroups: number): Html {
   const current = place.file.startsWith(apiFolder) ? 'docs/reference/api.md' : place.file
-  const groups = place.edition.navigation.slice(0, groupsMax).map(({ title, items }, index) => {
+  const groups = place.edition.navigation.slice(0, maxGroups).map(({ title, items }, index) => {
     const isOpen = index === 0 || items.some(({ file }) => file === current)
     const links = items.map(
       ({ file, label }) =>

@@ -3,7 +3,7 @@ import { entryPoints } from '../scripts/entry-points.mjs'
 import { blockNameViolations } from './architecture/block-names.ts'
 import { importCycles } from './architecture/cycles.ts'
 import { forbiddenUses } from './architecture/forbidden.ts'
-import { linesMax, longFunctions } from './architecture/function-length.ts'
+import { maxLines, longFunctions } from './architecture/function-length.ts'
 import {
   appViolations,
   barrelViolations,
@@ -108,7 +108,7 @@ describe('the architecture', () => {
     expect(
       found.map(
         ({ file, name, line, lines }) =>
-          `${file}:${line} ${name} has ${lines} lines, over ${linesMax}. Keep the branching in it and move each step into a ` +
+          `${file}:${line} ${name} has ${lines} lines, over ${maxLines}. Keep the branching in it and move each step into a ` +
           'function of its own, named for what it decides or does',
       ),
     ).toEqual([])

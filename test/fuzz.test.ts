@@ -44,7 +44,7 @@ describe('what reads bytes that others have made', () => {
 describe('the fuzzer', { tags: 'long' }, () => {
   const run = (target: FuzzTarget, count = 20_000) => new FuzzRun(target, { seed: '1', inputs: count }).run()
   const seeds = [Buffer.from('some valid input of a length')]
-  const like = { name: 'planted', area: 'wire', share: 1, seeds, inputBytesMax: 200 } as const
+  const like = { name: 'planted', area: 'wire', share: 1, seeds, maxInputBytes: 200 } as const
 
   test('finds an exception that nothing explains, and the smallest input that leads to it', async () => {
     const planted = (bytes: Buffer): string => {

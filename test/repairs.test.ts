@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import { Althing } from '../src/blocks/althing.ts'
 import { createGateway } from '../src/blocks/gateway/adapters/node-gateway.ts'
-import { deskOf } from '../src/blocks/queues/safe-bed.test-support.ts'
+import { contextOf } from '../src/blocks/queues/safe-bed.test-support.ts'
 import { operations } from '../src/blocks/resilience/resilience-operations.ts'
 import { createDeferred } from '../src/core/base/deferred.ts'
 import { type App, overriding, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
@@ -173,7 +173,7 @@ test("an operator sees, resets and changes the gateway's rate limit", async () =
     clientRequestsPerSecond: 0.001,
     clientBurst: 2,
   })
-  const desk = deskOf({ store: althing.raw, world: althing.world } as App)
+  const context = contextOf({ store: althing.raw, world: althing.world } as App)
   const order = { name: 'gateway shop', by: 'ada', reason: undefined }
   const passed = async (): Promise<number> =>
     (await fetch(`http://${gateway.address}`, { method: 'HEAD' })).status === 429 ? 0 : 1 + (await passed())
@@ -181,10 +181,10 @@ test("an operator sees, resets and changes the gateway's rate limit", async () =
   expect(await passed()).toBe(2)
   gateway.setRoutes([{ service: 'shop' }])
   expect(await passed()).toBe(0)
-  await poll(() => operations.limits.run(desk, {}, {})).toMatchObject([{ name: order.name, calls: 2 }])
-  await operations.reset.run(desk, { ...order, key: 'address:127.0.0.1' }, {})
+  await poll(() => operations.limits.run(context, {}, {})).toMatchObject([{ name: order.name, calls: 2 }])
+  await operations.reset.run(context, { ...order, key: 'address:127.0.0.1' }, {})
   await poll(passed).toBe(2)
-  await operations.limit.run(desk, { ...order, calls: 3, every: '24h' }, {})
+  await operations.limit.run(context, { ...order, calls: 3, every: '24h' }, {})
   await poll(passed).toBe(3)
 })
 

@@ -15,7 +15,7 @@ function lineOf(second: number, count: number, ms: number, trouble: LoadLine['tr
     online: 1,
     sockets: 0,
     pushed: 0,
-    lagMsMax: 0,
+    maxLagMs: 0,
     isJoining: false,
   }
   return {

@@ -29,7 +29,7 @@ export interface Span {
   readonly latency: Percentiles
   readonly pushDelay: Percentiles
   readonly onlinePushDelay: Percentiles
-  readonly lagMsMax: number
+  readonly maxLagMs: number
   /** At the end. */
   readonly online: number
   readonly sockets: number
@@ -88,7 +88,7 @@ export class Ledger {
       latency: percentilesOf(lines, 'histogram'),
       pushDelay: percentilesOf(lines, 'pushDelay'),
       onlinePushDelay: percentilesOf(lines, 'onlinePushDelay'),
-      lagMsMax: lines.reduce((max, line) => Math.max(max, line.lagMsMax), 0),
+      maxLagMs: lines.reduce((max, line) => Math.max(max, line.maxLagMs), 0),
       online: total('online', this.at(toMs)),
       sockets: total('sockets', this.at(toMs)),
     }

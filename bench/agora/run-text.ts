@@ -56,7 +56,7 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     `counted: ${counted.seconds} s, ${whole(counted.due)} due, ${whole(counted.online)} agents online, ${whole(counted.sockets)} of them on their own WebSocket`,
     ...(capacity === undefined ? [] : [`capacity: ${whole(capacity.rate)} interactions a second`]),
     `interactions a second: ${whole(figures.rate)}, ${figures.writeShare.toFixed(1)} % of them durable writes`,
-    `latency from the due time: ${percentiles(counted.latency)}; the load's own lag was at most ${counted.lagMsMax} ms`,
+    `latency from the due time: ${percentiles(counted.latency)}; the load's own lag was at most ${counted.maxLagMs} ms`,
     `errors: ${whole(counted.failed)} (${figures.errorShare.toFixed(4)} %); retries: ${whole(counted.retries)}`,
     `availability: ${figures.answeredWithinSecond.toFixed(3)} % answered within 1 s; in ${figures.goodSeconds.toFixed(3)} % of the seconds at least 99 % succeeded`,
     `pushes: ${whole(counted.pushed / counted.seconds)} a second; delay ${percentiles(counted.pushDelay)}`,

@@ -5,21 +5,21 @@ import { rounded } from '../statistics.ts'
 import { ownResult } from './ours-only.ts'
 
 const nodes = 1_000
-const successorsMax = 20
+const maxSuccessors = 20
 const failedShares = [0, 0.1, 0.2, 0.3, 0.4, 0.5]
 const lookups = 10_000
 /**
  * Nodes at even distances: each hop clears the highest bit of the distance that is left, of whose bits half are set; the list of successors saves the hops for
  * the lowest ones.
  */
-const hopsDerived = Math.log2(nodes / successorsMax) / 2
+const hopsDerived = Math.log2(nodes / maxSuccessors) / 2
 
 /** Lookups in a ring of 1,000 Chord nodes in the simulator, beside what follows from the algorithm where none has failed. The same on every machine. */
 export async function benchChord(print: (text: string) => void): Promise<AreaResult> {
   const hash = await createChordHash()
   const text = (value: number): string => formatNumber(rounded(value))
   const rows = failedShares.map((failedShare) =>
-    lookupFigures(hash, { nodes, successorsMax, failedShare, lookups }),
+    lookupFigures(hash, { nodes, successorsMax: maxSuccessors, failedShare, lookups }),
   )
   print(
     formatTable(

@@ -1,20 +1,20 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { DoorCluster, Operation } from '../cluster.ts'
+import type { EndpointCluster, Operation } from '../cluster.ts'
 import type { ZnodesRequest } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
-import type { Door, DoorOperation } from '../options.ts'
+import type { Endpoint, EndpointOperation } from '../options.ts'
 import { nativeRequest } from '../peers/etcd-native.ts'
 import { runH2load } from '../peers/h2load.ts'
 import { processorSeconds } from '../processor-time.ts'
 import { valueBytes } from './rates.ts'
 
-export interface DoorLoad {
-  readonly operation: DoorOperation
+export interface EndpointLoad {
+  readonly operation: EndpointOperation
   readonly clients: number
   readonly seconds: number
 }
 
-export interface DoorRound {
+export interface EndpointRound {
   readonly operationsPerSecond: number
   /** Processor time of all members for one operation. */
   readonly memberUs: number
@@ -24,24 +24,24 @@ export const warmupMs = 500
 export const nodesPerClient = 20
 
 /** One measurement, after a short warm-up. Rejects when an operation fails. */
-export const doorRounds: Readonly<
-  Record<Door, (cluster: DoorCluster, load: DoorLoad) => Promise<DoorRound>>
+export const endpointRounds: Readonly<
+  Record<Endpoint, (cluster: EndpointCluster, load: EndpointLoad) => Promise<EndpointRound>>
 > = {
   etcd: etcdRound,
   zookeeper: zooKeeperRound,
 }
 
 /** Clients take the members in this order, so a single one talks to the leader. */
-async function leaderFirst(cluster: DoorCluster): Promise<readonly string[]> {
+async function leaderFirst(cluster: EndpointCluster): Promise<readonly string[]> {
   const leader = await cluster.leader()
-  return [...cluster.doorAddresses.slice(leader), ...cluster.doorAddresses.slice(0, leader)]
+  return [...cluster.endpointAddresses.slice(leader), ...cluster.endpointAddresses.slice(0, leader)]
 }
 
 /** One h2load for each member, with one connection, as etcd's clients have. Each repeats one request on a key of its own. */
 async function etcdRound(
-  cluster: DoorCluster,
-  { operation, clients, seconds }: DoorLoad,
-): Promise<DoorRound> {
+  cluster: EndpointCluster,
+  { operation, clients, seconds }: EndpointLoad,
+): Promise<EndpointRound> {
   const addresses = (await leaderFirst(cluster)).slice(0, clients)
   const loads = await Promise.all(
     addresses.map(async (address, member) => ({
@@ -60,9 +60,9 @@ async function etcdRound(
 }
 
 async function zooKeeperRound(
-  cluster: DoorCluster,
-  { operation, clients, seconds }: DoorLoad,
-): Promise<DoorRound> {
+  cluster: EndpointCluster,
+  { operation, clients, seconds }: EndpointLoad,
+): Promise<EndpointRound> {
   const addresses = await leaderFirst(cluster)
   const before = processorSeconds(cluster.pids)
   const { operationsPerSecond, completed, failures, failure } = await runLoad({

@@ -1,15 +1,15 @@
 import { loadavg } from 'node:os'
-import type { DoorCluster } from '../cluster.ts'
+import type { EndpointCluster } from '../cluster.ts'
 import { type Figure, headlineOf, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
-import { doorGoal } from '../goals.ts'
-import type { BenchOptions, Door, DoorWork } from '../options.ts'
-import { ourDoors } from '../our-cluster.ts'
+import { endpointGoal } from '../goals.ts'
+import type { BenchOptions, Endpoint, EndpointWork } from '../options.ts'
+import { ourEndpoints } from '../our-cluster.ts'
 import { etcd } from '../peers/etcd-cluster.ts'
 import { h2loadUnavailable } from '../peers/h2load.ts'
 import { zooKeeper } from '../peers/zookeeper-cluster.ts'
 import type { AreaResult } from '../report.ts'
 import { rounded } from '../statistics.ts'
-import { type DoorLoad, type DoorRound, doorRounds, nodesPerClient } from './door-rounds.ts'
+import { type EndpointLoad, type EndpointRound, endpointRounds, nodesPerClient } from './door-rounds.ts'
 import { valueBytes } from './rates.ts'
 import { inTurn, type Side, type Sides, startSides, stopSides } from './sides.ts'
 import { progressLine } from './store.ts'
@@ -18,14 +18,14 @@ type Print = (text: string) => void
 
 const realServers = { etcd, zookeeper: zooKeeper }
 /** For each operation and side, in lengths of one measurement. Three JVMs take long to compile their code. */
-const warmUps: Readonly<Record<Door, number>> = { etcd: 2, zookeeper: 4 }
+const warmUps: Readonly<Record<Endpoint, number>> = { etcd: 2, zookeeper: 4 }
 /** A compiler warms up by calls, not by seconds. So a side repeats its warm-up until it has served this many, and the slower one is not the colder one. */
-const warmUpOperations: Readonly<Record<Door, number>> = { etcd: 60_000, zookeeper: 1 }
+const warmUpOperations: Readonly<Record<Endpoint, number>> = { etcd: 60_000, zookeeper: 1 }
 const warmUpsMax = 8
 const warmUpClients = 64
 
 /** The same client against our front doors and against the real servers. One pair of clusters runs at a time. The headline is the worst ratio. */
-export async function benchFrontDoors(options: BenchOptions, print: Print): Promise<AreaResult> {
+export async function benchEndpoints(options: BenchOptions, print: Print): Promise<AreaResult> {
   const loadAtStart = rounded(loadavg()[0] ?? 0)
   const figures: Figure[] = []
   const descriptions: Sides['descriptions'][] = []
@@ -36,10 +36,14 @@ export async function benchFrontDoors(options: BenchOptions, print: Print): Prom
       notes.push(`etcd: not tested, ${problem}`)
       continue
     }
-    const sides = await startSides<DoorCluster>(ourDoors(work.door), realServers[work.door], options.only)
+    const sides = await startSides<EndpointCluster>(
+      ourEndpoints(work.door),
+      realServers[work.door],
+      options.only,
+    )
     descriptions.push(sides.descriptions)
     try {
-      figures.push(...(await measureDoor(work, sides, options, print)))
+      figures.push(...(await measureEndpoint(work, sides, options, print)))
     } finally {
       await stopSides(sides)
     }
@@ -72,9 +76,9 @@ export async function benchFrontDoors(options: BenchOptions, print: Print): Prom
 }
 
 /** Each operation is warmed up just before it is measured: creates come last, so the tree is small for the others. */
-async function measureDoor(
-  { door, operations }: DoorWork,
-  { clusters }: Sides<DoorCluster>,
+async function measureEndpoint(
+  { door, operations }: EndpointWork,
+  { clusters }: Sides<EndpointCluster>,
   { clients: counts, seconds, rounds }: BenchOptions,
   print: Print,
 ): Promise<Figure[]> {
@@ -84,10 +88,10 @@ async function measureDoor(
       await warmUp(door, cluster, { operation, clients: warmUpClients, seconds: warmUps[door] * seconds })
     for (const clients of counts) {
       const load = { operation, clients, seconds }
-      const measured: Record<Side, DoorRound[]> = { ours: [], peer: [] }
+      const measured: Record<Side, EndpointRound[]> = { ours: [], peer: [] }
       for (let round = 0; round < rounds; round++)
         for (const [side, cluster] of inTurn(clusters, round))
-          measured[side].push(await doorRounds[door](cluster, load))
+          measured[side].push(await endpointRounds[door](cluster, load))
       const both = figuresOf(door, load, measured)
       for (const figure of both) print(progressLine(figure))
       figures.push(...both)
@@ -96,23 +100,23 @@ async function measureDoor(
   return figures
 }
 
-async function warmUp(door: Door, cluster: DoorCluster, load: DoorLoad): Promise<void> {
+async function warmUp(door: Endpoint, cluster: EndpointCluster, load: EndpointLoad): Promise<void> {
   for (let times = 0, served = 0; times < warmUpsMax && served < warmUpOperations[door]; times++)
-    served += (await doorRounds[door](cluster, load)).operationsPerSecond * load.seconds
+    served += (await endpointRounds[door](cluster, load)).operationsPerSecond * load.seconds
 }
 
 function figuresOf(
-  door: Door,
-  { operation, clients }: DoorLoad,
-  rounds: Record<Side, DoorRound[]>,
+  door: Endpoint,
+  { operation, clients }: EndpointLoad,
+  rounds: Record<Side, EndpointRound[]>,
 ): Figure[] {
   const name = `${door} ${operation}, ${clients} ${clients === 1 ? 'client' : 'clients'}`
-  const both = (field: keyof DoorRound) => ({
+  const both = (field: keyof EndpointRound) => ({
     ours: rounds.ours.map((round) => round[field]),
     peer: rounds.peer.map((round) => round[field]),
   })
   return [
-    { name, unit: 'op/s', better: 'more', goal: doorGoal, ...both('operationsPerSecond') },
+    { name, unit: 'op/s', better: 'more', goal: endpointGoal, ...both('operationsPerSecond') },
     { name: `${name}, CPU of all members`, unit: 'us/op', better: 'less', ...both('memberUs') },
   ]
 }

@@ -13,7 +13,7 @@ const groups = 100
 /** For elections, the spreading of leaders and what a runtime compiler does late. */
 const settleMs = 10_000
 const idleMs = 20_000
-const callMsMax = 10_000
+const maxCallMs = 10_000
 const serveMsMax = 60_000
 
 interface Idle {
@@ -54,7 +54,7 @@ async function createGroups(cluster: Cluster): Promise<number> {
   const { addresses } = await cluster.target()
   const leader = await cluster.leader()
   const world = createNodeWorld({ dataFolder: '.' })
-  const client = await NodeClient.open(world, addresses[leader] as string, { timeoutMs: callMsMax })
+  const client = await NodeClient.open(world, addresses[leader] as string, { timeoutMs: maxCallMs })
   try {
     const startMs = performance.now()
     for (let number = 1; number <= groups; number++)

@@ -1,5 +1,5 @@
 import { loadavg } from 'node:os'
-import { membersMin } from '../../src/cluster/node/cluster-protocol.ts'
+import { minMembers } from '../../src/cluster/node/cluster-protocol.ts'
 import { type ConsensusProtocol, consensusProtocols } from '../../src/protocols/consensus.ts'
 import type { Contender } from '../cluster.ts'
 import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
@@ -50,7 +50,7 @@ export async function benchProtocols(
 
 /** The fewest members that survive one fault. */
 function sizeOf(protocol: ConsensusProtocol): number {
-  return Math.max(3, membersMin(protocol))
+  return Math.max(3, minMembers(protocol))
 }
 
 async function measureBesideRaft(

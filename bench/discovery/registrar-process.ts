@@ -7,7 +7,7 @@ import { monotonicMs } from '../scale/watchers.ts'
 import type { Changes, ChangeRequest, RegisterRequest, RegistrarCalls } from './registrar.ts'
 
 /** Clients over which the registrations are spread. */
-const clientsMax = 4
+const maxClients = 4
 /** Registrations under way at a time. */
 const atOnce = 64
 /** A step through the instances that meets each of them, whatever their number here. */
@@ -23,14 +23,14 @@ const calls: RegistrarCalls = { register, change, heap: () => Promise.resolve(he
 answerParent(calls)
 
 async function register({ addresses, service, count }: RegisterRequest): Promise<number> {
-  while (clients.length < clientsMax) clients.push(await open(`althing://${addresses.join(',')}`))
+  while (clients.length < maxClients) clients.push(await open(`althing://${addresses.join(',')}`))
   const end = registrations.length + count
   let next = registrations.length
   const startMs = monotonicMs()
   const worker = async (): Promise<void> => {
     while (next < end) {
       const i = next++
-      const { discovery } = clients[i % clientsMax] as Althing
+      const { discovery } = clients[i % maxClients] as Althing
       const id = `i${String(i).padStart(5, '0')}`
       const address = `10.0.${i >> 8}.${i & 255}:8080`
       const described = { zone: `z${i % 3}`, version: '1.4.0', weight: weightAtFirst }

@@ -14,7 +14,7 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 type StartProxy = (upstreams: readonly string[]) => Promise<string>
 
 const load = createRequire(import.meta.url)
-const connectionsMax = 256
+const maxConnections = 256
 
 export const nodeProxies = {
   /** With its defaults: consistent hashing, sessions, retries, ejection, metrics and recent routes. */
@@ -33,7 +33,7 @@ export const nodeProxies = {
   },
   'http-proxy': (upstreams) => {
     const { createProxyServer } = load('http-proxy') as HttpProxyPackage
-    const agent = new Agent({ keepAlive: true, maxSockets: connectionsMax })
+    const agent = new Agent({ keepAlive: true, maxSockets: maxConnections })
     const next = inTurn(upstreams.map((address) => createProxyServer({ target: `http://${address}`, agent })))
     const server = createServer((request, response) => next().web(request, response, fail(response)))
     server.on('upgrade', (request, socket, head) => next().ws(request, socket, head, () => socket.destroy()))
@@ -41,7 +41,7 @@ export const nodeProxies = {
   },
   'fast-proxy': (upstreams) => {
     const fastProxy = load('fast-proxy') as FastProxyPackage
-    const undici = { connections: connectionsMax, pipelining: 1 }
+    const undici = { connections: maxConnections, pipelining: 1 }
     const next = inTurn(upstreams.map((address) => fastProxy({ base: `http://${address}`, undici })))
     return listen(
       createServer((request, response) => next().proxy(request, response, request.url as string, {})),
@@ -54,7 +54,7 @@ export const nodeProxies = {
     const app = fastify()
     await app.register(httpProxy, {
       upstream: '',
-      undici: { connections: connectionsMax, pipelining: 1 },
+      undici: { connections: maxConnections, pipelining: 1 },
       replyOptions: { getUpstream: next },
     })
     return (await app.listen({ host: '127.0.0.1', port: 0 })).replace('http://', '')
@@ -62,7 +62,7 @@ export const nodeProxies = {
   /** What one would write oneself in a few lines: no field is looked at. */
   undici: (upstreams) => {
     const next = inTurn(
-      upstreams.map((address) => new Pool(`http://${address}`, { connections: connectionsMax })),
+      upstreams.map((address) => new Pool(`http://${address}`, { connections: maxConnections })),
     )
     return listen(
       createServer((request, response) => {

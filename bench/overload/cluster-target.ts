@@ -1,12 +1,14 @@
-import type { Cluster, DoorCluster } from '../cluster.ts'
-import type { Door } from '../options.ts'
-import { ourDoors } from '../our-cluster.ts'
+import type { Cluster, EndpointCluster } from '../cluster.ts'
+import type { Endpoint } from '../options.ts'
+import { ourEndpoints } from '../our-cluster.ts'
 import type { Target } from './entry.ts'
 
 /** Three nodes. The address is the leader's, so the load competes with its heartbeats. */
-export async function startLeader(api: Door | 'http'): Promise<Target> {
-  const cluster = (await ourDoors(api === 'http' ? 'etcd' : api).start()) as DoorCluster & Required<Cluster>
-  const address = api === 'http' ? await cluster.httpAddress() : cluster.doorAddresses[await cluster.leader()]
+export async function startLeader(api: Endpoint | 'http'): Promise<Target> {
+  const cluster = (await ourEndpoints(api === 'http' ? 'etcd' : api).start()) as EndpointCluster &
+    Required<Cluster>
+  const address =
+    api === 'http' ? await cluster.httpAddress() : cluster.endpointAddresses[await cluster.leader()]
   return {
     address: address as string,
     pids: cluster.pids,

@@ -1,17 +1,17 @@
 import { EtcdServers, etcdUnavailable } from '../../test/engines/servers/etcd-servers.ts'
-import type { Cluster, Contender, DoorCluster, LoadTarget, StoreDriver } from '../cluster.ts'
+import type { Cluster, Contender, EndpointCluster, LoadTarget, StoreDriver } from '../cluster.ts'
 import { EtcdDriver } from './etcd-driver.ts'
 
 const size = 3
 const probeKey = 'bench/probe'
 
 /** A real three-member etcd, with its own defaults: heartbeat 100 ms, election 1000 ms, every write synced before it is acknowledged. */
-export const etcd: Contender<Cluster & DoorCluster> = {
+export const etcd: Contender<Cluster & EndpointCluster> = {
   unavailable: etcdUnavailable,
   start: () => EtcdCluster.start(),
 }
 
-class EtcdCluster implements Cluster, DoorCluster {
+class EtcdCluster implements Cluster, EndpointCluster {
   readonly description: string
   readonly #servers: EtcdServers
 
@@ -28,7 +28,7 @@ class EtcdCluster implements Cluster, DoorCluster {
     return this.#servers.pids
   }
 
-  get doorAddresses(): readonly string[] {
+  get endpointAddresses(): readonly string[] {
     return this.#servers.addresses
   }
 

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { isOnPath } from '../../test/engines/servers/is-on-path.ts'
 
 /** More connections than this only cost the server: the others share them as streams. */
-const connectionsMax = 16
+const maxConnections = 16
 
 export interface NativeLoad {
   readonly url: string
@@ -51,7 +51,7 @@ export async function runH2load(load: NativeLoad): Promise<NativeReport> {
 
 function argumentsOf(load: NativeLoad, bodyFile: string | undefined): string[] {
   const { url, headers, method, clients, seconds, warmupSeconds, http1 = false } = load
-  const connections = load.connections ?? (http1 ? clients : Math.min(clients, connectionsMax))
+  const connections = load.connections ?? (http1 ? clients : Math.min(clients, maxConnections))
   const fields = Object.entries({ ...headers, ...(method === undefined ? {} : { ':method': method }) })
   return [
     `--duration=${seconds}`,

@@ -35,7 +35,7 @@ export async function openGraphileQueue({ url, name, prefetch }: QueueTarget): P
 function batched(add: QueueDriver['add'], addMany: QueueDriver['addMany']): QueueDriver['add'] {
   const batcher = new Batcher<{ readonly data: JobData; resolve(added: Promise<unknown>): void }>({
     lanes: 2,
-    countMax: ({ length }) => length,
+    maxCount: ({ length }) => length,
     defer: (start) => process.nextTick(start),
     run: async (calls) => {
       const all = calls.map(({ data }) => data)

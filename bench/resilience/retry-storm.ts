@@ -28,7 +28,7 @@ export const storm = {
   /** Calls per second that the dependency can do: well, and while the cause lasts. */
   capacity: 300,
   capacityLow: 150,
-  waitingMax: 600,
+  maxWaiting: 600,
   instances: 2,
   userDeadlineMs: 3_000,
   beforeMs: 10_000,
@@ -50,7 +50,7 @@ class Dependency {
 
   ask(): Promise<void> {
     this.calls += 1
-    if (this.#waiting.length >= storm.waitingMax) return Promise.reject(new Error('too many connections'))
+    if (this.#waiting.length >= storm.maxWaiting) return Promise.reject(new Error('too many connections'))
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 

@@ -20,7 +20,7 @@ const { startNodeServer } = await import('../../dist/src/server/node-server.js')
 const { etcdVersion } = await import('../../dist/src/compat/etcd/maintenance-service.js')
 
 // The suite trusts only its own authority.
-const doorTls = {
+const endpointTls = {
   certFile: join(folder, 'src/test/certs/certs/etcd0.localhost.crt'),
   keyFile: join(folder, 'src/test/certs/private/etcd0.localhost.key'),
 }
@@ -29,21 +29,21 @@ const members = addresses.slice(0, 3).map((address, index) => ({ id: index + 1, 
 const data = mkdtempSync(join(tmpdir(), 'althing-etcd3-'))
 const servers = await Promise.all(
   members.map(({ id }) => {
-    const doors = { etcd: addresses[id + 2] }
+    const endpoints = { etcd: addresses[id + 2] }
     return startNodeServer({
       id,
       members,
       clusterId: 'etcd3',
       dataFolder: join(data, `${id}`),
-      doors,
-      doorTls,
+      doors: endpoints,
+      endpointTls,
     })
   }),
 )
 try {
   while (!servers.every(({ node }) => node.status().isReady)) await sleep(50)
   const follower = servers.find(({ node }) => node.host.group.role !== 'leader')
-  const env = { ...process.env, ETCD_ADDR: follower.doorAddresses.etcd, ETCD_VERSION: etcdVersion }
+  const env = { ...process.env, ETCD_ADDR: follower.endpointAddresses.etcd, ETCD_VERSION: etcdVersion }
   process.exitCode = await show(process.execPath, [mocha, ...args], { cwd: folder, env })
 } finally {
   await Promise.all(servers.map((server) => server.close()))

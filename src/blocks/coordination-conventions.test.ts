@@ -13,7 +13,7 @@ async function opened() {
   return althing
 }
 
-const deskOf = ({ raw: store, world }: Althing) => ({
+const contextOf = ({ raw: store, world }: Althing) => ({
   store,
   world,
   signer: () => 'ada',
@@ -90,8 +90,9 @@ test('a change to a mistyped name suggests the nearest', async () => {
   await althing.config.set('orders', { orders: 1 }, author)
   await expect(althing.config.unset('orders', ['order'], author)).rejects.toThrow(hint)
   const promotion = { scope: 'order', ...author, message: undefined, expectedVersion: undefined }
-  await expect(configs.promote.run(deskOf(althing), promotion, {})).rejects.toThrow(hint)
+  await expect(configs.promote.run(contextOf(althing), promotion, {})).rejects.toThrow(hint)
   await althing.discovery.register({ service: 'shop', id: 'orders', address: '127.0.0.1:1' })
-  const deregister = (at: Althing) => services.deregister.run(deskOf(at), { name: 'shop', id: 'order' }, {})
+  const deregister = (at: Althing) =>
+    services.deregister.run(contextOf(at), { name: 'shop', id: 'order' }, {})
   await expect(deregister(althing)).rejects.toThrow(hint)
 })

@@ -1,5 +1,5 @@
 import type { Requirements } from '../core/block/guarantees.ts'
-import type { BlockOperations, Desk } from '../core/block/operation.ts'
+import type { BlockOperations, OperationContext } from '../core/block/operation.ts'
 import type { BlockData } from '../core/contracts/block-data.ts'
 import type { FormatStep } from '../core/contracts/format-step.ts'
 import type { SecretKeys } from '../core/contracts/secret-keys.ts'
@@ -99,12 +99,12 @@ export interface Block {
   readonly reserve?: ByName<ReservedKeys>
   /** HTTP routes, commands and the console's client follow from these. */
   readonly operations?: ByName<() => Promise<BlockOperations>>
-  /** Parts of the `Desk` on which operations run. One block supplies each. */
-  readonly desk?: {
+  /** Parts of the `OperationContext` on which operations run. One block supplies each. */
+  readonly operationContext?: {
     secrets?(file?: string): SecretKeys
     pairedLog?(url: string, world: World): Promise<object>
     /** Records that blobs which `migrate` has moved belong to this store. */
-    claimBlobs?(desk: Pick<Desk, 'store' | 'world' | 'openBlobs'>): Promise<void>
+    claimBlobs?(operationContext: Pick<OperationContext, 'store' | 'world' | 'openBlobs'>): Promise<void>
     pairedBlobs?(url: string): Promise<object>
     /** Exports a `HomesPlugin`, for data that is spread over further stores. */
     homeTools?(): ServerModule

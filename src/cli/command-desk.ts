@@ -1,7 +1,14 @@
 import type { z } from 'zod'
 import { visibleJson, visibleText } from '../core/base/visible-text.ts'
 import type { World } from '../core/contracts/world.ts'
-import type { Desk, Fields, Given, Operation, OperationCall, Sent } from '../core/block/operation.ts'
+import type {
+  OperationContext,
+  Fields,
+  Given,
+  Operation,
+  OperationCall,
+  Sent,
+} from '../core/block/operation.ts'
 import type { Plain } from '../cluster/operating/operator-calls.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { withNode } from './open-node.ts'
@@ -14,7 +21,7 @@ import { openedStores } from '../core/block/opened-store.ts'
 /** The node asks the others in its turn. */
 const askTimeoutMs = 10_000
 
-export interface DeskOptions extends TargetOptions {
+export interface ContextOptions extends TargetOptions {
   /** Where the bytes of files are kept. */
   readonly blobs?: string
   /** The file of keys for secrets. */
@@ -25,11 +32,11 @@ export interface DeskOptions extends TargetOptions {
 export function runOperation<Input extends Fields, Answer extends z.ZodType>(
   operation: Operation<Input, Answer>,
   input: NoInfer<z.output<z.ZodObject<Input>>>,
-  options: DeskOptions,
+  options: ContextOptions,
 ): Promise<void> {
-  return withDesk(options, async (desk) => {
-    const answer = await answerOf(desk, operation, input)
-    const text = operation.show?.(answer, input as Given<Input>, desk.world.clock.wallMs())
+  return withContext(options, async (context) => {
+    const answer = await answerOf(context, operation, input)
+    const text = operation.show?.(answer, input as Given<Input>, context.world.clock.wallMs())
     if (options.json !== true && operation.remark !== undefined)
       process.stderr.write(operation.remark(answer, input as Given<Input>))
     await print(options.json, answer, text ?? `${visibleJson(indented(answer))}\n`)
@@ -38,23 +45,26 @@ export function runOperation<Input extends Fields, Answer extends z.ZodType>(
 
 /** For a command that combines operations. */
 export function answerOf<Input extends Fields, Answer extends z.ZodType>(
-  desk: Desk,
+  context: OperationContext,
   operation: Operation<Input, Answer>,
   input: NoInfer<z.output<z.ZodObject<Input>>>,
   call: OperationCall = {},
 ): Promise<Sent<z.output<Answer>>> {
-  return operation.run(desk, input as Given<Input>, call)
+  return operation.run(context, input as Given<Input>, call)
 }
 
 /** Opens the store for operations, and closes it afterwards. */
-export function withDesk<T>(options: DeskOptions, work: (desk: Desk, url: string) => Promise<T>): Promise<T> {
+export function withContext<T>(
+  options: ContextOptions,
+  work: (context: OperationContext, url: string) => Promise<T>,
+): Promise<T> {
   return withStore(options, async ({ raw: store, world }, url) => {
     const logUrl = process.env['ALTHING_LOG_URL'] || undefined
     const blobsUrl = options.blobs || process.env['ALTHING_BLOBS_URL'] || undefined
-    const { secrets, pairedLog, pairedBlobs } = declared('desk')
+    const { secrets, pairedLog, pairedBlobs } = declared('operationContext')
     let log: ReturnType<typeof pairedLog> | undefined
     let blobs: ReturnType<typeof pairedBlobs> | undefined
-    const desk: Desk & Pick<TargetOptions, 'accept'> = {
+    const context: OperationContext & Pick<TargetOptions, 'accept'> = {
       accept: options.accept,
       store,
       world,
@@ -76,7 +86,7 @@ export function withDesk<T>(options: DeskOptions, work: (desk: Desk, url: string
         : {}),
     }
     try {
-      return await work(desk, url)
+      return await work(context, url)
     } finally {
       for (const paired of [log, blobs]) await (await paired?.catch(() => undefined))?.close()
     }

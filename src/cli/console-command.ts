@@ -6,7 +6,7 @@ import { givenConsoleToken } from '../server/kept-console-token.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { secretIn } from './access/secret-input.ts'
 import { certificateFiles } from './arguments.ts'
-import { withDesk } from './command-desk.ts'
+import { withContext } from './command-desk.ts'
 import { addCommand, type Typed } from './command-form.ts'
 import { print } from './output.ts'
 import { untilStopped } from './until-stopped.ts'
@@ -37,17 +37,17 @@ async function serve(typed: Typed<typeof takes>): Promise<void> {
   checkToken(token, listen, 'set ALTHING_CONSOLE_TOKEN, or pass --token-file')
   const tls = certificateFiles('--http-', typed.httpCert, typed.httpKey)
   const options = { listen, token, tls, readOnly, alerts: typed.skipAlerts !== true }
-  await withDesk(typed, async (desk, url) => {
+  await withContext(typed, async (context, url) => {
     const stopped = untilStopped()
     // Operators' actions are logged at the level `info`.
-    const parts = { ...desk, world: { ...desk.world, logger: new NodeLogger('info') } }
+    const parts = { ...context, world: { ...context.world, logger: new NodeLogger('info') } }
     const opened = { url, parts, attached: new Set<never>() }
     const server = await listenAlone(opened, options).catch((error: unknown) => {
       if (listen !== undefined || !isAlthingError(error, 'unavailable')) throw error
       return listenAlone(opened, { ...options, listen: '127.0.0.1:0' })
     })
     try {
-      if (url.startsWith('file:') && desk.store instanceof LocalStore)
+      if (url.startsWith('file:') && context.store instanceof LocalStore)
         process.stderr.write(
           'althing: no application has this folder open, so the console has locked it. To run both, start the application first\n',
         )

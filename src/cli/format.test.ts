@@ -75,10 +75,12 @@ describe('the status', () => {
   })
 
   test('lists the front doors, also those of a member that does not answer', () => {
-    const door = (id: number) => ({ name: 'etcd', address: `127.0.0.1:237${id}`, hasTls: true }) as const
-    const members = [{ id: 3, address: silent.address, isVoter: true, isConnected: false, doors: [door(3)] }]
+    const endpoint = (id: number) => ({ name: 'etcd', address: `127.0.0.1:237${id}`, hasTls: true }) as const
+    const members = [
+      { id: 3, address: silent.address, isVoter: true, isConnected: false, doors: [endpoint(3)] },
+    ]
     const text = formatStatus([
-      answer(1, { doors: [{ ...door(1), clients: 12 }], members }),
+      answer(1, { doors: [{ ...endpoint(1), clients: 12 }], members }),
       answer(2),
       silent,
     ])

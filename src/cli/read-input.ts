@@ -8,26 +8,26 @@ const stdinNames = ['-', '/dev/stdin', '/dev/fd/0', '/proc/self/fd/0']
 const stdinName = 'standard input'
 
 /** An argument's bytes: itself, standard input (`-`), or a file (`@FILE`, `@-`). Rejects with `too-large`, or `not-found`. */
-export async function readInput(argument: string, bytesMax: number): Promise<Uint8Array> {
-  if (argument === '-') return readFile('-', bytesMax)
-  return argument.startsWith('@') ? readFile(argument.slice(1), bytesMax) : Buffer.from(argument)
+export async function readInput(argument: string, maxBytes: number): Promise<Uint8Array> {
+  if (argument === '-') return readFile('-', maxBytes)
+  return argument.startsWith('@') ? readFile(argument.slice(1), maxBytes) : Buffer.from(argument)
 }
 
 /** As {@link readInput}, decoded. Rejects with `invalid-argument` too, where a file is not text. */
-export async function readTextInput(argument: string, bytesMax: number): Promise<string> {
-  if (argument === '-') return readTextFile('-', bytesMax)
-  return argument.startsWith('@') ? readTextFile(argument.slice(1), bytesMax) : argument
+export async function readTextInput(argument: string, maxBytes: number): Promise<string> {
+  if (argument === '-') return readTextFile('-', maxBytes)
+  return argument.startsWith('@') ? readTextFile(argument.slice(1), maxBytes) : argument
 }
 
 /** The text of a file, or of standard input (`-`). Rejects as {@link readTextInput} does. */
-export async function readTextFile(file: string, bytesMax: number): Promise<string> {
-  const bytes = await readFile(file, bytesMax)
+export async function readTextFile(file: string, maxBytes: number): Promise<string> {
+  const bytes = await readFile(file, maxBytes)
   return textOf(bytes, stdinNames.includes(file) ? stdinName : file)
 }
 
 /** An argument that is a JSON document, or names one. Rejects with `invalid-argument` and the place of the mistake too. */
-export async function readJsonInput(field: string, argument: string, bytesMax: number): Promise<unknown> {
-  const text = await readTextInput(argument, bytesMax)
+export async function readJsonInput(field: string, argument: string, maxBytes: number): Promise<unknown> {
+  const text = await readTextInput(argument, maxBytes)
   try {
     return JSON.parse(text) as unknown
   } catch (cause) {
@@ -41,12 +41,12 @@ export async function readJsonInput(field: string, argument: string, bytesMax: n
   }
 }
 
-async function readFile(file: string, bytesMax: number): Promise<Uint8Array> {
-  if (!stdinNames.includes(file)) return readInputFile(file, bytesMax)
+async function readFile(file: string, maxBytes: number): Promise<Uint8Array> {
+  if (!stdinNames.includes(file)) return readInputFile(file, maxBytes)
   // The second reader would find it empty.
   if (process.stdin.readableEnded)
     throw invalidArgument(stdinName, 'used twice', 'used once: it can be read only once')
-  const bytes = await readStart(process.stdin, bytesMax + 1)
-  if (bytes.length > bytesMax) throw tooLarge(stdinName, bytesMax)
+  const bytes = await readStart(process.stdin, maxBytes + 1)
+  if (bytes.length > maxBytes) throw tooLarge(stdinName, maxBytes)
   return bytes
 }

@@ -11,7 +11,7 @@ export type CertificateVitals = Pick<NodeVitals, 'certificates' | 'unreadableCer
 const lookMs = 60_000
 /** A file that is just being written is whole soon, and who mends one wants to see it. */
 const lookAgainMs = 5_000
-const problemLengthMax = 200
+const maxProblemLength = 200
 const pemBegin = '-----BEGIN CERTIFICATE-----'
 const pemBlock = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g
 
@@ -45,7 +45,7 @@ function readAll(paths: readonly string[]): CertificateVitals {
       certificates.push({ file, endsWallMs: endOf(readPlainFile(file)) })
     } catch (error) {
       const problem = errorText(error)
-      unreadableCertificates.push({ file, problem: problem.slice(0, problemLengthMax) })
+      unreadableCertificates.push({ file, problem: problem.slice(0, maxProblemLength) })
     }
   }
   return { certificates, ...(unreadableCertificates.length === 0 ? {} : { unreadableCertificates }) }

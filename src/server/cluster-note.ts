@@ -4,12 +4,12 @@ import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 import { type ConsensusProtocol, isConsensusProtocol } from '../protocols/consensus.ts'
 import { lockHolder } from '../world/folder-lock.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
-import type { DoorAddresses } from '../compat/endpoints/front-doors.ts'
+import type { EndpointAddresses } from '../compat/endpoints/front-doors.ts'
 import { consoleAddress } from './http/access/console-token.ts'
 import { keptConsoleToken } from './kept-console-token.ts'
 
 /** A node that runs, or ran, on this machine. */
-export interface NodePlace extends DoorAddresses {
+export interface NodePlace extends EndpointAddresses {
   readonly id: number
   /** `host:port` for clients. */
   readonly address: string

@@ -49,7 +49,7 @@ export function assertMayListen(exposure: Exposure): void {
   }
 }
 
-export interface DoorExposure {
+export interface EndpointExposure {
   /** `host:port`, by the name of the door. */
   readonly addresses: Readonly<Record<string, string | undefined>>
   /** Connections between nodes and of clients are secured. */
@@ -59,16 +59,21 @@ export interface DoorExposure {
 }
 
 /** The same for the front doors. Their clients cannot use a cluster secret, so a cluster that has one needs a certificate even on this machine. */
-export function assertDoorsMayListen({ addresses, isSecured, hasTls, isInsecure }: DoorExposure): void {
-  for (const [door, address] of Object.entries(addresses)) {
+export function assertEndpointsMayListen({
+  addresses,
+  isSecured,
+  hasTls,
+  isInsecure,
+}: EndpointExposure): void {
+  for (const [endpoint, address] of Object.entries(addresses)) {
     if (address === undefined) continue
-    parseAddress(address, `--${door}`)
+    parseAddress(address, `--${endpoint}`)
     if (hasTls || isInsecure || (isLoopback(address) && !isSecured)) continue
     const problem = isSecured
       ? 'left out while the etcd and ZooKeeper endpoints have no certificate, because their clients cannot use the cluster secret'
       : 'a loopback address while the etcd and ZooKeeper endpoints have no certificate'
     const advice =
       'give --endpoint-cert and --endpoint-key, or, on a network that you trust, --endpoint-insecure'
-    throw invalidArgument(`--${door}`, address, `${problem}: ${advice}`)
+    throw invalidArgument(`--${endpoint}`, address, `${problem}: ${advice}`)
   }
 }

@@ -9,7 +9,7 @@ import { newClusterId } from './backup/restore-backup.ts'
 import {
   assertSameProtocol,
   checkMemberCount,
-  membersMin,
+  minMembers,
   namedProtocol,
 } from '../cluster/node/cluster-protocol.ts'
 import { NodeClient } from '../cluster/client/node-client.ts'
@@ -26,7 +26,7 @@ import { alreadyRuns, type NodePlace, readNote, runningPlaces, urlOf, writeNote 
 import { startControlServer } from './control-server.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
 import { freePorts } from './free-ports.ts'
-import { type DoorPorts, localDoors } from '../compat/endpoints/door-ports.ts'
+import { type EndpointPorts, localEndpoints } from '../compat/endpoints/door-ports.ts'
 import type { HttpListener } from './http-listener.ts'
 import { consoleAddress } from './http/access/console-token.ts'
 import { consoleTokenFor, keepConsoleToken } from './kept-console-token.ts'
@@ -52,7 +52,7 @@ export interface LocalClusterOptions {
   /** Between the regions; see {@link LinkDelays}. */
   readonly delays?: string
   /** Default: none. A folder keeps their ports between runs. */
-  readonly doors?: DoorPorts
+  readonly doors?: EndpointPorts
   /** Of the history of each store. Default: that of a node. */
   readonly keepRevisions?: number
   /** See `ClusterNodeOptions`. */
@@ -70,7 +70,7 @@ type LocalPlace = NodePlace & { readonly http: string; readonly cluster: string 
 export const startStallMs = 180_000
 
 /** For how long the nodes of a supervisor that was killed may take to end. */
-const survivorsMsMax = 10_000
+const maxSurvivorsMs = 10_000
 
 async function makeDataFolder(folder: string): Promise<void> {
   try {
@@ -118,7 +118,7 @@ export class LocalCluster {
 
   static async #startLocked(options: SettledOptions, lock: FolderLock): Promise<LocalCluster> {
     const { world, dataFolder } = options
-    const places = await withDoors(options, await placesOf(options))
+    const places = await withEndpoints(options, await placesOf(options))
     const memberKeys = await memberKeysOf(options, places)
     await survivorsGone(world, dataFolder)
     const consoleToken = consoleTokenFor(dataFolder, world)
@@ -257,7 +257,7 @@ function settle(options: LocalClusterOptions): SettledOptions {
   const kept = readNote(options.dataFolder)
   const protocol = kept === undefined ? (options.protocol ?? 'raft') : (kept[0]?.protocol ?? 'raft')
   assertSameProtocol(options.dataFolder, protocol, options.protocol)
-  const { nodes = kept?.length ?? Math.max(3, membersMin(protocol)) } = options
+  const { nodes = kept?.length ?? Math.max(3, minMembers(protocol)) } = options
   if (!(Number.isSafeInteger(nodes) && nodes >= 1 && nodes <= 9))
     throw invalidArgument('nodes', nodes, 'a whole number from 1 to 9')
   checkMemberCount('nodes', protocol, nodes)
@@ -309,7 +309,7 @@ function checkRegions({ regions = [], zones = [], delays, nodes }: SettledOption
 /** Nodes end with their supervisor, but not in the same moment. */
 async function survivorsGone(world: World, dataFolder: string): Promise<void> {
   const isGone = async (): Promise<boolean> => (await runningPlaces(dataFolder)).length === 0
-  await pollUntil(world, isGone, { everyMs: 50, timeoutMs: survivorsMsMax })
+  await pollUntil(world, isGone, { everyMs: 50, timeoutMs: maxSurvivorsMs })
 }
 
 /** What the node at `address` says of itself; `undefined` when it does not answer. */
@@ -332,11 +332,11 @@ export async function statusOf(
 }
 
 /** The note also remembers the ports of doors that are off in this run. */
-async function withDoors(
+async function withEndpoints(
   { dataFolder, doors }: SettledOptions,
   places: readonly LocalPlace[],
 ): Promise<LocalPlace[]> {
-  const opened = await localDoors(doors ?? {}, places)
+  const opened = await localEndpoints(doors ?? {}, places)
   const noted = places.map((place, i) => ({ ...place, ...opened[i] }))
   if (JSON.stringify(noted) !== JSON.stringify(places)) writeNote(dataFolder, noted)
   return places.map(({ etcd: _etcd, zookeeper: _zookeeper, ...place }, i) => ({ ...place, ...opened[i] }))

@@ -4,7 +4,7 @@ import type { MachineEffect, MachineEvent } from '../protocols/machine.ts'
 import type { GroupObserver } from '../cluster/replication/group-shell-options.ts'
 
 /** Batches on their way through the log whose time is taken; past it some are not measured. */
-const batchesMax = 4_096
+const maxBatches = 4_096
 
 /** Counts and times what a raft group does. */
 export function metricsObserver(clock: Clock, metrics: NodeMetrics): GroupObserver {
@@ -52,7 +52,7 @@ class RaftMeter {
     switch (effect.type) {
       case 'proposalsAppended':
         this.#metrics.proposals.inc(effect.count)
-        if (this.#batches.length >= batchesMax) return
+        if (this.#batches.length >= maxBatches) return
         this.#batches.push({
           lastIndex: effect.firstIndex + effect.count - 1,
           startedMs: this.#clock.monotonicMs(),

@@ -4,7 +4,7 @@ import type { NodeLocation } from '../core/contracts/location.ts'
 import type { World } from '../core/contracts/world.ts'
 import type { ClusterNodeOptions } from '../cluster/node/cluster-node-options.ts'
 import type { ClusterNode } from '../cluster/node/cluster-node.ts'
-import type { DoorStatus, NodeVitals } from '../cluster/node/node-status.ts'
+import type { EndpointStatus, NodeVitals } from '../cluster/node/node-status.ts'
 import type { Plain } from '../cluster/operating/operator-calls.ts'
 import type { RaftOptions } from '../protocols/raft/types.ts'
 import { processorUse } from '../world/processor-use.ts'
@@ -18,10 +18,10 @@ import { isSecretTls, type TlsOptions } from '../world/tls-options.ts'
 import { type CertificateVitals, certificateEnds } from './certificate-ends.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
 import type { Finding } from './diagnosis/finding.ts'
-import { assertDoorsMayListen, assertMayListen } from './exposure.ts'
+import { assertEndpointsMayListen, assertMayListen } from './exposure.ts'
 import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
-import type { DoorTls } from '../compat/endpoints/door-listener.ts'
-import type { DoorAddresses, FrontDoors } from '../compat/endpoints/front-doors.ts'
+import type { EndpointTls } from '../compat/endpoints/door-listener.ts'
+import type { EndpointAddresses, NodeEndpoints } from '../compat/endpoints/front-doors.ts'
 import type { HttpTls } from './http-listener.ts'
 import type { HttpServer } from './http/http-server.ts'
 import { metricsObserver } from './metrics-observer.ts'
@@ -66,11 +66,11 @@ export interface NodeServerOptions
   /** Serves DNS to other machines: it has no encryption, and knows no callers. */
   readonly isDnsInsecure?: boolean
   /** Where the node speaks the protocols of etcd and ZooKeeper (default: nowhere). */
-  readonly doors?: DoorAddresses
+  readonly doors?: EndpointAddresses
   /** Certificate of the doors (default: that of `tls`, where it has one). The rules of `tls` for clients' certificates hold at the doors too. */
-  readonly doorTls?: HttpTls
+  readonly endpointTls?: HttpTls
   /** The doors serve other machines while access control is off, and need no certificate. */
-  readonly isDoorInsecure?: boolean
+  readonly isEndpointInsecure?: boolean
   /** Default `'network'`. */
   readonly checks?: NodeChecks
   /** How often the copies of each group are compared, by the node that leads it (default: an hour; 0: only when asked). */
@@ -96,7 +96,7 @@ export interface NodeServer {
   /** `host:port`, as bound. */
   readonly dnsAddress: string | undefined
   /** As bound. */
-  readonly doorAddresses: DoorAddresses
+  readonly endpointAddresses: EndpointAddresses
   /** Idempotent. */
   close(): Promise<void>
 }
@@ -130,9 +130,9 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   // It loads while the disks work.
   if (options.http !== undefined) void Promise.all([import('./http/http-server.ts'), loadBlockMetrics()])
   let node: ClusterNode
-  let doors: FrontDoors | undefined
+  let doors: NodeEndpoints | undefined
   try {
-    node = await openNode(options, world, metrics, read, () => (hasDoors(options) ? doors?.status : []))
+    node = await openNode(options, world, metrics, read, () => (hasEndpoints(options) ? doors?.status : []))
   } catch (error) {
     vitals.close()
     recovery.close()
@@ -145,7 +145,7 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   const services: BackgroundService[] = []
   try {
     for (const each of prepared) services.push(await each.start(node, world))
-    doors = await openDoors(options, node, world, metrics)
+    doors = await openEndpoints(options, node, world, metrics)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
@@ -193,37 +193,37 @@ function assertReach(options: NodeServerOptions): void {
     dns: options.dns,
     isDnsInsecure: options.isDnsInsecure ?? false,
   })
-  assertDoorsMayListen({
+  assertEndpointsMayListen({
     addresses: { ...options.doors },
     isSecured: options.tls !== undefined,
-    hasTls: doorTlsOf(options) !== undefined,
-    isInsecure: options.isDoorInsecure ?? false,
+    hasTls: endpointTlsOf(options) !== undefined,
+    isInsecure: options.isEndpointInsecure ?? false,
   })
 }
 
-function hasDoors({ doors = {} }: NodeServerOptions): boolean {
+function hasEndpoints({ doors = {} }: NodeServerOptions): boolean {
   return Object.values(doors).some((address) => address !== undefined)
 }
 
-async function openDoors(
+async function openEndpoints(
   options: NodeServerOptions,
   node: ClusterNode,
   world: World,
   metrics: NodeMetrics,
-): Promise<FrontDoors | undefined> {
-  if (!hasDoors(options)) return undefined
-  const { doors = {}, clusterId, isDoorInsecure: isInsecure } = options
-  const { FrontDoors } = await import('../compat/endpoints/front-doors.ts')
-  const tls = doorTlsOf(options)
-  return await FrontDoors.start({ world, node, clusterId, meter: metrics.doors, tls, isInsecure }, doors)
+): Promise<NodeEndpoints | undefined> {
+  if (!hasEndpoints(options)) return undefined
+  const { doors = {}, clusterId, isEndpointInsecure: isInsecure } = options
+  const { NodeEndpoints } = await import('../compat/endpoints/front-doors.ts')
+  const tls = endpointTlsOf(options)
+  return await NodeEndpoints.start({ world, node, clusterId, meter: metrics.doors, tls, isInsecure }, doors)
 }
 
 function certificatesOf(
-  { tls, httpTls, doorTls }: NodeServerOptions,
+  { tls, httpTls, endpointTls }: NodeServerOptions,
   { clock }: World,
 ): () => CertificateVitals {
   const own = tls === undefined || isSecretTls(tls) ? [] : [tls.caFile, tls.certFile]
-  return certificateEnds(clock, [...own, httpTls?.certFile, doorTls?.certFile])
+  return certificateEnds(clock, [...own, httpTls?.certFile, endpointTls?.certFile])
 }
 
 function openNode(
@@ -231,7 +231,7 @@ function openNode(
   world: World,
   metrics: NodeMetrics,
   vitals: () => NodeVitals,
-  doors: () => readonly DoorStatus[] | undefined,
+  doors: () => readonly EndpointStatus[] | undefined,
 ): Promise<ClusterNode> {
   const { id, members, clusterId, listen, http, raft, leaseDriftMax, store, join } = options
   const { keepRevisions, snapshotEntries, region, zone, delays, protocol, keys } = options
@@ -299,7 +299,7 @@ interface RunningParts {
   readonly world: World
   readonly vitals: Vitals
   readonly http: HttpServer | undefined
-  readonly doors: FrontDoors | undefined
+  readonly doors: NodeEndpoints | undefined
   readonly services: readonly BackgroundService[]
   readonly metrics: NodeMetrics
 }
@@ -319,7 +319,7 @@ function runningServer({ node, world, vitals, http, doors, services, metrics }: 
     world,
     httpAddress: http?.address,
     dnsAddress: services.find(({ dnsAddress }) => dnsAddress !== undefined)?.dnsAddress,
-    doorAddresses: doors?.addresses ?? {},
+    endpointAddresses: doors?.addresses ?? {},
     close: () => (closing ??= close()),
   }
 }
@@ -330,9 +330,9 @@ export function httpTlsOf({ tls, httpTls }: NodeServerOptions): HttpTls | undefi
   return certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }
 }
 
-function doorTlsOf(options: NodeServerOptions): DoorTls | undefined {
-  const { tls, doorTls } = options
-  const own = httpTlsOf({ ...options, httpTls: doorTls })
+function endpointTlsOf(options: NodeServerOptions): EndpointTls | undefined {
+  const { tls, endpointTls } = options
+  const own = httpTlsOf({ ...options, httpTls: endpointTls })
   if (own === undefined || tls === undefined || isSecretTls(tls)) return own
   return { ...own, caFile: tls.caFile, clientCertificates: tls.clientCertificates }
 }

@@ -48,7 +48,7 @@ interface Supervised {
 
 /** Time for an orderly end before a process is killed. */
 const graceMs = 8_000
-const errorTailMax = 4_096
+const maxErrorTail = 4_096
 
 /** Windows has no signals between processes: `kill` ends a process at once, whatever the signal. */
 const hasSignals = process.platform !== 'win32'
@@ -253,7 +253,7 @@ export class Supervisor {
     supervised.starts++
     supervised.errorTail = ''
     child.stderr.on('data', (chunk: Buffer) => {
-      supervised.errorTail = (supervised.errorTail + chunk.toString('utf8')).slice(-errorTailMax)
+      supervised.errorTail = (supervised.errorTail + chunk.toString('utf8')).slice(-maxErrorTail)
     })
     // Not ended with the one stream: the other may still bring lines.
     child.stderr.pipe(log, { end: false })

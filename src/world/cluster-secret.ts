@@ -1,6 +1,6 @@
 import { createHash, hkdfSync } from 'node:crypto'
 import { invalidArgument } from '../core/contracts/errors.ts'
-import { secretBytesMin, secretsIn } from '../core/contracts/secret-text.ts'
+import { minSecretBytes, secretsIn } from '../core/contracts/secret-text.ts'
 
 /** What a key opens: the connections between nodes, or those of clients. */
 export type KeyRole = 'node' | 'client'
@@ -38,11 +38,11 @@ export function clientSecretOf(clusterSecret: string): string {
 function keysOfSecret(secret: string): SharedKey[] {
   if (secret.startsWith(clientSecretPrefix)) return [keyOf('client', clientKeyIn(secret))]
   const bytes = Buffer.from(secret, 'utf8')
-  if (bytes.length < secretBytesMin) {
+  if (bytes.length < minSecretBytes) {
     throw invalidArgument(
       'secret',
       `${bytes.length} bytes long`,
-      `${secretBytesMin} bytes or more (openssl rand -base64 32 makes a good one)`,
+      `${minSecretBytes} bytes or more (openssl rand -base64 32 makes a good one)`,
     )
   }
   const derive = (role: KeyRole): Buffer => Buffer.from(hkdfSync('sha256', bytes, salt, role, keyBytes))

@@ -14,11 +14,11 @@ import { assert } from '../core/base/assert.ts'
 import { encodeFrameHeader, FrameDecoder, frameHeaderBytes, preface } from './framing.ts'
 
 /** How long the other side has for its preface. */
-export const prefaceMsMax = 5_000
+export const maxPrefaceMs = 5_000
 /** `drained` is called when what waited has been over this. */
-const drainedBytesMin = 64 * 1024
+const minDrainedBytes = 64 * 1024
 /** Smaller frames are copied together into one buffer: cheaper than a system vector of many pieces. */
-const copiedBytesMax = 32 * 1024
+const maxCopiedBytes = 32 * 1024
 /** A chunk of this size, a full TLS record, suggests a backlog. */
 const bulk = { chunkBytes: 16 * 1024, slowMs: 1 }
 /** What was sent before `close` may take this long to leave. */
@@ -77,7 +77,7 @@ export class NodeConnection implements Connection {
     socket.on('close', () => this.#end())
     this.#prefaceTimer = setTimeout(
       () => this.#reject('the other side sent no protocol preface in time'),
-      prefaceMsMax,
+      maxPrefaceMs,
     )
     socket.write(preface)
   }
@@ -107,7 +107,7 @@ export class NodeConnection implements Connection {
     if (this.#frames.length === 0) realImmediate(() => this.#flush())
     this.#frames.push(frame)
     this.#frameBytes += frameHeaderBytes + frame.byteLength
-    if (this.queuedBytes > drainedBytesMin) this.#wasFull = true
+    if (this.queuedBytes > minDrainedBytes) this.#wasFull = true
   }
 
   close(): void {
@@ -217,7 +217,7 @@ export function joinFrames(frames: readonly Uint8Array[]): Uint8Array[] {
     for (; end < frames.length; end++) {
       const { byteLength } = frames[end] as Uint8Array
       bytes += frameHeaderBytes
-      if (byteLength > copiedBytesMax) break
+      if (byteLength > maxCopiedBytes) break
       bytes += byteLength
     }
     const joined = Buffer.allocUnsafe(bytes)

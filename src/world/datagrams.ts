@@ -5,7 +5,7 @@ import { refusal } from '../core/contracts/errors.ts'
 import {
   type Datagrams,
   type DatagramSocket,
-  datagramQueueBytesMax,
+  maxDatagramQueueBytes,
   type Logger,
   maxDatagramBytes,
 } from '../core/contracts/world.ts'
@@ -23,7 +23,7 @@ export class NodeDatagrams implements Datagrams {
     const { host, port } = parseAddress(address)
     const socket = process.getBuiltinModule('node:dgram').createSocket({
       type: isIPv6(host) ? 'udp6' : 'udp4',
-      recvBufferSize: datagramQueueBytesMax,
+      recvBufferSize: maxDatagramQueueBytes,
     })
     await new Promise<void>((resolve, reject) => {
       socket.once('error', (cause) => {
@@ -76,7 +76,7 @@ class NodeDatagramSocket implements DatagramSocket {
     if (this.#closing !== undefined) return
     const { host, port } = parseAddress(to)
     // Deno cannot say how much is waiting.
-    if ((this.#socket.getSendQueueSize?.() ?? 0) + packet.byteLength > datagramQueueBytesMax) {
+    if ((this.#socket.getSendQueueSize?.() ?? 0) + packet.byteLength > maxDatagramQueueBytes) {
       this.#droppedCount++
       return
     }

@@ -6,8 +6,8 @@ import { isDescriptorShortage } from '../core/base/descriptor-shortage.ts'
 
 const retryMs = 100
 /** Five minutes. */
-const retriesMax = 3_000
-const sparesMax = 4
+const maxRetries = 3_000
+const maxSpares = 4
 /** A LevelDB write may start a log, a table and a compaction. */
 const headroom = 8
 
@@ -23,7 +23,7 @@ export async function whenDescriptorsAllow<T>(
     try {
       return await call()
     } catch (error) {
-      if (!isDescriptorShortage(error) || retries === retriesMax) throw error
+      if (!isDescriptorShortage(error) || retries === maxRetries) throw error
       if (retries === 0) onWait?.(error)
     }
     await sleep(retryMs)
@@ -55,7 +55,7 @@ export function withSpares<T>(read: () => T): T {
 
 export function keepSpares(): void {
   try {
-    take(spares, sparesMax)
+    take(spares, maxSpares)
   } catch {
     // The next call takes the rest.
   }

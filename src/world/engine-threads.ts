@@ -12,11 +12,11 @@ export interface RecordReader {
 /** A read from the page cache takes less. Handing it to a thread would cost more than it saves. */
 const cachedReadMs = 0.06
 /** Reads may hold the loop for this much longer, before threads take over for `threadsForMs`. One long read is not enough: the process may have been preempted. */
-const overrunMsMax = 4
+const maxOverrunMs = 4
 const threadsForMs = 100
 const slowForMs = 2_000
 /** So many keys are split between two threads. */
-const splitKeysMin = 8
+const minSplitKeys = 8
 
 /** The engines of a disk share the four threads that also sync the log. They take turns, and so leave one free. */
 export class EngineThreads {
@@ -41,9 +41,9 @@ export class EngineThreads {
     const endMs = this.#nowMs()
     this.#overrunMs = Math.max(
       0,
-      this.#overrunMs + Math.min(overrunMsMax / 3, endMs - startMs) - cachedReadMs,
+      this.#overrunMs + Math.min(maxOverrunMs / 3, endMs - startMs) - cachedReadMs,
     )
-    if (this.#overrunMs > overrunMsMax) {
+    if (this.#overrunMs > maxOverrunMs) {
       this.#overrunMs = 0
       this.#slowAtMs = endMs
     }
@@ -63,7 +63,7 @@ export class EngineThreads {
 
   async #readRest(first: FoundRecords, keys: readonly string[], reader: RecordReader): Promise<FoundRecords> {
     const half = keys.length >> 1
-    const parts = keys.length < splitKeysMin ? [keys] : [keys.slice(0, half), keys.slice(half)]
+    const parts = keys.length < minSplitKeys ? [keys] : [keys.slice(0, half), keys.slice(half)]
     const reads = parts.map((part) => {
       this.#reads.reverse()
       return this.#reads[0].run(() => reader.later(part))

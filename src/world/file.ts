@@ -111,14 +111,14 @@ async function writeAll(fd: number, offset: number, chunks: readonly Uint8Array[
 }
 
 /** More buffers in one call than this are refused by the system. */
-const buffersMax = 1024
+const maxBuffers = 1024
 
 function writeSome(fd: number, offset: number, chunks: readonly Uint8Array[]): Promise<number> {
   return new Promise((resolve, reject) => {
     const done = (error: Error | null, written: number) => (error === null ? resolve(written) : reject(error))
     const only = chunks.length === 1 ? chunks[0] : undefined
     if (only !== undefined) fs.write(fd, only, 0, only.byteLength, offset, done)
-    else fs.writev(fd, chunks.slice(0, buffersMax), offset, done)
+    else fs.writev(fd, chunks.slice(0, maxBuffers), offset, done)
   })
 }
 

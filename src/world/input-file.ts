@@ -5,20 +5,20 @@ import { expandHome } from './home-folder.ts'
 import { fileReason } from './system-errors.ts'
 
 const chunkBytes = 64 * 1024
-const plainBytesMax = 16 * 1024 * 1024
+const maxPlainBytes = 16 * 1024 * 1024
 
 /**
  * The bytes of a file that a user names: a file, a pipe, or what a shell gives for `<(command)`. The size is looked at before anything is read. Throws `not-found` where it cannot be read,
  * and `too-large`.
  */
-export function readInputFile(path: string, bytesMax: number): Buffer {
+export function readInputFile(path: string, maxBytes: number): Buffer {
   const full = expandHome(path)
   let file: number | undefined
   try {
     file = openSync(full, 'r')
     const stat = fstatSync(file)
-    if (stat.isFile() && stat.size > bytesMax) throw tooLarge(path, bytesMax, stat.size)
-    return readToEnd(file, path, bytesMax)
+    if (stat.isFile() && stat.size > maxBytes) throw tooLarge(path, maxBytes, stat.size)
+    return readToEnd(file, path, maxBytes)
   } catch (cause) {
     if (cause instanceof AlthingError) throw cause
     throw new AlthingError('not-found', `cannot read ${path}: ${fileReason(cause)}`, {
@@ -31,7 +31,7 @@ export function readInputFile(path: string, bytesMax: number): Buffer {
 }
 
 /** A pipe has no size, and a file may grow meanwhile. */
-function readToEnd(file: number, path: string, bytesMax: number): Buffer {
+function readToEnd(file: number, path: string, maxBytes: number): Buffer {
   const chunks: Uint8Array[] = []
   let length = 0
   for (;;) {
@@ -40,14 +40,14 @@ function readToEnd(file: number, path: string, bytesMax: number): Buffer {
     if (read === 0) return Buffer.concat(chunks, length)
     chunks.push(chunk.subarray(0, read))
     length += read
-    if (length > bytesMax) throw tooLarge(path, bytesMax)
+    if (length > maxBytes) throw tooLarge(path, maxBytes)
   }
 }
 
-export function tooLarge(name: string, bytesMax: number, bytes?: number): AlthingError {
+export function tooLarge(name: string, maxBytes: number, bytes?: number): AlthingError {
   const size = bytes === undefined ? 'is' : `has ${bytes} bytes,`
-  return refusal('too-large', `${name} ${size} over the limit of ${bytesMax} bytes`, {
-    bytesMax,
+  return refusal('too-large', `${name} ${size} over the limit of ${maxBytes} bytes`, {
+    bytesMax: maxBytes,
     ...(bytes === undefined ? {} : { bytes }),
   })
 }
@@ -61,7 +61,7 @@ export function readPlainFile(path: string): string {
 }
 
 export function readPlainBytes(path: string): Buffer {
-  return readInputFile(path, plainBytesMax)
+  return readInputFile(path, maxPlainBytes)
 }
 
 /** Can be read once; to open it again may wait for ever. */

@@ -31,7 +31,7 @@ const settings = {
   blockRestartInterval: 8,
 } as const
 
-const chainedRecordsMin = 128
+const minChainedRecords = 128
 
 /** Behind every key of a store. */
 const noKey = Buffer.from('}')
@@ -119,7 +119,7 @@ export class LevelEngine implements StorageEngine {
 
 /** A chained batch takes less time for each record, but keeps its native memory until a full garbage collection. */
 function writeBatch(level: Level, records: readonly EngineRecord[]): Promise<void> {
-  if (records.length < chainedRecordsMin)
+  if (records.length < minChainedRecords)
     return level.batch(
       records.map(([name, value]) =>
         value === undefined

@@ -1,9 +1,9 @@
 import net from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Connection, Listener, Logger } from '../core/contracts/world.ts'
-import { joinFrames, prefaceMsMax } from './connection.ts'
+import { joinFrames, maxPrefaceMs } from './connection.ts'
 import { preface } from './framing.ts'
-import { handshakesMax, NodeNetwork } from './network.ts'
+import { maxHandshakes, NodeNetwork } from './network.ts'
 
 const lines: string[] = []
 const logger: Logger = {
@@ -179,7 +179,7 @@ describe('what is not a frame', () => {
     // The server has taken the connection once a later one has got through.
     await network.connect(address, { timeoutMs: 60_000 })
     await later
-    vi.advanceTimersByTime(prefaceMsMax - 1)
+    vi.advanceTimersByTime(maxPrefaceMs - 1)
     expect(lines).toEqual([])
     vi.advanceTimersByTime(1)
     await ended
@@ -196,7 +196,7 @@ describe('connect and listen', () => {
     const port = Number(address.split(':')[1])
     const silent: net.Socket[] = []
     // Fewer at a time than the system's backlog. The listener's own preface says that it has taken the connection in.
-    while (silent.length < handshakesMax) {
+    while (silent.length < maxHandshakes) {
       const batch = Array.from({ length: 128 }, () => net.connect(port, '127.0.0.1'))
       await Promise.all(batch.map((socket) => new Promise((resolve) => socket.once('data', resolve))))
       silent.push(...batch)

@@ -23,7 +23,7 @@ import type { ServerSecurity, TransportSecurity } from './transport-security.ts'
 
 const connectTimeoutMsDefault = 5_000
 /** Connections that have not yet shown what they are; more are turned away. */
-export const handshakesMax = 1_024
+export const maxHandshakes = 1_024
 
 /** Frames over TCP, or over TLS where connections are secured. */
 export class NodeNetwork implements Network {
@@ -202,7 +202,7 @@ class NodeListener implements Listener {
   }
 
   #admit(socket: net.Socket): void {
-    if (this.#handshakes >= handshakesMax || this.#closing !== undefined) {
+    if (this.#handshakes >= maxHandshakes || this.#closing !== undefined) {
       socket.on('error', () => {})
       socket.destroy()
       return

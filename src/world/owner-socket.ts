@@ -11,10 +11,10 @@ import { openSocketFolder, socketLock } from './socket-lock.ts'
 
 const privateName = 'LOCK.owner'
 const socketName = 'socket'
-const connectionsMax = 500
+const maxConnections = 500
 /** A message is cut into frames of this size, and ends with a shorter one. */
 const frameBytes = 1_024 * 1_024
-const framesMax = 256
+const maxFrames = 256
 
 /** One connection, which carries messages in both directions with back-pressure. */
 export class MessageSocket {
@@ -54,8 +54,8 @@ export class MessageSocket {
       const problem = decoder.push(chunk as Buffer, (frame) => frames.push(frame) > 0)
       if (problem !== undefined) throw new Error(problem)
       for (const frame of frames) {
-        if (pieces.push(frame) > framesMax)
-          throw new Error(`a message on the data folder's control socket is over ${framesMax} MiB`)
+        if (pieces.push(frame) > maxFrames)
+          throw new Error(`a message on the data folder's control socket is over ${maxFrames} MiB`)
         if (frame.length < frameBytes) yield Buffer.concat(pieces.splice(0))
       }
     }
@@ -75,7 +75,7 @@ export async function listenAsOwner(
     sockets.add(socket.unref().once('close', () => sockets.delete(socket)))
     accept(new MessageSocket(socket))
   })
-  server.maxConnections = connectionsMax
+  server.maxConnections = maxConnections
   const close = async (): Promise<void> => {
     for (const socket of sockets) socket.destroy()
     await new Promise((resolve) => server.close(resolve))

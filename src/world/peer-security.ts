@@ -3,7 +3,7 @@
 import type net from 'node:net'
 import type { ConnectionIdentity, PeerKey } from '../core/contracts/world.ts'
 import { PskServer } from './pre-shared-keys.ts'
-import { handshakeMsMax, type ServerSecurity } from './transport-security.ts'
+import { maxHandshakeMs, type ServerSecurity } from './transport-security.ts'
 
 export const peerPreface = Buffer.from('ALTHING\u0002', 'latin1')
 
@@ -17,7 +17,7 @@ export function peerSecurity(keys: ReadonlyMap<string, PeerKey>): ServerSecurity
     ({ bytes }) => bytes,
   )
   return {
-    serverOptions: () => ({ ...server.options, handshakeTimeout: handshakeMsMax }),
+    serverOptions: () => ({ ...server.options, handshakeTimeout: maxHandshakeMs }),
     refresh: () => {},
     identify: (socket) => {
       const key = server.provedBy(socket)
@@ -28,7 +28,7 @@ export function peerSecurity(keys: ReadonlyMap<string, PeerKey>): ServerSecurity
 
 /** Consumes the peer preface, or leaves the first bytes unread. Destroys a socket that sends too few. */
 export function readPeerPreface(socket: net.Socket, then: (isPeer: boolean) => void): void {
-  const timer = setTimeout(() => socket.destroy(), handshakeMsMax)
+  const timer = setTimeout(() => socket.destroy(), maxHandshakeMs)
   const read = (): void => {
     const first = socket.read(peerPreface.length) as Buffer | null
     if (first === null) return

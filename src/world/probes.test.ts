@@ -1,7 +1,7 @@
 import http from 'node:http'
 import type { AddressInfo, Server } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { probeTextBytesMax } from '../core/contracts/world.ts'
+import { maxProbeTextBytes } from '../core/contracts/world.ts'
 import { NodeProbes } from './probes.ts'
 
 const probes = new NodeProbes()
@@ -40,7 +40,7 @@ test('HTTP: status and the beginning of the body, whatever the status', async ()
   expect((await probes.http({ url: `http://${address}/sick` }, limit)).status).toBe(503)
   expect((await probes.http({ url: `http://${address}/moved` }, limit)).status).toBe(302)
   const { text } = await probes.http({ url: `http://${address}/long` }, limit)
-  expect(text.length).toBe(probeTextBytesMax)
+  expect(text.length).toBe(maxProbeTextBytes)
   await expect(probes.http({ url: 'file:///etc/passwd' }, limit)).rejects.toMatchObject({
     code: 'invalid-argument',
   })

@@ -8,7 +8,7 @@ import {
   type HttpProbeReply,
   type ProbeOptions,
   type Probes,
-  probeTextBytesMax,
+  maxProbeTextBytes,
 } from '../core/contracts/world.ts'
 import { ownGroup, signalGroup } from './child-group.ts'
 import { spawnReason } from './spawn-reason.ts'
@@ -106,7 +106,7 @@ class HeadOfText {
   #byteCount = 0
 
   add(chunk: Buffer): void {
-    const kept = chunk.subarray(0, probeTextBytesMax - this.#byteCount)
+    const kept = chunk.subarray(0, maxProbeTextBytes - this.#byteCount)
     if (kept.byteLength === 0) return
     this.#byteCount += kept.byteLength
     this.#chunks.push(kept)

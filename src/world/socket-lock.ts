@@ -30,7 +30,7 @@ async function take(directory: string): ReturnType<LockMethod['take']> {
         return { release: () => claim.release().then(sockets.close) }
       }
       await claim.release()
-      if (other.holds || attempt >= attemptsMax) {
+      if (other.holds || attempt >= maxAttempts) {
         await sockets.close()
         return { holder: Number(other.pid) }
       }
@@ -58,11 +58,11 @@ interface LiveClaim {
 }
 
 const namePattern = /^LOCK-(\d+)-[0-9a-f]{16}$/
-const attemptsMax = 20
-const answerMsMax = 1_000
+const maxAttempts = 20
+const maxAnswerMs = 1_000
 /** A unix socket's path has room for 104 bytes on macOS, 108 on Linux. */
-const pathBytesMax = 100
-const nameBytesMax = 32
+const maxPathBytes = 100
+const maxNameBytes = 32
 
 class Claim {
   readonly name: string
@@ -125,7 +125,7 @@ function ask(socketPath: string): Promise<'dead' | 'claims' | 'holds' | 'silent'
   return new Promise((resolve, reject) => {
     let answer = ''
     const socket = net.connect(socketPath)
-    socket.setTimeout(answerMsMax, () => {
+    socket.setTimeout(maxAnswerMs, () => {
       socket.destroy()
       resolve('silent')
     })
@@ -147,7 +147,7 @@ export async function openSocketFolder(
   directory: string,
 ): Promise<{ readonly folder: string; readonly close: () => Promise<void> }> {
   const real = await fs.realpath(directory)
-  if (Buffer.byteLength(real) + nameBytesMax < pathBytesMax) return { folder: real, close: async () => {} }
+  if (Buffer.byteLength(real) + maxNameBytes < maxPathBytes) return { folder: real, close: async () => {} }
   if (process.platform === 'linux') {
     const handle = await fs.open(real, fs.constants.O_RDONLY)
     return { folder: `/proc/self/fd/${handle.fd}`, close: () => handle.close() }

@@ -2,7 +2,7 @@ import { type AsyncContext, captureContext } from '../core/base/async-context.ts
 import type { Clock, Timer, Timers } from '../core/contracts/world.ts'
 
 /** Node.js takes a longer delay for 1 ms. */
-const nativeDelayMsMax = 2 ** 31 - 1
+const maxNativeDelayMs = 2 ** 31 - 1
 
 export class NodeTimers implements Timers {
   readonly #clock: Clock
@@ -34,7 +34,7 @@ export class NodeTimers implements Timers {
 
   hold(): () => void {
     if (this.#holds++ === 0 && !this.#keepAlive) {
-      const holding = setInterval(() => {}, nativeDelayMsMax)
+      const holding = setInterval(() => {}, maxNativeDelayMs)
       this.#endHold = clearInterval.bind(undefined, holding)
     }
     return this.#release
@@ -102,7 +102,7 @@ class NodeTimer implements Timer {
   }
 
   arm(delayMs: number): void {
-    const nativeMs = Math.min(Math.max(1, Math.ceil(delayMs)), nativeDelayMsMax)
+    const nativeMs = Math.min(Math.max(1, Math.ceil(delayMs)), maxNativeDelayMs)
     this.#native = setTimeout(this.#calls.fired, nativeMs)
     if (!this.#keepsAlive) this.#native.unref()
   }

@@ -39,7 +39,7 @@ export interface TransportSecurity extends ServerSecurity {
   reload(): void
 }
 
-export const handshakeMsMax = 5_000
+export const maxHandshakeMs = 5_000
 
 /** Throws `invalid-argument`: a file cannot be read, or its content makes no sense. */
 export function createTransportSecurity(options: TlsOptions, logger: Logger): TransportSecurity {
@@ -64,7 +64,7 @@ class SecretSecurity implements TransportSecurity {
 
   serverOptions(as: KeyRole = 'node'): tls.TlsOptions {
     this.#keyFor(as)
-    return { ...this.#server.options, handshakeTimeout: handshakeMsMax }
+    return { ...this.#server.options, handshakeTimeout: maxHandshakeMs }
   }
 
   /** The keys are looked up for each handshake. */
@@ -162,7 +162,7 @@ class CertificateSecurity implements TransportSecurity {
       requestCert: true,
       // Judged in `identify`, where a client may be allowed to have none.
       rejectUnauthorized: false,
-      handshakeTimeout: handshakeMsMax,
+      handshakeTimeout: maxHandshakeMs,
     }
   }
 

@@ -6,13 +6,13 @@ import type { LockMethod } from './lock-method.ts'
 
 /** libuv's UV_FS_O_EXLOCK, which Node.js passes on but does not name. */
 const withoutSharing = 0x1000_0000
-const attemptsMax = 10
+const maxAttempts = 10
 const retryMs = 30
 
 export const windowsLock: LockMethod = {
   async take(directory) {
     // A virus scanner or `holder` may have the file open for a moment.
-    for (let attempt = 1; attempt <= attemptsMax; attempt++) {
+    for (let attempt = 1; attempt <= maxAttempts; attempt++) {
       const descriptor = openLock(directory, constants.O_RDWR | constants.O_CREAT | withoutSharing)
       if (descriptor !== undefined) return await hold(directory, descriptor)
       await new Promise((resolve) => setTimeout(resolve, retryMs))

@@ -8,7 +8,7 @@ const hosts = /^src\/(cluster|server|cli)\/|^src\/core\/contracts\/store-reserve
 const applications = /^src\/cli\/(init\/|cluster\/(agora-processes|demo-command)\.ts$)/
 
 /** Files of the list that import no block themselves, and `open()`. */
-const doors =
+const endpoints =
   /^src\/blocks\/(althing|declaration|declared|declared-adapters|late-parts|open-node|open-stores|services)\.ts$/
 
 /** Key prefixes below `/althing/` that belong to no block. */
@@ -34,7 +34,7 @@ export function blockNameViolations(files: readonly SourceFile[], blocks: readon
     .filter(({ path }) => hosts.test(path) && !applications.test(path) && !isTest(path))
     .flatMap((file) => {
       const found = file.imports
-        .filter(({ target = '' }) => target.startsWith('src/blocks/') && !doors.test(target))
+        .filter(({ target = '' }) => target.startsWith('src/blocks/') && !endpoints.test(target))
         .map(({ line, target }) => `${file.path}:${line} imports ${target}: ${advice}`)
       walk(file.syntax, (node) => {
         if (!ts.isLiteralExpression(node) && !ts.isTemplateLiteralToken(node)) return

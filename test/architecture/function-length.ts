@@ -1,7 +1,7 @@
 import ts from 'typescript-5'
 import { isTest, lineOf, type SourceFile, walk } from './source-tree.ts'
 
-export const linesMax = 60
+export const maxLines = 60
 
 export interface LongFunction {
   readonly file: string
@@ -19,7 +19,7 @@ export function longFunctions(files: readonly SourceFile[]): LongFunction[] {
       const first = lineOf(file.syntax, node)
       const last = file.syntax.getLineAndCharacterOfPosition(node.end).line + 1
       const lines = last - first + 1
-      if (lines > linesMax) found.push({ file: file.path, name: nameOf(node), line: first, lines })
+      if (lines > maxLines) found.push({ file: file.path, name: nameOf(node), line: first, lines })
     })
   }
   return found

@@ -16,7 +16,7 @@ import { UpCluster } from './local-cluster.test-support.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'althing-lab-'))
 const folder = join(home, 'my site', '实验室')
-const bytesMax = 300_000
+const maxBytes = 300_000
 let browser: TestBrowser
 let page: Page
 /** Of the copy that `althing lab` wrote. */
@@ -75,7 +75,7 @@ afterAll(async () => {
 test('the folder holds less than 300 kB', () => {
   const sizes = readdirSync(folder).map((name) => statSync(join(folder, name)).size)
   expect(sizes).toHaveLength(5)
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(bytesMax)
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(maxBytes)
 })
 
 test('the command replaces an earlier copy, and no other page', async () => {
@@ -137,7 +137,7 @@ test('a shared link replays the same run: from a file, under any path, and in th
   await page.goto(link.replace(fileUrl, cluster.consoleOf(1)))
   await expect.poll(told).toEqual(before)
   const sizes = (await loaded()).map(({ encodedBodySize }) => encodedBodySize)
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(bytesMax)
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(maxBytes)
   await page.getByRole('link', { name: /^Members/ }).click()
   await page.locator('.lab').waitFor({ state: 'detached' })
   await page.goBack()

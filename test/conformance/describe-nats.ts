@@ -5,7 +5,7 @@ import { openNatsBed } from './beds/nats-bed.ts'
 import { describeConformance, describeUntested, slowConsumer } from './register.ts'
 
 /** A message has 1 MiB unless the operator says otherwise, of which some is for the protocol. */
-const messageBytesMax = 1024 * 1024 - 1_024
+const maxMessageBytes = 1024 * 1024 - 1_024
 
 /** One server and three have a file each: together they would be the last to end by minutes. */
 export function describeNats(engine: string, servers: 1 | 3, abilities: readonly ConformanceAbility[]): void {
@@ -14,7 +14,7 @@ export function describeNats(engine: string, servers: 1 | 3, abilities: readonly
     describeUntested(engine, unavailable)
     return
   }
-  const capabilities = natsCapabilities(messageBytesMax, { syncAlways: true, replicas: servers })
+  const capabilities = natsCapabilities(maxMessageBytes, { syncAlways: true, replicas: servers })
   // Watches are served from the client's copy, by the same code as in `file:`.
   describeConformance(engine, { capabilities, abilities }, () => openNatsBed(servers), [slowConsumer])
 }

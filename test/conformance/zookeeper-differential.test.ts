@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bytesFromText } from '../../src/core/base/bytes.ts'
-import { DoorBed } from '../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../src/compat/endpoints/door-bed.test-support.ts'
 import { addWatchModes, type Request, type Step } from '../../src/compat/zookeeper/records.ts'
 import { digestIdentity, openAcl } from '../../src/compat/zookeeper/znodes-acl.ts'
 import { type WatcherEvent, ZooKeeperClient } from '../../src/compat/zookeeper/zookeeper-client.ts'
@@ -238,8 +238,8 @@ else
     const eachSeed = test.each(Array.from({ length: seeds }, (_, seed) => seed + 1))
 
     async function onBoth(top: string, body: (sides: readonly Side[]) => Promise<void>): Promise<void> {
-      await using door = await DoorBed.open({ doors: ['zookeeper'] })
-      const sides = [new Side(real.addresses[0] as string), new Side(door.address('zookeeper'))]
+      await using endpoint = await EndpointFixture.open({ doors: ['zookeeper'] })
+      const sides = [new Side(real.addresses[0] as string), new Side(endpoint.address('zookeeper'))]
       try {
         await Promise.all(sides.map((side) => side.open(top)))
         await body(sides)

@@ -2,7 +2,7 @@ import ts from 'typescript-5'
 import type { PublicOptions } from './public-options.ts'
 import type { Value, ValueFlow } from './value-flow.ts'
 
-const stepsMax = 24
+const maxSteps = 24
 
 /** A command's description ties its `run` in the source to its name on the command line. */
 export function flagKey(description: string, field: string): string {
@@ -32,7 +32,7 @@ export class Origins {
 
   of(value: Value, trail: readonly ts.Node[] = []): string[] {
     const { node, path } = value
-    if (trail.includes(node) || trail.length > stepsMax || path.length > 3) return []
+    if (trail.includes(node) || trail.length > maxSteps || path.length > 3) return []
     // An earlier default has already filled it in.
     if (
       trail.length > 0 &&

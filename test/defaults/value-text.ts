@@ -4,7 +4,7 @@ import { isOperation, lastName, type Value, type ValueFlow } from './value-flow.
 /** Stands for a part that is known only at run time. Its name is left out, so that renaming it changes nothing. */
 export const unknown = '?'
 
-const depthMax = 16
+const maxDepth = 16
 const arithmetic: Readonly<Record<string, (a: number, b: number) => number>> = {
   '+': (a, b) => a + b,
   '-': (a, b) => a - b,
@@ -17,7 +17,7 @@ const arithmetic: Readonly<Record<string, (a: number, b: number) => number>> = {
 /** The value with its constants looked up and multiplied out: `5000`, or `min(64, ceil((? / 2)))`. */
 export function valueText(flow: ValueFlow, value: Value, depth = 0): string {
   const { node, path } = value
-  if (depth > depthMax || isVariable(node)) return unknown
+  if (depth > maxDepth || isVariable(node)) return unknown
   if (ts.isIdentifier(node) && ['undefined', 'Infinity'].includes(node.text)) return node.text
   if (ts.isIdentifier(node) && node.text === 'Number' && path[0]) return String(Reflect.get(Number, path[0]))
   const sources = flow.sources(value).map((each) => valueText(flow, each, depth + 1))

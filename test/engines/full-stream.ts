@@ -9,7 +9,7 @@ const txns = 60
 const keysOfTxn = 50
 const valueBytes = 16 * 1024
 /** What a client may have taken over for a consumer that does not read: what it holds by its own bound (16 MiB), one answer more, and what is on its way. */
-const unreadBytesMax = 28 * mebibyte
+const maxUnreadBytes = 28 * mebibyte
 const putsMax = 20_000
 
 /**
@@ -36,7 +36,7 @@ export async function expectUnreadWatchToBeBounded(
   await quiet(proxy)
   const taken = proxy.bytesToClients - before
   expect(taken).toBeGreaterThan(mebibyte)
-  expect(taken).toBeLessThan(unreadBytesMax * bytesOnTheWire)
+  expect(taken).toBeLessThan(maxUnreadBytes * bytesOnTheWire)
   await store.txn({ then: [{ op: 'put', key: `other/${prefix}`, value: new Uint8Array(1) }] })
   const seen: number[] = []
   const events = new Map<number, number>()

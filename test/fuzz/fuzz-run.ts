@@ -93,14 +93,14 @@ export class FuzzRun {
   }
 
   #nextInput(count: number): Buffer {
-    const { seeds, inputBytesMax } = this.#target
+    const { seeds, maxInputBytes } = this.#target
     if (count < seeds.length) return asBuffer(seeds[count] as Uint8Array)
     const corpus = this.#corpus
     // What is valid leads deepest: it is the parent as often as all the rest.
     const parentMax = this.#random.chance(0.5) ? seeds.length : corpus.length
     const parent = corpus[this.#random.integer(0, parentMax - 1)] as Uint8Array
     const other = corpus[this.#random.integer(0, corpus.length - 1)] as Uint8Array
-    return this.#mutator.mutate(parent, other, inputBytesMax)
+    return this.#mutator.mutate(parent, other, maxInputBytes)
   }
 
   /** `undefined` when all went well at once; a promise where the target has to wait, or where something is to be looked into. */

@@ -12,7 +12,7 @@ export interface FuzzTarget {
   readonly share: number
   /** Valid inputs, made by the real encoders. */
   readonly seeds: readonly Uint8Array[]
-  readonly inputBytesMax: number
+  readonly maxInputBytes: number
   /**
    * Hands the input to the code under test. Returns what became of it in a few words: an input with a new outcome joins the corpus. Throws
    * {@link PropertyViolation}, or whatever the code under test should not have thrown.
@@ -85,7 +85,7 @@ export function codecTarget<T>(options: CodecOptions<T>): FuzzTarget {
     return `accepted ${options.kindOf?.(value) ?? ''}`
   }
   const seeds = options.values.map((value) => options.encode(value))
-  return { name, area, share, seeds, inputBytesMax: 4_096, run }
+  return { name, area, share, seeds, maxInputBytes: 4_096, run }
 }
 
 /** Bytes are compared as bytes, whether they are a `Buffer` or a `Uint8Array`; the two zeros are one; a field that is `undefined` is not there. */
@@ -127,5 +127,5 @@ export function readerTarget({ name, area, seeds, read, codes }: ReaderOptions):
     })
     return `accepted ${Math.round(Math.log2(shown.length))}`
   }
-  return { name, area, share: 0.2, inputBytesMax: 2_048, seeds: seeds.map((seed) => Buffer.from(seed)), run }
+  return { name, area, share: 0.2, maxInputBytes: 2_048, seeds: seeds.map((seed) => Buffer.from(seed)), run }
 }

@@ -1,4 +1,4 @@
-const triesMax = 3_000
+const maxTries = 3_000
 
 /**
  * The smallest input found that still fails in the same way: parts are left out, halves first, and then bytes made zero, until nothing more can
@@ -17,7 +17,7 @@ export async function minimize(
 class Search {
   smallest: Buffer
   readonly #fails: (candidate: Buffer) => Promise<boolean>
-  #triesLeft = triesMax
+  #triesLeft = maxTries
 
   constructor(input: Buffer, fails: (candidate: Buffer) => Promise<boolean>) {
     this.smallest = Buffer.from(input)

@@ -22,8 +22,8 @@ const edges = [
   2 ** 53 - 1,
   2 ** 53,
 ]
-const changesMax = 4
-const depthMax = 12
+const maxChanges = 4
+const maxDepth = 12
 
 /** Makes new inputs of old ones. Knows MessagePack, lengths and counts; knows nothing of what they mean. */
 export class Mutator {
@@ -34,16 +34,16 @@ export class Mutator {
   }
 
   /** A changed copy of `parent`; `other` is another input, of which a part may be taken over. */
-  mutate(parent: Uint8Array, other: Uint8Array, bytesMax: number): Buffer {
+  mutate(parent: Uint8Array, other: Uint8Array, maxBytes: number): Buffer {
     const random = this.#random
     let bytes: Buffer = Buffer.from(parent)
     const structured = random.chance(0.3) ? this.#changeValue(bytes) : undefined
     if (structured !== undefined) bytes = structured
     if (structured === undefined || random.chance(0.2)) {
-      const count = random.chance(0.5) ? 1 : random.integer(1, changesMax)
+      const count = random.chance(0.5) ? 1 : random.integer(1, maxChanges)
       for (let changes = count; changes > 0; changes--) bytes = this.#change(bytes, other)
     }
-    return bytes.byteLength > bytesMax ? bytes.subarray(0, bytesMax) : bytes
+    return bytes.byteLength > maxBytes ? bytes.subarray(0, maxBytes) : bytes
   }
 
   #change(bytes: Buffer, other: Uint8Array): Buffer {
@@ -121,7 +121,7 @@ export class Mutator {
     try {
       const value: unknown = packr.unpack(bytes)
       if (!Array.isArray(value)) return undefined
-      return asBuffer(packr.pack(this.#changed(value, depthMax)))
+      return asBuffer(packr.pack(this.#changed(value, maxDepth)))
     } catch {
       return undefined
     }

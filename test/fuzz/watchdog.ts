@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs'
 import { isMainThread, Worker, workerData } from 'node:worker_threads'
 
-const inputBytesMax = 64 * 1024
+const maxInputBytes = 64 * 1024
 const hangMs = 10_000
 const headWords = 3
 
@@ -12,7 +12,7 @@ export class Watchdog {
   readonly #worker: Worker
 
   constructor() {
-    const shared = new SharedArrayBuffer(headWords * 4 + inputBytesMax)
+    const shared = new SharedArrayBuffer(headWords * 4 + maxInputBytes)
     this.#head = new Int32Array(shared, 0, headWords)
     this.#bytes = new Uint8Array(shared, headWords * 4)
     this.#worker = new Worker(new URL(import.meta.url), { workerData: { shared } })
@@ -20,7 +20,7 @@ export class Watchdog {
   }
 
   begin(input: Uint8Array): void {
-    const kept = input.byteLength > inputBytesMax ? input.subarray(0, inputBytesMax) : input
+    const kept = input.byteLength > maxInputBytes ? input.subarray(0, maxInputBytes) : input
     this.#bytes.set(kept)
     this.#head[1] = kept.byteLength
     this.#head[2] = 1

@@ -10,7 +10,7 @@ import { authMethods } from '../../src/compat/etcd/admin-messages.ts'
 import { WireClient as EtcdClient } from '../../src/compat/etcd/wire-client.test-support.ts'
 import { WireClient as ZooKeeperClient } from '../../src/compat/zookeeper/wire-client.test-support.ts'
 import { type HttpTestBed, openHttpTestBed } from '../../src/server/http/http-test-bed.test-support.ts'
-import { DoorBed, rootPassword } from '../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture, rootPassword } from '../../src/compat/endpoints/door-bed.test-support.ts'
 import { GatewayTestBed } from '../../src/blocks/gateway/gateway-test-bed.test-support.ts'
 import { hasOpenssl, testTls } from '../../src/world/certificates.test-support.ts'
 import { ask, besideConnections, bodyOf, dial, holding, httpGet } from './fixtures.test-support.ts'
@@ -187,7 +187,7 @@ const dns = table(node, [
 ])
 
 const etcdNode: Fixture<EtcdClient & { readonly address: string }> = async (use) => {
-  await using bed = await DoorBed.open({ doors: ['etcd'] })
+  await using bed = await EndpointFixture.open({ doors: ['etcd'] })
   const address = bed.address('etcd')
   using client = new EtcdClient(address)
   await use(Object.assign(client, { address }))
@@ -266,8 +266,8 @@ const etcd = table(etcdNode, [
   ),
 ])
 
-const securedNode: Fixture<DoorBed> = async (use) => {
-  await using bed = await DoorBed.open({
+const securedNode: Fixture<EndpointFixture> = async (use) => {
+  await using bed = await EndpointFixture.open({
     doors: ['etcd'],
     hasAccessControl: true,
     server: { http: '127.0.0.1:0' },
@@ -276,7 +276,7 @@ const securedNode: Fixture<DoorBed> = async (use) => {
 }
 
 /** Signs in, lets something happen, and then reads with the token. */
-async function useTokenAfter(bed: DoorBed, happen: () => unknown): Promise<void> {
+async function useTokenAfter(bed: EndpointFixture, happen: () => unknown): Promise<void> {
   using anonymous = new EtcdClient(bed.address('etcd'))
   const { token } = await anonymous.call(methods.authenticate, { name: 'root', password: rootPassword })
   await happen()
@@ -319,7 +319,7 @@ const access = table(securedNode, [
 ])
 
 const zooKeeperNode: Fixture<ZooKeeperClient> = async (use) => {
-  await using bed = await DoorBed.open({ doors: ['zookeeper'] })
+  await using bed = await EndpointFixture.open({ doors: ['zookeeper'] })
   await holding(bed.address('zookeeper'), 1, async (socket) => use(await ZooKeeperClient.open(socket)))
 }
 

@@ -296,7 +296,7 @@ export const actorMutations: readonly Mutation[] = [
   {
     name: 'actor-forgets-a-key-with-its-receipt',
     file: 'blocks/actors/receipts/kept-keys.ts',
-    find: 'keepMsOf(kind, request) <= actorLimits.timeoutMsMax && ',
+    find: 'keepMsOf(kind, request) <= actorLimits.maxTimeoutMs && ',
     replace: '',
     source: 'a workflow may repeat a step hours later',
     test: 'blocks/actors/kept-keys.test.ts',

@@ -52,7 +52,7 @@ export const convergentMutations: readonly Mutation[] = [
   {
     name: 'convergent-trusts-a-forged-session',
     file: 'protocols/convergent/calls.ts',
-    find: 'floor > this.#stampMax(request) ? 0 : floor',
+    find: 'floor > this.#maxStamp(request) ? 0 : floor',
     replace: 'floor',
     source: 'one cookie uses up all stamps of a shard',
     test: 'protocols/multi-primary/bayou-papers.test.ts',

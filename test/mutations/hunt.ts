@@ -29,7 +29,7 @@ interface Sweep {
 
 export interface HunterOptions {
   /** Of the simulator, for each mutant. */
-  readonly seedsMax: number
+  readonly maxSeeds: number
   /** At which the tests run. */
   readonly level: Level
 }
@@ -61,7 +61,7 @@ export class Hunter {
   async #bySimulator(mutation: Mutation): Promise<Catch> {
     const { folder } = this.#copy
     await this.#copy.withMutant(mutation, () => bundle(folder))
-    const { seeds, failed } = await simulate(folder, mutation, `1..${this.#options.seedsMax}`)
+    const { seeds, failed } = await simulate(folder, mutation, `1..${this.#options.maxSeeds}`)
     const [first] = failed
     if (first === undefined) return { seeds, failedTests: 0 }
     const without = await simulate(packageFolder, mutation, `${first.seed}..${first.seed}`)

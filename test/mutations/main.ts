@@ -49,11 +49,11 @@ function chosen(): readonly Mutation[] {
 }
 
 /** A hunt that gives no answer is reported and left out, and the others go on. */
-async function huntAll(all: readonly Mutation[], seedsMax: number, jobs: number): Promise<readonly Hunt[]> {
+async function huntAll(all: readonly Mutation[], maxSeeds: number, jobs: number): Promise<readonly Hunt[]> {
   const hunts: Hunt[] = []
   const rest = all.values()
   const work = async (): Promise<void> => {
-    const hunter = new Hunter(new SourceCopy(), { seedsMax, level: options.sample ? 'ci' : 'long' })
+    const hunter = new Hunter(new SourceCopy(), { maxSeeds, level: options.sample ? 'ci' : 'long' })
     for (const mutation of rest) {
       try {
         const each = await hunter.hunt(mutation)
@@ -70,11 +70,11 @@ async function huntAll(all: readonly Mutation[], seedsMax: number, jobs: number)
 }
 
 async function main(): Promise<number> {
-  const seedsMax = countFrom('seeds', options.seeds)
+  const maxSeeds = countFrom('seeds', options.seeds)
   const all = chosen()
-  const hunts = await huntAll(all, seedsMax, countFrom('jobs', options.jobs))
+  const hunts = await huntAll(all, maxSeeds, countFrom('jobs', options.jobs))
   const found = hunts.filter(isFound).length
-  const how = options.sample ? 'by the tests of CI' : `within ${seedsMax} seeds`
+  const how = options.sample ? 'by the tests of CI' : `within ${maxSeeds} seeds`
   process.stdout.write(`${found} of ${all.length} mistakes found ${how}\n`)
   return found === all.length ? 0 : 1
 }

@@ -281,8 +281,8 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'breaker-opened-by-one',
     file: 'blocks/resilience/cluster/breaker-agreement.ts',
-    find: 'export const quorumMin = 2',
-    replace: 'export const quorumMin = 1',
+    find: 'export const minQuorum = 2',
+    replace: 'export const minQuorum = 1',
     source: 'App-vNext/Polly#287: one bad node opens the breaker of all',
     expected: ['breaker-quorum'],
     recipe: 'resilience',

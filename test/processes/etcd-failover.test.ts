@@ -17,7 +17,7 @@ const ttl = 9 * slack
 const reach: Reach = { world }
 
 let cluster: NodeCluster
-let doors: string[]
+let endpoints: string[]
 let client: Etcd3
 /** A change, as `KEY@REVISION`. */
 const acknowledged: string[] = []
@@ -31,7 +31,7 @@ function runEtcdctl(...args: readonly string[]): Child {
   const patience = ['--dial-timeout', '60s', '--command-timeout', '60s']
   return Child.program('etcdctl', [
     '--endpoints',
-    doors.join(','),
+    endpoints.join(','),
     '--user',
     `root:${password}`,
     ...patience,
@@ -43,10 +43,10 @@ function runEtcdctl(...args: readonly string[]): Child {
 async function startCluster(): Promise<void> {
   const ports = await reservePorts(9)
   cluster = await NodeCluster.create(3, { reach, ports })
-  doors = ports.slice(6).map((port) => `127.0.0.1:${port}`)
+  endpoints = ports.slice(6).map((port) => `127.0.0.1:${port}`)
   for (const member of cluster.members) {
     member.servesHttp = false
-    member.args = ['--etcd', doors[member.id - 1] as string]
+    member.args = ['--etcd', endpoints[member.id - 1] as string]
     member.start()
   }
   await cluster.ready()
@@ -57,7 +57,7 @@ async function startCluster(): Promise<void> {
 }
 
 async function startClients(): Promise<void> {
-  client = new Etcd3({ hosts: doors, auth: { username: 'root', password } })
+  client = new Etcd3({ hosts: endpoints, auth: { username: 'root', password } })
   const watcher = await client.watch().prefix('w/').create()
   watcher.on('put', ({ key, mod_revision }) => watched.push(`${key.toString()}@${mod_revision}`))
   watcher.on('error', (error) => losses.push(error))
@@ -162,7 +162,7 @@ test('etcd3 keeps its lease and its lock', async () => {
 })
 
 test('the list of members has the door of one that is down', () => {
-  expect(membersWithoutLeader).toBe(doors.map((door) => `http://${door}`).join(' '))
+  expect(membersWithoutLeader).toBe(endpoints.map((endpoint) => `http://${endpoint}`).join(' '))
 })
 
 test('etcdctl sees every change too, keeps its lock, and hands it to the one that has waited', async ({

@@ -20,7 +20,7 @@ import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts
 afterEach(killAllChildren)
 afterAll(removeScratchFolders)
 
-type Doors = { readonly etcd: string; readonly zookeeper: string }
+type Endpoints = { readonly etcd: string; readonly zookeeper: string }
 type Pems = { readonly ca: Buffer; readonly cert?: Buffer; readonly key?: Buffer }
 
 function pemsOf({ caFile }: TestAuthority, own?: CertificateFiles): Pems {
@@ -32,7 +32,7 @@ function pemsOf({ caFile }: TestAuthority, own?: CertificateFiles): Pems {
 
 /** What comes of a write at the etcd door. */
 async function atEtcd(
-  { etcd }: Doors,
+  { etcd }: Endpoints,
   pems?: Pems,
   auth?: { username: string; password: string },
 ): Promise<string> {
@@ -50,7 +50,7 @@ async function atEtcd(
 
 /** The same at the ZooKeeper door. */
 async function atZooKeeper(
-  { zookeeper: address }: Doors,
+  { zookeeper: address }: Endpoints,
   tls?: Pems,
   auth?: { username: string; password: string },
 ): Promise<string> {
@@ -88,12 +88,12 @@ test.runIf(hasOpenssl)(
         ...['--etcd', '127.0.0.1:0', '--zookeeper', '127.0.0.1:0'],
       ],
     })
-    const doors = (await node.event({ event: 'listening' })) as Doors
+    const endpoints = (await node.event({ event: 'listening' })) as Endpoints
     await cluster.ready()
     const [ann, bob] = ['ann', 'bob'].map((name) => pemsOf(authority, authority.issue(name)))
-    expect(await atBoth(doors, ann)).toEqual(['served', 'served'])
-    expect(await atBoth(doors)).toEqual(['shut out', 'shut out'])
-    expect(await atBoth(doors, pemsOf(authority))).toEqual(['shut out', 'shut out'])
+    expect(await atBoth(endpoints, ann)).toEqual(['served', 'served'])
+    expect(await atBoth(endpoints)).toEqual(['shut out', 'shut out'])
+    expect(await atBoth(endpoints, pemsOf(authority))).toEqual(['shut out', 'shut out'])
 
     const operator = await NodeClient.open(reach.world, member.address, { timeoutMs: 60_000 })
     onTestFinished(() => operator.close())
@@ -102,12 +102,15 @@ test.runIf(hasOpenssl)(
     await operator.operate('access.user.add', { name: 'ann', roles: ['root'], allowsCertificate: true })
     await operator.operate('access.user.add', { name: 'bob', roles: [], allowsCertificate: true })
     await operator.operate('access.user.add', { name: 'carl', roles: ['root'], password: carl.password })
-    expect(await atBoth(doors, ann)).toEqual(['served', 'served'])
-    expect(await atBoth(doors, bob)).toEqual(['refused', 'refused'])
-    expect(await atBoth(doors, pemsOf(authority, own))).toEqual(['refused', 'refused'])
-    expect(await atBoth(doors, bob, carl)).toEqual(['served', 'served'])
-    expect(await atBoth(doors, pemsOf(authority), carl)).toEqual(['shut out', 'shut out'])
-    expect(await atBoth(doors, bob, { ...carl, password: 'not this one' })).toEqual(['refused', 'refused'])
+    expect(await atBoth(endpoints, ann)).toEqual(['served', 'served'])
+    expect(await atBoth(endpoints, bob)).toEqual(['refused', 'refused'])
+    expect(await atBoth(endpoints, pemsOf(authority, own))).toEqual(['refused', 'refused'])
+    expect(await atBoth(endpoints, bob, carl)).toEqual(['served', 'served'])
+    expect(await atBoth(endpoints, pemsOf(authority), carl)).toEqual(['shut out', 'shut out'])
+    expect(await atBoth(endpoints, bob, { ...carl, password: 'not this one' })).toEqual([
+      'refused',
+      'refused',
+    ])
     const audit = JSON.stringify(await operator.operate('audit.read'))
     for (const line of ['etcd.connect', 'zookeeper.connect', 'sign in', '"who":"bob"'])
       expect(audit).toContain(line)
@@ -127,10 +130,10 @@ test.each([
 
 test('up keeps the ports of its doors between runs, and the metrics count what they answer', async () => {
   const data = scratchFolder('doors-up')
-  const up = async (...flags: readonly string[]): Promise<[Child, Doors & { readonly http: string }]> => {
+  const up = async (...flags: readonly string[]): Promise<[Child, Endpoints & { readonly http: string }]> => {
     const child = Child.command(['up', '--nodes', '1', '--data', data, '--json', ...flags])
     onTestFinished(() => child.kill())
-    const { nodes } = (await child.event({ protocol: 'raft' })) as { nodes: [Doors & { http: string }] }
+    const { nodes } = (await child.event({ protocol: 'raft' })) as { nodes: [Endpoints & { http: string }] }
     return [child, nodes[0]]
   }
   const [etcd, zookeeper] = (await reservePorts(2)).map(String) as [string, string]

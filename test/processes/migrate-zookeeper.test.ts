@@ -37,14 +37,14 @@ test.skipIf(zooKeeperUnavailable() !== undefined)(
     const servers = await ZooKeeperServers.start({ members: 1 })
     onTestFinished(() => servers.stop())
     const address = servers.addresses[0] as string
-    const [own, http, door] = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`) as [
+    const [own, http, endpoint] = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`) as [
       string,
       string,
       string,
     ]
     const place = ['--id', '1', '--members', `1=${own}`, '--data', scratchFolder('from-zookeeper')]
-    Child.command(['node', ...place, '--http', http, '--zookeeper', door])
-    const next = await eventually('the door opens', () => ZooKeeperSession.open({ world, address: door }))
+    Child.command(['node', ...place, '--http', http, '--zookeeper', endpoint])
+    const next = await eventually('the door opens', () => ZooKeeperSession.open({ world, address: endpoint }))
     const migrate = (...flags: string[]): Child =>
       Child.command(['migrate', `zookeeper://${address}/app`, `althing://${own}`, ...flags])
     const says = (run: Child, text: RegExp) =>

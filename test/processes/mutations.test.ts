@@ -15,7 +15,7 @@ afterAll(async () => {
 })
 
 const copy = new SourceCopy()
-const hunter = new Hunter(copy, { seedsMax: 1, level: 'ci' })
+const hunter = new Hunter(copy, { maxSeeds: 1, level: 'ci' })
 
 /** Changes a text that nobody reads. */
 const harmless: Mutation = {

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { open } from 'althing'
 import { afterEach, describe, expect, test } from 'vitest'
-import { membersMin } from '../../src/cluster/node/cluster-protocol.ts'
+import { minMembers } from '../../src/cluster/node/cluster-protocol.ts'
 import { ensureMemberSecret } from '../../src/server/member-secret.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../src/protocols/consensus.ts'
 import { publicKeyOf } from '../../src/protocols/member-keys.ts'
@@ -75,7 +75,7 @@ test('on pbft, every job has its effect once while workers and leaders are kille
 })
 
 async function found(protocol: ConsensusProtocol): Promise<NodeCluster> {
-  const cluster = await NodeCluster.create(Math.max(3, membersMin(protocol)))
+  const cluster = await NodeCluster.create(Math.max(3, minMembers(protocol)))
   const keys = protocolCapabilities[protocol].toleratesLiars
     ? cluster.members.map(makeKey).join(',')
     : undefined

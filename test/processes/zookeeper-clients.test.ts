@@ -35,11 +35,11 @@ describe.skipIf(unavailable !== undefined)("ZooKeeper's own clients", () => {
 
   beforeAll(async () => {
     const ports = await reservePorts(9)
-    const doors = ports.slice(6).map((port) => `127.0.0.1:${port}`)
+    const endpoints = ports.slice(6).map((port) => `127.0.0.1:${port}`)
     cluster = await NodeCluster.create(3, { ports })
-    servers = doors.join(',')
+    servers = endpoints.join(',')
     for (const [index, member] of cluster.members.entries()) {
-      member.args = ['--zookeeper', doors[index] as string]
+      member.args = ['--zookeeper', endpoints[index] as string]
       member.servesHttp = false
       member.start()
     }

@@ -8,7 +8,7 @@ import type { SqlDatabase } from '../../src/blocks/workflows/sql/sql-database.ts
 import { SqlTable } from '../../src/blocks/workflows/sql/sql-table.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import { judgeFailure } from '../../src/core/retries/judge-failure.ts'
-import { reject, retryAfter, wishOf } from '../../src/core/retries/retry-errors.ts'
+import { reject, retryAfter, retryHintOf } from '../../src/core/retries/retry-errors.ts'
 import { storedError } from '../../src/core/retries/stored-error.ts'
 import {
   askedMs,
@@ -210,7 +210,7 @@ test('a stored error keeps the code of a refused connection, and no credentials'
 
 test('retryAfter takes headers as a plain object', () => {
   const { headers } = failureOf('stripe', 429).value as { headers: Record<string, string> }
-  expect(wishOf(retryAfter(headers)).delayMs).toBe(askedMs)
+  expect(retryHintOf(retryAfter(headers)).delayMs).toBe(askedMs)
   expect(() => retryAfter({ minutes: 5 })).toThrow('delay')
 })
 

@@ -14,13 +14,13 @@ export interface Fault {
 
 const always = (): boolean => true
 const sizeMin = 3
-const sizeMax = 5
+const maxSize = 5
 const lowBytes = 100 * 1024 * 1024
 
 export const nodeFaults: readonly Fault[] = [
   { kind: 'kill leader', weight: 4, isPossible: always, run: killLeader },
   { kind: 'kill follower', weight: 3, isPossible: always, run: killFollower },
-  { kind: 'kill two', weight: 1, isPossible: ({ members }) => members.length === sizeMax, run: killTwo },
+  { kind: 'kill two', weight: 1, isPossible: ({ members }) => members.length === maxSize, run: killTwo },
   { kind: 'pause', weight: 3, isPossible: always, run: pauseOne },
   { kind: 'cut off', weight: 3, isPossible: always, run: cutOff },
   { kind: 'transfer', weight: 1, isPossible: always, run: transfer },
@@ -31,7 +31,7 @@ export const nodeFaults: readonly Fault[] = [
     isPossible: ({ onSmallDisk, members }) => onSmallDisk !== undefined && members.includes(onSmallDisk),
     run: fillDisk,
   },
-  { kind: 'add member', weight: 4, isPossible: ({ members }) => members.length < sizeMax, run: add },
+  { kind: 'add member', weight: 4, isPossible: ({ members }) => members.length < maxSize, run: add },
   { kind: 'remove member', weight: 2, isPossible: ({ members }) => members.length > sizeMin, run: remove },
   { kind: 'replace member', weight: 2, isPossible: always, run: replace },
 ]

@@ -5,9 +5,9 @@ import type { Fault } from './faults.ts'
 import type { Judge } from './judge.ts'
 import { Workload } from './workload.ts'
 
-const groupsMax = 3
+const maxGroups = 3
 const clientsPerGroup = 2
-const restMsMax = 120
+const maxRestMs = 120
 
 /** The groups that come and go beside the cluster's own store, each with clients of its own while it is there. */
 export class SoakGroups {
@@ -30,7 +30,7 @@ export class SoakGroups {
       {
         kind: 'create group',
         weight: 2,
-        isPossible: () => this.#living.size < groupsMax,
+        isPossible: () => this.#living.size < maxGroups,
         run: (field) => this.#create(field),
       },
       {
@@ -65,7 +65,7 @@ export class SoakGroups {
       random: random.fork(name),
       tally,
       judge: this.#judge,
-      restMsMax,
+      maxRestMs,
     })
     await workload.start()
     this.#living.set(name, workload)

@@ -26,7 +26,7 @@ export interface MemoryCourse {
 /** Flat is a node whose median in the last fifth of the time is at most so many times that in the third fifth. */
 export const flatGrowthMax = 1.15
 /** A fifth in which a node was seen less often than this tells nothing of it. */
-const samplesMin = 12
+const minSamples = 12
 /** Memory "at 10 %" is the median of what was seen within this share of the time around it. */
 const aroundShare = 0.03
 
@@ -40,8 +40,8 @@ function courseOf(node: number, all: readonly MemorySample[], totalMs: number): 
   const own = all.filter((sample) => sample.node === node)
   const third = within(own, totalMs, 0.4, 0.6)
   const last = within(own, totalMs, 0.8, 1)
-  const thirdFifthBytes = third.length < samplesMin ? undefined : median(third.map(resident))
-  const lastFifthBytes = last.length < samplesMin ? undefined : median(last.map(resident))
+  const thirdFifthBytes = third.length < minSamples ? undefined : median(third.map(resident))
+  const lastFifthBytes = last.length < minSamples ? undefined : median(last.map(resident))
   const growth =
     thirdFifthBytes === undefined || lastFifthBytes === undefined
       ? undefined

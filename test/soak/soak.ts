@@ -27,7 +27,7 @@ export interface SoakOptions {
 
 const foundingMembers = 3
 const clients = 6
-const restMsMax = 60
+const maxRestMs = 60
 const windowMs = 15_000
 const sampleEveryMs = 5_000
 /** Of the time, the share that the previous release has the cluster to itself, in milliseconds at most. */
@@ -35,7 +35,7 @@ const oldShare = 0.04
 const oldMsMax = 30_000
 const calmMsMax = 2_000
 /** Beyond so many the rest would tell nothing new. */
-const problemsMax = 20
+const maxProblems = 20
 
 /** One run. Whatever it finds is in the report; it rejects only when it could not be made at all. */
 export class Soak {
@@ -116,7 +116,7 @@ export class Soak {
       random: this.#random.fork('clients'),
       tally: this.#tally,
       judge: this.#judge,
-      restMsMax,
+      maxRestMs,
     })
   }
 
@@ -151,7 +151,7 @@ export class Soak {
       ...this.#groups.faults,
       ...(field.smallDisk === undefined ? [quotaFault] : []),
     ]
-    while (this.#elapsedMs < this.#options.minutes * 60_000 && this.#tally.problems.length < problemsMax) {
+    while (this.#elapsedMs < this.#options.minutes * 60_000 && this.#tally.problems.length < maxProblems) {
       await pause(field.random.integer(0, calmMsMax))
       const fault = drawn(field, all)
       try {

@@ -18,7 +18,7 @@ export interface WorkloadOptions {
   readonly tally: Tally
   readonly judge: Judge
   /** Longest rest of a client between two acts. */
-  readonly restMsMax: number
+  readonly maxRestMs: number
 }
 
 /** Own keys of each client: always the same, so that the store does not grow. */
@@ -83,7 +83,7 @@ export class Workload {
   }
 
   async #run(althing: Althing, name: string): Promise<void> {
-    const { random, restMsMax } = this.#options
+    const { random, maxRestMs } = this.#options
     const store = new TypedStore(althing.raw).as(textCodec)
     let recorded: { readonly of: Window; readonly client: RecordedClient } | undefined
     const actor = new Actor({ ...this.#options, name, store, raw: althing.raw, ledger: this.#ledger })
@@ -92,7 +92,7 @@ export class Workload {
         if (recorded?.of !== window) recorded = { of: window, client: window.history.client(name) }
         await actor.act(window, recorded.client)
       })
-      await pause(random.integer(0, restMsMax))
+      await pause(random.integer(0, maxRestMs))
     }
     await althing.close()
   }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Post } from '../src/app/agents/records.ts'
-import { postsMax, shortList, Timeline, turnsMax } from './timeline.js'
+import { postsMax, shortList, Timeline, maxTurns } from './timeline.js'
 
 const post = (number: number): Post => ({
   id: `ada/${number}`,
@@ -54,10 +54,10 @@ test('a step shows one post: each in turn while they are few, and only the newes
   expect(numbers(timeline.shown)).toEqual(numbers(posts(1, 12)))
   timeline.add(posts(13, 60))
   timeline.step()
-  expect(numbers(timeline.shown).slice(0, 2)).toEqual([60 - turnsMax + 1, 12])
+  expect(numbers(timeline.shown).slice(0, 2)).toEqual([60 - maxTurns + 1, 12])
   // Another worker sends the skipped ones again.
   timeline.add(posts(13, 60))
-  expect(timeline.waiting).toHaveLength(turnsMax - 1)
+  expect(timeline.waiting).toHaveLength(maxTurns - 1)
 })
 
 test("a person's post is not skipped, and one's own is shown once", () => {

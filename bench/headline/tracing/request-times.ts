@@ -29,7 +29,7 @@ interface TimedRequest {
 const slowMs = 100
 const sampleEveryMs = 100
 /** Of requests and of samples; the oldest leave. */
-const rememberedMax = 10_000
+const maxRemembered = 10_000
 
 /** Counts the requests that began in the window, as a report of traces does. */
 export function figuresOf(requests: readonly TimedRequest[], { sinceMs, untilMs }: Window): PlainFigures {
@@ -68,5 +68,5 @@ export class RequestTimes {
 }
 
 function remember<T>(all: T[], item: T): void {
-  if (all.push(item) > rememberedMax) all.shift()
+  if (all.push(item) > maxRemembered) all.shift()
 }

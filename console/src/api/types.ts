@@ -29,7 +29,7 @@ export type {
 export type { Explanation, Wait, WaitKind } from '../../../src/blocks/telemetry/analysis/bottleneck.ts'
 export type { LogLine } from '../../../src/blocks/telemetry/logs/log-line.ts'
 export type { RouteReport, ServiceLink } from '../../../src/blocks/telemetry/analysis/routes.ts'
-export type { FigureTotal } from '../../../src/blocks/telemetry/figures/figure-totals.ts'
+export type { CounterTotal } from '../../../src/blocks/telemetry/figures/figure-totals.ts'
 export type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
 export type { TraceSummary } from '../../../src/blocks/telemetry/server/traces/trace-summary.ts'
 export type { PolicySummary } from '../../../src/blocks/resilience/cluster/policy-overview.ts'

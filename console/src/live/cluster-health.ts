@@ -23,7 +23,7 @@ export interface ClusterHealth {
 }
 
 /** More entries than this behind the leader is worth a word. Under load a healthy follower is some hundred behind at any moment. */
-const lagEntriesMax = 2_000
+const maxLagEntries = 2_000
 
 export function clusterHealth(cluster: ClusterReply, isSupervised: boolean): ClusterHealth {
   const { members } = cluster
@@ -144,7 +144,7 @@ function problemOf(member: ClusterMember, cluster: ClusterReply, isSupervised: b
     return { member: id, level: 'warn', what: { key }, toDo, ...detail }
   }
   const lag = lagOf(member, cluster) ?? 0
-  if (lag <= lagEntriesMax) return undefined
+  if (lag <= maxLagEntries) return undefined
   return {
     member: id,
     level: 'warn',

@@ -9,12 +9,12 @@ export interface LogEntry {
   readonly phrase: Phrase
 }
 
-const entriesMax = 200
+const maxEntries = 200
 
 /** Newest first. */
 export const eventLog = signal<readonly LogEntry[]>([])
 
 export function record(kind: LogEntry['kind'], phrase: Phrase): void {
   const id = (eventLog.value[0]?.id ?? 0) + 1
-  eventLog.value = [{ id, atMs: Date.now(), kind, phrase }, ...eventLog.value].slice(0, entriesMax)
+  eventLog.value = [{ id, atMs: Date.now(), kind, phrase }, ...eventLog.value].slice(0, maxEntries)
 }

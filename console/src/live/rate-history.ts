@@ -7,7 +7,7 @@ export type FigureName = Exclude<keyof Figures, 'atMs'>
 export const windowSeconds = 300
 
 /** More than a node keeps. */
-const figuresMax = 600
+const maxCounters = 600
 
 /** Longer than this between two looks is a gap: a node looks every five seconds while no page is open. */
 const gapMs = 12_000
@@ -19,7 +19,7 @@ export function joinFigures(known: readonly Figures[], more: readonly Figures[])
   const byTime = new Map([...known, ...more].map((each) => [each.atMs, each]))
   const sorted = [...byTime.values()].toSorted((a, b) => a.atMs - b.atMs)
   const firstMs = (sorted.at(-1)?.atMs ?? 0) - windowSeconds * 1_000
-  return sorted.filter(({ atMs }) => atMs >= firstMs).slice(-figuresMax)
+  return sorted.filter(({ atMs }) => atMs >= firstMs).slice(-maxCounters)
 }
 
 /** One value for each moment: a gauge as it was, a counter as its rate per second since the moment before. `null` where that is not known. */

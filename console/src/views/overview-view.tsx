@@ -3,7 +3,7 @@ import { RateChart } from '../parts/rate-chart.tsx'
 import { formatCount } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
 import { OverloadNotice } from './alerts/overload-notice.tsx'
-import { DoorsTable } from './members/doors-table.tsx'
+import { EndpointsTable } from './members/doors-table.tsx'
 import { MembersTable } from './members/members-table.tsx'
 import { WorkFindings } from './health-view.tsx'
 import { Verdict } from './verdict.tsx'
@@ -20,7 +20,7 @@ export function OverviewView() {
       <WorkFindings />
       {selfStatus.value?.leader ? <WorkPanel /> : null}
       <MembersTable cluster={now.cluster} />
-      <DoorsTable cluster={now.cluster} />
+      <EndpointsTable cluster={now.cluster} />
       <div class="columns-3">
         <RateChart
           title={t('chart.work')}

@@ -163,14 +163,14 @@ describe('waiting', () => {
       const calls = [
         counters.call('a', 'run'),
         failureOf(counters.call('a', 'add', 0.5, { signal: abort.signal })),
-        ...idsOf(actorLimits.mailboxMax - 1).map(() => counters.call('a', 'add', 1)),
+        ...idsOf(actorLimits.maxMailbox - 1).map(() => counters.call('a', 'add', 1)),
       ]
       await expect(counters.call('a', 'get')).rejects.toMatchObject({ code: 'overloaded', outcome: 'none' })
       expect(await counters.call('b', 'get')).toBe(0)
       abort.abort()
       gate.resolve()
       expect((await Promise.all(calls))[1]).toMatchObject({ code: 'aborted' })
-      expect(await counters.call('a', 'get')).toBe(actorLimits.mailboxMax - 1)
+      expect(await counters.call('a', 'get')).toBe(actorLimits.maxMailbox - 1)
     })
   })
 

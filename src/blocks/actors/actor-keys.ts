@@ -102,7 +102,7 @@ export interface OwnerRecord {
   readonly instance?: string | undefined
 }
 
-export interface FiguresRecord {
+export interface HostMetricsRecord {
   readonly awake: number
 }
 

@@ -28,9 +28,9 @@ export type AnyOptions = ActorsOptions<AnyState, unknown, ActorContextMethods<An
 }
 type AnyMethod = AnyOptions['methods'][string]
 
-const partsMax = 32
-const partitionsMax = 1_024
-const depthMax = 200
+const maxParts = 32
+const maxPartitions = 1_024
+const maxDepth = 200
 const optionNames = [
   ...[
     'state',
@@ -94,7 +94,7 @@ export class ActorKind {
       throw invalidArgument('prefix', prefix, "outside of '/althing/'")
     this.prefix = prefix
     this.partitions =
-      partitions === undefined ? undefined : wholeNumber('partitions', partitions, 1, partitionsMax)
+      partitions === undefined ? undefined : wholeNumber('partitions', partitions, 1, maxPartitions)
     this.parts = new Map(partNames(state).map((part) => [part, byteStringFromText(`${prefix}${part}/`)]))
     this.watched = namesAmong('watched', options.watched, this.parts, 'state fields')
     this.stated = statedOptions(options)
@@ -248,8 +248,8 @@ export function frozenJson<T>(field: string, value: T, depth = 0): T {
     )
   }
   if (value === null || Object.isFrozen(value)) return value
-  if (depth > depthMax)
-    throw invalidArgument(field, 'circular or too deep', `JSON of at most ${depthMax} levels`)
+  if (depth > maxDepth)
+    throw invalidArgument(field, 'circular or too deep', `JSON of at most ${maxDepth} levels`)
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++)
       if (frozenJson(`${field}[${i}]`, value[i], depth + 1) === undefined)
@@ -290,8 +290,8 @@ function partNames(state: unknown): string[] {
   if (!isRecord(state))
     throw invalidArgument('state', state, 'an object with the initial value of each field')
   const parts = Object.keys(state)
-  if (parts.length > partsMax)
-    throw invalidArgument('the number of parts', parts.length, `at most ${partsMax} state fields`)
+  if (parts.length > maxParts)
+    throw invalidArgument('the number of parts', parts.length, `at most ${maxParts} state fields`)
   for (const part of parts)
     if (checkedName('a part', part).includes('/') || part === '__proto__')
       throw invalidArgument('a part', part, "a state field name without '/', other than __proto__")

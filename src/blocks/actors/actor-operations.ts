@@ -9,7 +9,7 @@ import { readKnownKind, readOverview } from './actor-overview.ts'
 import type { ActorHomeOverview, ActorHostOverview, ActorKindOverview } from './actor-types.ts'
 import { listDeadLetters, resolveDeadLetter, resolveDeadLetters } from './dead-letters.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
-import { readActor, readEntries, readWork, requestDestroy, tellsReadMax } from './stored-actor.ts'
+import { readActor, readEntries, readWork, requestDestroy, maxTellsRead } from './stored-actor.ts'
 import { mainHome } from './homes/home-map.ts'
 import { counted } from '../../core/base/counted.ts'
 
@@ -65,7 +65,7 @@ export const storedActor = z
     partition: whole,
     host: host.pick({ id: true, program: true, address: true }).extend({ token: whole }).nullable(),
     tells: whole.describe(
-      `undelivered messages for this actor, among the next ${tellsReadMax} in its partition`,
+      `undelivered messages for this actor, among the next ${maxTellsRead} in its partition`,
     ),
     parts: z.array(
       z.object({
@@ -115,15 +115,15 @@ const page = {
   after: text(400).optional().describe('the last id of the previous page'),
   limit: wholeFrom(1, 1_000).default(100).describe('the maximum number of results'),
 }
-const { read, change } = operationsOn((desk) => desk)
+const { read, change } = operationsOn((context) => context)
 
 const onDeadLetter = (action: 'replay' | 'drop', summary: string, done: string) =>
   change({
     summary,
     input: { name, id: text(400).describe('the id of the dead letter') },
     answer: z.object({ id: z.string() }),
-    run: (desk, { name, id }, { signal, timeoutMs }) =>
-      resolveDeadLetter(desk, name, id, action, { signal, timeoutMs }).then(() => ({ id })),
+    run: (context, { name, id }, { signal, timeoutMs }) =>
+      resolveDeadLetter(context, name, id, action, { signal, timeoutMs }).then(() => ({ id })),
     show: ({ id }) => `${done} ${id}\n`,
   })
 
@@ -147,7 +147,7 @@ const onDeadLetters = (action: 'replay' | 'drop', summary: string, done: string)
         .optional()
         .describe('for a dry run: what the matching letters are addressed to'),
     }),
-    run: (desk, selection, call) => resolveDeadLetters(desk, selection, action, call),
+    run: (context, selection, call) => resolveDeadLetters(context, selection, action, call),
     show: ({ ids, isAll, targets = [] }, { dryRun }) =>
       `${dryRun === true ? `would ${action}` : done} ${counted(ids.length, 'dead letter')}${isAll ? '' : '; there are more (see --limit)'}\n` +
       targets.map(({ type, target, count }) => `  ${type} ${target}: ${count}\n`).join(''),
@@ -162,7 +162,7 @@ export const operations = {
   list: read({
     summary: 'list the actor types with their hosts, loaded actors and undelivered messages',
     answer: z.array(kind),
-    run: (desk, _, call) => readOverview(desk, call),
+    run: (context, _, call) => readOverview(context, call),
     show: (kinds) =>
       kinds.length === 0
         ? 'there are no actors\n'
@@ -184,7 +184,7 @@ export const operations = {
     summary: 'list the hosts of an actor type with their partitions and loaded actors',
     input: { name },
     answer: z.array(host),
-    run: async (desk, { name }, call) => (await readKnownKind(desk, name, call)).hosts,
+    run: async (context, { name }, call) => (await readKnownKind(context, name, call)).hosts,
     show: (hosts) =>
       hosts.length === 0
         ? 'no process hosts these actors, so calls wait; call host() in at least one\n'
@@ -223,7 +223,7 @@ export const operations = {
     summary: 'show where an actor lives and what it has stored, without waking it',
     input: { name, id },
     answer: storedActor,
-    run: (desk, { name, id }, call) => readActor(desk, name, id, call),
+    run: (context, { name, id }, call) => readActor(context, name, id, call),
     show: ({ partition, host, tells, parts, collections, timers }) =>
       `${formatTable([
         ['partition', String(partition)],
@@ -241,9 +241,9 @@ export const operations = {
     summary: 'list the ids of actors that have stored data, without waking them',
     input: { name, ...page },
     answer: z.array(z.string()),
-    run: (desk, { name, ...page }, { signal, timeoutMs }) =>
-      readLayout(desk.store, name, { signal, timeoutMs }).then(() =>
-        listActors(desk, name, { ...page, signal, timeoutMs }),
+    run: (context, { name, ...page }, { signal, timeoutMs }) =>
+      readLayout(context.store, name, { signal, timeoutMs }).then(() =>
+        listActors(context, name, { ...page, signal, timeoutMs }),
       ),
     show: (ids) => (ids.length === 0 ? 'no actors match\n' : `${ids.join('\n')}\n`),
   }),
@@ -254,7 +254,7 @@ export const operations = {
       limit: wholeFrom(1, 1_000).default(20).describe('the maximum number of results'),
     },
     answer: z.array(z.object({ name: z.string(), id: z.string() })),
-    run: (desk, { prefix, limit }, call) => findActors(desk, { prefix, limit }, call),
+    run: (context, { prefix, limit }, call) => findActors(context, { prefix, limit }, call),
     show: (found) =>
       found.length === 0
         ? 'no actors match\n'
@@ -309,7 +309,7 @@ export const operations = {
           'false if the actor has not been destroyed yet; the request is stored, and runs once a host is available',
         ),
     }),
-    run: async (desk, { name, id }, call) => ({ isDone: await requestDestroy(desk, name, id, call) }),
+    run: async (context, { name, id }, call) => ({ isDone: await requestDestroy(context, name, id, call) }),
     show: ({ isDone }, { id }) =>
       isDone ? `destroyed ${id}\n` : `${id} will be destroyed as soon as a host handles the request\n`,
   }),
@@ -318,9 +318,9 @@ export const operations = {
       'list the dead letters: actor messages, timers, and outgoing jobs and workflow starts whose attempts have all failed',
     input: { name, ...page },
     answer: z.array(deadLetter),
-    run: (desk, { name, ...page }, { signal, timeoutMs }) =>
-      readLayout(desk.store, name, { signal, timeoutMs }).then(() =>
-        listDeadLetters(desk, name, { ...page, signal, timeoutMs }),
+    run: (context, { name, ...page }, { signal, timeoutMs }) =>
+      readLayout(context.store, name, { signal, timeoutMs }).then(() =>
+        listDeadLetters(context, name, { ...page, signal, timeoutMs }),
       ),
     show: (letters) =>
       letters.length === 0

@@ -6,7 +6,7 @@ import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
-import { actorsPrefix, type Family, type FiguresRecord } from './actor-keys.ts'
+import { actorsPrefix, type Family, type HostMetricsRecord } from './actor-keys.ts'
 import { findLayout, type Layout, readLayout } from './actor-listing.ts'
 import type { ActorHomeOverview, ActorKindOverview } from './actor-types.ts'
 import { viewOf } from './directory.ts'
@@ -57,7 +57,7 @@ async function readKind(
 ): Promise<ActorKindOverview> {
   const { store } = access
   const { keys, partitions, prefix } = layout
-  const [live, figures, homes] = await Promise.all([
+  const [live, metrics, homes] = await Promise.all([
     readWholeRange(store, prefixRange(keys.live), call),
     readWholeRange(store, prefixRange(keys.figures), call),
     layout.homes && Promise.all(layout.homes.names.map((home) => readHome(access, layout, home, call))),
@@ -66,7 +66,7 @@ async function readKind(
   const total = (field: keyof Backlog): number => backlogs.reduce((sum, each) => sum + each[field], 0)
   const view = viewOf(keys, partitions, live.kvs)
   const awake = new Map(
-    figures.kvs.map(({ key, value }) => [key, objectFromBytes<FiguresRecord>(value)?.awake]),
+    metrics.kvs.map(({ key, value }) => [key, objectFromBytes<HostMetricsRecord>(value)?.awake]),
   )
   const hosts = view.hosts.map(({ id, program, address, tlsAddress }) => ({
     id,

@@ -63,19 +63,19 @@ export interface Request {
 
 export const actorLimits = {
   /** A repeat must arrive while the receipt of the first attempt exists. */
-  timeoutMsMax: 60_000,
+  maxTimeoutMs: 60_000,
   /** A host hangs up on a caller that was silent for so long, so no request is older than this. */
-  silenceMsMax: 10_000,
+  maxSilenceMs: 10_000,
   receiptMs: 75_000,
   /** How long an actor waits for a cancelled method that ignores its signal. */
   unwindMs: 5_000,
   /** Unanswered calls of one caller, and of one host. */
   callsMax: 100_000,
   /** Calls that wait for one actor. */
-  mailboxMax: 10_000,
+  maxMailbox: 10_000,
   /** The keys that one call writes. */
   keysMax: 20_000,
-  unstoredBytesMax: 64 * 1024 * 1024,
+  maxUnstoredBytes: 64 * 1024 * 1024,
 } as const
 
 /** Methods that every actor has. Users' names cannot contain control characters. */

@@ -24,7 +24,7 @@ export const actors = {
     },
   },
   starts: { actors: (): Promise<object> => import('./delivery/starts.ts') },
-  desk: { homeTools: (): ServerModule => import('./server/home-tools.ts') },
+  operationContext: { homeTools: (): ServerModule => import('./server/home-tools.ts') },
   operations: { actors: () => import('./actor-operations.ts') },
   commandGroups: {
     actors: {

@@ -1,7 +1,7 @@
 import type { BackoffRange } from '../../core/base/backoff.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { wishFor } from '../../core/retries/judge-failure.ts'
+import { retryHintFor } from '../../core/retries/judge-failure.ts'
 import { refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { decideRetry, firstFailureHint, type RetryDecision } from '../../core/retries/retry-policy.ts'
 import { actorDefaults, defaultBackoff, type StatedOptions } from './stated-options.ts'
@@ -40,7 +40,7 @@ export class RetryPolicy {
     const isTimeout = isAlthingError(error, 'timeout') && error.details?.['methodTimeoutMs'] !== undefined
     const attempts = Math.min(this.#attempts, maxAttempts, isTimeout ? maxTimeouts : Infinity)
     const wait = refusalWait(world, refusalIn(error), { maxAttempts: attempts, refusedSinceMs })
-    const decision = decideRetry({ attempts, backoff: this.#backoff }, earlier, wait ?? wishFor(error))
+    const decision = decideRetry({ attempts, backoff: this.#backoff }, earlier, wait ?? retryHintFor(error))
     return {
       ...decision,
       ...(decision.delayMs !== undefined && firstFailureHint(decision.attempts)),

@@ -11,7 +11,7 @@ import {
   sleep,
 } from '../../core/block/test-bed.test-support.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { Desk } from '../../core/block/operation.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
 import { reject, retryAfter } from '../queues/job-errors.ts'
 import { ActorService } from './actor-service.ts'
 import {
@@ -255,7 +255,7 @@ describe('destroying an actor', () => {
         await counters.tell(id, 'run')
         await sleep(app.world, 3 * index)
         if (index % 2 === 0) await counters.destroy(id)
-        else await requestDestroy(app as unknown as Desk, 'counters', id, {})
+        else await requestDestroy(app as unknown as OperationContext, 'counters', id, {})
       }
       await sleep(app.world, 3_000)
       expect(await counters.list()).toEqual([])
@@ -291,7 +291,7 @@ describe('destroying an actor', () => {
     await simulate(async (app) => {
       const counters = openCounters(app)
       await counters.tell('a', 'note', 'before')
-      await requestDestroy(app as unknown as Desk, 'counters', 'a', {})
+      await requestDestroy(app as unknown as OperationContext, 'counters', 'a', {})
       await counters.tell('a', 'note', 'after')
       await counters.host()
       await sleep(app.world, 5_000)

@@ -3,7 +3,7 @@ import { ifError } from '../../core/contracts/errors.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import { byteStringFromText, prefixRange, textFromByteString, textFromBytes } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import type { Described, Desk } from '../../core/block/operation.ts'
+import type { Described, OperationContext } from '../../core/block/operation.ts'
 import type { CallOptions, RangeRequest, Store } from '../../core/contracts/store.ts'
 import { checkedName, randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -20,7 +20,7 @@ import { workEntries, type WorkEntry } from './methods/owned-work.ts'
 /** One actor as the store has it. */
 export type StoredActor = Described<typeof storedActor>
 
-export const tellsReadMax = 1_000
+export const maxTellsRead = 1_000
 
 /** Asks no host, so it wakes nothing and works while all hosts are down. Rejects with `not-found` for an unknown kind. */
 export async function readActor(
@@ -53,7 +53,7 @@ async function readFrom(
     collections,
   ] = await Promise.all([
     readWholeRange(directory, prefixRange(keys.live), call),
-    store.range({ ...prefixRange(keys.of('mail', partition)), limit: tellsReadMax, skipCount: true }, call),
+    store.range({ ...prefixRange(keys.of('mail', partition)), limit: maxTellsRead, skipCount: true }, call),
     store.range({ key: keys.of('timers', partition, id) }, call),
     readCollections(store, keys.data(partition, id), call),
   ])
@@ -186,15 +186,15 @@ export async function readWork(access: HomeAccess, page: ActorPage, call: CallOp
 
 /** Goes through the store, so it needs the permission to write, but no route to the host. False if no host has acted yet. */
 export async function requestDestroy(
-  desk: Desk,
+  context: OperationContext,
   name: string,
   id: string,
   call: CallOptions,
 ): Promise<boolean> {
   checkedName('id', id)
-  const { store, world } = desk
+  const { store, world } = context
   const { keys, partitions, homes } = await readLayout(store, name, call)
-  const locator = new Locator(desk, keys, homes)
+  const locator = new Locator(context, keys, homes)
   const partition = partitionOf(id, partitions)
   const from = randomId(world)
   const key = keys.of('mail', partition, `${sortable(Math.floor(world.clock.wallMs()))}.${from}`)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../core/block/test-bed.test-support.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import { reject, retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
+import { reject, retryAfter, retryHintOf } from '../../core/retries/retry-errors.ts'
 import { openCounters, spawnHost } from './actors.test-support.ts'
 import { errorOfWire } from './wire.ts'
 
@@ -13,7 +13,7 @@ test.each([
 ])('a remote caller gets the same retry instruction as a local one: %s', (error) =>
   simulate(async (app, bed) => {
     await spawnHost(bed, 'host', { hooks: { run: () => Promise.reject(error) } })
-    expect(await openCounters(app).call('seat', 'run', '').catch(wishOf)).toEqual(wishOf(error))
+    expect(await openCounters(app).call('seat', 'run', '').catch(retryHintOf)).toEqual(retryHintOf(error))
   }),
 )
 
@@ -22,5 +22,8 @@ test('stored errors are read with and without a retry instruction', () => {
     '{"name":"Error","message":"taken","fields":{}}',
     '{"name":"Error","message":"taken","fields":{},"wish":{"reason":"rejected"}}',
   ]
-  expect(stored.map((text) => wishOf(errorOfWire(JSON.parse(text))))).toEqual([{}, { reason: 'rejected' }])
+  expect(stored.map((text) => retryHintOf(errorOfWire(JSON.parse(text))))).toEqual([
+    {},
+    { reason: 'rejected' },
+  ])
 })

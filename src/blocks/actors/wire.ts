@@ -8,7 +8,7 @@ import { maxJsonBytes, parseExactJson } from '../../core/base/exact-json.ts'
 import { snapshot } from '../../core/base/snapshot.ts'
 import { errorFromJson, type ErrorJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { resultJson, valueJson, valueDialects } from '../../core/contracts/values.ts'
-import { type RetryWish, wishOf, withWish } from '../../core/retries/retry-errors.ts'
+import { type RetryHint, retryHintOf, withRetryHint } from '../../core/retries/retry-errors.ts'
 import { type Connection, maxFrameBytes, type Timers } from '../../core/contracts/world.ts'
 import { maxPayloadBytes } from '../../core/messages/bounded-json.ts'
 import { revivedError, type StoredError, storedError } from '../../core/retries/stored-error.ts'
@@ -49,7 +49,7 @@ export const answers = { succeeded: 0, failed: 1, refused: 2, again: 3, mayBeSto
 
 export type WireReply = readonly [number: number, answer: number, value?: unknown]
 
-const frameCharsMax = 256 * 1024
+const maxFrameChars = 256 * 1024
 /** Leaves room for the mark and the cipher's tag. */
 const fragmentBytes = maxFrameBytes - 64
 const fragmentMarks = { more: 0x2b, last: 0x3d }
@@ -85,12 +85,12 @@ export class Channel {
 
   send(json: string): void {
     // A large message goes alone, so that its array fits in two frames.
-    if (json.length > frameCharsMax) this.flush()
+    if (json.length > maxFrameChars) this.flush()
     if (this.#text === '') {
       this.#text = json
       this.#timers.immediate(this.flush)
     } else this.#text += `,${json}`
-    if (this.#text.length > frameCharsMax) this.flush()
+    if (this.#text.length > maxFrameChars) this.flush()
   }
 
   readonly flush = (): void => {
@@ -176,7 +176,7 @@ interface WireError {
   readonly name?: string
   readonly message?: string
   readonly fields?: object
-  readonly wish?: RetryWish | undefined
+  readonly wish?: RetryHint | undefined
   /** Adds the class's name, the status and the causes. */
   readonly stored?: StoredError | undefined
 }
@@ -186,7 +186,7 @@ export function errorJson(error: unknown): string {
   const stored = storedError(error)
   const name = isError(error) ? error.name : 'Error'
   const message = errorText(error).slice(0, 10_000)
-  const wish = Object.keys(wishOf(error)).length > 0 ? wishOf(error) : undefined
+  const wish = Object.keys(retryHintOf(error)).length > 0 ? retryHintOf(error) : undefined
   try {
     // The error of an HTTP client holds its sockets and credentials.
     const isBulky = !isPlainObject(Object(Object(error).request))
@@ -213,5 +213,5 @@ export function errorOfWire(value: unknown): Error {
   const error = althing ? errorFromJson(althing) : Object.assign(new Error(message), copy, fields)
   if (copy?.cause !== undefined) error.cause = copy.cause
   if (!althing) Object.defineProperty(error, 'name', { value: copy?.name ?? name, writable: true })
-  return wish ? withWish(error, wish) : error
+  return wish ? withRetryHint(error, wish) : error
 }

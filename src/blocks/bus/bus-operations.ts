@@ -47,7 +47,7 @@ const binding = {
       'which messages the queue receives: a subject or pattern, or JSON such as {"all":{"format":"pdf"}} for a headers exchange; omit it for fanout',
     ),
 }
-const messageBytesMax = 1_024 * 1_024
+const maxMessageBytes = 1_024 * 1_024
 
 const { read, change } = operationsOn(({ store, world }) => new BusOverview(store, world))
 
@@ -83,7 +83,7 @@ export const operations = {
     input: { subject, data },
     answer: z.object({ published: z.boolean() }),
     isAudited: false,
-    bytesMax: messageBytesMax,
+    bytesMax: maxMessageBytes,
     run: async (bus, { subject, data }, call) => {
       await bus.publish(subject, jsonFrom('data', data), call)
       return { published: true }
@@ -96,7 +96,7 @@ export const operations = {
     input: { subject, data },
     answer: z.object({ answer: z.any() }),
     isAudited: false,
-    bytesMax: messageBytesMax,
+    bytesMax: maxMessageBytes,
     run: async (bus, { subject, data }, { signal }) => ({
       answer: await bus.request(subject, jsonFrom('data', data), { signal }),
     }),
@@ -119,13 +119,13 @@ export const operations = {
     show: ({ bound }, { name, queue }) =>
       textLines([bound ? `${queue} is bound to ${name}` : `${queue} already has this binding to ${name}`]),
   }),
-  unbind: operationsOn((desk) => desk).change({
+  unbind: operationsOn((context) => context).change({
     http: 'POST /bus/exchanges/{name}/unbind',
     summary: 'remove a binding; jobs already in the queue remain',
     input: binding,
     answer: z.object({ unbound: z.boolean().describe('false: there was no such binding') }),
-    run: async (desk, { name, queue, rule }, call) => {
-      const bus = new BusOverview(desk.store, desk.world)
+    run: async (context, { name, queue, rule }, call) => {
+      const bus = new BusOverview(context.store, context.world)
       const kind = await bus.kindOf(name)
       if (kind === undefined) {
         await checkNameExists('exchange', name, () => bus.exchanges(call))

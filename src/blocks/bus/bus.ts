@@ -67,7 +67,7 @@ export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
 }
 
 const requestOptionNames = ['timeout', ...sendOptionNames]
-const listenMsMax = 10_000
+const maxListenMs = 10_000
 /** By then, repliers that stop at the same moment have left the list. */
 const keepBacklogMs = 1_000
 
@@ -330,7 +330,7 @@ export class BusService extends Service {
 
   async #startListening(): Promise<void> {
     const stop = await this.#within(undefined, (signal) =>
-      this.#broadcast.listen((record) => this.#hear(record), { signal, timeoutMs: listenMsMax }),
+      this.#broadcast.listen((record) => this.#hear(record), { signal, timeoutMs: maxListenMs }),
     )
     this.held.set(stop, stop)
     if (this.closing.aborted) stop()
@@ -338,11 +338,11 @@ export class BusService extends Service {
 
   async #within<T>(signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const late = (): AlthingError =>
-      new AlthingError('timeout', `the store did not answer within ${listenMsMax} ms`)
+      new AlthingError('timeout', `the store did not answer within ${maxListenMs} ms`)
     const limit = new WaitLimit()
       .endWith(signal)
       .endWith(this.closing, ({ reason }) => reason)
-      .endAfter(this.world, listenMsMax, late)
+      .endAfter(this.world, maxListenMs, late)
     try {
       return await work(limit.signal)
     } finally {

@@ -11,9 +11,9 @@ export interface ExchangeRecord {
   readonly bindings: readonly Binding[]
 }
 
-const bindingsMax = 1_000
+const maxBindings = 1_000
 /** The jobs of a message go into one transaction. */
-const queuesMax = 32
+const maxQueues = 32
 
 /** `undefined` where there is none. Throws `corrupt`, and `conflict` where it is of another kind. */
 export function exchangeIn(
@@ -61,8 +61,8 @@ export async function changeBindings(
 function checkSize(name: string, bindings: readonly Binding[]): void {
   const queues = new Set(bindings.map(({ queue }) => queue)).size
   for (const [what, count, limit] of [
-    ['bindings', bindings.length, bindingsMax],
-    ['queues', queues, queuesMax],
+    ['bindings', bindings.length, maxBindings],
+    ['queues', queues, maxQueues],
   ] as const)
     if (count > limit)
       throw refusal(

@@ -31,7 +31,7 @@ interface Waiting {
   readonly onDropped: ((error: AlthingError) => void) | undefined
 }
 
-const bytesMax = 64 * 1024 * 1024
+const maxBytes = 64 * 1024 * 1024
 const logEveryMs = 10_000
 
 /** What waits for one handler: the highest priority first. What does not fit is dropped, and counted, so that a slow handler is nobody else's concern. */
@@ -73,7 +73,7 @@ export class Inbox {
     if (this.#isClosed) return this.#backlog && onDropped?.(this.#backlog.error)
     const ahead = this.#waiting.size + this.#surplus.size
     this.#count(waiting, 1)
-    if (this.#bytes > bytesMax) {
+    if (this.#bytes > maxBytes) {
       place?.countShed(atMs)
       this.#drop(waiting)
     } else this.#add(waiting)

@@ -27,7 +27,7 @@ interface Waiting extends Outgoing {
 
 const headBytes = 4
 /** Of what waits. Past it: `overloaded`. */
-const waitingBytesMax = 64 * 1024 * 1024
+const maxWaitingBytes = 64 * 1024 * 1024
 const timeoutMsDefault = 5_000
 
 /** What gathers while a batch is being written goes out together in the next: so many messages cost one write, and keep their order. */
@@ -43,7 +43,7 @@ export class Outbox {
       lanes: 1,
       bytesMax: options.bytesMax,
       bytesOf: ({ message }) => headBytes + message.length,
-      countMax: (waiting) => waiting.length,
+      maxCount: (waiting) => waiting.length,
       defer: (start) => detached(() => void Promise.resolve().then(start)),
       run: (taken) => this.#write(taken.filter(({ state }) => state === 'waiting')),
     })
@@ -61,12 +61,12 @@ export class Outbox {
         },
       )
     const bytes = this.#waiting.bytes - headBytes * this.#waiting.length
-    if (bytes + message.length > waitingBytesMax)
+    if (bytes + message.length > maxWaitingBytes)
       throw refusal(
         'overloaded',
         `${bytes} bytes of messages are already waiting to be sent; publish more slowly`,
         {
-          limit: waitingBytesMax,
+          limit: maxWaitingBytes,
         },
       )
     const waiting: Waiting = { message, to, written: createDeferred(), state: 'waiting' }

@@ -37,8 +37,8 @@ export class StoredBroadcast implements Broadcast {
     this.#id = randomId(world)
     // Listeners order the two kinds of message by revision, and those of different shards do not compare.
     this.address = store.capabilities.sharded === true ? undefined : this.#id
-    const bytesMax = limitsOf(store.capabilities).valueBytesMax
-    this.#outbox = new Outbox({ world, bytesMax, write: (batch) => this.#write(batch) })
+    const maxBytes = limitsOf(store.capabilities).valueBytesMax
+    this.#outbox = new Outbox({ world, bytesMax: maxBytes, write: (batch) => this.#write(batch) })
   }
 
   async send(message: Uint8Array, options: CallOptions & Pick<Outgoing, 'to'> = {}): Promise<void> {

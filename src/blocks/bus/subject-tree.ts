@@ -5,7 +5,7 @@ interface Branch<T> {
   readonly items: Set<T>
 }
 
-const depthMax = 32
+const maxDepth = 32
 
 /**
  * Finds who listens to a subject. A subject is words with dots between: `orders.eu.placed`. In a pattern `*` stands for one word, and `>` at the end for one or
@@ -67,8 +67,8 @@ export function wordsOf(field: string, subject: string, mayBePattern: boolean): 
     if (word === '>') return mayBePattern && i === words.length - 1
     return /^[^\s.*>\p{Cc}]+$/u.test(word)
   })
-  if (isRight && words.length > 0 && words.length <= depthMax) return words
-  const form = `1 to ${depthMax} dot-separated words, such as orders.eu.placed`
+  if (isRight && words.length > 0 && words.length <= maxDepth) return words
+  const form = `1 to ${maxDepth} dot-separated words, such as orders.eu.placed`
   throw invalidArgument(
     field,
     subject,

@@ -15,7 +15,7 @@ export interface BloomFilterOptions {
 /** Before the bits: the version of the format, and the number of bits that a key sets. */
 const headBytes = 2
 const version = 1
-const bitsPerKeyMax = 20
+const maxBitsPerKey = 20
 
 /** A compact set of keys with no false negatives and few false positives. Keys cannot be removed. */
 export class BloomFilter {
@@ -35,7 +35,7 @@ export class BloomFilter {
   /** Restores a filter from the result of `toBytes`. */
   static fromBytes(bytes: Uint8Array): BloomFilter {
     const [itsVersion, bitsPerKey = 0] = bytes
-    if (itsVersion !== version || bitsPerKey < 1 || bitsPerKey > bitsPerKeyMax || bytes.length <= headBytes) {
+    if (itsVersion !== version || bitsPerKey < 1 || bitsPerKey > maxBitsPerKey || bytes.length <= headBytes) {
       throw invalidArgument('bytes', `${bytes.length} bytes`, 'what `toBytes` of a BloomFilter returned')
     }
     const filter = new BloomFilter({ keys: 1 })

@@ -13,8 +13,8 @@ export const reportsPrefix = `${root}reports/`
 /** Written with each change of any cache: its version numbers them. */
 export const changesKey: ByteString = `${root}changes`
 
-const keyCharsMax = 8_192
-const segmentCharsMax = 256
+const maxKeyChars = 8_192
+const maxSegmentChars = 256
 const control = /(?=\p{ASCII})\p{Cc}/u
 
 /** Where one cache has its things in the store. */
@@ -56,10 +56,10 @@ export class CacheKeys {
 
 /** A key that is long or has control characters, such as a URL or a query, is there by its hash. Names have no colon once they are encoded. */
 export function segmentOf(key: string): string {
-  if (typeof key !== 'string' || (key.length <= segmentCharsMax && !control.test(key)))
+  if (typeof key !== 'string' || (key.length <= maxSegmentChars && !control.test(key)))
     return keySegment('key', key)
-  if (key.length > keyCharsMax || /\p{Surrogate}/u.test(key))
-    throw invalidArgument('key', key, `1..${keyCharsMax} characters of well-formed text`)
+  if (key.length > maxKeyChars || /\p{Surrogate}/u.test(key))
+    throw invalidArgument('key', key, `1..${maxKeyChars} characters of well-formed text`)
   return `sha256:${createHash('sha256').update(key).digest('hex')}`
 }
 

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
-import { type Describes, operationsOn, type Desk } from '../../core/block/operation.ts'
+import { type Describes, operationsOn, type OperationContext } from '../../core/block/operation.ts'
 import { quickField, text, whole } from '../../core/block/operation-fields.ts'
 import { CacheOverview, type CacheSummary, type ShownEntry } from './cache-overview.ts'
 
@@ -47,7 +47,7 @@ const name = text(256).describe('the name of the cache')
 const key = text(8_192).describe('the key of the entry')
 
 const { read } = operationsOn(({ store, world }) => new CacheOverview(store, world))
-const { change } = operationsOn((desk) => desk)
+const { change } = operationsOn((context) => context)
 
 export const operations = {
   list: read({
@@ -69,34 +69,34 @@ export const operations = {
     summary: 'delete one entry in all processes',
     input: { name, key },
     answer: deleted,
-    run: (desk, { name, key }, call) =>
-      deleteFrom(desk, name, call, (caches) => caches.delete(name, key, call)),
+    run: (context, { name, key }, call) =>
+      deleteFrom(context, name, call, (caches) => caches.delete(name, key, call)),
     show: said,
   }),
   'invalidate-tag': change({
     summary: 'delete the entries that have a tag',
     input: { name, tag: text(256) },
     answer: deleted,
-    run: (desk, { name, tag }, call) =>
-      deleteFrom(desk, name, call, (caches) => caches.invalidateTag(name, tag, call)),
+    run: (context, { name, tag }, call) =>
+      deleteFrom(context, name, call, (caches) => caches.invalidateTag(name, tag, call)),
     show: said,
   }),
   clear: change({
     summary: 'delete all entries of a cache',
     input: { name },
     answer: deleted,
-    run: (desk, { name }, call) => deleteFrom(desk, name, call, (caches) => caches.clear(name, call)),
+    run: (context, { name }, call) => deleteFrom(context, name, call, (caches) => caches.clear(name, call)),
     show: said,
   }),
 }
 
 async function deleteFrom(
-  desk: Desk,
+  context: OperationContext,
   name: string,
   call: CallOptions,
   work: (caches: CacheOverview) => Promise<number | boolean>,
 ): Promise<{ deleted: number }> {
-  const caches = new CacheOverview(desk.store, desk.world)
+  const caches = new CacheOverview(context.store, context.world)
   const deleted = Number(await work(caches))
   if (deleted === 0) await checkNameExists('cache', name, () => caches.list({ ...call, quick: true }))
   return { deleted }

@@ -43,7 +43,7 @@ const none: Omit<CacheSummary, 'name'> = {
   stalenessMsMax: 0,
   hotKeys: [],
 }
-const hotKeysMax = 10
+const maxHotKeys = 10
 
 /** Inspects and invalidates all caches, for operators and custom dashboards. */
 export class CacheOverview {
@@ -150,5 +150,5 @@ function hottest(keys: readonly HotKey[]): readonly HotKey[] {
   return [...sums]
     .map(([key, perSecond]) => ({ key, perSecond }))
     .sort((a, b) => b.perSecond - a.perSecond)
-    .slice(0, hotKeysMax)
+    .slice(0, maxHotKeys)
 }

@@ -33,7 +33,7 @@ const withoutDefault = [
   'copyValues',
   'schema',
 ]
-const tagsMax = 16
+const maxTags = 16
 
 export interface CacheSettings<Value> {
   readonly load: Load<Value | undefined> | undefined
@@ -101,8 +101,8 @@ function parserOf<Value>(given: CacheOptions<Value>['schema']): CacheSettings<Va
 export function keptAs(before: KeepOptions, { ttl, tags }: KeepOptions): KeepOptions {
   if (ttl !== undefined) durationArgument('ttl', ttl)
   if (tags !== undefined) {
-    if (!Array.isArray(tags) || tags.length > tagsMax)
-      throw invalidArgument('tags', tags, `a list of at most ${tagsMax} tags`)
+    if (!Array.isArray(tags) || tags.length > maxTags)
+      throw invalidArgument('tags', tags, `a list of at most ${maxTags} tags`)
     for (const tag of tags) keySegment('tags', tag)
   }
   return { ttl: ttl ?? before.ttl, tags: tags ?? before.tags }

@@ -3,11 +3,11 @@ import type { HotKey } from './cache-types.ts'
 
 /** One use in so many is counted. */
 const sampled = 16
-const keysMax = 1_000
+const maxKeys = 1_000
 const windowMs = 10_000
-const shownMax = 10
+const maxShown = 10
 /** Keys that are asked for less often are not hot. */
-const perSecondMin = 10
+const minPerSecond = 10
 
 /** Which keys are asked for most, from a sample of the uses in windows of ten seconds. */
 export class HotKeys {
@@ -25,7 +25,7 @@ export class HotKeys {
   used(key: string, nowMs: number): void {
     if (++this.#uses % sampled !== 0) return
     const count = this.#counts.get(key)
-    if (count !== undefined || this.#counts.size < keysMax) this.#counts.set(key, (count ?? 0) + 1)
+    if (count !== undefined || this.#counts.size < maxKeys) this.#counts.set(key, (count ?? 0) + 1)
     this.#turn(nowMs)
   }
 
@@ -46,8 +46,8 @@ export class HotKeys {
   #hottest(takenMs: number): readonly HotKey[] {
     return [...this.#counts]
       .map(([key, count]) => ({ key, perSecond: Math.round((count * sampled * 1_000) / takenMs) }))
-      .filter(({ perSecond }) => perSecond >= perSecondMin)
+      .filter(({ perSecond }) => perSecond >= minPerSecond)
       .sort((a, b) => b.perSecond - a.perSecond)
-      .slice(0, shownMax)
+      .slice(0, maxShown)
   }
 }

@@ -20,9 +20,9 @@ export interface WriteBehindParts<Value> {
 
 export const queueOfCache = (name: string): string => `caches/${name}`
 
-const savesMax = 10
+const maxSaves = 10
 /** Jobs take short keys only: those that are cut share one order. */
-const jobKeyCharsMax = 64
+const maxJobKeyChars = 64
 
 /** Writes to the source later. Each write is a job of a queue, stored together with the entry, so any process with the same cache does it. Those of one key keep their order. */
 export class WriteBehind<Value> {
@@ -45,7 +45,7 @@ export class WriteBehind<Value> {
         await parts.save(key, entry.value as Value, { signal, token: fence.token })
         await parts.shared.settle(key, entry, id)
       },
-      { concurrency: savesMax },
+      { concurrency: maxSaves },
     )
   }
 
@@ -53,7 +53,7 @@ export class WriteBehind<Value> {
   async put(key: string, entry: NewEntry, call: WriteOptions): Promise<number> {
     const job = await this.#queue.writes(
       { key, entry },
-      { key: encodeURIComponent(key).slice(0, jobKeyCharsMax) },
+      { key: encodeURIComponent(key).slice(0, maxJobKeyChars) },
     )
     return await this.#parts.shared.putPending(key, entry, job, call)
   }

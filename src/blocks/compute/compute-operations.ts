@@ -3,7 +3,7 @@ import { exactJson } from '../../core/base/exact-json.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { guarantees } from '../../core/block/guarantees.ts'
-import { type Given, operationsOn, type Desk } from '../../core/block/operation.ts'
+import { type Given, operationsOn, type OperationContext } from '../../core/block/operation.ts'
 import { quickField, jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { computeStatus, schedulerSettings, taskReport } from './compute-schemas.ts'
 import { ComputeService } from './compute-service.ts'
@@ -58,7 +58,8 @@ function optionalJson(field: string, given: string | undefined): unknown {
 const quick = quickField("above 1,000 tasks, use the scheduler's counts and only the first waiting tasks")
 
 // The workers decide whether the engine is good enough.
-const computeOf = ({ store, world }: Desk) => new ComputeService({ store, world, accept: guarantees })
+const computeOf = ({ store, world }: OperationContext) =>
+  new ComputeService({ store, world, accept: guarantees })
 const { read, change } = operationsOn(computeOf)
 
 export const operations = {
@@ -116,13 +117,13 @@ export const operations = {
     run: (compute, given) => compute.dryRun(...taskIn(given)),
     show: formatReport,
   }),
-  cancel: operationsOn((desk) => desk).change({
+  cancel: operationsOn((context) => context).change({
     http: 'DELETE /compute/tasks/{id}',
     summary: 'cancel a task, and stop it if it runs',
     input: { id },
     answer: z.object({ isCancelled: z.boolean() }),
-    run: async (desk, given, call) => {
-      const compute = computeOf(desk)
+    run: async (context, given, call) => {
+      const compute = computeOf(context)
       const isCancelled = await compute.cancel(given.id, call)
       // This rejects with `not-found` unless the task has ended.
       if (!isCancelled) await compute.why(given.id, { ...call, quick: true })

@@ -104,7 +104,7 @@ export interface TasksOf<Module> {
 }
 
 /** A gang ends in one transaction, with five writes for each member. */
-const gangMax = 24
+const maxGang = 24
 
 /** Runs tasks, long-lived services and map-reduce jobs on a pool of workers. */
 export class ComputeService extends Service {
@@ -222,8 +222,8 @@ export class ComputeService extends Service {
     options: SubmitOptions = {},
   ): Promise<readonly SubmittedTask<Result>[]> {
     this.assertOpen()
-    if (!Array.isArray(inputs) || inputs.length === 0 || inputs.length > gangMax)
-      throw invalidArgument('inputs', inputs, `a list of 1 to ${gangMax} inputs`)
+    if (!Array.isArray(inputs) || inputs.length === 0 || inputs.length > maxGang)
+      throw invalidArgument('inputs', inputs, `a list of 1 to ${maxGang} inputs`)
     const { id = randomId(this.world) } = options
     const keepsFailure = options.keepFor === undefined || undefined
     const gang = { id: keySegment('id', id), size: inputs.length }

@@ -1,6 +1,6 @@
 // What the block keeps in the store, as JSON. `compute-keys.ts` says where.
 import type { BackoffRange } from '../../core/base/backoff.ts'
-import type { RetryWish } from '../../core/retries/retry-errors.ts'
+import type { RetryHint } from '../../core/retries/retry-errors.ts'
 import type { ProcessRecord } from '../../core/base/version.ts'
 import type { Resources } from './resources.ts'
 import type { StoredError } from '../../core/retries/stored-error.ts'
@@ -103,7 +103,7 @@ export interface RunRecord {
   readonly stop?: string
   /** Written by the worker. The scheduler decides what follows. */
   readonly failure?: TaskFailure
-  readonly wish?: RetryWish
+  readonly wish?: RetryHint
 }
 
 export interface EndRecord {

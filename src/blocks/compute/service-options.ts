@@ -26,8 +26,8 @@ export interface DeployOptions extends Omit<TaskOptions, 'attempts' | 'timeout' 
 }
 
 const ownOptions = ['input', 'instances', 'scale', 'cooldown']
-const instancesMax = 1_000
-const inputBytesMax = 64 * 1024
+const maxInstances = 1_000
+const maxInputBytes = 64 * 1024
 
 /** Throws `invalid-argument`. */
 export function serviceRecord(
@@ -44,14 +44,14 @@ export function serviceRecord(
     isRange ? 'instances.min' : 'instances',
     isRange ? instances.min : instances,
     least,
-    instancesMax,
+    maxInstances,
   )
-  const max = isRange ? wholeNumber('instances.max', instances.max, min, instancesMax) : min
+  const max = isRange ? wholeNumber('instances.max', instances.max, min, maxInstances) : min
   if (min < max || scale !== undefined) checkScaling(scale)
   const hashed = keepsTypes(dialect) ? 'quiet+types' : 'quiet'
   const hash = createHash('sha256')
     .update(JSON.stringify({ ...spec, isMemoryUnset: undefined, isAttemptsUnset: undefined }))
-    .update(boundedJson('input', input, inputBytesMax, dialect === 'internal' ? dialect : hashed))
+    .update(boundedJson('input', input, maxInputBytes, dialect === 'internal' ? dialect : hashed))
   return {
     spec,
     // A date that was read as one is written as one.

@@ -23,7 +23,7 @@ import { valueDialects } from '../../core/contracts/values.ts'
 import { annotate } from '../../core/contracts/tracing.ts'
 import { revivedError } from '../../core/retries/stored-error.ts'
 
-export const tasksMax = 100_000
+export const maxTasks = 100_000
 /** The tasks are counted anew after this long, or when the limit is reached. */
 const countMs = 1_000
 
@@ -128,10 +128,10 @@ export class TaskBoard {
     }
     const counted = this.#counted
     try {
-      if ((await counted.tasks) + counted.added + count > tasksMax)
+      if ((await counted.tasks) + counted.added + count > maxTasks)
         throw refusal(
           'overloaded',
-          `${tasksMax} tasks are waiting or running; wait for some to end, or add workers`,
+          `${maxTasks} tasks are waiting or running; wait for some to end, or add workers`,
         )
       counted.added += count
     } catch (error) {

@@ -47,23 +47,23 @@ export interface TaskOptions extends ResourceOptions {
 const defaultNeeds: Resources = { cpu: 1_000, memory: 256 * 1024 ** 2, disk: 0, network: 0 }
 const placing = ['priority', 'tenant', 'labels', 'near', 'preemptible', 'speculate']
 const running = ['maxMemory', 'attempts', 'backoff', 'timeout', 'keepFor', 'signal']
-const labelsMax = 32
+const maxLabels = 32
 /** Of the hosts, and of the zones, that a task may be near. */
-export const placesMax = 16
-const commandCharsMax = 16_384
+export const maxPlaces = 16
+const maxCommandChars = 16_384
 
 /** `others`: the options that the caller takes beside those of a task. Throws `invalid-argument`. */
 export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']): TaskSpec {
   assertKnownOptions(options, [...resourceNames, ...placing, ...running, ...others])
   const { priority = 0, tenant = 'default', attempts = 3, keepFor = '1h', timeout } = options
   const needs = resourcesFrom(options, defaultNeeds)
-  const memoryMax = byteCount('maxMemory', options.maxMemory ?? needs.memory)
-  if (memoryMax < needs.memory)
+  const maxMemory = byteCount('maxMemory', options.maxMemory ?? needs.memory)
+  if (maxMemory < needs.memory)
     throw invalidArgument('maxMemory', options.maxMemory, 'at least as much as memory')
   return {
     ...runnable(what),
     needs,
-    memoryMax,
+    memoryMax: maxMemory,
     priority: wholeNumber('priority', priority, -1e9, 1e9),
     tenant: checkedName('tenant', tenant),
     labels: checkedLabels(options.labels),
@@ -84,12 +84,12 @@ export function checkedLabels(labels: Labels = {}): Labels {
     typeof labels !== 'object' ||
     labels === null ||
     Array.isArray(labels) ||
-    Object.keys(labels).length > labelsMax
+    Object.keys(labels).length > maxLabels
   )
     throw invalidArgument(
       'labels',
       labels,
-      `an object of at most ${labelsMax} strings, such as { gpu: 'a100' }`,
+      `an object of at most ${maxLabels} strings, such as { gpu: 'a100' }`,
     )
   for (const [name, value] of Object.entries(labels))
     checkedName(`labels.${checkedName('labels', name)}`, value)
@@ -110,8 +110,8 @@ function checkedPlace(near: TaskSpec['near']): TaskSpec['near'] {
 }
 
 function checkedNames(field: string, names: readonly string[] | undefined): string[] | undefined {
-  if (names !== undefined && !(Array.isArray(names) && names.length <= placesMax))
-    throw invalidArgument(field, names, `a list of at most ${placesMax} names`)
+  if (names !== undefined && !(Array.isArray(names) && names.length <= maxPlaces))
+    throw invalidArgument(field, names, `a list of at most ${maxPlaces} names`)
   return names?.map((name: string) => checkedName(field, name))
 }
 
@@ -119,11 +119,11 @@ function runnable(what: Runnable): Pick<TaskSpec, 'name' | 'args'> {
   if (typeof what !== 'object' || what === null) return { name: checkedName('task', what) }
   const { command } = what
   const isText = (each: unknown): boolean => typeof each === 'string' && !each.includes('\0')
-  if (!Array.isArray(command) || !command.every(isText) || command.join('').length > commandCharsMax)
+  if (!Array.isArray(command) || !command.every(isText) || command.join('').length > maxCommandChars)
     throw invalidArgument(
       'command',
       command,
-      `a list such as ['gzip', 'a.log'], of at most ${commandCharsMax} characters`,
+      `a list such as ['gzip', 'a.log'], of at most ${maxCommandChars} characters`,
     )
   return { name: checkedName('command[0]', command[0]), args: command.slice(1) }
 }

@@ -22,7 +22,7 @@ export const config = {
   data: { config: () => configInventory },
   operations: { config: () => import('./config-operations.ts') },
   workloads: { config: () => import('./sim/config.ts') },
-  desk: { secrets: (file?: string) => nodeSecrets(file) },
+  operationContext: { secrets: (file?: string) => nodeSecrets(file) },
   commands: {
     config: {
       load: async (): LateCommand => (await import('./cli/config-command.ts')).registerConfigCommand,

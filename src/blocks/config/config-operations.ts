@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { invalidArgument, refusal, ifError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
+import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
 import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { configRequirements, ConfigService } from './config.ts'
 import type {
@@ -194,21 +194,21 @@ interface Signature {
 }
 
 /** The configurations as a desk may use them. Secrets are sealed by its keys, and never shown: no operation reveals them. */
-class ConfigDesk {
-  readonly #desk: Desk
+class ConfigOperator {
+  readonly #context: OperationContext
   #service: ConfigService | undefined
 
-  constructor(desk: Desk) {
-    this.#desk = desk
+  constructor(context: OperationContext) {
+    this.#context = context
   }
 
-  /** Throws what {@link Desk.secrets} throws, until the keys can be read. */
+  /** Throws what {@link OperationContext.secrets} throws, until the keys can be read. */
   get service(): ConfigService {
-    const { store, world } = this.#desk
+    const { store, world } = this.#context
     this.#service ??= new ConfigService({
       store,
       world,
-      secrets: this.#desk.secrets(),
+      secrets: this.#context.secrets(),
       accept: configRequirements.needs,
     })
     return this.#service
@@ -220,13 +220,13 @@ class ConfigDesk {
       return await changing
     } catch (error) {
       if (!isAlthingError(error, 'not-found')) throw error
-      throw refusal('not-found', error.message + (await scopeSuggestion(this.#desk, scope)), error.details)
+      throw refusal('not-found', error.message + (await scopeSuggestion(this.#context, scope)), error.details)
     }
   }
 
   /** Throws `invalid-argument` where nobody is named. */
   signed({ author, message, expectedVersion }: Signature, { timeoutMs }: CallOptions): ConfigWriteOptions {
-    const name = this.#desk.signer(author)
+    const name = this.#context.signer(author)
     if (name === undefined)
       throw invalidArgument('author', author, 'the name of the author, 1..128 characters')
     return { author: name, message, expectedVersion, timeoutMs }
@@ -234,14 +234,14 @@ class ConfigDesk {
 }
 
 /** Empty if the configuration exists, or the caller may not list the others. */
-export async function scopeSuggestion({ store }: Desk, scope: string): Promise<string> {
+export async function scopeSuggestion({ store }: OperationContext, scope: string): Promise<string> {
   const request = { ...currentRange, keysOnly: true, skipCount: true, limit: 1_000 }
   const reply = await store.range(request).catch(ifError('permission-denied'))
   const scopes = reply?.kvs.map(({ key }) => scopeOfCurrentKey(key)) ?? []
   return scopes.includes(scope) ? '' : didYouMean(scope, scopes)
 }
 
-const { read, change } = operationsOn((desk) => new ConfigDesk(desk))
+const { read, change } = operationsOn((context) => new ConfigOperator(context))
 
 /** Changes that may bring values, or large schemas: the audit log has none of them, for they may be secrets. The history has their authors. */
 const written = {
@@ -252,8 +252,8 @@ const written = {
       ? `version ${latest}\n`
       : `version ${latest}, staged for ${staged.share} % of the instances\n`,
 } as const
-const bodyBytesMax = 1_024 * 1_024
-const orderBytesMax = 64 * 1_024
+const maxBodyBytes = 1_024 * 1_024
+const maxOrderBytes = 64 * 1_024
 
 const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
   change({
@@ -262,7 +262,7 @@ const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
     id: `${end}ConfigRelease`,
     summary,
     input: { scope, ...signature },
-    bytesMax: orderBytesMax,
+    bytesMax: maxOrderBytes,
     run: async (config, { scope, ...rest }, call) =>
       config.suggesting(scope, config.service[end](scope, config.signed(rest, call))),
   })
@@ -352,7 +352,7 @@ export const operations = {
       release,
       ...signature,
     },
-    bytesMax: bodyBytesMax,
+    bytesMax: maxBodyBytes,
     run: async (config, { scope, set, unset, secret, instance, release, ...rest }, call) =>
       config.suggesting(
         scope,
@@ -369,7 +369,7 @@ export const operations = {
     id: 'setConfigSchema',
     summary: 'set or remove the JSON Schema (2020-12) that validates later writes',
     input: { scope, schema: z.record(z.string(), z.unknown()).nullable(), ...signature },
-    bytesMax: bodyBytesMax,
+    bytesMax: maxBodyBytes,
     run: async (config, { scope, schema, ...rest }, call) =>
       config.service.setSchema(scope, (schema ?? undefined) as JsonSchema, config.signed(rest, call)),
   }),
@@ -379,7 +379,7 @@ export const operations = {
     id: 'rollbackConfig',
     summary: 'restore the values and secrets of an older version, as a new version',
     input: { scope, to: wholeFrom(1), release, ...signature },
-    bytesMax: orderBytesMax,
+    bytesMax: maxOrderBytes,
     run: async (config, { scope, to, release, ...rest }, call) =>
       config.suggesting(scope, config.service.rollback(scope, to, { ...config.signed(rest, call), release })),
   }),
@@ -389,7 +389,7 @@ export const operations = {
     id: 'widenConfigRelease',
     summary: 'release the staged version to more instances; a release cannot shrink',
     input: { scope, ...releaseRule, ...signature },
-    bytesMax: orderBytesMax,
+    bytesMax: maxOrderBytes,
     run: async (config, { scope, share, match, ...rest }, call) =>
       config.suggesting(scope, config.service.release(scope, { share, match }, config.signed(rest, call))),
   }),

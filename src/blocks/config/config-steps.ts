@@ -17,7 +17,7 @@ export interface ReleaseRequest {
   readonly match?: Readonly<Record<string, string>>
 }
 
-const stepsMax = 50
+const maxSteps = 50
 
 type Content = Pick<StoredVersion, 'values' | 'instances'>
 
@@ -48,7 +48,7 @@ export function widen(release: ReleaseRequest): ConfigStep {
   return (before, signature) => {
     const staged = stagedOf(before)
     const rule = widenedRule(staged.rule, release)
-    const steps = [...staged.steps, stepOf('widened', rule, signature)].slice(-stepsMax)
+    const steps = [...staged.steps, stepOf('widened', rule, signature)].slice(-maxSteps)
     const record = { ...before, staged: { ...staged, rule, steps } }
     return { record, entries: [{ ...staged.version, steps }], toCheck: [] }
   }
@@ -59,7 +59,7 @@ export function promote(): ConfigStep {
   return (before, signature) => {
     const { version, rule, steps } = stagedOf(before)
     const { staged: _, ...rest } = before
-    const entry = { ...version, steps: [...steps, stepOf('promoted', rule, signature)].slice(-stepsMax) }
+    const entry = { ...version, steps: [...steps, stepOf('promoted', rule, signature)].slice(-maxSteps) }
     return { record: { ...rest, stable: version }, entries: [entry], toCheck: [version] }
   }
 }
@@ -74,7 +74,7 @@ export function abort(): ConfigStep {
     const stable: StoredVersion = { version: before.latest + 1, values, instances, cause, ...signature }
     const ended: HistoryEntry = {
       ...version,
-      steps: [...steps, stepOf('aborted', rule, signature)].slice(-stepsMax),
+      steps: [...steps, stepOf('aborted', rule, signature)].slice(-maxSteps),
     }
     // What all but a few ran until now needs no leave: an abort must always be possible.
     return {

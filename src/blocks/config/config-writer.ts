@@ -77,10 +77,10 @@ interface Read {
 }
 
 export const defaultMaxHistory = 100
-const attemptsMax = 20
+const maxAttempts = 20
 /** Leaves room for two versions, schema and steps in a value of one MiB. */
-const versionCharsMax = 262_144
-const instancesMax = 1_000
+const maxVersionChars = 262_144
+const maxInstances = 1_000
 
 /**
  * Applies one step to the record of a scope, in one transaction with its history, if nobody was faster; otherwise again on what there is then. The merged views that it leads to are checked before, and the
@@ -95,7 +95,7 @@ export async function writeConfig(
   const { store, world } = parts
   const signature = signatureOf(world, options)
   const call = callOf(options)
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const read = await readForWrite(store, scope, call)
     const before = read.record ?? newRecord(world)
     assertExpected(scope, before, options.expectedVersion)
@@ -106,7 +106,7 @@ export async function writeConfig(
   }
   throw refusal(
     'conflict',
-    `could not update the configuration of ${scope}: all ${attemptsMax} attempts conflicted with other writers; try again`,
+    `could not update the configuration of ${scope}: all ${maxAttempts} attempts conflicted with other writers; try again`,
   )
 }
 
@@ -168,14 +168,14 @@ async function checkNext(
   const checks = { box: parts.box, schema: options.schema }
   for (const version of next.toCheck) {
     const { length } = JSON.stringify(version)
-    if (length > versionCharsMax)
+    if (length > maxVersionChars)
       throw refusal(
         'too-large',
-        `the configuration of ${scope} would have ${length} characters, more than ${versionCharsMax}`,
+        `the configuration of ${scope} would have ${length} characters, more than ${maxVersionChars}`,
       )
     const instances = Object.keys(version.instances).length
-    if (instances > instancesMax)
-      throw refusal('too-large', `${instances} instances would have overrides, more than ${instancesMax}`)
+    if (instances > maxInstances)
+      throw refusal('too-large', `${instances} instances would have overrides, more than ${maxInstances}`)
     if (scope === globalScope) {
       await assertGlobalFits(version, next.record.schema, checks)
       await assertAllServicesFit(parts, { ...next.record, stable: version }, callOf(options))

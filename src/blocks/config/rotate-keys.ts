@@ -25,7 +25,7 @@ export interface Rotation {
   readonly unchanged: number
 }
 
-const attemptsMax = 20
+const maxAttempts = 20
 
 /** Seals all secrets of a scope anew, each under a new data key, with the first master key. Versions keep their numbers. Rejects with `not-found` or `corrupt` where one cannot be opened. */
 export async function rotateScope(
@@ -54,7 +54,7 @@ async function rewrite(
   change: (value: Uint8Array) => Uint8Array,
   options?: CallOptions,
 ): Promise<void> {
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const { kvs } = await store.range({ key }, options)
     const kv: KeyValue | undefined = kvs[0]
     if (kv === undefined) return
@@ -66,7 +66,7 @@ async function rewrite(
   }
   throw refusal(
     'conflict',
-    `could not re-encrypt ${key}: all ${attemptsMax} attempts conflicted with other writers; try again`,
+    `could not re-encrypt ${key}: all ${maxAttempts} attempts conflicted with other writers; try again`,
   )
 }
 

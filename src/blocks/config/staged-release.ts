@@ -10,7 +10,7 @@ export interface InstanceIdentity {
 }
 
 const bucketsCount = 10_000
-const labelsMax = 32
+const maxLabels = 32
 
 /**
  * Returns an instance's rollout position, from 0 to 99.99. It is a hash of scope and id, so widening a
@@ -52,11 +52,11 @@ export function checkedRule(rule: {
 export function checkedLabels(
   field: string,
   labels: Readonly<Record<string, string>>,
-  countMin = 0,
+  minCount = 0,
 ): Readonly<Record<string, string>> {
   const entries = Object.entries(labels)
-  if (entries.length < countMin || entries.length > labelsMax)
-    throw invalidArgument(field, labels, `${countMin}..${labelsMax} labels`)
+  if (entries.length < minCount || entries.length > maxLabels)
+    throw invalidArgument(field, labels, `${minCount}..${maxLabels} labels`)
   for (const [name, value] of entries) {
     shortText(`${field} (name)`, name, 128)
     if (value === undefined) throw invalidArgument(`${field}.${name}`, value, 'a string')

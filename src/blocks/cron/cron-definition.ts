@@ -25,8 +25,8 @@ export const cronDefaults = {
 } as const
 
 const runBackoff = { minMs: 1_000, maxMs: 60_000 }
-const everyMsMin = 1_000
-const everyMsMax = 365 * 86_400_000
+const minEveryMs = 1_000
+const maxEveryMs = 365 * 86_400_000
 
 /** The options that one instance has set, without defaults. */
 export type StatedSchedule = Partial<CronDefinition>
@@ -127,7 +127,7 @@ function timesOf({ schedule, every, timeZone }: ScheduleOptions): { schedule: st
 
 function intervalMs(every: Duration): number {
   const everyMs = durationArgument('every', every)
-  if (Number.isInteger(everyMs) && everyMs >= everyMsMin && everyMs <= everyMsMax) return everyMs
+  if (Number.isInteger(everyMs) && everyMs >= minEveryMs && everyMs <= maxEveryMs) return everyMs
   throw invalidArgument('every', every, "whole milliseconds from '1s' to '365d'")
 }
 

@@ -20,7 +20,7 @@ import type { AgreedClock } from './instance-clocks.ts'
 import { type CronDefinition, type CronOverview, type CronRecord, type CronPending } from './cron-types.ts'
 import { noSuchName } from '../../core/contracts/no-such-name.ts'
 
-const attemptsMax = 20
+const maxAttempts = 20
 
 /** What an operator sees of the schedules of a store, and can do about them. */
 export class CronOffice {
@@ -146,7 +146,7 @@ export class CronOffice {
 
   async #change<T>(name: string, make: (change: CronChange) => T | Promise<T>): Promise<T> {
     const key = scheduleKey(name)
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const kv = (await this.#store.range({ key })).kvs[0]
       if (kv === undefined) throw await this.notFound(name)
       const change = new CronChange(decodeState(kv))
@@ -156,7 +156,7 @@ export class CronOffice {
       if (reply.succeeded) return made
     }
     throw retryableConflict(
-      `could not update schedule "${name}": all ${attemptsMax} attempts conflicted with other writers; try again`,
+      `could not update schedule "${name}": all ${maxAttempts} attempts conflicted with other writers; try again`,
     )
   }
 }

@@ -150,7 +150,7 @@ export const operations = {
     show: ({ id, attempt }, { dryRun }) =>
       textLines([`${dryRun === true ? 'would queue' : 'queued'} attempt ${attempt} of run ${id}`]),
   }),
-  remove: operationsOn((desk) => desk).change({
+  remove: operationsOn((context) => context).change({
     id: 'removeSchedule',
     http: 'DELETE /cron/{name}',
     summary: 'delete a schedule and its history, and stop it on all instances',

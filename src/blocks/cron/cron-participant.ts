@@ -45,15 +45,15 @@ export interface ParticipantOptions extends RunnerOptions {
 }
 
 /** The wall clock may be stepped meanwhile: nobody sleeps longer without a look at it. */
-const sleepMsMax = 5_000
+const maxSleepMs = 5_000
 /** In place of a revision: whatever the first view shows is news. */
 const nothingSeen = -1
 const pauses = { minMs: 200, maxMs: 5_000 }
 /** So much later than the one before it in the order does an instance begin. */
 const rankDelayMs = 25
-const rankMax = 10
+const maxRank = 10
 /** Interrupted runs that one transaction records, so that it stays small. */
-const interruptsMax = 20
+const maxInterrupts = 20
 const removedWarning =
   'a schedule was removed, and this instance will not run it until it calls cron.schedule() again; ' +
   'to change a schedule, register the new options without removing it'
@@ -192,7 +192,7 @@ export class CronParticipant {
     const backoff = new Backoff(world.random, pauses)
     while (!this.#stopping.signal.aborted) {
       this.#changed = createDeferred()
-      let waitMs = sleepMsMax
+      let waitMs = maxSleepMs
       try {
         waitMs = await this.#step()
         backoff.reset()
@@ -215,18 +215,18 @@ export class CronParticipant {
     if (modRevision !== 0 && modRevision === this.#actedOn) {
       // Wait only once: a failover may have lost the write, and then no change will come.
       this.#actedOn = 0
-      return sleepMsMax
+      return maxSleepMs
     }
     const nowMs = clock.nowMs()
-    if (!this.#isInstalled) return (await this.#install(seen, nowMs)) ? 0 : sleepMsMax
+    if (!this.#isInstalled) return (await this.#install(seen, nowMs)) ? 0 : maxSleepMs
     // The watch may show a new schedule meanwhile, which must not count as removed.
-    if (seen === undefined && ((await this.#restoreIfLost()) || this.#state())) return sleepMsMax
+    if (seen === undefined && ((await this.#restoreIfLost()) || this.#state())) return maxSleepMs
     const plan = this.#plan(seen?.state, nowMs)
     if (plan === undefined) return this.#untilNextMs(seen?.state, nowMs)
     const turnMs = this.#untilTurnMs(modRevision, plan.change)
     if (turnMs > 0) return turnMs
     await this.#carryOut(plan, modRevision)
-    return sleepMsMax
+    return maxSleepMs
   }
 
   #state(): Seen | undefined {
@@ -299,7 +299,7 @@ export class CronParticipant {
   /** State and right of a run are written, and so seen, at one revision: who lacks the right has lost it. */
   #interrupted(state: CronState): CronActive[] {
     const { name, view } = this.#options
-    return state.running.filter((run) => view.kvs?.has(runKey(name, run)) === false).slice(0, interruptsMax)
+    return state.running.filter((run) => view.kvs?.has(runKey(name, run)) === false).slice(0, maxInterrupts)
   }
 
   /** All instances see what is to be done at the same moment. One after the other they go about it. */
@@ -308,7 +308,7 @@ export class CronParticipant {
     const nowMs = world.clock.monotonicMs()
     const at = change.state.decidedUntilMs
     if (this.#turn?.modRevision !== modRevision || this.#turn.at !== at) {
-      const rank = Math.min(rankMax, clock.rankFor(`${this.#options.name} ${modRevision}`))
+      const rank = Math.min(maxRank, clock.rankFor(`${this.#options.name} ${modRevision}`))
       this.#turn = { modRevision, at, atMs: nowMs + rank * rankDelayMs }
     }
     return this.#turn.atMs - nowMs
@@ -356,7 +356,7 @@ export class CronParticipant {
     if (waitMs <= 0) return
     const waking = new AbortController()
     void this.#changed.promise.then(() => waking.abort())
-    await pause(forUpkeep(this.#options.world, waitMs), Math.min(waitMs, sleepMsMax), waking.signal)
+    await pause(forUpkeep(this.#options.world, waitMs), Math.min(waitMs, maxSleepMs), waking.signal)
   }
 }
 

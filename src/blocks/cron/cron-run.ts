@@ -10,12 +10,12 @@ import { handleTraced } from '../../core/messages/traced-handler.ts'
 import type { CronEnd } from './cron-state.ts'
 import type { CronActive, CronRun, CronRunKind } from './cron-types.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
-import { unlessFailedResponse, wishFor } from '../../core/retries/judge-failure.ts'
+import { unlessFailedResponse, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { storedError } from '../../core/retries/stored-error.ts'
 
 /** From the signal to the end of the right. */
 export const stopGraceMs = 10_000
-const textCharsMax = 1_000
+const maxTextChars = 1_000
 
 class CronRunHandle extends RightHandle implements CronRun {
   readonly name: string
@@ -56,7 +56,7 @@ export interface PerformOptions {
   readonly active: CronActive
   readonly hold: ExclusiveHold
   readonly timeoutMs: number | undefined
-  readonly levelOf: (wish: CronEnd['wish']) => FailureLevel
+  readonly levelOf: (retryHint: CronEnd['wish']) => FailureLevel
   /** Returns the wait that this error causes, if it is a refusal. */
   readonly waitFor: (error: unknown) => CronEnd['wish']
   readonly closing: AbortSignal
@@ -102,11 +102,11 @@ async function settle(
     return { outcome: 'succeeded', result: resultText(unlessFailedResponse(result)) }
   } catch (error) {
     const wait = waitFor(error)
-    const wish = wait ?? wishFor(error)
+    const retryHint = wait ?? retryHintFor(error)
     if (wait === undefined && !isAbortOf(handle.signal, error))
       logUserError(
         world,
-        handle.signal.aborted ? 'warn' : levelOf(wish),
+        handle.signal.aborted ? 'warn' : levelOf(retryHint),
         'a cron handler threw; this attempt has failed, and the schedule continues',
         error,
         {
@@ -115,7 +115,7 @@ async function settle(
           outcome: 'failed',
         },
       )
-    return { outcome: 'failed', error: shortText(error), cause: storedError(error), wish }
+    return { outcome: 'failed', error: shortText(error), cause: storedError(error), wish: retryHint }
   }
 }
 
@@ -158,7 +158,7 @@ function resultText(result: unknown): string | undefined {
   try {
     return JSON.stringify(result, (_, value: unknown) =>
       typeof value === 'bigint' ? String(value) : value,
-    )?.slice(0, textCharsMax)
+    )?.slice(0, maxTextChars)
   } catch {
     // A circle: its kind must do.
     return Object.prototype.toString.call(result)
@@ -166,5 +166,5 @@ function resultText(result: unknown): string | undefined {
 }
 
 function shortText(error: unknown): string {
-  return errorText(error).slice(0, textCharsMax)
+  return errorText(error).slice(0, maxTextChars)
 }

@@ -165,8 +165,8 @@ export class CronRunner {
     const { timeoutMs, backoff, attemptsMax } = definition
     const maxAttempts = backoff === undefined ? 1 : attemptsMax
     const waitFor: PerformOptions['waitFor'] = (error) => this.#waitFor(error, active, maxAttempts)
-    const levelOf: PerformOptions['levelOf'] = (wish) =>
-      failureLevel(maxAttempts, active.attempt - 1 - (active.uncounted ?? 0), backoff && wish)
+    const levelOf: PerformOptions['levelOf'] = (retryHint) =>
+      failureLevel(maxAttempts, active.attempt - 1 - (active.uncounted ?? 0), backoff && retryHint)
     try {
       const end = await this.#perform({ world, name, active, hold, timeoutMs, run, levelOf, waitFor })
       if (end.outcome === 'timed-out') {

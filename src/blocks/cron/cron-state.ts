@@ -1,4 +1,4 @@
-import type { RetryWish } from '../../core/retries/retry-errors.ts'
+import type { RetryHint } from '../../core/retries/retry-errors.ts'
 import { decideRetry } from '../../core/retries/retry-policy.ts'
 import { type CronTimes, timeText } from './cron-times.ts'
 import type {
@@ -34,7 +34,7 @@ export interface CronState {
 
 /** The end of a run, as its instance tells it. */
 export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'error' | 'cause' | 'token'> & {
-  readonly wish?: RetryWish | undefined
+  readonly wish?: RetryHint | undefined
 }
 
 /**
@@ -94,8 +94,8 @@ export class CronChange {
         (paused === undefined || kind === 'manual') &&
         (notBeforeMs <= nowMs || definition.overlap !== 'allow'),
     )
-    const runningMax = definition.overlap === 'allow' ? definition.runsMax : 1
-    if (first === undefined || running.length >= runningMax) return undefined
+    const maxRunning = definition.overlap === 'allow' ? definition.runsMax : 1
+    if (first === undefined || running.length >= maxRunning) return undefined
     if ((first.notBeforeMs ?? nowMs) > nowMs) return undefined
     const active: CronActive = { ...first, by, startedMs: nowMs }
     this.#set({ waiting: waiting.filter((each) => each !== first), running: [...running, active] })
@@ -187,7 +187,7 @@ export class CronChange {
     return true
   }
 
-  #repeat(run: CronActive, { outcome, durationMs = 0 }: CronEnd, wish: RetryWish): void {
+  #repeat(run: CronActive, { outcome, durationMs = 0 }: CronEnd, wish: RetryHint): void {
     const { id, kind, scheduledMs, missed, attempt, startedMs, uncounted = 0 } = run
     const { definition, waiting } = this.#state
     const isLost = outcome === 'interrupted'

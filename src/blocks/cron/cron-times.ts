@@ -16,7 +16,7 @@ export interface CronTimes {
 const nicknames = new Set(['@hourly', '@daily', '@midnight', '@weekly', '@monthly', '@yearly', '@annually'])
 const fullNames =
   /\b(january|february|march|april|june|july|august|september|october|november|december|(sun|mon|tues|wednes|thurs|fri|satur)day)\b/gi
-const charsMax = 256
+const maxChars = 256
 const dayMs = 86_400_000
 
 /** At whole multiples of `everyMs` since 1970. */
@@ -124,7 +124,7 @@ function newest(
 function parse(schedule: string): { readonly calendar: Cron; readonly isFixed: boolean } {
   const allowed =
     "a cron expression of five fields ('0 3 * * *': minute, hour, day, month, weekday), six with seconds in front, or '@daily'"
-  if (typeof schedule !== 'string' || schedule.length > charsMax)
+  if (typeof schedule !== 'string' || schedule.length > maxChars)
     throw invalidArgument('schedule', schedule, allowed)
   const text = schedule.trim().replace(fullNames, (name) => name.slice(0, 3))
   const parts = text.split(/\s+/)

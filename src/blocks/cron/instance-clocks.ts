@@ -44,7 +44,7 @@ const greetingMs = 4_000
 const stepMs = 500
 const retryMs = 1_000
 /** More are not listened to: they would not change the middle. */
-const instancesMax = 1_000
+const maxInstances = 1_000
 
 /**
  * The time on which the instances agree: the middle of their wall clocks (of two in the middle the earlier one). A wrong clock among three or
@@ -75,7 +75,7 @@ export class AgreedClock {
     const revision = kvs.get(this.#ownKey)?.createRevision ?? 0
     if (revision !== this.#arrival.revision) this.#arrival = { revision, seenMs }
     for (const [key, kv] of kvs) {
-      if (!key.startsWith(clocksPrefix) || key === this.#ownKey || samples.size >= instancesMax) continue
+      if (!key.startsWith(clocksPrefix) || key === this.#ownKey || samples.size >= maxInstances) continue
       const known = this.#samples.get(key)
       const sample = known?.modRevision === kv.modRevision ? known : sampleOf(kv, seenMs, isStored)
       if (sample === undefined) continue

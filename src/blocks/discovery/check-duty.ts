@@ -21,7 +21,7 @@ const checkDutyElection = 'althing/health-checks'
 const dutyTtl = '10s'
 const retryMs = 1_000
 /** Probes under way at a time; those that are due wait their turn. */
-const probesMax = 256
+const maxProbes = 256
 
 export interface CheckDutyOptions {
   /** The store to read from and write to. */
@@ -50,7 +50,7 @@ export class CheckDuty {
   readonly #elections: ElectionService
   readonly #closing = new AbortController()
   readonly #checked = new Map<ByteString, CheckedInstance>()
-  readonly #slots = new ProbeSlots(probesMax)
+  readonly #slots = new ProbeSlots(maxProbes)
   readonly #running: Promise<void>
   #leadership: Leadership | undefined
 

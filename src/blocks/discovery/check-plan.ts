@@ -30,10 +30,10 @@ export const checkFields = [
   'removeAfter',
 ]
 
-const targetCharsMax = 1_024
-const argumentsMax = 32
+const maxTargetChars = 1_024
+const maxArguments = 32
 /** A check more often than this burdens who is checked. */
-const intervalMsMin = 10
+const minIntervalMs = 10
 
 /** Checked, and with its defaults. Throws `invalid-argument`. */
 export function checkTiming(schedule: CheckSchedule): CheckTiming {
@@ -47,8 +47,8 @@ export function checkTiming(schedule: CheckSchedule): CheckTiming {
     flapChangesMax: count('flap.maxChanges', flap?.maxChanges ?? checkDefaults.flapChangesMax),
     flapWindowMs: durationArgument('check.flap.window', flap?.window ?? checkDefaults.flapWindowMs),
   }
-  if (timing.intervalMs < intervalMsMin) {
-    throw invalidArgument('check.interval', interval, `${intervalMsMin} ms or more`)
+  if (timing.intervalMs < minIntervalMs) {
+    throw invalidArgument('check.interval', interval, `${minIntervalMs} ms or more`)
   }
   if (timing.timeoutMs <= 0) throw invalidArgument('check.timeout', timeout, 'more than 0')
   return timing
@@ -88,7 +88,7 @@ function targetOf(check: ActiveCheck): Pick<CheckSpec, 'kind' | 'target' | 'args
   }
   if ('tcp' in check) {
     const port = typeof check.tcp === 'string' ? parseHostPort(check.tcp)?.port : undefined
-    if (port === undefined || port === 0 || check.tcp.length > targetCharsMax) {
+    if (port === undefined || port === 0 || check.tcp.length > maxTargetChars) {
       throw invalidArgument('check.tcp', check.tcp, "of the form 'host:port'")
     }
     return { kind: 'tcp', target: check.tcp }
@@ -97,8 +97,8 @@ function targetOf(check: ActiveCheck): Pick<CheckSpec, 'kind' | 'target' | 'args
   const isArgv =
     Array.isArray(script) && script.every((part) => typeof part === 'string' && !part.includes('\0'))
   const [program = '', ...args] = isArgv ? script : []
-  if (program === '' || args.length > argumentsMax || script.join(' ').length > targetCharsMax) {
-    const allowed = `a program and at most ${argumentsMax} arguments, ${targetCharsMax} characters in all`
+  if (program === '' || args.length > maxArguments || script.join(' ').length > maxTargetChars) {
+    const allowed = `a program and at most ${maxArguments} arguments, ${maxTargetChars} characters in all`
     throw invalidArgument('check.script', script, allowed)
   }
   return { kind: 'script', target: program, args }

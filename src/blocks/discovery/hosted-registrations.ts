@@ -43,7 +43,7 @@ export interface HostOptions
   readonly check?: ActiveCheck
 }
 
-const attemptsMax = 5
+const maxAttempts = 5
 
 /**
  * Manages registrations for clients that cannot hold a lease. They renew within a TTL, are checked by the
@@ -88,7 +88,7 @@ export class HostedRegistrations {
     const spec = check === undefined ? undefined : checkSpec({ ...check, by: 'cluster' })
     const described = describeInstance(options)
     const key = instanceKey(options.service, options.id)
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const former = await this.#find(key, call)
       this.#assertMayReplace(options, former?.entry)
       if (former !== undefined && former.entry.registrar !== 'api') {
@@ -178,7 +178,7 @@ export class HostedRegistrations {
     call: CallOptions,
     change: (entry: InstanceEntry) => InstanceEntry,
   ): Promise<void> {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const { kv, entry } = await this.#own(place, call)
       const value = encodeInstanceEntry(change(entry))
       const put = { op: 'put', key: kv.key, value, lease: 'keep' } as const

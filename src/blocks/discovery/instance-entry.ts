@@ -25,10 +25,10 @@ export const instanceDefaults = { zone: '', version: '', weight: 100, ttl: '15s'
 
 const namePattern = /^[A-Za-z0-9._-]{1,128}$/
 /** Of a name in DNS. */
-const hostCharsMax = 253
-const addressCharsMax = 1_024
-const metadataEntriesMax = 64
-const metadataCharsMax = 4_096
+const maxHostChars = 253
+const maxAddressChars = 1_024
+const maxMetadataEntries = 64
+const maxMetadataChars = 4_096
 
 export function serviceRange(service: string): KeySpan {
   return prefixRange(`${servicesPrefix}${registryName('service', service)}/`)
@@ -113,13 +113,13 @@ export function registryName(field: string, name: string): string {
 
 /** Programs may list any address, such as a URL or a socket's path. The gateway can only send to `HOST:PORT`. */
 function checkAddress(address: string): void {
-  if (typeof address !== 'string' || address === '' || address.length > addressCharsMax)
-    throw invalidArgument('address', address, `1..${addressCharsMax} characters, usually ${hostPortForm}`)
+  if (typeof address !== 'string' || address === '' || address.length > maxAddressChars)
+    throw invalidArgument('address', address, `1..${maxAddressChars} characters, usually ${hostPortForm}`)
   const parts = parseHostPort(address)
   if (
     parts === undefined ||
     parts.port < 1 ||
-    parts.host.length > hostCharsMax ||
+    parts.host.length > maxHostChars ||
     !URL.canParse(`http://${address}`)
   )
     warnOnce(
@@ -133,11 +133,11 @@ function checkMetadata(metadata: Readonly<Record<string, string>>): void {
   const entries = Object.entries(metadata)
   const isText = entries.every(([, value]) => typeof value === 'string')
   const chars = isText ? entries.reduce((sum, [name, value]) => sum + name.length + value.length, 0) : 0
-  if (isText && entries.length <= metadataEntriesMax && chars <= metadataCharsMax) return
+  if (isText && entries.length <= maxMetadataEntries && chars <= maxMetadataChars) return
   throw invalidArgument(
     'metadata',
     metadata,
-    `at most ${metadataEntriesMax} strings with ${metadataCharsMax} characters in total`,
+    `at most ${maxMetadataEntries} strings with ${maxMetadataChars} characters in total`,
   )
 }
 

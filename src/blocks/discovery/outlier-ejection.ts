@@ -28,9 +28,9 @@ interface Health {
   cause: string
 }
 
-const shortenedMax = 0.2
+const maxShortened = 0.2
 /** An instance that only fails for this long is ejected, even if it is asked for just one route. */
-const confinedMsMax = 30_000
+const maxConfinedMs = 30_000
 
 export type OutcomeOfAttempt = 'success' | 'failure' | 'refused'
 
@@ -119,7 +119,7 @@ export class OutlierEjection {
     if (health.ejectedUntilMs > nowMs || !this.#mayEject(nowMs)) return false
     health.ejections += 1
     health.ejectedUntilMs =
-      nowMs + this.#lengthOf(health.ejections) * (1 - shortenedMax * this.#random.float())
+      nowMs + this.#lengthOf(health.ejections) * (1 - maxShortened * this.#random.float())
     health.failures = this.#options.maxFailures - 1
     health.cause = cause
     return true
@@ -146,5 +146,5 @@ function noteFailure(health: Health, scope: RequestScope | undefined, nowMs: num
   routes.failed(scope?.route, failingSinceMs === undefined)
   clients.failed(scope?.client, failingSinceMs === undefined)
   health.failingSinceMs ??= nowMs
-  return (routes.isConfined || clients.isConfined) && nowMs - health.failingSinceMs < confinedMsMax
+  return (routes.isConfined || clients.isConfined) && nowMs - health.failingSinceMs < maxConfinedMs
 }

@@ -17,7 +17,7 @@ export interface RegistryDependencies extends LeaseParts {
   readonly nonce: string
 }
 
-const attemptsMax = 5
+const maxAttempts = 5
 
 /**
  * Makes the key of an instance, on a lease of the process. Its own former entry (`formerToken`) is resumed. One from an attempt
@@ -38,7 +38,7 @@ export async function enterRegistry(
     return new ExclusiveHold({ store, world, keeper, fence, lease, what: `registration ${service}/${id}` })
   }
   try {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const reply = await store.txn({
         compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
         then: [{ op: 'put', key, value, lease: lease.id }],

@@ -20,7 +20,7 @@ import { groupServices, type Lookup, type LookupOptions, matches, readRegistry }
 import { readOrLastKnown } from '../../core/block/last-known.ts'
 
 declare module '../../core/block/operation.ts' {
-  interface Desk {
+  interface OperationContext {
     /** A node has it, and falls back on its own replica. */
     readonly lookUpServices?: (range: KeySpan, options: LookupOptions) => Promise<Lookup>
   }

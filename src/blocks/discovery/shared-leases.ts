@@ -9,7 +9,7 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 
 /** So many keys hang on one lease, whose end deletes them in one revision; who has more gets another lease. */
-export const keysPerLeaseMax = 1_000
+export const maxKeysPerLease = 1_000
 
 const retryMs = 1_000
 
@@ -69,7 +69,7 @@ class SharedLease {
 
   /** `undefined` when the lease has ended, or has no room. */
   share(): LeaseShare | undefined {
-    if (this.#isOver || !this.lease.isValid || this.#taken >= keysPerLeaseMax) return undefined
+    if (this.#isOver || !this.lease.isValid || this.#taken >= maxKeysPerLease) return undefined
     this.#taken++
     const share = new LeaseShare(this)
     this.#shares.add(share)

@@ -22,7 +22,7 @@ export interface Batch {
 
 /** For the records of the pack and of the garbage. */
 const operationsSpare = 2
-const garbageItemBytesMax = 64
+const maxGarbageItemBytes = 64
 
 /** Runs the changes one after the other, each on the result of those before. A change's place in the list is its slot in the pack. */
 export function planBatch(
@@ -72,7 +72,7 @@ function unionSize(all: ReadonlyMap<ByteString, unknown>, more: ReadonlyMap<Byte
 }
 
 function bytesOf({ writes, garbage }: Draft): number {
-  let bytes = (garbage.extents.length + garbage.directories.length) * garbageItemBytesMax
+  let bytes = (garbage.extents.length + garbage.directories.length) * maxGarbageItemBytes
   for (const [key, value] of writes) bytes += key.length + (value?.length ?? 0)
   return bytes
 }

@@ -12,7 +12,7 @@ import { blockFindings } from './server/block-findings.ts'
 import type { BlockBackup } from '../../server/backup/block-backup.ts'
 import { fileBackup } from './server/file-backup.ts'
 
-/** Part of a `Desk`, whose own type would bring zod into the published types. */
+/** Part of a `OperationContext`, whose own type would bring zod into the published types. */
 interface BlobAccess {
   readonly store: Store
   readonly world: World
@@ -41,9 +41,9 @@ export const files = {
   workloads: { files: () => import('./sim/files.ts') },
   metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },
   http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
-  desk: {
-    claimBlobs: async (desk: BlobAccess): Promise<void> =>
-      (await import('./operating/file-desk.ts')).claimBlobs(desk),
+  operationContext: {
+    claimBlobs: async (operationContext: BlobAccess): Promise<void> =>
+      (await import('./operating/file-desk.ts')).claimBlobs(operationContext),
     pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}),
   },
   findings: { files: (members) => blockFindings(members) },

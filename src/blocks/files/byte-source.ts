@@ -31,19 +31,19 @@ export class ByteSource {
     return this.passed + this.#rest.length
   }
 
-  /** A copy of all the data, if it has at most `bytesMax`. Call it first. */
-  async whole(bytesMax: number): Promise<Uint8Array | undefined> {
+  /** A copy of all the data, if it has at most `maxBytes`. Call it first. */
+  async whole(maxBytes: number): Promise<Uint8Array | undefined> {
     const parts: Uint8Array[] = []
     let bytes = 0
-    while (bytes <= bytesMax && (await this.hasMore())) {
-      if (bytes === 0 && this.#rest.length > bytesMax) return undefined
+    while (bytes <= maxBytes && (await this.hasMore())) {
+      if (bytes === 0 && this.#rest.length > maxBytes) return undefined
       bytes += this.#rest.length
       // A stream may use its buffer again.
       parts.push(Buffer.from(this.#rest))
       this.#rest = this.#rest.subarray(0, 0)
     }
     this.#rest = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts)
-    return bytes <= bytesMax ? this.#rest : undefined
+    return bytes <= maxBytes ? this.#rest : undefined
   }
 
   async hasMore(): Promise<boolean> {
@@ -55,8 +55,8 @@ export class ByteSource {
     return this.#rest.length > 0
   }
 
-  async *next(bytesMax: number): AsyncGenerator<Uint8Array> {
-    for (let left = bytesMax; left > 0 && (await this.hasMore()); ) {
+  async *next(maxBytes: number): AsyncGenerator<Uint8Array> {
+    for (let left = maxBytes; left > 0 && (await this.hasMore()); ) {
       const chunk = this.#rest.subarray(0, left)
       this.#rest = this.#rest.subarray(chunk.length)
       left -= chunk.length

@@ -23,7 +23,7 @@ import { type PathCache, StoreView } from './store-view.ts'
 
 export interface CommitterParts extends StoreParts {
   readonly space: BlobSpace
-  readonly packBytesMax: number
+  readonly maxPackBytes: number
   readonly closing: AbortSignal
 }
 
@@ -49,10 +49,10 @@ interface Flight {
   isInDoubt: boolean
 }
 
-const flightsMax = 4
-const waitingMax = 100_000
-const waitingBytesMax = 256 * 1024 * 1024
-const attemptsMax = 200
+const maxFlights = 4
+const maxWaiting = 100_000
+const maxWaitingBytes = 256 * 1024 * 1024
+const maxAttempts = 200
 const backoff = { minMs: 1, maxMs: 50 }
 
 /**
@@ -67,11 +67,11 @@ export class Committer {
   constructor(parts: CommitterParts) {
     this.#parts = parts
     this.#queue = new Batcher({
-      lanes: flightsMax,
-      bytesMax: parts.packBytesMax,
+      lanes: maxFlights,
+      bytesMax: parts.maxPackBytes,
       bytesOf: ({ bytes }) => bytes?.length ?? 0,
       // Some comparisons go to the directories, so no more than this would fit.
-      countMax: () => Math.max(1, limitsOf(parts.store.capabilities).txnOperationsMax - 8),
+      maxCount: () => Math.max(1, limitsOf(parts.store.capabilities).txnOperationsMax - 8),
       defer: (start) => parts.world.timers.immediate(start),
       run: (waiting) => detached(() => this.#fly(this.#take(waiting))),
     })
@@ -87,7 +87,7 @@ export class Committer {
     also?: (seen: T) => Operation[],
   ): Promise<{ readonly seen: T; readonly reply: TxnReply | undefined }> {
     const view = new StoreView(this.#parts.store, this.#cache, signal)
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const { draft, verdict } = await view.settle(() => {
         const own = new Draft(view)
         return { draft: own, verdict: verdictOf(own, look) }
@@ -110,7 +110,7 @@ export class Committer {
    */
   async submit<T>(submission: Submission<T>, signal: AbortSignal): Promise<T> {
     const length = submission.bytes?.length ?? 0
-    if (this.#queue.length >= waitingMax || this.#queue.bytes + length > waitingBytesMax)
+    if (this.#queue.length >= maxWaiting || this.#queue.bytes + length > maxWaitingBytes)
       throw refusal(
         'overloaded',
         'too many file changes are queued in this process; await some before starting more',
@@ -172,7 +172,7 @@ export class Committer {
     if (flight.waiting.some(({ bytes }) => (bytes?.length ?? 0) > 0))
       flight.upload = await space.begin(signal)
     const view = new StoreView(store, this.#cache, signal)
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const batch = await view.settle(() => planBatch(view, flight.waiting, flight.upload, limits))
       const { draft, verdicts } = batch
       this.#putBack(flight.waiting.splice(verdicts.length))

@@ -10,7 +10,7 @@ import { beginCount, decodeCounter } from './quotas.ts'
 import { pageOf } from './store-view.ts'
 import { countBelow } from './tree-walk.ts'
 
-const attemptsMax = 20
+const maxAttempts = 20
 
 /** Runs changes that depend on a directory's contents, which a store transaction cannot check directly. */
 export class DirectoryChanges {
@@ -31,7 +31,7 @@ export class DirectoryChanges {
     signal: AbortSignal,
   ): Promise<T> {
     let look: Look | undefined
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       try {
         return await this.#committer.submit({ change: (draft) => change(draft, look) }, signal)
       } catch (error) {

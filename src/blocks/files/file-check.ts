@@ -12,7 +12,7 @@ import { decodeCounter } from './quotas.ts'
 import { decodeEntry, type DirectoryEntry, type Entry, type FileEntry, sizeOf, type Span } from './records.ts'
 import { countBelow, directoriesAtOnce, eachAtOnce } from './tree-walk.ts'
 
-const problemsMax = 1_000
+const maxProblems = 1_000
 /** Files that are read at the same time share the reads of their packs. */
 const packedAtOnce = 256
 
@@ -150,7 +150,7 @@ export class FileChecker {
   }
 
   #note(path: Path, problem: string): void {
-    if (this.#found.problems.length < problemsMax)
+    if (this.#found.problems.length < maxProblems)
       this.#found.problems.push({ path: pathText(path), problem })
   }
 }

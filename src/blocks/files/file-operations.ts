@@ -14,7 +14,13 @@ import {
   fileUsage,
   scrubReport,
 } from './operating/file-answers.ts'
-import { type FileDesk, existingEntry, withBlobs, withBlockAdmin, withFiles } from './operating/file-desk.ts'
+import {
+  type FileContext,
+  existingEntry,
+  withBlobs,
+  withBlockAdmin,
+  withFiles,
+} from './operating/file-desk.ts'
 import { formatEntry, formatScrub, formatSettings, formatUsage } from './operating/format-files.ts'
 
 export const about = 'copy, list, move and check files; show storage usage and health'
@@ -24,14 +30,14 @@ const directory = path.default('/').describe('path of the directory')
 const flag = (about: string) => z.boolean().default(false).describe(about)
 const optionalText = (about: string) => text(32).optional().describe(about)
 /** Two paths of the greatest length. */
-const bytesMax = 64 * 1_024
+const maxBytes = 64 * 1_024
 
 const sizeOf = (field: string, given: string | undefined) =>
   given === undefined ? undefined : byteCount(field, given)
 const durationOf = (field: string, given: string | undefined) =>
   given === undefined ? undefined : durationArgument(field, given === '0' ? 0 : given)
 
-const { read, change } = operationsOn((desk) => desk)
+const { read, change } = operationsOn((context) => context)
 
 /** Files need the right `read` or `write` on `/althing/files/`, and their bytes that on `/althing/blobs/`. The block storage is for operators. */
 export const operations = {
@@ -43,23 +49,24 @@ export const operations = {
       limit: wholeFrom(1, 1_000).default(1_000),
     },
     answer: fileList,
-    run: (desk, { path, ...page }, { signal }) =>
-      withFiles(desk, (files) => files.list(path, { ...page, signal })),
+    run: (context, { path, ...page }, { signal }) =>
+      withFiles(context, (files) => files.list(path, { ...page, signal })),
   }),
   stat: read({
     summary: 'show the kind, size, time and etag of a file or directory',
     input: { path },
     answer: entryInfo,
-    run: (desk, { path }, { signal }) => withFiles(desk, (files) => existingEntry(files, path, { signal })),
+    run: (context, { path }, { signal }) =>
+      withFiles(context, (files) => existingEntry(files, path, { signal })),
     show: formatEntry,
   }),
   mkdir: change({
     summary: 'create a directory',
     input: { path, parents: flag('create missing parent directories, and accept an existing directory') },
-    bytesMax,
+    bytesMax: maxBytes,
     answer: z.object({ path: z.string() }),
-    run: async (desk, { path, parents }) => {
-      await withFiles(desk, (files) => files.mkdir(path, { parents }))
+    run: async (context, { path, parents }) => {
+      await withFiles(context, (files) => files.mkdir(path, { parents }))
       return { path }
     },
     show: ({ path }) => textLines([`made ${path}`]),
@@ -67,10 +74,10 @@ export const operations = {
   rename: change({
     summary: 'move or rename a file or directory atomically',
     input: { from: path, to: path, replace: flag('overwrite an existing file at the target path') },
-    bytesMax,
+    bytesMax: maxBytes,
     answer: z.object({ from: z.string(), to: z.string() }),
-    run: async (desk, { from, to, replace }) => {
-      await withFiles(desk, (files) => files.rename(from, to, { replace }))
+    run: async (context, { from, to, replace }) => {
+      await withFiles(context, (files) => files.rename(from, to, { replace }))
       return { from, to }
     },
   }),
@@ -83,8 +90,8 @@ export const operations = {
       ifMatch: text(256).optional().describe('remove the file only if it has this etag'),
     },
     answer: z.object({ removed: z.boolean().describe('false if the path did not exist') }),
-    run: async (desk, { path, ...options }) => ({
-      removed: await withFiles(desk, (files) => files.remove(path, options)),
+    run: async (context, { path, ...options }) => ({
+      removed: await withFiles(context, (files) => files.remove(path, options)),
     }),
   }),
   usage: read({
@@ -97,8 +104,8 @@ export const operations = {
         .describe('stop the scan after this many entries; larger totals are then lower bounds'),
     },
     answer: fileUsage,
-    run: (desk, { path, limit }, { signal }) =>
-      withFiles(desk, (files) => files.usage(path, { limit, signal })),
+    run: (context, { path, limit }, { signal }) =>
+      withFiles(context, (files) => files.usage(path, { limit, signal })),
     show: (usage, { path }) => formatUsage(path, usage),
   }),
   quota: change({
@@ -108,10 +115,10 @@ export const operations = {
       bytes: optionalText('maximum total size of the files, such as 10GiB'),
       names: wholeFrom(0).optional().describe('maximum number of files and directories'),
     },
-    bytesMax,
+    bytesMax: maxBytes,
     answer: fileUsage,
-    run: (desk, { path, bytes, names }) =>
-      withFiles(desk, async (files) => {
+    run: (context, { path, bytes, names }) =>
+      withFiles(context, async (files) => {
         await files.setQuota(path, { bytes: bytes === '0' ? 0 : bytes, names })
         return await files.usage(path)
       }),
@@ -124,8 +131,8 @@ export const operations = {
       deep: flag('verify all file contents; by default only the last byte of each block is read'),
     },
     answer: fileCheck,
-    run: (desk, { path, deep }, { signal }) =>
-      withFiles(desk, (files) => files.check(path, { deep, signal })),
+    run: (context, { path, deep }, { signal }) =>
+      withFiles(context, (files) => files.check(path, { deep, signal })),
   }),
   collect: change({
     summary: 'reclaim the space of removed or replaced files',
@@ -137,7 +144,7 @@ export const operations = {
         ),
     },
     answer: z.object({ collected: z.literal(true) }),
-    run: async ({ store, world, openBlobs, accept }: FileDesk, { olderThan }) => {
+    run: async ({ store, world, openBlobs, accept }: FileContext, { olderThan }) => {
       const keepDeletedFor = durationOf('olderThan', olderThan)
       const files = new FileService({ store, world, openBlobs, accept, keepDeletedFor })
       try {
@@ -161,8 +168,8 @@ export const operations = {
         .optional()
         .describe('block storage status; absent if file contents are in a folder or on S3'),
     }),
-    run: (desk, _, call) =>
-      withBlobs(desk, async (blobs) => ({
+    run: (context, _, call) =>
+      withBlobs(context, async (blobs) => ({
         durability: blobs?.capabilities.durability,
         cluster: await blobs?.admin?.status(call),
       })),
@@ -171,7 +178,7 @@ export const operations = {
     summary: 'verify the checksums of all file data on every node now; damaged replicas are then replaced',
     access: 'operator',
     answer: z.array(scrubReport),
-    run: (desk) => withBlockAdmin(desk, (admin) => admin.scrub()),
+    run: (context) => withBlockAdmin(context, (admin) => admin.scrub()),
     show: formatScrub,
   }),
   configure: change({
@@ -194,7 +201,7 @@ export const operations = {
       tidyEvery: optionalText('how often each node deletes data blocks that no file or blob uses'),
     },
     answer: blockSettings,
-    run: async (desk, given, call) => {
+    run: async (context, given, call) => {
       const settings = {
         replicas: given.replicas,
         blockBytes: sizeOf('blockSize', given.blockSize),
@@ -205,7 +212,7 @@ export const operations = {
         scrubBytesPerSecond: sizeOf('scrubRate', given.scrubRate),
         tidyEveryMs: durationOf('tidyEvery', given.tidyEvery),
       }
-      return await withBlockAdmin(desk, (admin) => admin.configure(settings, call))
+      return await withBlockAdmin(context, (admin) => admin.configure(settings, call))
     },
     show: formatSettings,
   }),

@@ -4,8 +4,8 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 export type Path = readonly string[]
 
 /** A transaction compares every directory of two paths. */
-const depthMax = 32
-const nameCharsMax = 255
+const maxDepth = 32
+const maxNameChars = 255
 
 /** Throws `invalid-argument`. Names are neither folded nor normalized. */
 export function parsePath(field: string, path: string): Path {
@@ -13,7 +13,7 @@ export function parsePath(field: string, path: string): Path {
     throw invalidArgument(field, path, "a path that begins with '/', such as '/reports/may.csv'")
   const names = path === '/' ? [] : path.slice(1).split('/')
   const allowed =
-    names.length > depthMax ? `a path of at most ${depthMax} segments` : names.map(flawOf).find(Boolean)
+    names.length > maxDepth ? `a path of at most ${maxDepth} segments` : names.map(flawOf).find(Boolean)
   if (allowed !== undefined) throw invalidArgument(field, path, allowed)
   return names
 }
@@ -35,7 +35,7 @@ export function isWithin(path: Path, above: Path): boolean {
 function flawOf(name: string): string | undefined {
   if (name === '') return "a path without '//', and without '/' at its end"
   if (name === '.' || name === '..') return "a path without '.' and '..'"
-  if (name.length > nameCharsMax) return `a path whose names have at most ${nameCharsMax} characters`
+  if (name.length > maxNameChars) return `a path whose names have at most ${maxNameChars} characters`
   if (/[\p{Cc}\p{Surrogate}]/u.test(name)) return 'well-formed text without control characters'
   return undefined
 }

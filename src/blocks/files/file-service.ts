@@ -99,8 +99,8 @@ const defaults = {
   keepDeletedFor: keepDeletedMsDefault,
   collectEvery: '1m',
 } as const
-const readBytesMax = 1024 * mebibyte
-const readAttemptsMax = 10
+const maxReadBytes = 1024 * mebibyte
+const maxReadAttempts = 10
 
 /**
  * A shared file system, available as `althing.files`. Names live in the store, and contents in blob storage.
@@ -132,15 +132,15 @@ export class FileService extends Service {
     const openBlobs = options.openBlobs ?? (() => store.openBlobs?.() ?? Promise.reject(noBlobs()))
     const stamps = createStamps(world)
     const space = new BlobSpace({ store, world, keeper, closing, openBlobs, ttlMs: this.#ttlMs })
-    const packBytesMax = Math.min(blockBytes, 8 * mebibyte)
-    const committer = new Committer({ store, world, space, closing, packBytesMax })
+    const maxPackBytes = Math.min(blockBytes, 8 * mebibyte)
+    const committer = new Committer({ store, world, space, closing, maxPackBytes })
     const reader = new FileReader(store, space, committer, closing)
-    const smallBytesMax = Math.min(Math.floor(blockBytes / 4), mebibyte / 4)
+    const maxSmallBytes = Math.min(Math.floor(blockBytes / 4), mebibyte / 4)
     this.#stamps = stamps
     this.#space = space
     this.#committer = committer
     this.#reader = reader
-    this.#writes = new FileWrites({ world, space, committer, reader, stamps, blockBytes, smallBytesMax })
+    this.#writes = new FileWrites({ world, space, committer, reader, stamps, blockBytes, maxSmallBytes })
     this.#directories = new DirectoryChanges(store, committer, stamps)
     this.#locks = new LockService({ store, world, keeper, accept: options.accept })
     this.#collectorParts = { store, world, space, reader, keepDeletedMs }
@@ -490,7 +490,7 @@ export class FileService extends Service {
     for (let attempt = 1; ; attempt++) {
       const { info, body } = await this.#stream(path, options)
       const { start, end } = spanOf(options, info.size)
-      if (end - start > readBytesMax)
+      if (end - start > maxReadBytes)
         throw refusal('too-large', `${end - start} bytes of ${path} are too many for one read; use stream()`)
       const bytes = new Uint8Array(end - start)
       let at = 0
@@ -501,7 +501,7 @@ export class FileService extends Service {
         }
         return bytes
       } catch (error) {
-        if (!isAlthingError(error, 'conflict') || attempt === readAttemptsMax) throw error
+        if (!isAlthingError(error, 'conflict') || attempt === maxReadAttempts) throw error
       }
     }
   }

@@ -22,7 +22,7 @@ export interface FileWritesParts {
   readonly stamps: Stamps
   readonly blockBytes: number
   /** A file of up to so many bytes goes into a pack. */
-  readonly smallBytesMax: number
+  readonly maxSmallBytes: number
 }
 
 /**
@@ -31,7 +31,7 @@ export interface FileWritesParts {
  */
 type Placing<T> = (draft: Draft, extent: Extent | undefined) => T
 
-const joinedMin = 8
+const minJoined = 8
 
 /** Stores the bytes first, and then makes them part of the file in one transaction. */
 export class FileWrites {
@@ -59,11 +59,11 @@ export class FileWrites {
    * try `place` early, so that a write that cannot succeed fails before all data is read.
    */
   async store<T>(data: FileData, place: Placing<T>, signal: AbortSignal, fence?: BlobFence): Promise<T> {
-    const { committer, smallBytesMax } = this.#parts
+    const { committer, maxSmallBytes } = this.#parts
     const source = new ByteSource(unlessTruncated(data), signal)
     try {
       // A pack is shared, so it cannot carry the fence of one writer.
-      const bytes = await source.whole(fence === undefined ? smallBytesMax : 0)
+      const bytes = await source.whole(fence === undefined ? maxSmallBytes : 0)
       if (bytes !== undefined) return await committer.submit({ bytes, change: place }, signal)
       return await this.#storeBlocks(source, place, signal, fence)
     } finally {
@@ -106,7 +106,7 @@ export class FileWrites {
     const { world, reader, blockBytes } = this.#parts
     const parts = tailToJoin(extents, blockBytes)
     const name = pathText(path)
-    if (parts.length < joinedMin || this.#joining.has(name)) return
+    if (parts.length < minJoined || this.#joining.has(name)) return
     this.#joining.add(name)
     try {
       const bytes = reader.extents(parts, { start: 0, end: sizeOf(parts) }, signal)
@@ -127,10 +127,10 @@ export class FileWrites {
 }
 
 /** The last extents, as far back as none is much larger than all that follow it. */
-function tailToJoin(extents: readonly Extent[], bytesMax: number): readonly Extent[] {
+function tailToJoin(extents: readonly Extent[], maxBytes: number): readonly Extent[] {
   let [count, bytes] = [0, 0]
   for (const { length } of extents.toReversed()) {
-    if (count > 0 && (length > 2 * bytes || bytes + length > bytesMax)) break
+    if (count > 0 && (length > 2 * bytes || bytes + length > maxBytes)) break
     count++
     bytes += length
   }

@@ -57,7 +57,7 @@ export interface Look {
 const root: DirectoryEntry = { kind: 'directory', id: rootId, createdMs: 0, isCounted: false }
 const nothing = new Uint8Array()
 /** They are all in the file's entry. */
-const extentsMax = 10_000
+const maxExtents = 10_000
 
 export function infoOf(path: Path, entry: FileEntry): FileInfo
 export function infoOf(path: Path, entry: Entry): EntryInfo
@@ -130,9 +130,9 @@ export function writeFile(
   assertEtag(place, write.ifMatch)
   const former = before?.extents ?? []
   const extents = [...(isAppend ? former : []), ...[added ?? []].flat()]
-  if (extents.length > extentsMax) {
-    const message = `${pathText(path)} has reached the limit of ${extentsMax} appended pieces; continue in a new file`
-    throw refusal('too-large', message, { limit: extentsMax })
+  if (extents.length > maxExtents) {
+    const message = `${pathText(path)} has reached the limit of ${maxExtents} appended pieces; continue in a new file`
+    throw refusal('too-large', message, { limit: maxExtents })
   }
   if (!isAppend) draft.garbage.extents.push(...former)
   charge(draft, place.above, { bytes: sizeOf(extents) - sizeOf(former), names: Number(before === undefined) })

@@ -14,7 +14,7 @@ interface Wanted extends Span {
 }
 
 /** Bytes between two files that cost less to fetch than another request does. */
-const gapBytesMax = 256 * 1_024
+const maxGapBytes = 256 * 1_024
 
 /**
  * Small files that were written together are mostly read together. Reads of one pack that come while its record is fetched share that record, and the requests for its bytes.
@@ -80,7 +80,7 @@ function runsOf({ slots }: Pack, all: readonly Wanted[]): Run[] {
   const runs: Run[] = []
   for (const part of placed.sort((a, b) => a.start - b.start)) {
     const last = runs.at(-1)
-    if (last === undefined || part.start > last.end + gapBytesMax)
+    if (last === undefined || part.start > last.end + maxGapBytes)
       runs.push({ start: part.start, end: part.end, parts: [part] })
     else {
       last.end = Math.max(last.end, part.end)

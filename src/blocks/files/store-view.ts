@@ -5,7 +5,7 @@ import type { Known } from './draft.ts'
 /** Directories that earlier calls went through, so that a path costs one round trip whatever its depth. */
 export type PathCache = Map<ByteString, KeyValue | undefined>
 
-const cachedMax = 10_000
+const maxCached = 10_000
 
 /** Ends a change that asks for a key which has not been fetched. One object, as it is thrown for nearly every change. */
 export const notFetched = new Error(
@@ -39,7 +39,7 @@ export class StoreView implements Known {
 
   keep(key: ByteString): void {
     if (this.#cache.has(key) || !this.#fetched.has(key)) return
-    if (this.#cache.size >= cachedMax) this.#cache.clear()
+    if (this.#cache.size >= maxCached) this.#cache.clear()
     this.#cache.set(key, this.#fetched.get(key))
   }
 

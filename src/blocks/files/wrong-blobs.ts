@@ -6,8 +6,8 @@ import { fileKeys } from './file-keys.ts'
 import { decodeEntry, decodePack, type Extent, rootId } from './records.ts'
 import { readKeys } from './store-view.ts'
 
-const directoriesMax = 32
-const entriesMax = 32
+const maxDirectories = 32
+const maxEntries = 32
 
 interface Witness {
   /** The file's entry, after those of the directories above it. */
@@ -48,10 +48,10 @@ export async function assertRightBlobs(
 /** It looks only a little way, and depth first. */
 async function someFile(store: Store, signal: AbortSignal): Promise<Witness | undefined> {
   const left = [{ id: rootId, path: [] as readonly KeyValue[] }]
-  for (let looked = 0, next = left.pop(); next !== undefined && looked < directoriesMax; next = left.pop()) {
+  for (let looked = 0, next = left.pop(); next !== undefined && looked < maxDirectories; next = left.pop()) {
     looked++
     for (const kv of (
-      await store.range({ ...fileKeys.entries(next.id), limit: entriesMax, skipCount: true }, { signal })
+      await store.range({ ...fileKeys.entries(next.id), limit: maxEntries, skipCount: true }, { signal })
     ).kvs) {
       const [entry, path] = [decodeEntry(kv.value), [...next.path, kv]]
       if (entry.kind === 'directory') left.push({ id: entry.id, path })

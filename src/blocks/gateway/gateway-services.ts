@@ -42,7 +42,7 @@ interface RunningService {
   unsubscribe: () => void
 }
 
-const holdMsMax = 2_000
+const maxHoldMs = 2_000
 
 /** The services behind a gateway, and which of them each request goes to. */
 export class GatewayServices implements ProxyHandler {
@@ -143,7 +143,7 @@ export class GatewayServices implements ProxyHandler {
   #holdRequests(running: RunningService, instancesKnown: Promise<unknown>): void {
     const { timers } = this.#parts
     if (timers === undefined) return
-    const known = settledWithin({ timers }, instancesKnown, holdMsMax).then(() => {
+    const known = settledWithin({ timers }, instancesKnown, maxHoldMs).then(() => {
       running.context = { ...running.context, known: undefined }
     })
     running.context = { ...running.context, known }

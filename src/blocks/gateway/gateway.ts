@@ -157,7 +157,7 @@ export interface WhyQuestion {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-const rulesMsMax = 2_000
+const maxRulesMs = 2_000
 const optionNames = [
   'service',
   'routes',
@@ -213,7 +213,7 @@ export async function createGateway(
     throw error
   }
   if (isSource(routes) && timers !== undefined)
-    await settledWithin({ timers }, Promise.resolve(routes.ready), rulesMsMax)
+    await settledWithin({ timers }, Promise.resolve(routes.ready), maxRulesMs)
   return gateway
 }
 

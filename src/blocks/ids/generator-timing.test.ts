@@ -5,5 +5,5 @@ test.each([
   { maxClockBack: '2s', maxSpin: 0 },
   { maxClockBack: '2s', maxSpin: 0 },
 ] as const)('%j sets the limits', (options) => {
-  expect(timingOf(options)).toMatchObject({ clockBackMaxMs: 2_000, spinMaxMs: 0 })
+  expect(timingOf(options)).toMatchObject({ maxClockBackMs: 2_000, maxSpinMs: 0 })
 })

@@ -6,23 +6,23 @@ import { snowflakeDefaults, type SnowflakeTimeOptions } from './snowflake-types.
 /** How a generator of ids goes by the clock, in milliseconds. */
 export interface GeneratorTiming {
   readonly onClockBack: OnClockBack
-  readonly clockBackMaxMs: number
+  readonly maxClockBackMs: number
   readonly maxAheadMs: number
   readonly reserveMs: number
-  readonly spinMaxMs: number
+  readonly maxSpinMs: number
 }
 
 export function timingOf(options: SnowflakeTimeOptions): GeneratorTiming {
   const onClockBack = options.onClockBack ?? snowflakeDefaults.onClockBack
   if (!['wait', 'borrow', 'throw'].includes(onClockBack))
     throw invalidArgument('onClockBack', onClockBack, "'wait', 'borrow' or 'throw'")
-  const clockBackMaxMs = bounded('maxClockBack', options, 1, 600_000)
+  const maxClockBackMs = bounded('maxClockBack', options, 1, 600_000)
   return {
     onClockBack,
-    clockBackMaxMs,
-    maxAheadMs: onClockBack === 'borrow' ? clockBackMaxMs : bounded('maxAhead', options, 0, 1_000),
+    maxClockBackMs,
+    maxAheadMs: onClockBack === 'borrow' ? maxClockBackMs : bounded('maxAhead', options, 0, 1_000),
     reserveMs: bounded('reserve', options, 50, 3_600_000),
-    spinMaxMs: bounded('maxSpin', options, 0, 1_000),
+    maxSpinMs: bounded('maxSpin', options, 0, 1_000),
   }
 }
 

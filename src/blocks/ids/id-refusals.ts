@@ -4,7 +4,7 @@ import type { SnowflakeSequence } from '../../protocols/snowflake/sequence.ts'
 type Refusal = SnowflakeSequence['refusal']
 
 /** The error for what a sequence refuses. `details.retryAfterMs` where time alone mends it. */
-export function refusedIds(refusal: Refusal, clockBackMaxMs: number): AlthingError {
+export function refusedIds(refusal: Refusal, maxClockBackMs: number): AlthingError {
   switch (refusal.kind) {
     case 'ahead':
       return refused(
@@ -17,8 +17,8 @@ export function refusedIds(refusal: Refusal, clockBackMaxMs: number): AlthingErr
       )
     case 'clock-back': {
       const { backMs } = refusal
-      const isSmall = backMs <= clockBackMaxMs
-      const message = `the clock stepped back by ${backMs} ms${isSmall ? '' : `, more than maxClockBack (${clockBackMaxMs} ms)`}`
+      const isSmall = backMs <= maxClockBackMs
+      const message = `the clock stepped back by ${backMs} ms${isSmall ? '' : `, more than maxClockBack (${maxClockBackMs} ms)`}`
       const details = { backMs, ...(isSmall ? { retryAfterMs: backMs } : {}) }
       return refused('unavailable', 'clock-back', message, details, isSmall)
     }

@@ -37,7 +37,7 @@ export interface IdServiceOptions extends ServiceOptions {
 }
 
 const defaultMaxOpen = 10_000
-const layoutTriesMax = 8
+const maxLayoutTries = 8
 
 /** Generates Snowflake IDs, sequential numbers, UUIDs and ULIDs. Available as `althing.ids`. */
 export class IdService extends Service {
@@ -172,7 +172,7 @@ export class IdService extends Service {
     layout: SnowflakeLayout,
     options: CallOptions,
   ): Promise<void> {
-    for (let tries = 0; tries < layoutTriesMax; tries++) {
+    for (let tries = 0; tries < maxLayoutTries; tries++) {
       const reply = await this.store.txn(
         {
           compare: [{ target: 'createRevision', key: keys.layout, op: '=', value: 0 }],

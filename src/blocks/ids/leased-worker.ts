@@ -20,7 +20,7 @@ export interface LeasedWorkerOptions extends StoreParts {
   readonly markKey: string
 }
 
-const unansweredMax = 32
+const maxUnanswered = 32
 const releaseTimeoutMs = 2_000
 
 /** A worker id held on a lease. Its mark only moves under the fence of the held key, and from the value this holder knows. */
@@ -103,7 +103,7 @@ export class LeasedWorker implements Tenure {
   async #write(until: number, options?: CallOptions): Promise<boolean> {
     const { store, world, heldKey, markKey } = this.#options
     const nonce = nonceOf(world)
-    this.#unanswered = [...this.#unanswered, nonce].slice(-unansweredMax)
+    this.#unanswered = [...this.#unanswered, nonce].slice(-maxUnanswered)
     const { succeeded, replies } = await fencedTxn(
       store,
       { key: heldKey, token: this.token },

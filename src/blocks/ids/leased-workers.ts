@@ -8,7 +8,7 @@ import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { LeasedWorker, nonceOf, revisionOfMark } from './leased-worker.ts'
 import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
-import { decodeHistory, decodeMark, holdersMax, type WorkerKeys, workerOfKey } from './worker-records.ts'
+import { decodeHistory, decodeMark, maxHolders, type WorkerKeys, workerOfKey } from './worker-records.ts'
 
 export interface LeasedWorkersOptions extends LeaseParts {
   readonly keys: WorkerKeys
@@ -20,7 +20,7 @@ export interface LeasedWorkersOptions extends LeaseParts {
 }
 
 /** How often a claim that others were faster at is tried with another worker id. */
-const triesMax = 64
+const maxTries = 64
 
 interface Candidate {
   readonly worker: number
@@ -43,7 +43,7 @@ export class LeasedWorkers implements TenureSource {
   async claim(request: TenureRequest, options?: CallOptions): Promise<Tenure> {
     const lease = await this.#options.keeper.keep(this.#options.ttlMs, options)
     try {
-      for (let tries = 0; tries < triesMax; tries++) {
+      for (let tries = 0; tries < maxTries; tries++) {
         const tenure = await this.#tryClaim(
           lease,
           this.#choose(await this.#free(options), request),
@@ -133,7 +133,7 @@ export class LeasedWorkers implements TenureSource {
         then: [
           putJson(heldKey, [{ label, from }], lease.id),
           putJson(markKey, { until: window.until, token: 0, nonce }),
-          putJson(historyKey, [...history, { label, from }].slice(-holdersMax)),
+          putJson(historyKey, [...history, { label, from }].slice(-maxHolders)),
         ],
       },
       options,

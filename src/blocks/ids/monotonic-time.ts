@@ -5,7 +5,7 @@ import type { Clock } from '../../core/contracts/world.ts'
 export type OnUuidClockBack = 'borrow' | 'restart' | 'throw'
 
 /** 2^48 - 1: the last millisecond that UUID version 7 and ULID can say, in the year 10889. */
-const uuidTimeMax = 2 ** 48 - 1
+const maxUuidTime = 2 ** 48 - 1
 
 /** Milliseconds that never go back, unless that is asked for. */
 export class MonotonicTime {
@@ -44,7 +44,7 @@ export class MonotonicTime {
   }
 
   #enter(time: number): true {
-    if (time < 0 || time > uuidTimeMax)
+    if (time < 0 || time > maxUuidTime)
       throw new AlthingError(
         'unavailable',
         `the clock reads ${time} ms since 1970, beyond the largest ID timestamp, 2^48 - 1`,

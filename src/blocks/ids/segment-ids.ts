@@ -36,10 +36,10 @@ export interface NextSegmentIdOptions {
 export const segmentDefaults = { step: 1_000, maxStepSize: 1_000_000, start: 1n, timeout: '5s' } as const
 
 const stepBound = 10_000_000
-const retryMsMin = 20
-const retryMsMax = 2_000
+const minRetryMs = 20
+const maxRetryMs = 2_000
 /** A claim is tried so often against others who are faster. */
-const triesMax = 100
+const maxTries = 100
 
 /** The dependencies of {@link SegmentIds}. */
 export interface SegmentParts {
@@ -130,7 +130,7 @@ export class SegmentIds {
       .endWith(this.#closing.signal, ({ reason }) => reason)
       .endAfter(this.#parts.world, timeoutMs, () => timedOut(timeoutMs, this.#failure))
     try {
-      for (let retryMs = retryMsMin; ; ) {
+      for (let retryMs = minRetryMs; ; ) {
         limit.throwIfEnded()
         const id = this.#buffer.next()
         if (this.#buffer.wantsMore) void this.#fetch()
@@ -140,7 +140,7 @@ export class SegmentIds {
         if (this.#buffer.left > 0 || this.#failure === undefined) continue
         if (isAlthingError(this.#failure) && !this.#failure.retryable) throw this.#failure
         await pause(this.#parts.world, retryMs, limit.signal)
-        retryMs = Math.min(2 * retryMs, retryMsMax)
+        retryMs = Math.min(2 * retryMs, maxRetryMs)
       }
     } finally {
       limit.dispose()
@@ -193,7 +193,7 @@ export class SegmentIds {
   /** A block whose transaction had no answer may be claimed; it is left alone, for it may be another's next. */
   async #claim(options: CallOptions): Promise<Segment> {
     const count = BigInt(this.#buffer.step)
-    for (let tries = 0; tries < triesMax; tries++) {
+    for (let tries = 0; tries < maxTries; tries++) {
       const { revision, next } = this.#known
       const first = next + (revision === 0 ? 0n : await this.#gapAfterFailover(revision, next))
       const end = first + count
@@ -220,7 +220,7 @@ export class SegmentIds {
     }
     throw refusal(
       'overloaded',
-      `could not reserve IDs of '${this.tag}' in ${triesMax} attempts because of contention; increase step to reserve more IDs at a time`,
+      `could not reserve IDs of '${this.tag}' in ${maxTries} attempts because of contention; increase step to reserve more IDs at a time`,
     )
   }
 

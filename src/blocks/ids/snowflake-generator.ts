@@ -32,7 +32,7 @@ export interface GeneratorParts {
  * A loop that takes many ids without yielding has the two clocks read for one of so many: reading them costs several times as much as an id does. Uniqueness does not
  * rest on it, but on the mark.
  */
-const creditMax = 31
+const maxCredit = 31
 
 const pauses = { minMs: 50, maxMs: 5_000 }
 /** After so many readings of the wall clock the monotonic one is looked at, which stands still only in a simulated world. */
@@ -101,7 +101,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
 
   /** Ends with the turn: whatever waits, or comes later, finds the clocks read anew. */
   #giveCredit(): void {
-    this.#idsOnCredit = creditMax
+    this.#idsOnCredit = maxCredit
     if (this.#isCreditEnding) return
     this.#isCreditEnding = true
     void Promise.resolve().then(this.#endCredit)
@@ -223,7 +223,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       const waitMs = refusal.details?.['retryAfterMs']
       const isAwaited = refusal.details?.['cause'] === 'ahead' || timing.onClockBack === 'wait'
       if (typeof waitMs !== 'number' || !isAwaited) throw refusal
-      const endMs = startMs + timing.spinMaxMs
+      const endMs = startMs + timing.maxSpinMs
       if (world.clock.monotonicMs() + waitMs > endMs || !this.#awaitTick(endMs)) throw refusal
       const id = this.#tenure?.isHeld === true ? this.#sequence.next(this.#now()) : undefined
       if (id !== undefined) return id
@@ -249,7 +249,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     if (this.#tenure?.isHeld !== true) return this.#noWorker()
     const { refusal } = this.#sequence
     if (refusal.kind === 'window') void this.#keepAhead()
-    return refusedIds(refusal, this.#parts.timing.clockBackMaxMs)
+    return refusedIds(refusal, this.#parts.timing.maxClockBackMs)
   }
 
   #noWorker(): AlthingError {
@@ -272,7 +272,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
       after: this.#sequence.time,
       beforeRenewal: this.#timeBeforeRenewal,
       reserveMs: timing.reserveMs,
-      lateMs: timing.clockBackMaxMs,
+      lateMs: timing.maxClockBackMs,
     }
     const tenure = await source.claim(request, options)
     if (this.#closing.signal.aborted) {

@@ -5,7 +5,7 @@ import { keySegment } from '../../core/block/names.ts'
 import { layoutOf, type SnowflakeLayout } from '../../protocols/snowflake/layout.ts'
 
 /** How many former holders of a worker id are remembered. */
-export const holdersMax = 16
+export const maxHolders = 16
 
 /** The high-water mark of a worker id: every id given with it has a time below `until`. Kept for ever. */
 export interface WorkerMark {

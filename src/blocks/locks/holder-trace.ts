@@ -6,7 +6,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import { decodeLockEntry, type LockEntry } from './lock-entry.ts'
 
 /** Keys sort nearly by their coming: the first party is among so many. */
-const readMax = 4
+const maxRead = 4
 const secondLookMs = 250
 
 /**
@@ -45,7 +45,7 @@ export function traceHolder(
 
 async function holderOf(store: Store, line: KeySpan, ownKey: ByteString): Promise<LockEntry | undefined> {
   const { kvs } = await store.range(
-    { ...line, limit: readMax, skipCount: true },
+    { ...line, limit: maxRead, skipCount: true },
     { consistency: 'serializable' },
   )
   const [first] = kvs.toSorted((a, b) => a.createRevision - b.createRevision)

@@ -12,15 +12,15 @@ import type { MultiLock } from './lock-types.ts'
 import { callOptions } from '../../core/contracts/known-options.ts'
 
 /** Each name stands for a key, a comparison and a read in one transaction. */
-const namesMax = 32
+const maxNames = 32
 
 /** Each name once, in order. */
 export function namesWanted(names: readonly string[]): readonly string[] {
   if (!Array.isArray(names) || names.length === 0) throw invalidArgument('names', names, 'at least one name')
   for (const name of names) keySegment('names', name)
   const wanted = [...new Set(names)].sort()
-  if (wanted.length <= namesMax) return wanted
-  throw invalidArgument('names', `${wanted.length} names`, `at most ${namesMax} different ones`)
+  if (wanted.length <= maxNames) return wanted
+  throw invalidArgument('names', `${wanted.length} names`, `at most ${maxNames} different ones`)
 }
 
 export interface MultiLockParts extends StoreParts {

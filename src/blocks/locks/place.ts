@@ -11,7 +11,7 @@ type Found = Extract<OperationReply, { readonly op: 'range' }>
 
 /** Room in a read for later ones whose names sort among those before. */
 const strangersExpected = 2
-const pageMax = 1_000
+const maxPage = 1_000
 const theTurn: Standing = { waitsFor: undefined, turnsAhead: 0, compare: [] }
 
 /** Part of the transaction that enters the line, before the own key is put: so it shows those who came before, and nobody else. */
@@ -225,7 +225,7 @@ export class Place {
     const kvs = [...first.kvs]
     for (let { more } = first; more; ) {
       if (kvs.filter((kv) => this.#isBefore(kv)).length >= this.line.nearest) return { kvs, isAll: false }
-      const { op: _, ...next } = lastOf(this.line, { key: span.key, end: kvs.at(-1)?.key ?? '' }, pageMax)
+      const { op: _, ...next } = lastOf(this.line, { key: span.key, end: kvs.at(-1)?.key ?? '' }, maxPage)
       const page = await this.#store.range({ ...next, skipCount: true })
       kvs.push(...page.kvs)
       more = page.more

@@ -1,7 +1,7 @@
 import { BoundedStream } from '../../core/contracts/bounded-stream.ts'
 
 /** Changes that one reader may be behind. */
-const waitingMax = 1_024
+const maxWaiting = 1_024
 
 interface Reader<T> {
   readonly stream: BoundedStream<T>
@@ -29,7 +29,7 @@ export class ChangeFeed<T> {
   read(signal?: AbortSignal): AsyncIterableIterator<T> {
     const onDrained = (): void => this.#makeUp(reader)
     const onEnded = (): void => void this.#readers.delete(reader)
-    const stream = new BoundedStream<T>({ itemsMax: waitingMax, signal, onDrained, onEnded })
+    const stream = new BoundedStream<T>({ itemsMax: maxWaiting, signal, onDrained, onEnded })
     const reader: Reader<T> = { stream, hasMissed: false }
     this.#readers.add(reader)
     if (this.#isEnded) stream.end()

@@ -23,7 +23,7 @@ const keyBytes = 32
 /** A different use of the same secret has other keys. */
 const purpose = 'althing membership datagrams 1'
 /** Senders whose keys are remembered; the oldest is derived anew when it is heard again. */
-const sendersMax = 4_096
+const maxSenders = 4_096
 
 /** Packets in the clear, marked with the group's name: another group's are passed over, but anybody can forge them. */
 export class OpenDatagrams implements DatagramSeal {
@@ -102,7 +102,7 @@ export class SealedDatagrams implements DatagramSeal {
   #remember(name: string, key: Uint8Array): void {
     this.#keys.set(name, key)
     for (const oldest of this.#keys.keys()) {
-      if (this.#keys.size <= sendersMax) break
+      if (this.#keys.size <= maxSenders) break
       this.#keys.delete(oldest)
     }
   }

@@ -44,7 +44,7 @@ export interface DatagramTransportOptions {
 }
 
 /** What a packet may be to travel in one piece on any usual network. */
-const packetBytesMax = 1_400
+const maxPacketBytes = 1_400
 
 /**
  * Opens a UDP transport for {@link Membership}.
@@ -82,7 +82,7 @@ class DatagramTransport implements MembershipTransport {
     this.#socket = socket
     this.#seal = seal
     this.address = advertise ?? socket.address
-    this.messageBytesMax = packetBytesMax - seal.overheadBytes
+    this.messageBytesMax = maxPacketBytes - seal.overheadBytes
   }
 
   isAddress(text: string): boolean {

@@ -73,7 +73,7 @@ export type MembershipChange =
   | { readonly kind: 'resync'; readonly members: readonly MemberView[] }
 
 const waitMsDefault = 10_000
-const seedsMax = 256
+const maxSeeds = 256
 
 /**
  * Tracks which processes in a group are alive, by gossip (SWIM with Lifeguard). It detects crashes within
@@ -200,8 +200,8 @@ export class Membership {
     const { timeout = waitMsDefault, signal } = options
     this.#assertOpen()
     if (typeof addresses === 'string') throw invalidArgument('addresses', addresses, 'a list')
-    if (addresses.length > seedsMax)
-      throw invalidArgument('addresses', addresses.length, `at most ${seedsMax}`)
+    if (addresses.length > maxSeeds)
+      throw invalidArgument('addresses', addresses.length, `at most ${maxSeeds}`)
     for (const address of addresses) checkMemberAddress('addresses', address)
     const timeoutMs = durationArgument('timeout', timeout)
     if (signal?.aborted === true) throw abortedError(signal)

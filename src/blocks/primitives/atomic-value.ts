@@ -129,14 +129,14 @@ export class AtomicValue<T> {
     options = callOptions(options, writeNames)
     const { store, key } = this.#context
     return await withTurn(store, async (turn) => {
-      for (let attempt = 0; attempt < updatesMax; attempt++) {
+      for (let attempt = 0; attempt < maxUpdates; attempt++) {
         const state = await this.state({ signal: options.signal, timeoutMs: options.timeoutMs })
         const next = await change(state?.value)
         if (await this.setIfRevision(state?.revision ?? 0, next, options)) return next
         await untilAborted(turn(`update ${key}`), options.signal)
       }
       throw retryableConflict(
-        `could not update atomic value "${this.name}" in ${updatesMax} attempts because of concurrent writes`,
+        `could not update atomic value "${this.name}" in ${maxUpdates} attempts because of concurrent writes`,
         { name: this.name },
       )
     })
@@ -220,7 +220,7 @@ export class AtomicValue<T> {
   }
 }
 
-const updatesMax = 100
+const maxUpdates = 100
 
 /** Drops the marks of kept dates, so that a date equals one that was stored as text. */
 function unmarked(json: Uint8Array): Uint8Array {

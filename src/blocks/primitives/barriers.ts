@@ -21,7 +21,7 @@ export const barrierRequirements: Requirements = {
 export const barrierDefaults = { ttl: '10s', waitTimeout: '1m' } as const
 
 /** What one transaction can compare. */
-const partiesMax = 100
+const maxParties = 100
 
 /** Where the parties of a barrier stand. */
 export function barrierRange(name: string, isDouble: boolean): KeySpan {
@@ -119,7 +119,7 @@ export class Barriers extends Service {
     options: BarrierOptions,
   ): Promise<{ readonly passage: Passage; readonly gathering: Gathering; readonly lease: KeptLease }> {
     assertKnownOptions(options, ['parties', 'ttl', 'waitTimeout', 'signal'])
-    const parties = wholeNumber('parties', options.parties, 1, partiesMax)
+    const parties = wholeNumber('parties', options.parties, 1, maxParties)
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? barrierDefaults.ttl)
     const what = `barrier "${name}"`
     const limit = waitLimit(this.world, `the wait at ${what}`, options, this.closing)

@@ -23,7 +23,7 @@ export const counterMin = -(2n ** 63n)
 export const counterMax = 2n ** 63n - 1n
 
 /** Additions that wait for the one under way, per counter: then `overloaded`. */
-const waitingMax = 10_000
+const maxWaiting = 10_000
 
 interface Addition {
   readonly delta: bigint
@@ -134,10 +134,10 @@ export class Counters extends Service {
       line = { waiting: [], isUnderWay: false, known: undefined }
       this.#lines.set(key, line)
     }
-    if (line.waiting.length >= waitingMax)
+    if (line.waiting.length >= maxWaiting)
       throw refusal(
         'overloaded',
-        `${waitingMax} additions to ${key} are already queued; await some before adding more`,
+        `${maxWaiting} additions to ${key} are already queued; await some before adding more`,
       )
     const done = createDeferred<bigint>()
     line.waiting.push({ delta, done })

@@ -24,8 +24,8 @@ export const latchRequirements: Requirements = {
   needs: ['linearizable', 'fencing', 'watch-resume'],
 }
 
-const countMax = 1_000_000_000
-const attemptsMax = 100
+const maxCount = 1_000_000_000
+const maxAttempts = 100
 
 /** The progress of a countdown latch. */
 export interface LatchState {
@@ -72,7 +72,7 @@ export class Latches extends Service {
     options = callOptions(options, ['keepFor', ...writeNames])
     const { keepFor, ...call } = options
     const key = latchKey(name)
-    wholeNumber('count', count, 1, countMax)
+    wholeNumber('count', count, 1, maxCount)
     const ttlMs = keepFor === undefined ? undefined : leaseTtlMs('keepFor', keepFor)
     this.assertOpen()
     const lease = ttlMs === undefined ? 0 : (await this.store.grantLease({ ttlMs }, call)).lease
@@ -101,7 +101,7 @@ export class Latches extends Service {
     options = callOptions(options, ['by', 'party', ...writeNames])
     const { by = 1, party, ...write } = options
     const key = latchKey(name)
-    wholeNumber('by', by, 1, countMax)
+    wholeNumber('by', by, 1, maxCount)
     const partyKey = party === undefined ? undefined : `${key}/${keySegment('party', party)}`
     this.assertOpen()
     if (partyKey !== undefined) return await this.#countOnce(name, partyKey, by, write)
@@ -179,7 +179,7 @@ export class Latches extends Service {
   async #countOnce(name: string, partyKey: string, by: number, options: WriteOptions): Promise<number> {
     const key = latchKey(name)
     const { fence: _, ...call } = options
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const [latch, party] = await readKeys(this.store, [key, partyKey], call)
       const state = latchOf(name, latch)
       if (party !== undefined) return state.count
@@ -194,7 +194,7 @@ export class Latches extends Service {
       if (reply.succeeded) return next.count
     }
     throw retryableConflict(
-      `could not update latch "${name}" in ${attemptsMax} attempts because of concurrent writes`,
+      `could not update latch "${name}" in ${maxAttempts} attempts because of concurrent writes`,
     )
   }
 }

@@ -33,9 +33,9 @@ interface Entry {
   readonly header: JobHeader
 }
 
-const pageMax = 1_000
-const readsMax = 64
-export const stepBytesMax = 256 * 1024
+const maxPage = 1_000
+const maxReads = 64
+export const maxStepBytes = 256 * 1024
 
 /** For a transaction of the store. With an id that the caller chose, it fails where `add` would add nothing. */
 export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<Writes> {
@@ -76,7 +76,7 @@ export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promi
   const [first, restricted] = await readRanges(
     store,
     [
-      { ...range, limit: pageMax, skipCount: true },
+      { ...range, limit: maxPage, skipCount: true },
       { ...keys.range('jobs'), countOnly: true },
     ],
     call,
@@ -101,7 +101,7 @@ export async function moveInboxBefore(link: QueueLink, revision: number): Promis
 
 async function moveListed(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
   const commits = [...grouped(byCreation(kvs), (kv) => kv.createRevision).values()]
-  for (const some of inChunks(commits, ({ length }) => length, { bytesMax: readsMax }))
+  for (const some of inChunks(commits, ({ length }) => length, { bytesMax: maxReads }))
     await moveAll(link, await readAgain(link, some.flat(), call), call)
 }
 
@@ -123,8 +123,8 @@ async function moveAll(link: QueueLink, kvs: readonly KeyValue[], call: CallOpti
     ? await firstJoin(link, call)
     : Infinity
   for (const chunk of inChunks(entries, ({ kv }) => kv.value.length, {
-    countMax: link.stepJobsMax,
-    bytesMax: stepBytesMax,
+    maxCount: link.maxStepJobs,
+    bytesMax: maxStepBytes,
   })) {
     if (await move(link, chunk, watchedFrom, call)) continue
     // Another process was faster, or one of the ids is taken.

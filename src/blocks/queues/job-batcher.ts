@@ -46,8 +46,8 @@ interface Caller {
 /** Callers that share one step. */
 type Group = [Caller, ...Caller[]]
 
-const callersMax = 2_000
-const charsMax = 512 * 1024
+const maxCallers = 2_000
+const maxChars = 512 * 1024
 
 /**
  * Batches a process's writes to one queue, in order, with one request in flight. Completions, additions and
@@ -125,7 +125,7 @@ export class JobBatcher {
     for (const caller of this.#waiting) {
       const { kind, value } = caller.request
       chars += kind === 'step' ? charsOfStep(value) : charsOf(value)
-      if (count === callersMax || (count > 0 && chars > charsMax)) break
+      if (count === maxCallers || (count > 0 && chars > maxChars)) break
       count += 1
       const last = groups.at(-1)
       const isApart = kind === 'step' || (kind === 'change' && changed.has(value.id))

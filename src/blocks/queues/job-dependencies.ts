@@ -25,9 +25,9 @@ interface Edge {
   readonly isCompleted: boolean
 }
 
-const pageMax = 32
-const missesMax = 3
-const sweepMax = 100
+const maxPage = 32
+const maxMisses = 3
+const maxSweep = 100
 
 /** Unblocks or fails each job with `after`, once. A dependency without a record counts as completed: see `known-dependencies.ts`. */
 export class JobDependencies {
@@ -44,9 +44,9 @@ export class JobDependencies {
   async resolve(signal?: AbortSignal): Promise<void> {
     const { store, keys } = this.#link
     const isNew = ({ key }: KeyValue): boolean => key.startsWith(keys.of('after/due/new', ''))
-    for (let misses = 0; misses < missesMax; ) {
+    for (let misses = 0; misses < maxMisses; ) {
       const { kvs } = await store.range(
-        { ...keys.range('after/due'), limit: pageMax, skipCount: true },
+        { ...keys.range('after/due'), limit: maxPage, skipCount: true },
         { signal },
       )
       if (kvs.length === 0) return
@@ -70,7 +70,7 @@ export class JobDependencies {
     const { kvs, more } = await store.range({
       ...range,
       key: from ?? range.key,
-      limit: sweepMax,
+      limit: maxSweep,
       skipCount: true,
     })
     if (id === undefined) this.#sweptTo = more ? kvs.at(-1)?.key : undefined
@@ -97,7 +97,7 @@ export class JobDependencies {
     const { after: named, unseenAfter = [] } = headerIn(job.body)
     const after = [...new Set(named)]
     const { name, linked, open } = noteOf(job).wait ?? { name: randomId(world), linked: 0, open: 0 }
-    const parents = await link.jobs.get(link.queue, after.slice(linked, linked + link.stepJobsMax))
+    const parents = await link.jobs.get(link.queue, after.slice(linked, linked + link.maxStepJobs))
     const awaited = parents.filter(
       (parent): parent is StoredJob => parent !== undefined && isAwaited(parent, job),
     )
@@ -130,7 +130,7 @@ export class JobDependencies {
     const edgesOf = async (notice: KeyValue): Promise<Edge[]> => {
       const { kvs } = await store.range({
         ...keys.range(`after/edges/${lastSegment(notice.key)}`),
-        limit: pageMax,
+        limit: maxPage,
         skipCount: true,
       })
       if (kvs.length === 0) await store.txn({ then: [deleteKey(notice.key)] })
@@ -138,7 +138,7 @@ export class JobDependencies {
     }
     const lists = await Promise.all(notices.map(edgesOf))
     const byJob = grouped(lists.flat(), ({ key }) => lastSegment(key))
-    const told = await Promise.all([...byJob].map(([id, edges]) => this.#tell(id, edges.slice(0, pageMax))))
+    const told = await Promise.all([...byJob].map(([id, edges]) => this.#tell(id, edges.slice(0, maxPage))))
     return told.includes(true) || lists.some((edges) => edges.length === 0)
   }
 

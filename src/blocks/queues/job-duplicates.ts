@@ -74,7 +74,7 @@ export async function sweepOwners(link: QueueLink, range: KeySpan, sparesDead = 
   for await (const kv of keysIn(link.store, range)) {
     left += 1
     const { untilMs = 0 } = recordIn<IdOwner>(kv)
-    if (untilMs <= nowMs && page.push(kv) >= link.stepJobsMax) await sweep(page.splice(0))
+    if (untilMs <= nowMs && page.push(kv) >= link.maxStepJobs) await sweep(page.splice(0))
   }
   if (page.length > 0) await sweep(page)
   return left > 0

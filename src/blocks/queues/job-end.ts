@@ -2,8 +2,8 @@ import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation } from '../../core/contracts/store.ts'
 import { resultJson, valueDialects } from '../../core/contracts/values.ts'
-import { priorityMax } from '../../core/messages/message.ts'
-import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
+import { maxPriority } from '../../core/messages/message.ts'
+import { reject, type RetryHint } from '../../core/retries/retry-errors.ts'
 import { decideRetry, type RetryPolicy } from '../../core/retries/retry-policy.ts'
 import { noticeWrites } from './endings.ts'
 import { jobOutcome, ownedJob } from './job-endings.ts'
@@ -23,7 +23,7 @@ import type { QueueSettings } from './queue-settings.ts'
 
 /** The event of a completion carries the result, which may be trimmed before it is read. This stands in for a large one. */
 export const resultInNote = '?'
-const eventCharsMax = 4_096
+const maxEventChars = 4_096
 const maxKeptChars = 16_384
 
 export function hasEnded({ state }: Pick<StoredJob, 'state'>): boolean {
@@ -48,7 +48,7 @@ export function resultText(result: unknown, { store }: QueueLink): string {
 }
 
 export function resultEvent(result: string): string | undefined {
-  return result.length > eventCharsMax ? resultInNote : result || undefined
+  return result.length > maxEventChars ? resultInNote : result || undefined
 }
 
 /** `result` is JSON, or empty. */
@@ -103,24 +103,24 @@ export function failure(
   job: StoredJob,
   policy: RetryPolicy,
   failed: JobFailure,
-  wish: RetryWish = {},
+  retryHint: RetryHint = {},
 ): JobUpdate {
   const { id, delivery: ifDelivery, version: ifVersion } = job
   const { lossesMax = 0 } = headerIn(job.body)
   const before = noteOf(job)
   const isLoss = failed.reason === 'worker-lost'
   const losses = (before.losses ?? 0) + Number(isLoss)
-  const isUncounted = wish.isUncounted === true || (isLoss && losses <= lossesMax)
+  const isUncounted = retryHint.isUncounted === true || (isLoss && losses <= lossesMax)
   const earlier = attemptsOf(job) - 1
   const { attempts: counted, delayMs } = decideRetry(
     policy,
     earlier,
-    { ...wish, isUncounted },
+    { ...retryHint, isUncounted },
     { jitter: link.world.random, doublings: Math.max(0, earlier - Number(isUncounted)) },
   )
   if (delayMs === undefined) return death(link, { ...job, attempts: counted }, failed)
   // Engines keep the order of a key only behind a job that has an attempt.
-  const keepsPlace = wish.refusedSinceMs !== undefined || (link.keepsPlaces && job.key !== '')
+  const keepsPlace = retryHint.refusedSinceMs !== undefined || (link.keepsPlaces && job.key !== '')
   const attempts = keepsPlace ? Math.max(1, counted) : counted
   const note = noteText({
     ...before,
@@ -129,7 +129,7 @@ export function failure(
     losses: losses || undefined,
     crashes: isLoss ? before.crashes : undefined,
     isPatient: true,
-    refusedSinceMs: wish.refusedSinceMs ?? before.refusedSinceMs,
+    refusedSinceMs: retryHint.refusedSinceMs ?? before.refusedSinceMs,
     uncounted: attempts - counted || undefined,
   })
   const next = { state: 'delayed', delayMs: Math.ceil(delayMs), attempts, note } as const
@@ -137,7 +137,7 @@ export function failure(
 }
 
 export function resumedPriority({ resumesFirst }: QueueLink): Pick<JobChange, 'priority'> {
-  return resumesFirst ? { priority: priorityMax } : {}
+  return resumesFirst ? { priority: maxPriority } : {}
 }
 
 export function death(link: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {

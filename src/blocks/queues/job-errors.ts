@@ -1,20 +1,20 @@
 import { errorText, stackOf } from '../../core/base/error-text.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { withWish } from '../../core/retries/retry-errors.ts'
+import { withRetryHint } from '../../core/retries/retry-errors.ts'
 import type { JobFailure } from './job-record.ts'
-import { wishFor } from '../../core/retries/judge-failure.ts'
+import { retryHintFor } from '../../core/retries/judge-failure.ts'
 import { storedError } from '../../core/retries/stored-error.ts'
 
-export { reject, retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
+export { reject, retryAfter, retryHintOf } from '../../core/retries/retry-errors.ts'
 
 /** Its time to live was over before it began. */
 export function expired(ttlMs: number): Error {
-  return withWish(`the job did not start within its ttl of ${ttlMs} ms`, { reason: 'expired' })
+  return withRetryHint(`the job did not start within its ttl of ${ttlMs} ms`, { reason: 'expired' })
 }
 
 export function failureFrom(error: unknown, worker: string, world: World): JobFailure {
-  const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = wishFor(error)
+  const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = retryHintFor(error)
   return {
     reason,
     message: errorText(error).slice(0, 2_000),

@@ -86,8 +86,8 @@ export interface JobPage {
   readonly cursor?: string | undefined
 }
 
-const pageMax = 250
-const examinedMax = 10_000
+const maxPage = 250
+const maxExamined = 10_000
 
 /** Finds jobs for people to look at. A cursor is a stored state and the engine's cursor. */
 export async function findJobs(
@@ -106,7 +106,7 @@ export async function findJobs(
   const left = all.slice(all.indexOf(first as StoredState)).filter((each) => sizes[each] > 0)
   const jobs: JobSummary[] = []
   let at = left[0] === first && from !== '' ? from : undefined
-  for (let examined = 0; left[0] !== undefined && jobs.length < limit && examined < examinedMax; ) {
+  for (let examined = 0; left[0] !== undefined && jobs.length < limit && examined < maxExamined; ) {
     const wanted = limit - jobs.length
     const query = { state: left[0], cursor: at, isDescending: state === 'completed' || state === 'cancelled' }
     const read = async (most: number) => {
@@ -121,7 +121,7 @@ export async function findJobs(
         ),
       }
     }
-    let page = await read(examined === jobs.length ? Math.min(wanted, pageMax) : pageMax)
+    let page = await read(examined === jobs.length ? Math.min(wanted, maxPage) : maxPage)
     // Only the end of a page has a cursor.
     for (let extra = page.hits[wanted]; extra !== undefined; extra = page.hits[wanted])
       page = await read(page.details.indexOf(extra))

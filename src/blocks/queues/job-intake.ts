@@ -10,7 +10,7 @@ import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { replacing } from './dead-letter-copy.ts'
-import { emptyInbox, inboxWrites, queueLength, stepBytesMax, type Writes } from './inbox.ts'
+import { emptyInbox, inboxWrites, queueLength, maxStepBytes, type Writes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
 import { hasEnded } from './job-end.ts'
 import { ownedJob } from './job-endings.ts'
@@ -23,7 +23,7 @@ interface Adding {
   reject(error: unknown): void
 }
 
-const stepJobsMax = 1_000
+const maxStepJobs = 1_000
 const intakes = new WeakMap<QueueLink, JobIntake>()
 const bytesOf = ({ job }: Addition): number => job.body.length
 const hasOwnId = ({ job }: Addition): boolean => job.uniqueForMs !== undefined
@@ -46,9 +46,9 @@ export class JobIntake {
     this.#link = link
     this.#batcher = new Batcher({
       lanes: 1,
-      bytesMax: stepBytesMax,
+      bytesMax: maxStepBytes,
       bytesOf: ({ addition }) => bytesOf(addition),
-      countMax: (waiting) => this.#stepLength(waiting, false),
+      maxCount: (waiting) => this.#stepLength(waiting, false),
       defer: (start) => detached(() => microtask(start)),
       run: (batch) =>
         this.#store(batch, {}).catch((error: unknown) => {
@@ -67,7 +67,7 @@ export class JobIntake {
   async addMany(additions: readonly Addition[], options: WriteOptions): Promise<boolean[]> {
     const isShared = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const areNew: boolean[] = []
-    for (const chunk of inChunks(additions, bytesOf, { countMax: stepJobsMax, bytesMax: stepBytesMax })) {
+    for (const chunk of inChunks(additions, bytesOf, { maxCount: maxStepJobs, bytesMax: maxStepBytes })) {
       if (isShared) {
         areNew.push(...(await Promise.all(chunk.map((addition) => this.add(addition)))))
         continue
@@ -133,12 +133,12 @@ export class JobIntake {
 
   /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */
   #stepLength(waiting: readonly Pick<Adding, 'addition'>[], isFenced: boolean): number {
-    const atomicMax = this.#link.stepJobsMax
+    const maxAtomic = this.#link.maxStepJobs
     let [count, isAtomic, hasIds] = [0, isFenced, false]
     for (const { addition } of waiting) {
       isAtomic ||= addition.then.length > 0
       hasIds ||= hasOwnId(addition)
-      if (count === stepJobsMax || (isAtomic && (hasIds || count >= atomicMax))) break
+      if (count === maxStepJobs || (isAtomic && (hasIds || count >= maxAtomic))) break
       count += 1
     }
     return Math.max(1, count)

@@ -50,7 +50,7 @@ export async function liftHold(link: QueueLink, key: string, options: WriteOptio
   const untilMs = await link.holds.lift(key, options)
   if (untilMs === 0) return
   const { signal, timeoutMs } = options
-  for await (const jobs of link.pages({ state: 'delayed', limit: link.stepJobsMax }, { signal, timeoutMs })) {
+  for await (const jobs of link.pages({ state: 'delayed', limit: link.maxStepJobs }, { signal, timeoutMs })) {
     const changes = jobs
       .filter((job) => (key === '' || job.key === key) && noteOf(job).heldUntilMs === job.atMs)
       .map(({ id, version }): JobChange => ({ id, ifVersion: version, state: 'waiting' }))

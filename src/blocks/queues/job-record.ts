@@ -157,11 +157,11 @@ export function jsonIn(body: Uint8Array): unknown {
 }
 
 /** What a failure adds to a job: its message, stack and numbers. */
-const failureBytesMax = 32 * 1024
+const maxFailureBytes = 32 * 1024
 
 /** Throws `too-large`. A job must still fit into a value together with its failure, and a result with its header. */
 export function assertFits(what: 'data' | 'result', bytes: number, { valueBytesMax }: StoreLimits): void {
-  const most = valueBytesMax - failureBytesMax
+  const most = valueBytesMax - maxFailureBytes
   if (bytes <= most) return
   const details = { field: what, bytes, most }
   throw refusal(

@@ -4,7 +4,7 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { headerIn, type JobHeader, noteOf } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 
-const readMax = 100
+const maxRead = 100
 
 /** The header of a dead job that may run again in `pacedMs`. Its `ttl` starts again. */
 export function replayedHeader(
@@ -42,8 +42,8 @@ export async function dependenciesFirst(
   isNamed: boolean,
 ): Promise<string[]> {
   const left = new Map<string, readonly string[]>()
-  for (let at = 0; at < ids.length; at += readMax) {
-    const some = ids.slice(at, at + readMax).map((id) => keySegment('id', id))
+  for (let at = 0; at < ids.length; at += maxRead) {
+    const some = ids.slice(at, at + maxRead).map((id) => keySegment('id', id))
     for (const job of await link.jobs.get(link.queue, some, call))
       if (job?.state === 'dead' && (isNamed || noteOf(job).isSuperseded !== true))
         left.set(job.id, headerIn(job.body).after ?? [])

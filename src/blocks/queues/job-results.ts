@@ -33,7 +33,7 @@ interface Waiters {
 
 const retryMs = 200
 const inboxLookMs = 1_000
-const readMax = 32
+const maxRead = 32
 /** Following a job alone costs about as much as hearing this many ends of other jobs. */
 const aloneCost = 4
 const maxForeignEnds = 16
@@ -179,7 +179,7 @@ export class JobResults {
     const ids: string[] = []
     for (const id of this.#unread) {
       this.#unread.delete(id)
-      if (ids.push(id) === readMax) break
+      if (ids.push(id) === maxRead) break
     }
     if (ids.length === 0) return
     const waiters = ids.map((id) => this.#waiting.get(id))

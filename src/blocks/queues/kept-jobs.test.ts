@@ -4,7 +4,7 @@ import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { retryAfter } from '../../core/retries/retry-errors.ts'
 import { operations } from './queue-operations.ts'
 import { QueueService } from './queue-service.ts'
-import { deskOf } from './safe-bed.test-support.ts'
+import { contextOf } from './safe-bed.test-support.ts'
 
 const inOrder = { perKey: { concurrency: 1 }, attempts: 1 }
 
@@ -56,7 +56,7 @@ test.each([
     await queue.add({ order: 'order-42' }, { id: 'b', key: 'café/7', delay: '1h' })
     await queue.cancel((await queue.add(0, { id: 'c', key: 'café/7', delay: '1h' })).id)
     const find = async (prefix: string, by: 'key' | 'data') =>
-      (await operations.find.run(deskOf(app), { prefix, by, limit: 20 }, {})).map(
+      (await operations.find.run(contextOf(app), { prefix, by, limit: 20 }, {})).map(
         ({ id, state }) => `${id} ${state}`,
       )
     expect(await find('café/7', 'key')).toEqual(['b delayed', 'a completed', 'c cancelled'])

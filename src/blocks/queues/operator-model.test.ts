@@ -8,7 +8,7 @@ import type { Delivery } from './delivery.ts'
 import { operations } from './queue-operations.ts'
 import { QueueService } from './queue-service.ts'
 import type { Queue } from './queue.ts'
-import { deskOf } from './safe-bed.test-support.ts'
+import { contextOf } from './safe-bed.test-support.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 
 interface ModelJob {
@@ -80,7 +80,7 @@ class OperatorModel {
     const { queue } = this
     const id = random.pick([...this.jobs.keys()].slice(-6))
     const job = this.#job(id)
-    const desk = deskOf(this.#app)
+    const context = contextOf(this.#app)
     await random.pick<() => unknown>([
       () => queue.cancel(id),
       async () => (await queue.replayDeadLetter(id)) && job.replays++,
@@ -103,11 +103,11 @@ class OperatorModel {
       () => (random.chance(0.5) ? queue.hold(500, { key: job.key }) : queue.liftHold({ key: job.key })),
       () =>
         operations.limit.run(
-          desk,
+          context,
           { name, max: random.pick([0, 3]), per: '1s', perKey: random.chance(0.5) },
           {},
         ),
-      () => operations.resetLimit.run(desk, { name, key: undefined }, {}).catch(ifError('not-found')),
+      () => operations.resetLimit.run(context, { name, key: undefined }, {}).catch(ifError('not-found')),
       () => this.#deploy(),
     ])()
   }

@@ -7,7 +7,7 @@ import {
   testInSimulator,
   withBed,
 } from '../../core/block/test-bed.test-support.ts'
-import { retryAfter, wishOf } from './job-errors.ts'
+import { retryAfter, retryHintOf } from './job-errors.ts'
 import { maxHeldKeys } from './queue-holds.ts'
 import { withLinks } from './queue-link.ts'
 import { QueueService } from './queue-service.ts'
@@ -109,6 +109,6 @@ describe('budgets of queues', () => {
     ['soon', undefined],
   ])('reads Retry-After %#', (value, delayMs) => {
     const headers = new Headers({ 'retry-after': value, date: 'Wed, 21 Oct 2015 07:28:00 GMT' })
-    expect(wishOf(retryAfter(headers, 'busy')).delayMs).toBe(delayMs)
+    expect(retryHintOf(retryAfter(headers, 'busy')).delayMs).toBe(delayMs)
   })
 })

@@ -44,8 +44,8 @@ export function withWrites(
   return { ...update, txn: { compare: [...txn.compare, ...compare], then: [...txn.then, ...then] } }
 }
 
-const linksMax = 1_000
-const trimMax = 1_000
+const maxLinks = 1_000
+const maxTrim = 1_000
 
 /** Opens a store's job storage and shares it between queues. */
 export class QueueLinks {
@@ -68,7 +68,7 @@ export class QueueLinks {
    */
   to(name: string): QueueLink {
     const link = this.#links.get(name) ?? new QueueLink(this, new QueueKeys(name))
-    if (this.#links.size > linksMax) this.#links.clear()
+    if (this.#links.size > maxLinks) this.#links.clear()
     this.#links.set(name, link)
     return link
   }
@@ -123,7 +123,7 @@ export class QueueLink {
   /**
    * The maximum number of jobs that one atomic operation can change, allowing for a few store writes per job.
    */
-  get stepJobsMax(): number {
+  get maxStepJobs(): number {
     const { txnOperationsMax } = limitsOf(this.store.capabilities)
     return Math.max(1, Math.floor(Math.min(this.jobs.atomicJobsMax / 2, txnOperationsMax / 4)))
   }
@@ -203,7 +203,7 @@ export class QueueLink {
     bounds: { readonly keep?: number; readonly ageMs?: number },
     options: WriteOptions = {},
   ): Promise<number> {
-    const most = options.fence === undefined ? trimMax : this.stepJobsMax
+    const most = options.fence === undefined ? maxTrim : this.maxStepJobs
     for (let count = 0; ; ) {
       const outcome = await this.run(
         { commands: [{ queue: this.queue, type: 'trim', state, most, ...bounds }] },
@@ -212,7 +212,7 @@ export class QueueLink {
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
       const trimmed = reply?.type === 'trim' ? reply.ids.length : 0
       count += trimmed
-      if (trimmed < Math.min(most, this.stepJobsMax)) return count
+      if (trimmed < Math.min(most, this.maxStepJobs)) return count
     }
   }
 }

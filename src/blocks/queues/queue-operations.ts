@@ -113,9 +113,9 @@ const selection = {
   limit: wholeFrom(1, 100_000).default(10_000).describe('maximum number of jobs to change'),
   dryRun: z.boolean().optional().describe('show how many jobs match, without changing them'),
 }
-const shownIdsMax = 20
+const maxShownIds = 20
 /** A job can be as large as the store allows. */
-const jobBytesMax = 2 * 1024 * 1024
+const maxJobBytes = 2 * 1024 * 1024
 
 const { read, change } = operationsOn(({ store, world }) => new QueueOverview(store, world))
 
@@ -238,7 +238,7 @@ export const operations = {
       delay: text(32).optional().describe('how long to delay the job, such as 5m'),
       at: text(64).optional().describe('the earliest start time, such as 2026-01-31T12:00:00Z'),
     },
-    bytesMax: jobBytesMax,
+    bytesMax: maxJobBytes,
     answer: z.object({
       id: z.string(),
       isNew: z.boolean().describe('false if a job with this id already existed'),
@@ -278,7 +278,7 @@ export const operations = {
         .optional()
         .describe('maximum number of replayed jobs to start per second'),
     },
-    bytesMax: jobBytesMax,
+    bytesMax: maxJobBytes,
     answer: changed,
     run: async (queues, { name, data, ...options }, call) => {
       const ids = await queues.replay(name, { ...call, ...options, data: dataFrom(data) })
@@ -417,8 +417,8 @@ function said(what: string, { ids, isAll }: Sent<z.output<typeof changed>>): str
 
 function firstIds(ids: readonly string[]): string {
   if (ids.length < 2) return ''
-  const more = ids.length > shownIdsMax ? [`and ${ids.length - shownIdsMax} more`] : []
-  return textLines([...ids.slice(0, shownIdsMax), ...more].map((line) => `  ${line}`))
+  const more = ids.length > maxShownIds ? [`and ${ids.length - maxShownIds} more`] : []
+  return textLines([...ids.slice(0, maxShownIds), ...more].map((line) => `  ${line}`))
 }
 
 function rateText(given: z.output<typeof rate> | undefined): string {

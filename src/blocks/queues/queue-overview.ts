@@ -15,7 +15,7 @@ import { inChunks } from '../../core/messages/in-chunks.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
 import { isLeftToWorker } from './left-to-worker.ts'
-import { catchUp, emptyInbox, stepBytesMax } from './inbox.ts'
+import { catchUp, emptyInbox, maxStepBytes } from './inbox.ts'
 import { additionOf, startOf } from './job-addition.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { cancellation, hasEnded } from './job-end.ts'
@@ -81,7 +81,7 @@ type Change = (link: QueueLink, job: StoredJob, misses: number) => JobUpdate | u
 const selectionNames = ['id', 'key', 'contains', 'limit', 'dryRun', ...writeNames]
 export const replayNames = [...selectionNames, 'perSecond', 'data']
 const filterNames = ['state', 'key', 'contains', 'limit', 'cursor', ...callNames]
-const missesMax = 3
+const maxMisses = 3
 
 /** Inspects and manages all queues, for operators and custom dashboards. */
 export class QueueOverview {
@@ -336,7 +336,7 @@ const cancelling: Change = (link, job, misses) => {
   if (hasEnded(job)) return undefined
   const update = cancellation(link, job)
   // A handler that reports progress all the time must not outrun this. The sweep then tells its dependents.
-  return misses < missesMax
+  return misses < maxMisses
     ? update
     : { change: { ...update.change, ifVersion: undefined, ifState: openStates } }
 }
@@ -466,8 +466,8 @@ async function changeFromBack(
   options: WriteOptions,
   changed = new Set<string>(),
 ): Promise<readonly string[]> {
-  for (let end = ids.length; end > 0; end -= link.stepJobsMax) {
-    const step = ids.slice(Math.max(0, end - link.stepJobsMax), end)
+  for (let end = ids.length; end > 0; end -= link.maxStepJobs) {
+    const step = ids.slice(Math.max(0, end - link.maxStepJobs), end)
     await changeJobs(link, step, change, options, changed)
   }
   return ids.filter((id) => changed.has(id))
@@ -484,8 +484,8 @@ async function changeJobs(
   const { signal, timeoutMs } = options
   const left = [...new Set(ids)].map((id) => keySegment('id', id))
   for (let misses = 0; left.length > 0; ) {
-    const read = await link.jobs.get(link.queue, left.slice(0, link.stepJobsMax), { signal, timeoutMs })
-    const [jobs = []] = inChunks(read, (job) => job?.body.length ?? 0, { bytesMax: stepBytesMax })
+    const read = await link.jobs.get(link.queue, left.slice(0, link.maxStepJobs), { signal, timeoutMs })
+    const [jobs = []] = inChunks(read, (job) => job?.body.length ?? 0, { bytesMax: maxStepBytes })
     const updates = jobs.flatMap((job) => (job && change(link, job, misses)) ?? [])
     const isDone =
       updates.length === 0 || (await link.run(link.stepOf(updates), options)).refused === undefined

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { eventually, failureOf, sleep, withBed } from '../../core/block/test-bed.test-support.ts'
 import { operations } from './queue-operations.ts'
 import { QueueService } from './queue-service.ts'
-import { deskOf } from './safe-bed.test-support.ts'
+import { contextOf } from './safe-bed.test-support.ts'
 
 describe('an operator', () => {
   test('replays jobs in any order, and none starts early', () =>
@@ -46,12 +46,14 @@ describe('an operator', () => {
       await queues.open('mail').addMany(['größe/1', 'größe/12', 'other'].map((id) => ({ id, data: 0 })))
       await queues.open('sms').add(0, { id: 'größe/1', after: ['a b'], afterAny: true })
       await queues.open('mail').cancel('größe/1')
-      expect(await operations.find.run(deskOf(app), { prefix: 'größe/1', by: 'id', limit: 20 }, {})).toEqual([
+      expect(
+        await operations.find.run(contextOf(app), { prefix: 'größe/1', by: 'id', limit: 20 }, {}),
+      ).toEqual([
         { name: 'mail', id: 'größe/1', state: 'cancelled' },
         { name: 'sms', id: 'größe/1', state: 'waiting' },
         { name: 'mail', id: 'größe/12', state: 'waiting' },
       ])
-      const { after } = await operations.job.run(deskOf(app), { name: 'sms', id: 'größe/1' }, {})
+      const { after } = await operations.job.run(contextOf(app), { name: 'sms', id: 'größe/1' }, {})
       expect(after).toEqual([{ kind: 'job', name: 'sms', id: 'a b' }])
       await queues.close()
     }))
@@ -67,7 +69,7 @@ describe('an operator', () => {
         await add(key, `${key} second`)
       }
       await (await add('cy', 'last')).result()
-      await operations.resetLimit.run(deskOf(app), { name: 'mail', key: 'zoë/1' }, {})
+      await operations.resetLimit.run(contextOf(app), { name: 'mail', key: 'zoë/1' }, {})
       await queue.result('zoë/1 second')
       expect((await queues.overview.job('mail', 'ben second')).state).toBe('waiting')
       await queues.close()
@@ -75,15 +77,15 @@ describe('an operator', () => {
 
   test("changes a queue's rate beyond the next deploy, restores it and resets it", () =>
     withBed(async (app) => {
-      const [queues, desk] = [new QueueService(app), deskOf(app)]
+      const [queues, context] = [new QueueService(app), contextOf(app)]
       let starts = 0
       const deploy = (max: number) =>
         queues.open('mail', { rate: { max, per: '1h' } }).process(() => starts++)
       const limit = (name: string, max: number) =>
-        operations.limit.run(desk, { name, max, per: undefined, perKey: undefined }, {})
+        operations.limit.run(context, { name, max, per: undefined, perKey: undefined }, {})
       const reaches = (count: number, shown: object) =>
         eventually(app.world, async () => {
-          expect(await operations.limits.run(desk, {}, {})).toMatchObject([shown])
+          expect(await operations.limits.run(context, {}, {})).toMatchObject([shown])
           expect(starts).toBe(count)
         })
       await queues.open('mail').addMany(Array.from({ length: 20 }, (_, data) => ({ data })))
@@ -97,10 +99,10 @@ describe('an operator', () => {
       await eventually(app.world, async () =>
         expect(await queues.overview.list()).toMatchObject([{ active: 0 }]),
       )
-      await operations.resetLimit.run(desk, { name: 'mail', key: undefined }, {})
+      await operations.resetLimit.run(context, { name: 'mail', key: undefined }, {})
       await reaches(7, { max: 2, isChanged: false })
       await queues.open('mail').hold('2h')
-      await operations.resetLimit.run(desk, { name: 'mail', key: undefined }, {})
+      await operations.resetLimit.run(context, { name: 'mail', key: undefined }, {})
       expect((await QueueService.worksOf(queues).links.to('mail').status()).heldForMs).toBeGreaterThan(
         7_000_000,
       )

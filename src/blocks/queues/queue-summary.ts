@@ -35,7 +35,7 @@ export interface QueueSummary {
   readonly perSecond?: QueueCounts | undefined
 }
 
-const lookMax = 50
+const maxLook = 50
 const idle: QueueCounts = { added: 0, completed: 0, failed: 0 }
 
 /** Reads the counts, and only the first jobs of each state. */
@@ -45,16 +45,16 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
   const { nowMs, counts, retrying, prioritized, isPaused } = await link.status(call)
   const [members, inbox] = await Promise.all([
     store.range(keys.range('members'), call),
-    store.range({ ...keys.range('inbox'), limit: lookMax, skipCount: true }, call),
+    store.range({ ...keys.range('inbox'), limit: maxLook, skipCount: true }, call),
   ])
   const queries: JobQuery[] = openStates
     .filter((state) => counts[state] > 0)
-    .map((state) => ({ state, limit: state === 'delayed' ? lookMax : 1 }))
+    .map((state) => ({ state, limit: state === 'delayed' ? maxLook : 1 }))
   // Jobs of a higher priority may keep older ones waiting.
   if (prioritized > 0)
     queries.push(
       { state: 'waiting', limit: 1, priority: { min: 0, max: 0 } },
-      { state: 'waiting', limit: lookMax, isDescending: true },
+      { state: 'waiting', limit: maxLook, isDescending: true },
     )
   const first = (await Promise.all(queries.map((query) => jobs.list(queue, query, call)))).flatMap(
     (page) => page.jobs,

@@ -96,7 +96,7 @@ export type SeenRepeats = Map<ByteString, KeyValue>
 /** The wall clock is read this often, since it may be set. */
 const lookMs = 1_000
 /** Leaves room for `@<time>` in the id of a job. */
-const idCharsMax = 242
+const maxIdChars = 242
 /** Twice the largest `maxMissed`. Only an interval of milliseconds owes more, and the rest follows the new definition. */
 const maxOverdue = 1_000
 
@@ -175,7 +175,7 @@ export async function stuckRepeats(
 
 /** Throws `invalid-argument`. */
 export function checkRepeatId(id: string): void {
-  shortText('id', checkedName('id', id), idCharsMax)
+  shortText('id', checkedName('id', id), maxIdChars)
 }
 
 /** Throws `invalid-argument`. */

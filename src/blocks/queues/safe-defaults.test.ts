@@ -6,7 +6,7 @@ import { operations as cronOperations } from '../cron/cron-operations.ts'
 import { CronService } from '../cron/cron.ts'
 import { Policy } from '../resilience/policy.ts'
 import { QueueService } from './queue-service.ts'
-import { deskOf } from './safe-bed.test-support.ts'
+import { contextOf } from './safe-bed.test-support.ts'
 import { ConfigService } from '../config/config.ts'
 import { ResilienceService } from '../resilience/resilience-service.ts'
 import { changeRate } from './queue-rates.ts'
@@ -151,7 +151,7 @@ describe('by default', () => {
       expect((await cron.history('pay'))[0]?.outcome).toBe('succeeded')
       expect(await cron.history('fail')).toHaveLength(3)
       expect((await cron.list())[1]?.definition.delivery).toBe('at-least-once')
-      expect(await cronOperations.remove.run(deskOf(app), { name: 'fial' }, {}).catch(String)).toEqual(
+      expect(await cronOperations.remove.run(contextOf(app), { name: 'fial' }, {}).catch(String)).toEqual(
         expect.stringContaining('did you mean "fail"'),
       )
     }))

@@ -28,7 +28,7 @@ import { sendNotice } from './endings.ts'
 import type { JobBatches } from './job-batches.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { completion, death, failure, resultText } from './job-end.ts'
-import { retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
+import { retryAfter, retryHintOf } from '../../core/retries/retry-errors.ts'
 import { ownedJob } from './job-endings.ts'
 import { expired, failureFrom } from './job-errors.ts'
 import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-postponement.ts'
@@ -49,7 +49,7 @@ import { markSuperseded } from './job-debouncer.ts'
 import type { SeenRepeats } from './repeats.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
-import { unlessFailedResponse, wishFor } from '../../core/retries/judge-failure.ts'
+import { unlessFailedResponse, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { addDueJobs, handedOver } from './queue-shifts.ts'
 
 /** Processes a job. Return to complete it, or throw to fail this attempt. */
@@ -451,13 +451,13 @@ export class JobWorker<Payload = unknown> {
     const refused = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
     const wait = refusalWait(world, refusalIn(error), refused)
     const decide = (job: StoredJob): JobUpdate =>
-      failure(this.#link, job, policy, failed, wait ?? wishFor(error))
+      failure(this.#link, job, policy, failed, wait ?? retryHintFor(error))
     const { change } = decide(claim.job)
     const hint = policy.isDefault ? firstFailureHint(delivery.attempt) : {}
     if (wait === undefined)
       inTraceOfFailure(claim, () => this.#logFailure(delivery, error, change.state === 'dead', hint))
     else this.#refusals.waits('a job', { queue: keys.name, job: delivery.id, error: failed.message })
-    const { hold, delayMs: forMs = change.delayMs ?? 0 } = wishOf(error)
+    const { hold, delayMs: forMs = change.delayMs ?? 0 } = retryHintOf(error)
     const key = hold === 'key' ? claim.job.key : ''
     const overrun = this.#overruns.get(claim)
     if (overrun !== undefined) await failAndAwait(this.#link, claim, decide, overrun)
@@ -478,7 +478,7 @@ export class JobWorker<Payload = unknown> {
 
   #logFailure(delivery: Delivery, error: unknown, isDead: boolean, hint: object = {}): void {
     const isStopped = isAbortOf(delivery.signal, error) && !isAlthingError(error, 'timeout')
-    if (isStopped || wishOf(error).isUncounted === true) return
+    if (isStopped || retryHintOf(error).isUncounted === true) return
     const { world, keys } = this.#link
     const job = { queue: keys.name, job: delivery.id, attempt: delivery.attempt }
     if (isDead) logUserError(world, 'error', deadMessage, error, job)

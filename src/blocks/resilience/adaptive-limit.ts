@@ -6,10 +6,10 @@ export interface ConcurrencyLimit {
 }
 
 const callsAtFirst = 20
-const callsMax = 10_000
+const maxCalls = 10_000
 /** Calls that wait inside the dependency: more are let through below the first number, fewer above the second. */
-const queueMin = 3
-const queueMax = 6
+const minQueue = 3
+const maxQueue = 6
 /** Every so many rounds the time of an unloaded call is measured anew, with half as many calls. */
 const roundsBetweenProbes = 50
 
@@ -67,9 +67,9 @@ export class AdaptiveLimit implements ConcurrencyLimit {
     this.#unloadedMs = Math.min(this.#unloadedMs, meanMs)
     const queue = this.#calls * (1 - this.#unloadedMs / meanMs)
     const step = Math.max(1, this.#calls / 10)
-    if (queue > queueMax) this.#calls = Math.max(1, this.#calls - step)
+    if (queue > maxQueue) this.#calls = Math.max(1, this.#calls - step)
     // An unused limit proves nothing.
-    else if (queue < queueMin && underWayMax >= this.calls / 2)
-      this.#calls = Math.min(callsMax, this.#calls + step)
+    else if (queue < minQueue && underWayMax >= this.calls / 2)
+      this.#calls = Math.min(maxCalls, this.#calls + step)
   }
 }

@@ -23,14 +23,14 @@ interface Waiter {
 /** Lets so many calls in at once; the others wait in the order of their coming. */
 export class Bulkhead {
   readonly limit: ConcurrencyLimit
-  readonly queueMax: number
+  readonly maxQueue: number
   readonly waitMs: number
   readonly #waiters = new Set<Waiter>()
   #underWay = 0
 
-  constructor(limit: ConcurrencyLimit, queueMax: number, waitMs: number) {
+  constructor(limit: ConcurrencyLimit, maxQueue: number, waitMs: number) {
     this.limit = limit
-    this.queueMax = queueMax
+    this.maxQueue = maxQueue
     this.waitMs = waitMs
   }
 
@@ -51,7 +51,7 @@ export class Bulkhead {
 
   /** `enter` is called once there is room. Returns the way to leave the queue (false: it is left already), or `undefined` when that is full. */
   queue(enter: () => void): (() => boolean) | undefined {
-    if (this.#waiters.size >= this.queueMax) return undefined
+    if (this.#waiters.size >= this.maxQueue) return undefined
     const waiter = { enter }
     this.#waiters.add(waiter)
     return () => this.#waiters.delete(waiter)

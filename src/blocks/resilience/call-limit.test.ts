@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CallLimit } from './call-limit.ts'
-import { limitKeysMax, parseLimit } from './rate-limit.ts'
+import { maxLimitKeys, parseLimit } from './rate-limit.ts'
 
 function oneCallASecond(time: { nowMs: number }): CallLimit {
   const clock = { monotonicMs: () => time.nowMs, wallMs: () => time.nowMs }
@@ -18,7 +18,7 @@ test('tryTake answers at once, with the time to wait, for each key by itself', (
 test('among too many keys, a busy one stays limited and an idle one is forgotten', () => {
   const limit = oneCallASecond({ nowMs: 0 })
   for (const key of ['busy', 'idle']) limit.tryTake(key)
-  for (let i = 0; i < 2 * limitKeysMax; i++) {
+  for (let i = 0; i < 2 * maxLimitKeys; i++) {
     limit.tryTake(`other ${i}`)
     if (i % 1_000 === 0) expect(limit.tryTake('busy')).toBeGreaterThan(0)
   }

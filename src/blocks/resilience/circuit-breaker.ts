@@ -87,7 +87,7 @@ export interface BreakerListener {
 }
 
 /** While a breaker readmits calls, it lets through this share of them at least. */
-const readmittedMin = 0.1
+const minReadmitted = 0.1
 /** Another instance is trying. */
 const heldRetryMs = 100
 
@@ -259,7 +259,7 @@ export class CircuitBreaker {
       return 0
     }
     const share = 1 - leftMs / (this.#readmitUntilMs - this.#readmitFromMs)
-    return this.#random.float() < Math.max(readmittedMin, share) ? 0 : leftMs
+    return this.#random.float() < Math.max(minReadmitted, share) ? 0 : leftMs
   }
 
   #isTooMuch(nowMs: number): boolean {

@@ -72,8 +72,8 @@ const times = fc.array(fc.integer({ min: 0, max: 500 }), { minLength: 1, maxLeng
 
 test('a sliding window never lets more through in any length of time', () => {
   fc.assert(
-    fc.property(times, fc.integer({ min: 1, max: 20 }), (pauses, callsMax) => {
-      const limit = new SlidingWindow(callsMax, 1_000)
+    fc.property(times, fc.integer({ min: 1, max: 20 }), (pauses, maxCalls) => {
+      const limit = new SlidingWindow(maxCalls, 1_000)
       const taken: number[] = []
       let nowMs = 0
       for (const pauseMs of pauses) {
@@ -81,15 +81,15 @@ test('a sliding window never lets more through in any length of time', () => {
         if (limit.take(nowMs) === 0) taken.push(nowMs)
       }
       for (const [i, atMs] of taken.entries())
-        expect(taken.slice(i).filter((each) => each < atMs + 1_000).length).toBeLessThanOrEqual(callsMax)
+        expect(taken.slice(i).filter((each) => each < atMs + 1_000).length).toBeLessThanOrEqual(maxCalls)
     }),
   )
 })
 
 test('a token bucket lets its burst through, and after it no more than its rate', () => {
   fc.assert(
-    fc.property(times, fc.integer({ min: 1, max: 20 }), (pauses, callsMax) => {
-      const limit = new TokenBucket({ tokensMax: callsMax, tokensPerMs: callsMax / 1_000 })
+    fc.property(times, fc.integer({ min: 1, max: 20 }), (pauses, maxCalls) => {
+      const limit = new TokenBucket({ tokensMax: maxCalls, tokensPerMs: maxCalls / 1_000 })
       let nowMs = 0
       let taken = 0
       for (const pauseMs of pauses) {
@@ -98,7 +98,7 @@ test('a token bucket lets its burst through, and after it no more than its rate'
         if (waitMs === 0) taken += 1
         else expect(limit.take(nowMs + waitMs * 0.99)).toBeGreaterThan(0)
       }
-      expect(taken).toBeLessThanOrEqual(callsMax + (nowMs * callsMax) / 1_000 + 0.001)
+      expect(taken).toBeLessThanOrEqual(maxCalls + (nowMs * maxCalls) / 1_000 + 0.001)
     }),
   )
 })

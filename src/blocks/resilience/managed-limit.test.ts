@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { eventually, failureOf, withBed } from '../../core/block/test-bed.test-support.ts'
-import { deskOf } from '../queues/safe-bed.test-support.ts'
+import { contextOf } from '../queues/safe-bed.test-support.ts'
 import { operations } from './resilience-operations.ts'
 import { ResilienceService } from './resilience-service.ts'
 import { ConfigService } from '../config/config.ts'
@@ -14,7 +14,7 @@ test.each([
   ['policy', false],
 ])('an operator sees, resets and changes the limit of a %s (shared: %s)', (kind, shared) =>
   withBed(async (app) => {
-    const [resilience, desk] = [new ResilienceService(app), deskOf(app)]
+    const [resilience, context] = [new ResilienceService(app), contextOf(app)]
     const limit = { calls: 2, every: '24h', shared }
     const guard =
       kind === 'policy' ? resilience.policy(order.name, { limit }) : resilience.limit(order.name, limit)
@@ -25,21 +25,21 @@ test.each([
     const passed = async (key: string): Promise<number> => ((await admits(key)) ? 1 + (await passed(key)) : 0)
     const shows = (shown: object) =>
       eventually(app.world, async () =>
-        expect(await operations.limits.run(desk, {}, {})).toMatchObject([shown]),
+        expect(await operations.limits.run(context, {}, {})).toMatchObject([shown]),
       )
     expect([await passed('ada'), await passed('ben')]).toEqual([2, 2])
     await shows({ name: order.name, kind, calls: 2, isChanged: false })
-    await operations.reset.run(desk, { ...order, key: 'ada' }, {})
+    await operations.reset.run(context, { ...order, key: 'ada' }, {})
     await eventually(app.world, async () => expect(await passed('ada')).toBe(2))
     expect(await passed('ben')).toBe(0)
-    await operations.reset.run(desk, { ...order, key: undefined }, {})
+    await operations.reset.run(context, { ...order, key: undefined }, {})
     await eventually(app.world, async () => expect(await passed('ben')).toBe(2))
     const raise = { ...order, calls: 5, every: undefined }
-    await operations.limit.run(desk, raise, {})
+    await operations.limit.run(context, raise, {})
     await shows({ calls: 5, inCode: { calls: 2 }, isChanged: true })
     expect(await passed('cy')).toBe(5)
     const mistyped = { ...raise, name: 'big byuers' }
-    expect(String(await failureOf(operations.limit.run(desk, mistyped, {})))).toContain(
+    expect(String(await failureOf(operations.limit.run(context, mistyped, {})))).toContain(
       'did you mean "big buyers"',
     )
     await resilience.close()

@@ -20,7 +20,7 @@ export interface Forced {
 }
 
 /** An order ends by itself: a day at most. */
-export const orderMsMax = 86_400_000
+export const maxOrderMs = 86_400_000
 
 export type Values = Readonly<Record<string, JsonValue>>
 

@@ -12,7 +12,7 @@ import type { Deciders } from './policy-rules.ts'
 import type { RateLimit } from './rate-limit.ts'
 import { isTimeUp } from './scope-headers.ts'
 import type { SkippingClock } from '../../core/block/skipped-time.ts'
-import { wishOf } from '../../core/retries/retry-errors.ts'
+import { retryHintOf } from '../../core/retries/retry-errors.ts'
 import { currentAttempt, type WorkAttempt } from '../../core/retries/work-attempt.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { judgeFailure } from '../../core/retries/judge-failure.ts'
@@ -315,7 +315,7 @@ export class PolicyCall {
     const { retry, breaker } = this.#rules
     if (retry === undefined || (this.#isOnce && !isUndone(error))) return false
     // `reject` and `retryAfter` are for the job or step that made the call.
-    if (Object.keys(wishOf(error)).length > 0) return false
+    if (Object.keys(retryHintOf(error)).length > 0) return false
     if (this.#hasLeft() || this.#scope?.retriesLeft === 0) return false
     const nowMs = this.#nowMs()
     // The error says more than a refusal would.
@@ -388,7 +388,7 @@ export function isFailure(error: unknown): boolean {
 
 /** The defaults of a policy's options. A rejection says that the request is wrong, not that the dependency is down. */
 export const usualOptions: Pick<PolicyState, 'isFailure' | 'isBadAnswer'> = {
-  isFailure: (error) => wishOf(error).reason !== 'rejected' && mayPass(error, isFailure(error)),
+  isFailure: (error) => retryHintOf(error).reason !== 'rejected' && mayPass(error, isFailure(error)),
   isBadAnswer: (answer) => isClientResponse(answer) && mayPass(answer, false),
 }
 

@@ -64,7 +64,7 @@ export interface PolicyView {
 }
 
 const runNames = ['once', 'signal', 'key', 'fallback']
-const problemCharsMax = 200
+const maxProblemChars = 200
 
 /** Protects calls to one dependency, and the dependency from its callers. */
 export class Policy {
@@ -180,7 +180,7 @@ export class Policy {
       refused: { ...refused },
       underWay: bulkhead?.underWay ?? 0,
       waiting: bulkhead?.waiting ?? 0,
-      ...(problem === undefined ? {} : { problem: errorText(problem).slice(0, problemCharsMax) }),
+      ...(problem === undefined ? {} : { problem: errorText(problem).slice(0, maxProblemChars) }),
     }
   }
 

@@ -110,7 +110,7 @@ export class PolicyLimit {
     // The last in a map is the newest.
     this.#byKey.delete(key)
     this.#byKey.set(key, limit)
-    if (this.#byKey.size > limitKeysMax) this.#forgetOldest()
+    if (this.#byKey.size > maxLimitKeys) this.#forgetOldest()
     return limit
   }
 
@@ -140,19 +140,19 @@ export class PolicyLimit {
   /** Several at once: to find a map's first key, V8 walks over all that were deleted before it. */
   #forgetOldest(): void {
     for (const key of this.#byKey.keys()) {
-      if (this.#byKey.size <= limitKeysMax - keysForgottenAtOnce) return
+      if (this.#byKey.size <= maxLimitKeys - keysForgottenAtOnce) return
       this.#byKey.delete(key)
     }
   }
 }
 
 /** Keys that a process remembers. */
-export const limitKeysMax = 10_000
+export const maxLimitKeys = 10_000
 const keysForgottenAtOnce = 200
 const sweepMs = 100
 
 /** The store must answer well within the life of a chunk. */
-export const sharedEveryMsMin = 1_000
+export const minSharedEveryMs = 1_000
 
 /** Makes limits that all instances share. Throws `invalid-argument` for a key that cannot be stored. */
 export type CreateSharedLimit = (
@@ -169,11 +169,11 @@ export type CreateSharedLimit = (
 ) => RateLimit
 
 export class SlidingWindow implements RateLimit {
-  readonly #callsMax: number
+  readonly #maxCalls: number
   readonly #counts: RollingCounts<'calls'>
 
-  constructor(callsMax: number, everyMs: number) {
-    this.#callsMax = callsMax
+  constructor(maxCalls: number, everyMs: number) {
+    this.#maxCalls = maxCalls
     // Nine full slots are as long as the window: the tenth is the one that is being filled.
     this.#counts = new RollingCounts(10 * (everyMs / 9), ['calls'])
   }
@@ -186,7 +186,7 @@ export class SlidingWindow implements RateLimit {
   }
 
   left(nowMs: number): number {
-    return this.#callsMax - this.#counts.totals(nowMs).calls
+    return this.#maxCalls - this.#counts.totals(nowMs).calls
   }
 }
 
@@ -212,7 +212,7 @@ export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): Policy
       'omitted: only policies of `althing.resilience` can be shared',
     )
   if (kind !== 'token-bucket') throw invalidArgument('limit.kind', kind, 'token-bucket for a shared limit')
-  if (everyMs < sharedEveryMsMin) throw invalidArgument('limit.every', every, '1s or more for a shared limit')
+  if (everyMs < minSharedEveryMs) throw invalidArgument('limit.every', every, '1s or more for a shared limit')
   if (!(aloneShare >= 0 && aloneShare <= 1))
     throw invalidArgument('limit.aloneShare', aloneShare, 'a number from 0 to 1')
   const { failOpen = false } = rules

@@ -1,13 +1,17 @@
 import { expect, test } from 'vitest'
-import type { Desk } from '../../core/block/operation.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
 import { type App, eventually, failureOf, sleep, withBed } from '../../core/block/test-bed.test-support.ts'
 import { operations } from './resilience-operations.ts'
 import { ResilienceService } from './resilience-service.ts'
 
 const by = 'ada'
 
-function deskOf(app: App): Desk {
-  return { store: app.store, world: app.world, signer: (given: string | undefined) => given } as Desk
+function contextOf(app: App): OperationContext {
+  return {
+    store: app.store,
+    world: app.world,
+    signer: (given: string | undefined) => given,
+  } as OperationContext
 }
 
 test('an operator sees what is refused, since when and why', () =>
@@ -22,7 +26,7 @@ test('an operator sees what is refused, since when and why', () =>
       await orders.run(() => Promise.reject(new Error('connection refused'))).catch(() => {})
       await sleep(app.world, 100)
     }
-    const list = () => operations.list.run(deskOf(app), {}, {})
+    const list = () => operations.list.run(contextOf(app), {}, {})
     await eventually(app.world, async () => {
       const { policies } = await list()
       expect(policies).toMatchObject([
@@ -51,39 +55,39 @@ test('an operator sees what is refused, since when and why', () =>
 
 test('an operator opens a breaker for a while, or keeps it closed', () =>
   withBed(async (app) => {
-    const desk = deskOf(app)
+    const context = contextOf(app)
     const resilience = new ResilienceService(app)
     const orders = resilience.policy('orders', { breaker: { failures: 1, openFor: '1h' } })
     const answer = () => orders.run(() => 'done')
     const order = { name: 'orders', by, reason: 'they move house' }
     await eventually(app.world, async () =>
-      expect((await operations.list.run(desk, {}, {})).policies).toHaveLength(1),
+      expect((await operations.list.run(context, {}, {})).policies).toHaveLength(1),
     )
-    await operations.force.run(desk, { ...order, state: 'open', for: '10s' }, {})
+    await operations.force.run(context, { ...order, state: 'open', for: '10s' }, {})
     await eventually(app.world, async () =>
       expect(await failureOf(answer())).toMatchObject({ details: { by: 'operator' } }),
     )
-    const { policies } = await operations.list.run(desk, {}, {})
+    const { policies } = await operations.list.run(context, {}, {})
     expect(policies).toMatchObject([{ forced: { state: 'open', by, reason: 'they move house' } }])
     await sleep(app.world, 10_000)
     expect(await answer()).toBe('done')
     await expect(orders.run(() => Promise.reject(new Error('down')))).rejects.toThrow('down')
     await expect(answer()).rejects.toMatchObject({ details: { by: 'breaker' } })
-    await operations.force.run(desk, { ...order, state: 'closed', for: '1h' }, {})
+    await operations.force.run(context, { ...order, state: 'closed', for: '1h' }, {})
     await eventually(app.world, async () => expect(await answer()).toBe('done'))
-    await operations.release.run(desk, order, {})
+    await operations.release.run(context, order, {})
     await eventually(app.world, async () =>
       expect(await failureOf(answer())).toMatchObject({ details: { by: 'breaker' } }),
     )
     const wrong = { ...order, state: 'open', for: 'soon' } as const
-    await expect(async () => operations.force.run(desk, wrong, {})).rejects.toMatchObject({
+    await expect(async () => operations.force.run(context, wrong, {})).rejects.toMatchObject({
       code: 'invalid-argument',
     })
   }))
 
 test('an operator changes a limit and keeps the rest of it, and sets the level', () =>
   withBed(async (app) => {
-    const desk = deskOf(app)
+    const context = contextOf(app)
     const resilience = new ResilienceService(app)
     const orders = resilience.policy('orders', { limit: { calls: 1, every: '1h' }, offFrom: 3 })
     const passed = async (): Promise<number> => {
@@ -92,15 +96,15 @@ test('an operator changes a limit and keeps the rest of it, and sets the level',
     }
     expect(await passed()).toBe(1)
     await operations.limit.run(
-      desk,
+      context,
       { name: 'orders', by, reason: undefined, calls: 4, every: undefined },
       {},
     )
     await eventually(app.world, async () => expect(await passed()).toBe(4))
     expect(await passed()).toBe(0)
-    await operations.level.run(desk, { level: 3, by, reason: undefined }, {})
+    await operations.level.run(context, { level: 3, by, reason: undefined }, {})
     await eventually(app.world, async () =>
       expect(await failureOf(orders.run(() => true))).toMatchObject({ details: { by: 'level', level: 3 } }),
     )
-    expect(await operations.list.run(desk, {}, {})).toMatchObject({ level: 3 })
+    expect(await operations.list.run(context, {}, {})).toMatchObject({ level: 3 })
   }))

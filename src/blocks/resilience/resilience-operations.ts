@@ -3,10 +3,10 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
+import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import type { BudgetUsage } from './budgets/budget-usage.ts'
-import { type Forced, orderMsMax } from './operator-orders.ts'
+import { type Forced, maxOrderMs } from './operator-orders.ts'
 import {
   PolicyOverview,
   type PolicySummary,
@@ -82,29 +82,29 @@ const budgetUsage = z.object({
     .describe('the 20 keys that used most'),
 }) satisfies Describes<BudgetUsage>
 
-class ResilienceDesk {
+class ResilienceOperator {
   readonly overview: PolicyOverview
-  readonly #desk: Desk
+  readonly #context: OperationContext
 
-  constructor(desk: Desk) {
-    this.#desk = desk
-    this.overview = new PolicyOverview(desk.store, desk.world)
+  constructor(context: OperationContext) {
+    this.#context = context
+    this.overview = new PolicyOverview(context.store, context.world)
   }
 
   /** Who has signed in counts for more than the name that is given. */
   signed({ by, reason }: Signed): Signed {
-    return { by: this.#desk.signer(by) ?? by, reason }
+    return { by: this.#context.signer(by) ?? by, reason }
   }
 }
 
-const { read, change } = operationsOn((desk) => new ResilienceDesk(desk))
+const { read, change } = operationsOn((context) => new ResilienceOperator(context))
 
 export const operations = {
   list: read({
     summary:
       'list the resilience policies of all instances, and show which are rejecting calls, since when and why',
     answer: state,
-    run: (desk, _, call) => desk.overview.read(call),
+    run: (context, _, call) => context.overview.read(call),
     show: (answer, _, nowMs) => formatState(answer, nowMs),
   }),
   force: change({
@@ -119,10 +119,10 @@ export const operations = {
     },
     commandDefaults,
     answer: forced.extend({ warning }),
-    run: async (desk, { name, state, for: duration, ...signed }, call) => {
-      const forMs = Math.min(orderMsMax, durationArgument('for', duration, 1))
-      const warning = await desk.overview.checkName(name, 'policy', call)
-      return { ...(await desk.overview.force(name, state, forMs, desk.signed(signed), call)), warning }
+    run: async (context, { name, state, for: duration, ...signed }, call) => {
+      const forMs = Math.min(maxOrderMs, durationArgument('for', duration, 1))
+      const warning = await context.overview.checkName(name, 'policy', call)
+      return { ...(await context.overview.force(name, state, forMs, context.signed(signed), call)), warning }
     },
     remark: warningText,
     show: ({ state, untilMs }, { name }, nowMs) =>
@@ -133,9 +133,9 @@ export const operations = {
     input: { name, ...signature },
     commandDefaults,
     answer: done,
-    run: async (desk, { name, ...signed }, call) => {
-      const warning = await desk.overview.checkName(name, 'policy', call)
-      await desk.overview.release(name, desk.signed(signed), call)
+    run: async (context, { name, ...signed }, call) => {
+      const warning = await context.overview.checkName(name, 'policy', call)
+      await context.overview.release(name, context.signed(signed), call)
       return { name, warning }
     },
     remark: warningText,
@@ -151,9 +151,14 @@ export const operations = {
     },
     commandDefaults,
     answer: done,
-    run: async (desk, { name, calls, every, ...signed }, call) => {
-      const warning = await desk.overview.checkName(name, 'policy or rate limit', call)
-      await desk.overview.limit(name, calls === 0 ? undefined : { calls, every }, desk.signed(signed), call)
+    run: async (context, { name, calls, every, ...signed }, call) => {
+      const warning = await context.overview.checkName(name, 'policy or rate limit', call)
+      await context.overview.limit(
+        name,
+        calls === 0 ? undefined : { calls, every },
+        context.signed(signed),
+        call,
+      )
       return { name, warning }
     },
     remark: warningText,
@@ -178,7 +183,7 @@ export const operations = {
         refused: whole.describe('calls that the running instances have refused'),
       }),
     ),
-    run: (desk, _, call) => desk.overview.limits(call),
+    run: (context, _, call) => context.overview.limits(call),
     show: (limits) =>
       formatTable([
         ['NAME', 'LIMIT', 'IN CODE', 'SHARED', 'INSTANCES', 'REFUSED'],
@@ -196,7 +201,7 @@ export const operations = {
     http: 'GET /resilience/budgets',
     summary: 'show the use of each budget in its last period, its waiters and its largest keys',
     answer: z.array(budgetUsage),
-    run: (desk, _, call) => desk.overview.budgets(call),
+    run: (context, _, call) => context.overview.budgets(call),
     show: (budgets) =>
       formatTable([
         ['NAME', 'BUDGET', 'TOKENS', 'REQUESTS', 'THROTTLED', 'WAITING', 'LARGEST KEYS'],
@@ -223,8 +228,8 @@ export const operations = {
     },
     commandDefaults,
     answer: done,
-    run: async (desk, { name, key, ...signed }, call) => {
-      await desk.overview.reset(name, key, desk.signed(signed), call)
+    run: async (context, { name, key, ...signed }, call) => {
+      await context.overview.reset(name, key, context.signed(signed), call)
       return { name }
     },
     show: ({ name }, { key }) => said(`the rate limit of ${name} is reset for ${key ?? 'all keys'}`),
@@ -236,8 +241,8 @@ export const operations = {
     input: { level: wholeFrom(0, 9), ...signature },
     commandDefaults,
     answer: z.object({ level: whole }),
-    run: async (desk, { level, ...signed }, call) => {
-      await desk.overview.level(level, desk.signed(signed), call)
+    run: async (context, { level, ...signed }, call) => {
+      await context.overview.level(level, context.signed(signed), call)
       return { level }
     },
     show: ({ level }) => textLines([`the level of degradation is ${level}`]),

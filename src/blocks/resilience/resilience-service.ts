@@ -14,7 +14,7 @@ import {
   changedRules,
   levelIn,
   levelKey,
-  orderMsMax,
+  maxOrderMs,
   ordersFor,
   resilienceConfig,
   type Values,
@@ -74,7 +74,7 @@ interface Opened {
 }
 
 /** Further limiters follow the operators too, but are not listed. */
-const reportedLimitsMax = 200
+const maxReportedLimits = 200
 const breakerEvents = channel(breakersChannel)
 
 /**
@@ -171,7 +171,7 @@ export class ResilienceService extends Service {
       orders: () => this.#orders,
     })
     const isNew = !this.#limits.has(name)
-    if (this.#limits.size < reportedLimitsMax) {
+    if (this.#limits.size < maxReportedLimits) {
       this.#limits.set(name, limit)
       if (isNew) this.#manage()
     }
@@ -353,7 +353,7 @@ export class ResilienceService extends Service {
     }
     this.#orderEnd?.cancel()
     if (ends.length > 0) {
-      const delayMs = Math.min(orderMsMax, Math.min(...ends) - wallMs)
+      const delayMs = Math.min(maxOrderMs, Math.min(...ends) - wallMs)
       this.#orderEnd = this.world.timers.after(delayMs, () => this.#applyAll())
     }
     this.held.set(this.#policies, () => this.#orderEnd?.cancel())

@@ -8,7 +8,7 @@ export interface RetryBudgetOptions {
 }
 
 /** Tokens that can be saved up, in seconds of `perSecondMin` and in requests times `ratio`. */
-const savedMax = 100
+const maxSaved = 100
 
 /**
  * Bounds retries to a share of the traffic, so that an outage is not made worse by being asked again (the retry budget of Finagle).
@@ -21,7 +21,7 @@ export class RetryBudget {
 
   constructor({ ratio, perSecondMin }: RetryBudgetOptions, nowMs: number) {
     this.#ratio = ratio
-    this.#bounds = { tokensMax: savedMax, tokensPerMs: perSecondMin / 1_000 }
+    this.#bounds = { tokensMax: maxSaved, tokensPerMs: perSecondMin / 1_000 }
     this.#bucket = new TokenBucket(this.#bounds, perSecondMin, nowMs)
   }
 

@@ -39,8 +39,8 @@ export class RetryPlan {
   readonly #pauses: BackoffRange
   readonly #budget: RetryBudget
 
-  constructor(attemptsMax: number, pauses: BackoffRange, budget: RetryBudget) {
-    this.attemptsMax = attemptsMax
+  constructor(maxAttempts: number, pauses: BackoffRange, budget: RetryBudget) {
+    this.attemptsMax = maxAttempts
     this.#pauses = pauses
     this.#budget = budget
   }

@@ -17,7 +17,7 @@ import {
 /** Where programs leave the limit to an operator. */
 const limitExpected = 100
 /** Past it a waiter reads the whole line. */
-const nearestMax = 1_000
+const maxNearest = 1_000
 /** At most this many waiters hear of every release. Each costs a watch event for each change of the line. */
 const maxFront = 64
 /** Waiters share their reads of the line. */
@@ -80,7 +80,7 @@ function partiesBefore({ parties }: SemaphoreState, own: Fence): readonly Semaph
 export function semaphoreLine(name: string, permits: number, stated: number | undefined): Line {
   const span = semaphoreRange(name)
   const what = `semaphore "${name}"`
-  const expected = Math.min(stated ?? limitExpected, nearestMax)
+  const expected = Math.min(stated ?? limitExpected, maxNearest)
   return {
     name,
     what,

@@ -4,7 +4,7 @@ import { agoMs, holderFacts, party as partyText, formatReleases } from '../locks
 import { forcedBy, name, party, releaseOrder } from '../locks/lock-operations.ts'
 import { type Describes, operationsOn, type Sent } from '../../core/block/operation.ts'
 import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
-import { limitMax, SemaphoreOverview } from './semaphore-overview.ts'
+import { maxLimit, SemaphoreOverview } from './semaphore-overview.ts'
 import type {
   ForcedPermitRelease,
   LimitChange,
@@ -94,7 +94,7 @@ export const operations = {
       name,
       by: releaseOrder.by,
       reason: releaseOrder.reason,
-      limit: wholeFrom(1, limitMax).nullable().describe('the new limit, or null to remove the override'),
+      limit: wholeFrom(1, maxLimit).nullable().describe('the new limit, or null to remove the override'),
     },
     answer: limitChange,
     run: (semaphores, { name, limit, ...order }) => semaphores.setLimit(name, limit, order),

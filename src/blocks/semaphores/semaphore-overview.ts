@@ -22,7 +22,7 @@ import {
 import { semaphoreState } from './semaphore-line.ts'
 import type { LimitChange, PermitParty, SemaphoreExplanation } from './semaphore-types.ts'
 
-export const limitMax = 1_000_000
+export const maxLimit = 1_000_000
 
 export interface SetLimitOptions {
   /** The operator's name, for the audit record. */
@@ -66,7 +66,7 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
     refuseFence(options)
     const by = requiredText('by', options.by)
     const reason = requiredText('reason', options.reason)
-    if (limit !== null) wholeNumber('limit', limit, 1, limitMax)
+    if (limit !== null) wholeNumber('limit', limit, 1, maxLimit)
     const { kvs, revision: readAt } = await readWholeRange(this.store, semaphoreRange(name))
     const { set } = semaphoreState(kvs)
     const record: LimitChange = {

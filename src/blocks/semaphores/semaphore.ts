@@ -18,7 +18,7 @@ import {
 import { PermitHandle } from './permit-handle.ts'
 import type { PermitEntry } from './semaphore-entry.ts'
 import { semaphoreLine, stateOf } from './semaphore-line.ts'
-import { limitMax, SemaphoreOverview, type SetLimitOptions } from './semaphore-overview.ts'
+import { maxLimit, SemaphoreOverview, type SetLimitOptions } from './semaphore-overview.ts'
 import type {
   ForcedPermitRelease,
   LimitChange,
@@ -155,10 +155,10 @@ export class SemaphoreService extends TurnTaker {
 
   #request(name: string, options: PermitOptions, waitTimeoutMs: number): PermitRequest {
     assertKnownOptions(options, [...turnNames, 'limit', 'permits'])
-    const permits = wholeNumber('permits', options.permits ?? semaphoreDefaults.permits, 1, limitMax)
+    const permits = wholeNumber('permits', options.permits ?? semaphoreDefaults.permits, 1, maxLimit)
     const { limit } = options
     if (limit !== undefined) {
-      wholeNumber('limit', limit, 1, limitMax)
+      wholeNumber('limit', limit, 1, maxLimit)
       if (permits > limit)
         throw invalidArgument('permits', permits, `from 1 to ${limit}, the semaphore's limit`)
     }

@@ -1,6 +1,6 @@
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { storedJson } from '../../core/contracts/values.ts'
-import { messageCharactersMax, messageFrame } from './session-protocol.ts'
+import { maxMessageCharacters, messageFrame } from './session-protocol.ts'
 
 export interface KeptMessagesLimits {
   readonly messages: number
@@ -43,10 +43,10 @@ export class KeptMessages {
   /** Throws `invalid-argument` or `too-large` for what is no message, and `overloaded` when too many are kept. */
   add(data: unknown): void {
     const text = jsonOf(data)
-    if (text.length > messageCharactersMax)
+    if (text.length > maxMessageCharacters)
       throw refusal(
         'too-large',
-        `a message may have ${messageCharactersMax} characters as JSON, and this one has ${text.length}`,
+        `a message may have ${maxMessageCharacters} characters as JSON, and this one has ${text.length}`,
       )
     const { messages, characters } = this.#limits
     if (this.#kept.length >= messages || this.#characters + text.length > characters)

@@ -7,7 +7,7 @@ import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClientLink } from './client-link.ts'
 import { KeptMessages } from './kept-messages.ts'
-import { inFlightMax, type MessageFrame, type ReceivedFrame } from './session-protocol.ts'
+import { maxInFlight, type MessageFrame, type ReceivedFrame } from './session-protocol.ts'
 import type { Ownership, SessionRecord } from './session-store.ts'
 import type { Session } from './session-types.ts'
 import { receiveTraced } from './traced-message.ts'
@@ -35,7 +35,7 @@ interface Waiting {
   readonly characters: number
 }
 
-const unreceivedCharactersMax = 262_144
+const maxUnreceivedCharacters = 262_144
 
 /**
  * A session in the memory of its worker. Messages have their effects one after the other, each once: its number goes on with the state, wherever that goes.
@@ -87,7 +87,7 @@ export class LiveSession<State> implements Session<State> {
     this.state = record.state as State
     this.#received = this.#safe = record.received
     this.#failed = record.failed
-    const limits = { messages: keeper.maxPending, characters: unreceivedCharactersMax }
+    const limits = { messages: keeper.maxPending, characters: maxUnreceivedCharacters }
     this.#kept = new KeptMessages(limits, record.sent, record.messages)
     this.#released = record.sent
     this.#sent = this.#kept.received
@@ -150,10 +150,10 @@ export class LiveSession<State> implements Session<State> {
     this.#link?.send({ type: 'received', number: this.#safe, spreadMs, failed: this.#failed })
   }
 
-  /** Takes no more messages once the one at work is done. False when that takes longer than `patienceMs`: then it goes on. */
-  async hold(patienceMs: number): Promise<boolean> {
+  /** Takes no more messages once the one at work is done. False when that takes longer than `timeoutMs`: then it goes on. */
+  async hold(timeoutMs: number): Promise<boolean> {
     this.#isHeld = true
-    if (this.#working !== undefined) await settledWithin(this.#keeper.world, this.#working, patienceMs)
+    if (this.#working !== undefined) await settledWithin(this.#keeper.world, this.#working, timeoutMs)
     if (this.#working === undefined) return true
     this.resume()
     return false
@@ -207,8 +207,8 @@ export class LiveSession<State> implements Session<State> {
     if (number <= this.#arrived) return
     const characters = jsonLength(data)
     if (characters === undefined) return this.#link?.close('refused', 'a message is nested too deeply')
-    const { messages, characters: charactersMax } = inFlightMax
-    const isTooMuch = this.#waiting.length >= messages || this.#waitingCharacters > charactersMax
+    const { messages, characters: maxCharacters } = maxInFlight
+    const isTooMuch = this.#waiting.length >= messages || this.#waitingCharacters > maxCharacters
     if (number !== this.#arrived + 1 || isTooMuch)
       return this.#link?.close('refused', isTooMuch ? 'too many messages at once' : 'a message is missing')
     this.#waiting.push({ number, data, characters })
@@ -280,9 +280,9 @@ export class LiveSession<State> implements Session<State> {
     } catch (error) {
       const text = 'the receive handler of a session threw; continuing with the next message'
       logUserError(world, 'error', text, error, { name, session: this.id, number })
-      this.#failed = [...(this.#failed ?? []), number].slice(-inFlightMax.messages)
+      this.#failed = [...(this.#failed ?? []), number].slice(-maxInFlight.messages)
     }
-    if (number - (this.#failed?.at(-1) ?? number) >= inFlightMax.messages) this.#failed = undefined
+    if (number - (this.#failed?.at(-1) ?? number) >= maxInFlight.messages) this.#failed = undefined
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters
     this.#received = number

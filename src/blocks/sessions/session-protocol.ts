@@ -13,13 +13,13 @@ import { parseExactJson } from '../../core/base/exact-json.ts'
 
 export const protocolVersion = 1
 
-export const messageCharactersMax = 65_536
+export const maxMessageCharacters = 65_536
 
 /** So much may be on its way without having been received: a client waits then, and a worker closes the connection of one that does not. */
-export const inFlightMax = { messages: 100, characters: 262_144 } as const
+export const maxInFlight = { messages: 100, characters: 262_144 } as const
 
 /** What a frame has around its message. */
-const frameCharactersMax = messageCharactersMax + 256
+const maxFrameCharacters = maxMessageCharacters + 256
 
 /** Why a connection was closed. Both sides know them; the client tries again after any other code. */
 export const closeCodes = {
@@ -98,7 +98,7 @@ export function messageFrame(number: number, data: string): string {
 }
 
 function frameFrom(text: unknown): { readonly type?: unknown } | undefined {
-  if (typeof text !== 'string' || text.length > frameCharactersMax) return undefined
+  if (typeof text !== 'string' || text.length > maxFrameCharacters) return undefined
   try {
     const frame: unknown = parseExactJson(text)
     return typeof frame === 'object' && frame !== null ? frame : undefined

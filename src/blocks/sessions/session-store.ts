@@ -60,7 +60,7 @@ export interface SessionStoreParts extends StoreParts {
 
 const backoff = { minMs: 20, maxMs: 500 }
 /** Clients can make a state grow, and must not fill the store with it. */
-const movedBytesMax = 32 * 1024 * 1024
+const maxMovedBytes = 32 * 1024 * 1024
 
 /**
  * Who has a session, and what it is while nobody has. There is one record or one owner, and a transaction makes the one of the other, so that no two workers ever go on from the same state. A durable
@@ -247,7 +247,7 @@ export class SessionStore {
   /** Stores a large record in parts, and returns the value for the record's key. */
   async #inParts(id: string, fence: Fence, value: Uint8Array): Promise<Uint8Array> {
     const size = limitsOf(this.#parts.store.capabilities).valueBytesMax
-    if (value.length <= size || value.length > movedBytesMax) return value
+    if (value.length <= size || value.length > maxMovedBytes) return value
     const count = Math.ceil(value.length / size)
     for (let i = 0; i < count; i++) {
       const part = () => this.#put(`${id}/${1_000 + i}`, value.subarray(i * size, (i + 1) * size))

@@ -7,9 +7,9 @@ import { waitFor } from '../../../test/levels/wait-for.ts'
 import { SessionSocket } from './client/session-socket.ts'
 import { operationsChannel, type TracedOperation } from '../../core/contracts/tracing.ts'
 import { type Althing, open } from '../althing.ts'
-import type { Desk } from '../../core/block/operation.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
 import { operations } from './session-operations.ts'
-import { closeCodes, inFlightMax, messageCharactersMax } from './session-protocol.ts'
+import { closeCodes, maxInFlight, maxMessageCharacters } from './session-protocol.ts'
 import type { Session, Sessions, SessionsOptions } from './session-types.ts'
 
 interface Count {
@@ -294,7 +294,7 @@ describe('sessions', () => {
     await until(() => expect(again.frames.slice(1)).toMatchObject([{ number: 2 }, { number: 3 }]))
     session?.send(4)
     expect(() => session?.send(undefined)).toThrow(expect.objectContaining({ code: 'invalid-argument' }))
-    expect(() => session?.send('x'.repeat(messageCharactersMax))).toThrow(
+    expect(() => session?.send('x'.repeat(maxMessageCharacters))).toThrow(
       expect.objectContaining({ code: 'too-large' }),
     )
   })
@@ -378,46 +378,46 @@ describe('limits', () => {
 
 test('an operator sees sessions, and moves one', async () => {
   const { sessions, raw: store, world } = await openStore()
-  const desk = { store, world } as Desk
+  const context = { store, world } as OperationContext
   const first = sessions.open('chat/eu', counting)
   const entrance = await Entrance.open(first)
   entrance.user = 'ada'
   const { socket, heard } = entrance.connect()
   socket.send('a')
   await until(() => expect(heard).toEqual(['1: a']))
-  expect(await operations.list.run(desk, {}, {})).toEqual([{ name: 'chat/eu', sessions: 1 }])
+  expect(await operations.list.run(context, {}, {})).toEqual([{ name: 'chat/eu', sessions: 1 }])
   const name = 'chat/eu'
-  const [shown] = await operations.show.run(desk, { name, limit: 10, after: undefined }, {})
+  const [shown] = await operations.show.run(context, { name, limit: 10, after: undefined }, {})
   expect(shown).toMatchObject({ user: 'ada', id: [...first][0]?.id })
   const id = String(shown?.id)
-  expect(await operations.show.run(desk, { name, limit: 10, after: id }, {})).toEqual([])
+  expect(await operations.show.run(context, { name, limit: 10, after: id }, {})).toEqual([])
   const next = sessions.open(name, counting)
   entrance.worker = next
-  await operations.move.run(desk, { name, id }, {})
+  await operations.move.run(context, { name, id }, {})
   await until(() => expect([first.size, next.size]).toEqual([0, 1]))
   socket.send('b')
   await until(() => expect(heard).toEqual(['1: a', '2: b']))
-  await expect(operations.move.run(desk, { name, id: 'none' }, {})).rejects.toMatchObject({
+  await expect(operations.move.run(context, { name, id: 'none' }, {})).rejects.toMatchObject({
     code: 'not-found',
   })
 })
 
 test('an operator moves all sessions of a worker', async () => {
   const { sessions, raw: store, world } = await openStore()
-  const desk = { store, world } as Desk
+  const context = { store, world } as OperationContext
   const [name, first] = ['chat', sessions.open('chat', counting)]
   const entrance = await Entrance.open(first)
   const clients = Array.from({ length: 5 }, () => entrance.connect())
   await until(() => expect(first.size).toBe(5))
   const next = sessions.open(name, counting)
   entrance.worker = next
-  const [found, ...others] = await operations.workers.run(desk, { name }, {})
+  const [found, ...others] = await operations.workers.run(context, { name }, {})
   expect([found?.sessions, others]).toEqual([5, []])
   const worker = String(found?.worker)
-  expect(await operations.moveAll.run(desk, { name, worker }, {})).toEqual(found)
+  expect(await operations.moveAll.run(context, { name, worker }, {})).toEqual(found)
   await until(() => expect([first.size, next.size]).toEqual([0, 5]))
   expect(clients.map(({ seen }) => seen)).toEqual(clients.map(() => ['open']))
-  await expect(operations.moveAll.run(desk, { name, worker }, {})).rejects.toMatchObject({
+  await expect(operations.moveAll.run(context, { name, worker }, {})).rejects.toMatchObject({
     code: 'not-found',
   })
 })
@@ -433,7 +433,7 @@ describe('what a client must not send', () => {
     ['a session that is none', '{"type":"open","version":1,"received":0,"session":{}}'],
     [
       'too much',
-      JSON.stringify({ type: 'open', version: 1, received: 0, more: 'x'.repeat(2 * messageCharactersMax) }),
+      JSON.stringify({ type: 'open', version: 1, received: 0, more: 'x'.repeat(2 * maxMessageCharacters) }),
     ],
   ]
   const later: [string, string[]][] = [
@@ -443,7 +443,7 @@ describe('what a client must not send', () => {
     ['having received what was never sent', ['{"type":"received","number":9}']],
     [
       'more at once than is allowed',
-      Array.from({ length: inFlightMax.messages + 2 }, (_, i) => message(i + 1, 'a')),
+      Array.from({ length: maxInFlight.messages + 2 }, (_, i) => message(i + 1, 'a')),
     ],
   ]
 

@@ -42,9 +42,9 @@ export interface WorkerSessionsParts extends LeaseParts {
 
 const quietMs = 30_000
 /** So long a hand-over waits for a message that is at work. */
-const patienceMs = 5_000
+const timeoutMs = 5_000
 /** Sessions that are handed over, or told to the store, at the same time. */
-const atOnceMax = 64
+const maxAtOnce = 64
 const retryMs = 500
 /** So long sessions leave one after the other. */
 const overMsDefault = 10_000
@@ -305,7 +305,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       refusal('timeout', 'the worker that owns the session did not hand it over in time', { session: id })
     const limit = new WaitLimit()
       .endWith(this.#over.signal)
-      .endAfter(this.world, this.#parts.ttlMs + 2 * patienceMs, timedOut)
+      .endAfter(this.world, this.#parts.ttlMs + 2 * timeoutMs, timedOut)
     try {
       for (;;) {
         limit.throwIfEnded()
@@ -415,7 +415,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async #release(session: LiveSession<State>): Promise<boolean> {
     const { id } = session
-    if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : patienceMs))) {
+    if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : timeoutMs))) {
       this.#warn(
         'could not hand over a session, because one of its messages is still being handled',
         undefined,
@@ -424,7 +424,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       return false
     }
     const isRegained = () => !this.#lapsed.has(session)
-    await pollUntil(this.world, isRegained, { everyMs: retryMs / 5, timeoutMs: patienceMs })
+    await pollUntil(this.world, isRegained, { everyMs: retryMs / 5, timeoutMs: timeoutMs })
     if (!session.isHere) return true
     const record = session.record()
     this.#forget(session, 'it moves to another worker')
@@ -479,7 +479,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       for (let at = next++; at < sessions.length; at = next++)
         await act(sessions[at] as LiveSession<State>, at)
     }
-    await Promise.all(Array.from({ length: atOnceMax }, run))
+    await Promise.all(Array.from({ length: maxAtOnce }, run))
   }
 
   #warn(message: string, error: unknown, session?: string): void {

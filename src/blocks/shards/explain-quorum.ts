@@ -28,14 +28,14 @@ export interface QuorumExplanation {
   readonly text: string
 }
 
-const copiesMax = 9
+const maxCopies = 9
 
 /**
  * Explains the consistency and fault tolerance of `n` replicas with read quorum `r` and write quorum `w`.
  * Throws `invalid-argument` for impossible numbers.
  */
 export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoice): QuorumExplanation {
-  wholeNumber('n', n, 1, copiesMax)
+  wholeNumber('n', n, 1, maxCopies)
   wholeNumber('r', r, 1, n)
   wholeNumber('w', w, 1, n)
   oneOf('onPartition', onPartition, partitionPolicies)

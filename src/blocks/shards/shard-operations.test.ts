@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Desk, Operation } from '../../core/block/operation.ts'
+import type { OperationContext, Operation } from '../../core/block/operation.ts'
 import { get, put, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
 import { Migration } from '../../server/migration/migration.ts'
 import { open } from '../althing.ts'
@@ -10,10 +10,10 @@ import { openShardedStore } from '../open-sharded-store.ts'
 
 /** Runs an operation as a command does, and resolves with what a terminal shows. */
 function terminalOf({ cluster, world }: ShardedScene) {
-  const desk = { store: cluster.store(world), world } as Partial<Desk> as Desk
+  const context = { store: cluster.store(world), world } as Partial<OperationContext> as OperationContext
   return async (name: keyof typeof operations, input: Readonly<Record<string, unknown>> = {}) => {
     const operation: Operation = operations[name]
-    const answer = await operation.run(desk, input, {})
+    const answer = await operation.run(context, input, {})
     expect(operation.answer.parse(answer)).toEqual(answer)
     return operation.show?.(answer, input, world.clock.wallMs()) ?? ''
   }

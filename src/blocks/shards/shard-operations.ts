@@ -10,7 +10,7 @@ import {
   partitionPolicies,
   replications,
 } from '../../core/contracts/shards.ts'
-import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
+import { type Describes, type OperationContext, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { explainQuorum, type QuorumExplanation } from './explain-quorum.ts'
 import { describeStores } from './operating/describe-stores.ts'
@@ -54,7 +54,10 @@ function tuningOf<Given extends { readonly splitSize: string | undefined }>({ sp
 }
 
 /** A service for each call: a node serves many callers at one desk, each with its own rights. */
-async function serve<T>({ store, world }: Desk, work: (shards: ShardService) => Promise<T>): Promise<T> {
+async function serve<T>(
+  { store, world }: OperationContext,
+  work: (shards: ShardService) => Promise<T>,
+): Promise<T> {
   const shards = new ShardService({ store, world })
   try {
     return await work(shards)
@@ -63,25 +66,29 @@ async function serve<T>({ store, world }: Desk, work: (shards: ShardService) => 
   }
 }
 
-function serveStore<T>(desk: Desk, name: string, work: (shards: ShardService) => Promise<T>): Promise<T> {
-  return serve(desk, (shards) => work(shards).catch(suggestingName(name, () => shards.list())))
+function serveStore<T>(
+  context: OperationContext,
+  name: string,
+  work: (shards: ShardService) => Promise<T>,
+): Promise<T> {
+  return serve(context, (shards) => work(shards).catch(suggestingName(name, () => shards.list())))
 }
 
-async function begin(desk: Desk, name: string, work: (shards: ShardService) => Promise<void>) {
-  await serveStore(desk, name, work)
+async function begin(context: OperationContext, name: string, work: (shards: ShardService) => Promise<void>) {
+  await serveStore(context, name, work)
   return { begun: true } as const
 }
 
 const underWay = (what: string, store: string): string =>
   textLines([what, `to wait until that is done: althing shards wait ${store}`])
 
-const { read, change } = operationsOn((desk) => desk)
+const { read, change } = operationsOn((context) => context)
 
 export const operations = {
   list: read({
     summary: 'show each sharded store with its size and load',
     answer: z.array(shardsStatus),
-    run: (desk, _, call) => serve(desk, (shards) => describeStores(shards, call)),
+    run: (context, _, call) => serve(context, (shards) => describeStores(shards, call)),
     show: formatStores,
   }),
   show: read({
@@ -89,7 +96,7 @@ export const operations = {
     summary: "show a store's shards, with their key ranges and the location and status of their replicas",
     input: { name },
     answer: shardsStatus,
-    run: (desk, { name }, call) => serve(desk, (shards) => shards.describe(name, call)),
+    run: (context, { name }, call) => serve(context, (shards) => shards.describe(name, call)),
     show: (status, _, nowMs) => formatStore(status, nowMs),
   }),
   create: change({
@@ -117,8 +124,8 @@ export const operations = {
     answer: z.object({
       isNew: z.boolean().describe('false if the store already existed with these settings'),
     }),
-    run: (desk, { boundary, ...given }, call) =>
-      serve(desk, async (shards) => ({
+    run: (context, { boundary, ...given }, call) =>
+      serve(context, async (shards) => ({
         isNew: await shards.create({ ...tuningOf(given), boundaries: boundary }, call),
       })),
     show: ({ isNew }, { name }) =>
@@ -128,8 +135,8 @@ export const operations = {
     summary: "change a store's network partition policy, split thresholds or leader region",
     input: { name, ...tuning },
     answer: shardSettings,
-    run: (desk, { name, ...given }, call) =>
-      serveStore(desk, name, async (shards) => {
+    run: (context, { name, ...given }, call) =>
+      serveStore(context, name, async (shards) => {
         await shards.configure(name, tuningOf(given), call)
         return (await shards.describe(name, call)).settings
       }),
@@ -144,8 +151,8 @@ export const operations = {
       replication: oneOf(orderedReplications, 'replication mode of the new shard'),
     },
     answer: newShard,
-    run: (desk, { name, shard, ...choice }, call) =>
-      serveStore(desk, name, async (shards) => ({
+    run: (context, { name, shard, ...choice }, call) =>
+      serveStore(context, name, async (shards) => ({
         shard: await shards.split(name, shard, { ...call, ...choice }),
       })),
     show: (made, { name, shard }) =>
@@ -155,16 +162,16 @@ export const operations = {
     summary: 'merge a shard into another',
     input: { name, shard, into: shard.describe('the shard that receives the keys') },
     answer: begun,
-    run: (desk, { name, shard, into }, call) =>
-      begin(desk, name, (shards) => shards.merge(name, shard, into, call)),
+    run: (context, { name, shard, into }, call) =>
+      begin(context, name, (shards) => shards.merge(name, shard, into, call)),
     show: (_, { name, shard, into }) => underWay(`shard ${into} takes all keys of shard ${shard}`, name),
   }),
   grow: change({
     summary: 'add a shard to a consistent-hash store, taking some keys from each existing shard',
     input: { name },
     answer: newShard,
-    run: (desk, { name }, call) =>
-      serveStore(desk, name, async (shards) => ({ shard: await shards.grow(name, call) })),
+    run: (context, { name }, call) =>
+      serveStore(context, name, async (shards) => ({ shard: await shards.grow(name, call) })),
     show: ({ shard }, { name }) => underWay(`the new shard ${shard} takes keys of all others`, name),
   }),
   assign: change({
@@ -177,8 +184,8 @@ export const operations = {
       shard,
     },
     answer: begun,
-    run: (desk, { name, directory, shard }, call) =>
-      begin(desk, name, (shards) => shards.assign(name, directory, shard, call)),
+    run: (context, { name, directory, shard }, call) =>
+      begin(context, name, (shards) => shards.assign(name, directory, shard, call)),
     show: (_, { name, directory, shard }) => underWay(`shard ${shard} takes the keys of ${directory}`, name),
   }),
   move: change({
@@ -191,8 +198,8 @@ export const operations = {
         .describe('target node ids, such as 4,5,6; the first is the preferred leader'),
     },
     answer: begun,
-    run: (desk, { name, shard, nodes }, call) =>
-      begin(desk, name, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
+    run: (context, { name, shard, nodes }, call) =>
+      begin(context, name, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
     show: (_, { name, shard, nodes }) => underWay(`shard ${shard} moves to nodes ${nodes}`, name),
   }),
   wait: read({
@@ -202,8 +209,8 @@ export const operations = {
       timeout: text(32).default('5m').describe('stop waiting after this time; the work continues'),
     },
     answer: shardsStatus,
-    run: (desk, { name, timeout }, { signal }) =>
-      serve(desk, (shards) =>
+    run: (context, { name, timeout }, { signal }) =>
+      serve(context, (shards) =>
         shards.wait(name, { signal, timeoutMs: durationArgument('timeout', timeout, 1) }),
       ),
     show: (status, _, nowMs) => formatStore(status, nowMs),
@@ -213,8 +220,8 @@ export const operations = {
     summary: 'delete a sharded store with all its keys',
     input: { name },
     answer: z.object({ removed: z.boolean() }),
-    run: async (desk, { name }, call) => {
-      await serveStore(desk, name, (shards) => shards.remove(name, call))
+    run: async (context, { name }, call) => {
+      await serveStore(context, name, (shards) => shards.remove(name, call))
       return { removed: true }
     },
     show: (_, { name }) => textLines([`removed sharded store ${name}`]),

@@ -22,7 +22,7 @@ export interface StepContext {
 
 export interface WaitingStep {
   /** A source reads at most so many messages at once. */
-  readonly batchMax: number
+  readonly maxBatch: number
   /** Passes on all that it has gathered. */
   drain(): Promise<void>
 }

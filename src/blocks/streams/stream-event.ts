@@ -30,10 +30,10 @@ export type Emit = (event: StreamEvent) => void
 
 /** The watermark of an input that has ended. Times and durations are below a quarter of it, so every window ends before. */
 export const endOfTime = 2 ** 50
-export const timeMsMax = 2 ** 48
+export const maxTimeMs = 2 ** 48
 
 const isoTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
-const keyCharsMax = 1_024
+const maxKeyChars = 1_024
 
 export function withData({ key, timeMs, clockMs, origin }: StreamEvent, data: unknown): StreamEvent {
   return { key, data, timeMs, clockMs, origin }
@@ -48,7 +48,7 @@ export function madeAt(key: string, timeMs: number, data: unknown, clockMs = tim
 export function checkedTimeMs(field: string, time: number | Date | string): number {
   const timeMs: unknown =
     typeof time === 'string' ? isoTimeMs(time) : typeof time === 'object' ? time?.getTime?.() : time
-  if (typeof timeMs === 'number' && timeMs >= 0 && timeMs < timeMsMax) return Math.floor(timeMs)
+  if (typeof timeMs === 'number' && timeMs >= 0 && timeMs < maxTimeMs) return Math.floor(timeMs)
   throw invalidArgument(
     field,
     time,
@@ -66,11 +66,11 @@ export function checkedKey(field: string, key: unknown): string {
   if (typeof key === 'number' && Number.isFinite(key)) return String(key)
   if (
     typeof key === 'string' &&
-    key.length <= keyCharsMax &&
+    key.length <= maxKeyChars &&
     (key as string & { isWellFormed(): boolean }).isWellFormed()
   )
     return key
-  throw invalidArgument(field, key, `a number, or well-formed text of at most ${keyCharsMax} characters`)
+  throw invalidArgument(field, key, `a number, or well-formed text of at most ${maxKeyChars} characters`)
 }
 
 /** A promise would pass for data, or for "yes". */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { pollUntil } from '../../core/contracts/waiting.ts'
-import type { Desk, Operation } from '../../core/block/operation.ts'
+import type { OperationContext, Operation } from '../../core/block/operation.ts'
 import { type Althing, open } from '../althing.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { Flow } from './stream.ts'
@@ -22,12 +22,12 @@ async function simulated(body: (althing: Althing) => Promise<void>): Promise<voi
 }
 
 /** Calls operations on the job `visits`: as a node does, or with `openDisk` as a command does. */
-function operatorAt({ raw: store, world }: Althing, openDisk?: Desk['openDisk']) {
+function operatorAt({ raw: store, world }: Althing, openDisk?: OperationContext['openDisk']) {
   const ask = async (called: Name, given: object = {}) => {
     const operation = operations[called] as Operation
     const defaults = { name: 'visits', operator: 'seen', key: 'ann', savepoint: 'before' }
     const input = z.object(operation.input).parse({ ...defaults, ...given })
-    const answer = await operation.run({ store, world, openDisk } as Desk, input, {})
+    const answer = await operation.run({ store, world, openDisk } as OperationContext, input, {})
     const json = operation.answer.parse(JSON.parse(JSON.stringify(answer)))
     return { json, text: operation.show?.(answer, input, 0) ?? '' }
   }

@@ -112,14 +112,14 @@ const savepoint = text(60).describe('the name of the savepoint')
 const description =
   'If the job stores its checkpoints in files, use the command line instead of the HTTP API.'
 
-const { read, change } = operationsOn((desk) => desk)
+const { read, change } = operationsOn((context) => context)
 
 export const operations = {
   list: read({
     http: 'GET /streams/jobs',
     summary: 'show each stream job with its status',
     answer: z.array(jobSummary),
-    run: (desk, _, call) => serveStreams(desk, (streams) => streams.list(call)),
+    run: (context, _, call) => serveStreams(context, (streams) => streams.list(call)),
     show: formatJobs,
   }),
   show: read({
@@ -127,7 +127,7 @@ export const operations = {
     summary: 'show the stages of a job with their rates, lag, watermarks and back-pressure',
     input: { name },
     answer: jobDescription,
-    run: (desk, { name }, call) => serveStreams(desk, (streams) => streams.describe(name, call)),
+    run: (context, { name }, call) => serveStreams(context, (streams) => streams.describe(name, call)),
     show: formatJob,
   }),
   state: read({
@@ -155,9 +155,9 @@ export const operations = {
           "true if the state lists slices of time, since merging them into windows needs the job's code",
         ),
     }),
-    run: async (desk, { name, operator, key }, call) => {
+    run: async (context, { name, operator, key }, call) => {
       const read = async (slices: boolean) => {
-        const state = await serveStreams(desk, (streams) =>
+        const state = await serveStreams(context, (streams) =>
           streams.state(name, operator, key, { ...call, slices }),
         )
         return state === undefined ? {} : { state: stateJson(state), ...(slices && { isSliced: true }) }
@@ -183,8 +183,8 @@ export const operations = {
         ),
     },
     answer: z.object({ event: z.string() }),
-    run: async (desk, { name, event }, call) => ({
-      event: await serveStreams(desk, (streams) =>
+    run: async (context, { name, event }, call) => ({
+      event: await serveStreams(context, (streams) =>
         streams.skip(name, { ...call, event }).catch(suggestingName(name, () => streams.list(call))),
       ),
     }),
@@ -202,8 +202,8 @@ export const operations = {
       timeoutMs: wholeFrom(1, 600_000).default(60_000).describe('how long to wait for the job to pause'),
     },
     answer: savepointDescription,
-    run: (desk, { name, savepoint, stop = false, timeoutMs }, call) =>
-      serveStreams(desk, (streams) =>
+    run: (context, { name, savepoint, stop = false, timeoutMs }, call) =>
+      serveStreams(context, (streams) =>
         streams
           .savepoint(name, savepoint, { ...call, stop, timeoutMs })
           .catch(suggestingName(name, () => streams.list(call))),
@@ -216,7 +216,7 @@ export const operations = {
   savepoints: read({
     summary: 'show the savepoints of all jobs',
     answer: z.array(savepointDescription),
-    run: (desk, _, call) => serveStreams(desk, (streams) => streams.savepoints(call)),
+    run: (context, _, call) => serveStreams(context, (streams) => streams.savepoints(call)),
     show: formatSavepoints,
   }),
   removeSavepoint: change({
@@ -225,8 +225,8 @@ export const operations = {
     description,
     input: { savepoint },
     answer: removed,
-    run: async (desk, { savepoint }, call) => {
-      await serveStreams(desk, (streams) =>
+    run: async (context, { savepoint }, call) => {
+      await serveStreams(context, (streams) =>
         streams
           .removeSavepoint(savepoint, call)
           .catch(suggestingName(savepoint, () => streams.savepoints(call))),
@@ -241,8 +241,8 @@ export const operations = {
     description,
     input: { name },
     answer: removed,
-    run: async (desk, { name }, call) => {
-      await serveStreams(desk, (streams) =>
+    run: async (context, { name }, call) => {
+      await serveStreams(context, (streams) =>
         streams.remove(name, call).catch(suggestingName(name, () => streams.list(call))),
       )
       return { removed: true }

@@ -9,11 +9,11 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
 import { checkPosition } from '../topics/positions.ts'
 import { checkBoolean } from '../topics/topic-options.ts'
-import { timeMsMax } from './stream-event.ts'
+import { maxTimeMs } from './stream-event.ts'
 import type { JobOptions, SourceOptions } from './stream-types.ts'
 
 /** All their checkpoints fit one transaction of the store. */
-export const instancesMax = 100
+export const maxInstances = 100
 
 /** Names become parts of keys, topics and paths. */
 export function checkStreamName(field: string, name: string): string {
@@ -28,7 +28,7 @@ export function checkFunction(field: string, given: unknown): void {
 /** A length of event time, in whole milliseconds. */
 export function spanMs(field: string, given: Duration, min = 1): number {
   const ms = durationArgument(field, given, min)
-  if (Number.isInteger(ms) && ms < timeMsMax) return ms
+  if (Number.isInteger(ms) && ms < maxTimeMs) return ms
   throw invalidArgument(field, given, 'whole milliseconds, and less than 8,000 years')
 }
 
@@ -102,7 +102,7 @@ export function jobSettings(options: JobOptions): JobSettings {
   if (until !== undefined) checkOneOf('until', until, ['end'])
   if (savepoint !== undefined) checkStreamName('savepoint', savepoint)
   return {
-    partitions: wholeNumber('partitions', partitions, 1, instancesMax),
+    partitions: wholeNumber('partitions', partitions, 1, maxInstances),
     checkpoints,
     commitEveryMs: durationArgument('commitEvery', commitEvery, 1),
     memoryBytes: byteCount('memory', memory),

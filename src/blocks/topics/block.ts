@@ -42,7 +42,7 @@ export const topics = {
     kafka: (): ServerModule => import('./adapters/kafka/kafka-checks.ts'),
     kafkas: (): ServerModule => import('./adapters/kafka/kafka-checks.ts'),
   },
-  desk: {
+  operationContext: {
     pairedLog: async (url, world) => (await import('./adapters/paired-log.ts')).openPairedLog(url, { world }),
   },
   groupFamilies: {

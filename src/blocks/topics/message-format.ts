@@ -77,7 +77,7 @@ export class MessageFormat<Data> {
     this.#options = options
     this.#codec = options.codec ?? (json(parseWithDates) as Codec<Data>)
     this.#withoutDates = options.codec === undefined ? json(parseSharedJson) : undefined
-    this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.partitionsMax) : 0
+    this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.maxPartitions) : 0
   }
 
   /** Validates and encodes a message. Throws `invalid-argument` or `too-large`. */
@@ -177,9 +177,9 @@ export function outgoing(
   const headers = convertedMark === undefined ? given : { ...given, [convertedHeader]: convertedMark }
   const record = { key: key === undefined ? undefined : keyToBytes(key), value, headers }
   const bytes = recordBytes(record)
-  if (bytes <= logLimits.batchBytesMax) return { record, bytes, message }
-  const text = `the message has ${bytes} bytes, but may have at most ${logLimits.batchBytesMax}`
-  throw refusal('too-large', text, { limit: logLimits.batchBytesMax })
+  if (bytes <= logLimits.maxBatchBytes) return { record, bytes, message }
+  const text = `the message has ${bytes} bytes, but may have at most ${logLimits.maxBatchBytes}`
+  throw refusal('too-large', text, { limit: logLimits.maxBatchBytes })
 }
 
 function headersOf({ headers }: NewTopicMessage<unknown>): NewRecord['headers'] {

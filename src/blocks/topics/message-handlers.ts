@@ -8,9 +8,9 @@ import { commandLine } from '../../core/block/stuck-work.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { withinOperation } from '../../core/contracts/tracing.ts'
-import { unlessFailedResponse, wishFor } from '../../core/retries/judge-failure.ts'
+import { unlessFailedResponse, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { RefusalLog, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
-import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
+import { reject, type RetryHint } from '../../core/retries/retry-errors.ts'
 import { decideRetry, firstFailureHint, type RetryPolicy } from '../../core/retries/retry-policy.ts'
 import { storedError } from '../../core/retries/stored-error.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
@@ -165,7 +165,7 @@ export class MessageHandlers<Data> {
   /** True if the handler has succeeded, and false if the partition has moved on. */
   async #attempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
     const { world, keys, retries } = this.#parts
-    let [counted, wish]: [number, RetryWish] = [0, {}]
+    let [counted, retryHint]: [number, RetryHint] = [0, {}]
     for (let attempt = 1; ; attempt++) {
       let error: unknown
       try {
@@ -176,10 +176,10 @@ export class MessageHandlers<Data> {
       }
       if (owned.lost.aborted) return false
       owned.fail(error)
-      const { refusedSinceMs } = wish
+      const { refusedSinceMs } = retryHint
       const wait = refusalWait(world, refusalIn(error), { maxAttempts: retries.attempts, refusedSinceMs })
-      wish = wait ?? { ...wishFor(error), refusedSinceMs }
-      const { attempts, delayMs } = decideRetry(retries, counted, wish, { jitter: world.random })
+      retryHint = wait ?? { ...retryHintFor(error), refusedSinceMs }
+      const { attempts, delayMs } = decideRetry(retries, counted, retryHint, { jitter: world.random })
       counted = attempts
       const { topic, partition, offset } = message
       const fields = { topic, group: keys.group, partition, offset, attempt }

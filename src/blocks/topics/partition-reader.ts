@@ -157,13 +157,13 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     const { store, world, log, of, partitions, until = Infinity } = this.#parts
     const { signal } = this.#stop
     const fullBytes = Math.min(logLimits.readBytesDefault, Math.floor(sharedBytes / partitions))
-    let bytesMax = until === Infinity ? fullBytes : firstFiniteBytes
+    let maxBytes = until === Infinity ? fullBytes : firstFiniteBytes
     let waitMs = stuckWaitMs
     while (this.#next < until && !this.#isStopped) {
       const offset = this.#next
       const beganMs = world.clock.monotonicMs()
-      const reply = await this.#read(offset, bytesMax, waitMs)
-      bytesMax = Math.min(2 * bytesMax, fullBytes)
+      const reply = await this.#read(offset, maxBytes, waitMs)
+      maxBytes = Math.min(2 * maxBytes, fullBytes)
       const { highWatermark } = reply
       const isBusy = reply.next > offset && world.clock.monotonicMs() - beganMs < busyWaitMs
       waitMs =
@@ -189,11 +189,13 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     }
   }
 
-  async #read(offset: number, bytesMax: number, waitMs: number): Promise<ReadReply> {
+  async #read(offset: number, maxBytes: number, waitMs: number): Promise<ReadReply> {
     const { world, of, until } = this.#parts
     const { signal } = this.#stop
     const read = (): Promise<ReadReply> =>
-      this.#checkedRead({ offset, bytesMax, waitMs }).catch((error: unknown) => this.#relocate(error))
+      this.#checkedRead({ offset, bytesMax: maxBytes, waitMs }).catch((error: unknown) =>
+        this.#relocate(error),
+      )
     try {
       return await throughOutages(world, signal, read, until === undefined ? Infinity : finiteOutageMs)
     } catch (error) {

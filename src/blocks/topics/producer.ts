@@ -53,7 +53,7 @@ interface Link {
   readonly epoch: number
 }
 
-const bufferBytesMax = 128 * 1024 * 1024
+const maxBufferBytes = 128 * 1024 * 1024
 /** Counted for a call whose schema has not answered yet. */
 const uncheckedBytes = 1024
 const appendTimeoutMs = 5_000
@@ -73,7 +73,7 @@ export class Producer {
   #link: Link | undefined
   #sequence = 0
   #bytes = 0
-  #batchBytesMax: number = logLimits.batchBytesMax
+  #maxBatchBytes: number = logLimits.maxBatchBytes
   /** Where messages without a key go, modulo the partitions, and how many bytes went there. */
   readonly #sticky: { turn: number; partition: number; bytes: number }
   #flushed: Deferred<void> | undefined
@@ -81,7 +81,7 @@ export class Producer {
   constructor(parts: ProducerParts) {
     this.#parts = parts
     this.#place = placeOf(parts.world.clock, 'topics')
-    this.#sticky = { turn: parts.world.random.integer(0, logLimits.partitionsMax), partition: -1, bytes: 0 }
+    this.#sticky = { turn: parts.world.random.integer(0, logLimits.maxPartitions), partition: -1, bytes: 0 }
   }
 
   /** Ends in `call`. */
@@ -89,11 +89,11 @@ export class Producer {
     const isLate = messages instanceof Promise
     // Its turn may come after it has failed.
     if (isLate) messages.catch(() => {})
-    if (this.#bytes >= bufferBytesMax) {
+    if (this.#bytes >= maxBufferBytes) {
       // Otherwise the backlog would seem level, and stand for longer than its callers wait.
       this.#sheds(call, [...this.#backlogs.keys()])
-      const text = `the publish buffer of '${this.#parts.topic}' is full (${bufferBytesMax} bytes); await earlier calls`
-      return call.fail(refusal('overloaded', text, { limit: bufferBytesMax }))
+      const text = `the publish buffer of '${this.#parts.topic}' is full (${maxBufferBytes} bytes); await earlier calls`
+      return call.fail(refusal('overloaded', text, { limit: maxBufferBytes }))
     }
     const topic = this.#parts.catalog.known(this.#parts.topic, sender.wanted)
     if (!isLate && this.#line === undefined && this.#link !== undefined && topic !== undefined)
@@ -213,7 +213,7 @@ export class Producer {
   #stickyPartition({ bytes }: Outgoing, { partitions }: TopicSettings): number {
     const sticky = this.#sticky
     sticky.bytes += bytes
-    if (sticky.partition < 0 || sticky.bytes > logLimits.batchBytesMax) {
+    if (sticky.partition < 0 || sticky.bytes > logLimits.maxBatchBytes) {
       sticky.partition = ++sticky.turn % partitions
       sticky.bytes = bytes
     }
@@ -247,7 +247,7 @@ export class Producer {
     let taken = 0
     for (const queued of lane) {
       if (queued.call.isOver) this.#bytes -= queued.outgoing.bytes
-      else if (bytes > 0 && bytes + queued.outgoing.bytes > this.#batchBytesMax) break
+      else if (bytes > 0 && bytes + queued.outgoing.bytes > this.#maxBatchBytes) break
       else {
         bytes += queued.outgoing.bytes
         queued.call.sent += 1
@@ -287,7 +287,7 @@ export class Producer {
   /** The server has a lower limit than ours, such as Kafka's `max.message.bytes`. The messages go again, in smaller batches. */
   #split(partition: number, lane: Queued[], batch: readonly Queued[]): void {
     const bytes = batch.reduce((sum, { outgoing }) => sum + outgoing.bytes, 0)
-    this.#batchBytesMax = Math.min(this.#batchBytesMax, bytes / 2)
+    this.#maxBatchBytes = Math.min(this.#maxBatchBytes, bytes / 2)
     this.#bytes += bytes
     this.#place.waiting += batch.length
     const again = [...batch, ...lane]

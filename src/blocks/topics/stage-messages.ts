@@ -32,12 +32,12 @@ export async function stageMessages(
   const sql = sqlLogOf(await catalog.log())
   if (sql === undefined) throw noSqlLog()
   const topic = catalog.known(name, wanted) ?? (await catalog.findIn(query, name, wanted, call))
-  const anyPartition = world.random.integer(0, logLimits.partitionsMax * topic.partitions) % topic.partitions
+  const anyPartition = world.random.integer(0, logLimits.maxPartitions * topic.partitions) % topic.partitions
   const batches: Batch[] = []
   const published = messages.map((outgoing) => {
     const partition = format.partitionOf(outgoing, topic) ?? anyPartition
     let batch = batches.findLast((each) => each.partition === partition)
-    if (batch === undefined || batch.bytes + outgoing.bytes > logLimits.batchBytesMax)
+    if (batch === undefined || batch.bytes + outgoing.bytes > logLimits.maxBatchBytes)
       batches.push((batch = { partition, records: [], bytes: 0 }))
     batch.records.push(outgoing.record)
     batch.bytes += outgoing.bytes

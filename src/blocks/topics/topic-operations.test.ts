@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Log } from '../../core/contracts/log.ts'
 import { putJson } from '../../core/block/key-operations.ts'
-import type { Desk, Operation } from '../../core/block/operation.ts'
+import type { OperationContext, Operation } from '../../core/block/operation.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { GrowingCluster } from '../../cluster/node/growing-cluster.test-support.ts'
 import { GroupKeys, writerKeys } from './topic-keys.ts'
@@ -18,7 +18,7 @@ function operatorAt({ store, world }: App) {
     z.object((operations[called] as Operation).input).parse({ name: 'orders', ...given })
   const ask = async <Called extends Name>(called: Called, given: object = {}): Promise<Answer<Called>> => {
     const operation = operations[called] as Operation
-    const answer = await operation.run({ store, world } as Desk, inputOf(called, given), {})
+    const answer = await operation.run({ store, world } as OperationContext, inputOf(called, given), {})
     return operation.answer.parse(answer) as Answer<Called>
   }
   const shown = async (called: Name, given: object = {}) =>

@@ -13,7 +13,7 @@ import {
 import { counted } from '../../core/base/counted.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { letterOf } from './dead-letters.ts'
-import { TopicDesk } from './operating/topic-desk.ts'
+import { TopicOperator } from './operating/topic-desk.ts'
 import { positionForm } from './operating/typed-position.ts'
 
 export const about = 'inspect topics and consumer groups; publish, trim and reset offsets'
@@ -112,8 +112,8 @@ const limits = {
     .describe('maximum size of each partition, such as 1GiB, or none for no limit'),
 }
 
-const { read, change } = operationsOn((desk) => desk)
-const { serve } = TopicDesk
+const { read, change } = operationsOn((context) => context)
+const { serve } = TopicOperator
 
 const resolving = (action: 'replay' | 'drop', done: string, summary: string) =>
   change({
@@ -121,8 +121,8 @@ const resolving = (action: 'replay' | 'drop', done: string, summary: string) =>
     summary,
     input: { name, group, id: text(32).optional().describe('only this dead letter, such as 2-17') },
     answer: z.object({ ids: z.array(z.string()) }),
-    run: (desk, { name, group, id }, call) =>
-      serve(desk, call, async (topics) => ({
+    run: (context, { name, group, id }, call) =>
+      serve(context, call, async (topics) => ({
         ids: await (await topics.deadLetters(name, group)).resolveAll(action, id, call),
       })),
     show: ({ ids }) => textLines([`${done} ${counted(ids.length, 'dead letter')}`]),
@@ -132,7 +132,7 @@ export const operations = {
   list: read({
     summary: 'show each topic: its size, its lag, and the age of its oldest unread message',
     answer: z.array(topicReport),
-    run: (desk, _, call) => serve(desk, call, (topics) => topics.list()),
+    run: (context, _, call) => serve(context, call, (topics) => topics.list()),
     show: (found, _, nowMs) => formatTopics(found, nowMs),
   }),
   show: read({
@@ -140,7 +140,7 @@ export const operations = {
     summary: 'show the partitions of a topic, and its consumer groups with their members and lag',
     input: { name },
     answer: topicReport,
-    run: (desk, { name }, call) => serve(desk, call, (topics) => topics.show(name)),
+    run: (context, { name }, call) => serve(context, call, (topics) => topics.show(name)),
     show: (found, _, nowMs) => formatTopic(found, nowMs),
   }),
   messages: read({
@@ -150,12 +150,12 @@ export const operations = {
       from: position.default('end').describe(`${positionForm}; end shows the newest`),
       partition,
       limit: wholeFrom(1, 1_000).default(20).describe('maximum number of messages to show'),
-      bytes: wholeFrom(1, logLimits.batchBytesMax)
+      bytes: wholeFrom(1, logLimits.maxBatchBytes)
         .default(4_096)
         .describe('maximum bytes to show of each value'),
     },
     answer: messagePage,
-    run: (desk, search, call) => serve(desk, call, (topics) => topics.messages(search)),
+    run: (context, search, call) => serve(context, call, (topics) => topics.messages(search)),
     show: formatMessages,
   }),
   create: change({
@@ -163,7 +163,7 @@ export const operations = {
     summary: 'create a topic',
     input: {
       name,
-      partitions: wholeFrom(1, logLimits.partitionsMax)
+      partitions: wholeFrom(1, logLimits.maxPartitions)
         .default(1)
         .describe('number of partitions; it cannot be changed later'),
       ...limits,
@@ -172,8 +172,8 @@ export const operations = {
     answer: z.object({
       isNew: z.boolean().describe('false if the topic already existed with these settings'),
     }),
-    run: (desk, settings, call) =>
-      serve(desk, call, async (topics) => ({ isNew: await topics.create(settings) })),
+    run: (context, settings, call) =>
+      serve(context, call, async (topics) => ({ isNew: await topics.create(settings) })),
     show: ({ isNew }, { name }) =>
       textLines([isNew ? `created topic ${name}` : `topic ${name} exists already`]),
   }),
@@ -188,8 +188,8 @@ export const operations = {
         .describe('whether to keep only the newest message of each key'),
     },
     answer: topicSettings,
-    run: (desk, { compaction, ...settings }, call) =>
-      serve(desk, call, (topics) =>
+    run: (context, { compaction, ...settings }, call) =>
+      serve(context, call, (topics) =>
         topics.configure({ ...settings, compact: compaction && compaction === 'on' }),
       ),
     show: formatSettings,
@@ -210,11 +210,11 @@ export const operations = {
       header: z.array(text(4_096)).max(100).optional().describe('NAME=VALUE'),
       partition: partition.describe('partition to publish to (default: chosen by the key)'),
     },
-    bytesMax: 2 * logLimits.batchBytesMax,
+    bytesMax: 2 * logLimits.maxBatchBytes,
     // A message is users' data, as the value of a key is.
     isAudited: false,
     answer: z.object({ partition: whole, offset: whole.optional() }),
-    run: (desk, message, call) => serve(desk, call, (topics) => topics.publish(message)),
+    run: (context, message, call) => serve(context, call, (topics) => topics.publish(message)),
     show: ({ partition, offset }) => `published to partition ${partition} at offset ${offset}\n`,
   }),
   resetOffsets: change({
@@ -222,8 +222,8 @@ export const operations = {
     summary: "reset a consumer group's offsets; stop its members first",
     input: { name, group, to: position, partition, dryRun },
     answer: moves,
-    run: (desk, { group, to, dryRun = false, ...choice }, call) =>
-      serve(desk, call, async (topics) => ({
+    run: (context, { group, to, dryRun = false, ...choice }, call) =>
+      serve(context, call, async (topics) => ({
         partitions: await topics.resetOffsets(choice, group, to, dryRun),
       })),
     show: ({ partitions }, { dryRun = false }) =>
@@ -251,8 +251,8 @@ export const operations = {
         atMs: z.number(),
       }),
     ),
-    run: (desk, { name, group, limit, after }, call) =>
-      serve(desk, call, async (topics) =>
+    run: (context, { name, group, limit, after }, call) =>
+      serve(context, call, async (topics) =>
         (await (await topics.deadLetters(name, group)).list(limit, after, call)).map(letterOf),
       ),
     show: (letters) =>
@@ -268,8 +268,8 @@ export const operations = {
     summary: 'delete the offsets of a consumer group that has no members',
     input: { name, group },
     answer: removed,
-    run: async (desk, { name, group }, call) => {
-      await serve(desk, call, (topics) => topics.removeGroup(name, group))
+    run: async (context, { name, group }, call) => {
+      await serve(context, call, (topics) => topics.removeGroup(name, group))
       return { removed: true }
     },
     show: (_, { group }) => textLines([`removed consumer group ${group}`]),
@@ -278,8 +278,8 @@ export const operations = {
     summary: 'delete the messages before a position, even if they are unread',
     input: { name, before: position, partition, dryRun },
     answer: moves,
-    run: (desk, { before, dryRun = false, ...choice }, call) =>
-      serve(desk, call, async (topics) => ({ partitions: await topics.trim(choice, before, dryRun) })),
+    run: (context, { before, dryRun = false, ...choice }, call) =>
+      serve(context, call, async (topics) => ({ partitions: await topics.trim(choice, before, dryRun) })),
     show: ({ partitions }, { dryRun = false }) =>
       formatMoves(partitions, (step) => `deletes ${step}`, dryRun),
   }),
@@ -288,8 +288,8 @@ export const operations = {
     summary: 'delete a topic with its messages and consumer groups',
     input: { name },
     answer: removed,
-    run: async (desk, { name }, call) => {
-      await serve(desk, call, (topics) => topics.remove(name))
+    run: async (context, { name }, call) => {
+      await serve(context, call, (topics) => topics.remove(name))
       return { removed: true }
     },
     show: (_, { name }) => textLines([`removed topic ${name}`]),

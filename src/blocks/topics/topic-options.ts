@@ -28,12 +28,12 @@ const topicOptionNames = [
   ...['partitioner', 'acks', 'compression', 'producer'],
 ]
 /** Leaves room for a prefix in the id of a producer. */
-const producerCharsMax = 190
+const maxProducerChars = 190
 
 export function checkTopicOptions<Data>(options: TopicOptions<Data>): void {
   assertKnownOptions(options, topicOptionNames)
   const { partitions, create = true, schema, codec, partitioner = 'key', producer } = options
-  if (partitions !== undefined) wholeNumber('partitions', partitions, 1, logLimits.partitionsMax)
+  if (partitions !== undefined) wholeNumber('partitions', partitions, 1, logLimits.maxPartitions)
   checkBoolean('create', create)
   if (schema !== undefined && !isStandardSchema(schema))
     throw invalidArgument('schema', schema, 'a Standard Schema, such as a Zod schema')
@@ -43,8 +43,8 @@ export function checkTopicOptions<Data>(options: TopicOptions<Data>): void {
     throw invalidArgument('partitioner', partitioner, "'key', 'round-robin' or a function")
   checkOneOf('acks', options.acks ?? 'quorum', ['none', 'leader', 'quorum'])
   checkOneOf('compression', options.compression ?? 'none', ['none', 'gzip'])
-  if (producer !== undefined && checkedName('producer', producer).length > producerCharsMax)
-    throw invalidArgument('producer', producer, `at most ${producerCharsMax} characters`)
+  if (producer !== undefined && checkedName('producer', producer).length > maxProducerChars)
+    throw invalidArgument('producer', producer, `at most ${maxProducerChars} characters`)
   settingsFrom(options)
 }
 

@@ -66,7 +66,7 @@ export interface Changes {
   readonly then: readonly Operation[]
 }
 
-const publishedBytesMax = 16 * 1024 * 1024
+const maxPublishedBytes = 16 * 1024 * 1024
 /** The commit adds up to so many comparisons, and writes, of its own. */
 const ownOperations = 3
 
@@ -160,9 +160,9 @@ export class TransactionDraft implements TopicTransaction {
       append.records.push(outgoing.record)
       bytes += outgoing.bytes
     }
-    if (bytes <= publishedBytesMax) return [...appends.values()]
-    const message = `the transaction publishes ${bytes} bytes, but may publish at most ${publishedBytesMax}`
-    throw refusal('too-large', message, { limit: publishedBytesMax })
+    if (bytes <= maxPublishedBytes) return [...appends.values()]
+    const message = `the transaction publishes ${bytes} bytes, but may publish at most ${maxPublishedBytes}`
+    throw refusal('too-large', message, { limit: maxPublishedBytes })
   }
 
   #assertOpen(): void {

@@ -149,5 +149,5 @@ export class TransactionWriter {
 }
 
 export function inBatches(records: readonly NewRecord[]): Iterable<readonly NewRecord[]> {
-  return inChunks(records, recordBytes, { bytesMax: logLimits.batchBytesMax })
+  return inChunks(records, recordBytes, { bytesMax: logLimits.maxBatchBytes })
 }

@@ -42,7 +42,7 @@ interface PooledNativeWriter extends PooledWriter {
   readonly writer: NativeWriter
 }
 
-const attemptsMax = 30
+const maxAttempts = 30
 const conflictPauses = { minMs: 2, maxMs: 250 }
 const sweepEveryMs = 60_000
 
@@ -64,7 +64,7 @@ export class Transactions {
     committer: Committer = this.#withoutOffset(call),
   ): Promise<Result> {
     const { world, catalog } = this.#parts
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       this.#assertWanted(call)
       const log = await catalog.log()
       const [result, changes] = await new TransactionDraft(this.#parts, call).run(work)
@@ -81,7 +81,7 @@ export class Transactions {
     }
     throw refusal(
       'conflict',
-      `the keys that the transaction read changed during each of ${attemptsMax} attempts`,
+      `the keys that the transaction read changed during each of ${maxAttempts} attempts`,
     )
   }
 

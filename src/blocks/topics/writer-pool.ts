@@ -9,8 +9,8 @@ export interface PooledWriter {
   close(): Promise<void>
 }
 
-const writersMax = 16
-const waitersMax = 10_000
+const maxWriters = 16
+const maxWaiters = 10_000
 
 /** Lends each writer to one transaction at a time. Further transactions wait in order. */
 export class WriterPool<Writer extends PooledWriter> {
@@ -24,7 +24,7 @@ export class WriterPool<Writer extends PooledWriter> {
     { signal }: CallOptions,
     work: (writer: Writer) => Promise<T>,
   ): Promise<T> {
-    if (this.#lent < writersMax) this.#lent += 1
+    if (this.#lent < maxWriters) this.#lent += 1
     else await this.#waitForPlace(signal)
     let writer = this.#idle.pop()
     try {
@@ -45,11 +45,11 @@ export class WriterPool<Writer extends PooledWriter> {
   }
 
   async #waitForPlace(signal: AbortSignal | undefined): Promise<void> {
-    if (this.#waiters.size >= waitersMax)
+    if (this.#waiters.size >= maxWaiters)
       throw refusal(
         'overloaded',
-        `${waitersMax} transactions are already waiting to commit; await some before starting more`,
-        { limit: waitersMax },
+        `${maxWaiters} transactions are already waiting to commit; await some before starting more`,
+        { limit: maxWaiters },
       )
     const turn = createDeferred<void>()
     this.#waiters.add(turn)

@@ -60,7 +60,7 @@ export const runningPrefix = `${transactionsPrefix}idempotency/running/`
 const answersPrefix = `${transactionsPrefix}idempotency/answers/`
 export const storedAnswers = new Expiry(answersPrefix, `${transactionsPrefix}idempotency/expiry/`)
 
-const answerBytesMax = 384 * 1024
+const maxAnswerBytes = 384 * 1024
 
 /** One call under an idempotency key. Errors about the key have `details.idempotency`: `'mismatch'`, `'running'` or `'not-stored'`. */
 export class IdempotentCall {
@@ -162,7 +162,7 @@ async function giveUp(lease: KeptLease, error: unknown): Promise<never> {
 /** Work whose answer cannot be kept must still not run again. */
 function answerOf(result: unknown): Omit<Entry, 'request'> {
   try {
-    return { answer: jsonText('its answer', result, answerBytesMax) }
+    return { answer: jsonText('its answer', result, maxAnswerBytes) }
   } catch (error) {
     return { problem: errorText(error) }
   }

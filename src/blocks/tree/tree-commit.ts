@@ -28,7 +28,7 @@ interface TreePlace {
 }
 
 /** So often may others change what a call has read: then `conflict`, to be tried again. */
-const attemptsMax = 200
+const maxAttempts = 200
 const readsOfPath = 3
 
 /** All at one revision. */
@@ -77,7 +77,7 @@ async function commitInTurn(
 ): Promise<readonly TreeResult[]> {
   const named = steps.flatMap(pathsOf)
   let paths = [...new Set(named)]
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     // The second attempt commutes with other new children. A conflict after that is over one node or its counter.
     if (attempt > 1) await untilAborted(turn(`tree ${named[0]}`), options.signal)
     const { reads } = await readPaths(store, paths, options)
@@ -102,7 +102,7 @@ async function commitInTurn(
     paths = [...new Set([...named, ...made])]
   }
   throw retryableConflict(
-    `could not change the tree nodes in ${attemptsMax} attempts because of concurrent writes`,
+    `could not change the tree nodes in ${maxAttempts} attempts because of concurrent writes`,
     { paths },
   )
 }

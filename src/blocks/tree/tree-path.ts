@@ -25,10 +25,10 @@ const childrenPrefix: ByteString = '/althing/tree/children/'
  */
 export type Note = 'facts' | 'set' | 'left' | 'steps'
 
-const depthMax = 1_000
+const maxDepth = 1_000
 /** With the longest prefix and suffix, a key stays below 4,096 bytes. */
-const encodedBytesMax = 4_000
-const allowed = `'/' or up to ${depthMax} names, each after a '/', of ${encodedBytesMax} bytes in all when percent-encoded; no control characters, no '.' and no '..'`
+const maxEncodedBytes = 4_000
+const allowed = `'/' or up to ${maxDepth} names, each after a '/', of ${maxEncodedBytes} bytes in all when percent-encoded; no control characters, no '.' and no '..'`
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
 const forbidden = /[\u0000-\u001f\u007f\ud800-\udfff]|\/\.{0,2}(?:\/|$)/u
 /** Most paths are like this: nothing is forbidden, and nothing needs encoding. */
@@ -37,12 +37,12 @@ const plain = /^(?:\/[\w-][\w.-]*)+$/
 /** `D/PATH`; undefined for text that is no path. */
 function placeIfAny(path: string): ByteString | undefined {
   if (path === '/') return '00'
-  if (typeof path !== 'string' || path.length > encodedBytesMax) return undefined
+  if (typeof path !== 'string' || path.length > maxEncodedBytes) return undefined
   const isPlain = plain.test(path)
   if (!isPlain && (!path.startsWith('/') || forbidden.test(path))) return undefined
   const encoded = isPlain ? path : path.split('/').map(encodeURIComponent).join('/')
   const depth = depthOf(path)
-  return depth > depthMax || encoded.length > encodedBytesMax ? undefined : depthText(depth) + encoded
+  return depth > maxDepth || encoded.length > maxEncodedBytes ? undefined : depthText(depth) + encoded
 }
 
 export function isPath(path: string): boolean {

@@ -53,7 +53,7 @@ export const treeRequirements: Requirements = {
 export const treeDefaults = { sessionTtl: '10s', sweepMs: 60_000 } as const
 
 /** How many of them fit into one transaction depends on what they do: 20 always fit. */
-const operationsMax = 128
+const maxOperations = 128
 const operationNames = ['op', 'path', 'data', 'version', 'kind', 'sequential', 'session', 'ttl']
 
 export type TreeOptions = ServiceOptions
@@ -191,8 +191,8 @@ export class Tree extends Service {
     options: WriteOptions = {},
   ): Promise<readonly TreeResult[]> {
     options = callOptions(options, writeNames)
-    if (operations.length === 0 || operations.length > operationsMax)
-      throw invalidArgument('operations', operations.length, `a list of 1 to ${operationsMax} operations`)
+    if (operations.length === 0 || operations.length > maxOperations)
+      throw invalidArgument('operations', operations.length, `a list of 1 to ${maxOperations} operations`)
     for (const operation of operations) assertKnownOptions(operation, operationNames)
     const steps = operations.map(stepOf)
     this.assertOpen()

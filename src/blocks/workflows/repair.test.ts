@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Desk } from '../../core/block/operation.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
 import { keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { replayWorkflow, testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
 import { operations } from './operations/workflow-operations.ts'
@@ -144,13 +144,17 @@ test('a wait whose timeout has ended a race and parked the run can be resumed', 
 
 test('operators find runs by id, preview a bulk resume, and hear of a mistyped name', () =>
   simulate(async (app) => {
-    const [outside, service, desk] = [new Outside(), new TransactionService(app), app as unknown as Desk]
+    const [outside, service, operationContext] = [
+      new Outside(),
+      new TransactionService(app),
+      app as unknown as OperationContext,
+    ]
     const turn = service.open('turn', (workflow) =>
       outside.step(workflow, 'mail').then(() => outside.step(workflow, 'lookup')),
     )
     for (const id of ['ada/1', 'ada/2', 'bob/1']) await turn.run(null, { id }).catch(() => {})
     await service.open('other').start(null, { id: 'ada' })
-    const { found } = await operations.find.run(desk, { prefix: 'ada', limit: 20 }, {})
+    const { found } = await operations.find.run(operationContext, { prefix: 'ada', limit: 20 }, {})
     expect(found.map(({ id, state }) => `${id} ${state}`)).toEqual([
       'ada running',
       'ada/1 aborted',
@@ -159,7 +163,7 @@ test('operators find runs by id, preview a bulk resume, and hear of a mistyped n
     await service.open('other').cancel('ada')
     await expect(service.open('other', async () => {}).result('ada')).rejects.toThrow('cancelled')
     const bulk = (more: object) =>
-      operations.bulk.run(desk, { action: 'resume', state: 'aborted', ...more } as never, {})
+      operations.bulk.run(operationContext, { action: 'resume', state: 'aborted', ...more } as never, {})
     expect((await bulk({ dryRun: true })).steps).toEqual([
       { name: 'lookup', repeats: 3, keeps: 0 },
       { name: 'mail', repeats: 0, keeps: 3 },
@@ -170,7 +174,9 @@ test('operators find runs by id, preview a bulk resume, and hear of a mistyped n
     const filters = [{ endedWithin: '2m', error: 'lookup:' }, { endedWithin: '30s' }, { error: 'mail:' }]
     expect(await Promise.all(filters.map(matches))).toEqual([3, 0, 0])
     await expect(bulk({ name: 'turm' })).rejects.toThrow('did you mean "turn"')
-    await expect(operations.cancel.run(desk, { name: 'turm', id: 'ada/1' }, {})).rejects.toThrow('turn')
+    await expect(operations.cancel.run(operationContext, { name: 'turm', id: 'ada/1' }, {})).rejects.toThrow(
+      'turn',
+    )
     outside.broken.clear()
     expect(await bulk({})).toMatchObject({ changed: 3, unchanged: 1, failed: [] })
     for (const id of ['ada/1', 'ada/2', 'bob/1']) await turn.result(id)
@@ -382,7 +388,7 @@ test('cancelling a failed run, and what doctor and a bulk resume make of it', ()
       declined: { exhausted: 0, rejected: 1 },
     })
     const all = { action: 'resume', state: 'aborted', name: 'flow', dryRun: true } as never
-    expect((await operations.bulk.run(app as unknown as Desk, all, {})).changed).toBe(2)
+    expect((await operations.bulk.run(app as unknown as OperationContext, all, {})).changed).toBe(2)
     await flow.erase('1')
     expect(await keysUnder(app.store, keys.history)).toEqual([])
   }))
@@ -480,7 +486,7 @@ test('a bulk resume takes the runs that their code refused only if it names thei
     for (const id of ['outage', 'parent', 'step', 'code']) await flow.run(null, { id }).catch(() => {})
     const all = { action: 'resume', state: 'aborted', name: 'flow', dryRun: true }
     const bulk = (error?: string) =>
-      operations.bulk.run(app as unknown as Desk, { ...all, error } as never, {})
+      operations.bulk.run(app as unknown as OperationContext, { ...all, error } as never, {})
     expect(await bulk()).toMatchObject({
       changed: 2,
       unchanged: 2,

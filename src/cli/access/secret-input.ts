@@ -1,11 +1,11 @@
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { readTextFile } from '../read-input.ts'
 
-const bytesMax = 64 * 1024
+const maxBytes = 64 * 1024
 
 /** A file's text without the line ends after it, as a shell's `$(cat FILE)`; `-` reads standard input. Rejects with `not-found`, or `invalid-argument`. */
 export async function secretIn(file: string): Promise<string> {
-  return (await readTextFile(file, bytesMax)).replace(/[\r\n]+$/, '')
+  return (await readTextFile(file, maxBytes)).replace(/[\r\n]+$/, '')
 }
 
 /**

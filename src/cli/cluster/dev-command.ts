@@ -4,7 +4,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { NodeServer } from '../../server/node-server.ts'
 import { hasRecovered } from '../../server/recovery.ts'
 import { freePorts } from '../../server/free-ports.ts'
-import { localDoors } from '../../compat/endpoints/door-ports.ts'
+import { localEndpoints } from '../../compat/endpoints/door-ports.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
 import { newClusterId } from '../../server/backup/restore-backup.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
@@ -12,7 +12,7 @@ import { readIdentity } from '../../cluster/wal/identity.ts'
 import { namingOptions } from '../address-options.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
-import { doorLines, doorPortsFrom, localDoorsForm } from './local-doors.ts'
+import { endpointLines, endpointPortsFrom, localEndpointsForm } from './local-doors.ts'
 import { startNotedNode } from './noted-node.ts'
 import { untilStopped } from '../until-stopped.ts'
 
@@ -22,7 +22,7 @@ const defaultData = './data/dev'
 const takes = {
   '--port <number>': 'port for clients (default: 7400, or a free one)',
   '--http-port <number>': 'port of the HTTP API and the console (default: 7500, or a free one)',
-  ...localDoorsForm,
+  ...localEndpointsForm,
   '--data <folder>': ['data folder, which is kept between runs', defaultData],
   '--json': 'print one JSON object when ready',
 } as const
@@ -36,14 +36,14 @@ export function registerDevCommand(program: Command): void {
 async function dev(options: Typed<typeof takes>): Promise<void> {
   const address = `127.0.0.1:${await portFor('--port', options.port, 7400)}`
   const http = `127.0.0.1:${await portFor('--http-port', options.httpPort, 7500)}`
-  const [doors = {}] = await localDoors(doorPortsFrom(options), [{ address, http }])
+  const [endpoints = {}] = await localEndpoints(endpointPortsFrom(options), [{ address, http }])
   const world = quietWorld(options.data)
   const identity = await readIdentity(world.disk, storeDirectory)
   const flags = {
     '--port': address,
     '--http-port': http,
-    '--etcd': doors.etcd,
-    '--zookeeper': doors.zookeeper,
+    '--etcd': endpoints.etcd,
+    '--zookeeper': endpoints.zookeeper,
   }
   const { server, consoleUrl } = await namingOptions(flags, () =>
     startNotedNode({
@@ -52,7 +52,7 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
       clusterId: identity?.clusterId ?? newClusterId('dev', world.random),
       dataFolder: options.data,
       http,
-      doors,
+      doors: endpoints,
       world,
       onRecovery: (progress) => {
         if (options.json !== true) process.stderr.write(`Recovering: ${progress}\n`)
@@ -62,7 +62,7 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
   await replayed(world, server)
   const url = `althing://${address}`
   if (options.json === true)
-    process.stdout.write(`${JSON.stringify({ url, console: consoleUrl, ...doors })}\n`)
+    process.stdout.write(`${JSON.stringify({ url, console: consoleUrl, ...endpoints })}\n`)
   else {
     const target = options.data === defaultData ? '' : ` --url ${url}`
     process.stdout.write(
@@ -70,7 +70,7 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
         `Store     ${url}`,
         `Console   ${consoleUrl}`,
         `Try       npx althing put hello world${target}`,
-        ...doorLines([doors]),
+        ...endpointLines([endpoints]),
         `Press Ctrl-C to stop. The data stays in ${options.data}.`,
         '',
       ].join('\n'),

@@ -33,7 +33,7 @@ import { withSlowProgress } from '../progress.ts'
 import { commandWorld, targetUrl } from '../target.ts'
 import { declared } from '../../blocks/declared.ts'
 import { processFindings, workFindings } from '../../server/diagnosis/work-findings.ts'
-import { withDesk } from '../command-desk.ts'
+import { withContext } from '../command-desk.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { commandOptions } from '../../core/contracts/format-level.ts'
 
@@ -66,12 +66,12 @@ async function knownFindings(world: World, members: readonly MemberAnswer[]): Pr
 /** Whatever the engine, unless it is a cluster of ours, whose nodes can be asked for more. */
 async function examineEngine(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
   const ofStore = () =>
-    withDesk({ ...options, url }, async (desk) => [
-      ...(await examineStore(desk.store, desk.world)),
-      ...(await orUnchecked('the homes', examineHomes(desk.store, world))),
-      ...(await examineWorkers(desk.store)),
-      ...(await orUnchecked('the format level', formatLevelFindings(desk))),
-      ...(await workFindings(withExistingHomes(desk))),
+    withContext({ ...options, url }, async (context) => [
+      ...(await examineStore(context.store, context.world)),
+      ...(await orUnchecked('the homes', examineHomes(context.store, world))),
+      ...(await examineWorkers(context.store)),
+      ...(await orUnchecked('the format level', formatLevelFindings(context))),
+      ...(await workFindings(withExistingHomes(context))),
     ])
   return bySeverity(await examineServer(url, world, ofStore, { isThorough: true, isOpen: false }))
 }
@@ -145,7 +145,7 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
     ofWorkers &&
     (await orUnchecked(
       'stuck work',
-      withDesk({ url, json: true }, (desk) => workFindings(withExistingHomes(desk))),
+      withContext({ url, json: true }, (context) => workFindings(withExistingHomes(context))),
     ))
   const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
   const findings = bySeverity([...ofNodes, ...(ofWorkers ?? []), ...(ofWork ?? [])])

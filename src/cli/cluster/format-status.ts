@@ -54,7 +54,7 @@ export function formatStatus(answers: readonly MemberAnswer[], versions?: Versio
   const isKnown = answers.some(({ status }) => status !== undefined)
   const protocol = isKnown ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
   const problems = statusProblems(answers).map(({ message }) => `! ${message}`)
-  const tables = [formatDoors(answers), versions && formatVersions(versions)].filter(Boolean)
+  const tables = [formatEndpoints(answers), versions && formatVersions(versions)].filter(Boolean)
   const below = tables.length === 0 ? '' : `\n${tables.join('\n')}\n`
   return formatTable(table) + below + textLines([...protocol, ...problems])
 }
@@ -72,7 +72,7 @@ function formatVersions({ processes, workersError }: Versions): string {
 }
 
 /** Of a member that does not answer, the others know where its doors were. */
-function formatDoors(answers: readonly MemberAnswer[]): string {
+function formatEndpoints(answers: readonly MemberAnswer[]): string {
   const known = answers.flatMap(({ status }) => status?.members ?? [])
   const rows = answers.flatMap(({ id, status }) => {
     const { doors = [] } = status ?? known.find((member) => member.id === id) ?? {}

@@ -1,19 +1,19 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { type DoorName, doorNames } from '../../cluster/node/node-status.ts'
-import type { DoorAddresses } from '../../compat/endpoints/front-doors.ts'
-import type { DoorPorts } from '../../compat/endpoints/door-ports.ts'
+import { type EndpointName, endpointNames } from '../../cluster/node/node-status.ts'
+import type { EndpointAddresses } from '../../compat/endpoints/front-doors.ts'
+import type { EndpointPorts } from '../../compat/endpoints/door-ports.ts'
 import { wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 
 /** The front doors of `dev` and `up`. */
-export const localDoorsForm = {
+export const localEndpointsForm = {
   '--etcd [port]': 'also serve the etcd v3 API, starting at this port (default: 2379, or a free one)',
   '--zookeeper [port]': 'also serve the ZooKeeper API, starting at this port (default: 2181, or a free one)',
 } as const
 
-export function doorPortsFrom(given: Typed<typeof localDoorsForm>): DoorPorts {
-  const ports: Partial<Record<DoorName, number | 'any'>> = {}
-  for (const name of doorNames) {
+export function endpointPortsFrom(given: Typed<typeof localEndpointsForm>): EndpointPorts {
+  const ports: Partial<Record<EndpointName, number | 'any'>> = {}
+  for (const name of endpointNames) {
     const text = given[name]
     if (text === undefined) continue
     const port = text === 'auto' ? 'any' : wholeNumber(`--${name}`, text)
@@ -25,8 +25,10 @@ export function doorPortsFrom(given: Typed<typeof localDoorsForm>): DoorPorts {
 }
 
 /** For each door, a command of its usual client. */
-export function doorLines(nodes: readonly DoorAddresses[]): string[] {
-  const [etcd, zookeeper] = doorNames.map((name) => nodes.flatMap((doors) => doors[name] ?? []).join(','))
+export function endpointLines(nodes: readonly EndpointAddresses[]): string[] {
+  const [etcd, zookeeper] = endpointNames.map((name) =>
+    nodes.flatMap((endpoints) => endpoints[name] ?? []).join(','),
+  )
   return [
     ...(etcd === '' ? [] : [`etcd      etcdctl --endpoints ${etcd} get hello`]),
     ...(zookeeper === '' ? [] : [`ZooKeeper zkCli.sh -server ${zookeeper} ls /`]),

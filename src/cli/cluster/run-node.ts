@@ -72,7 +72,7 @@ export async function runNodeServer(
     http: options.http,
     dns: options.dns,
     isDnsInsecure: options.dnsInsecure,
-    ...doorsFrom(options),
+    ...endpointsFrom(options),
     checks: options.checks,
     ...(control === '' ? {} : { control }),
     raft: {
@@ -85,7 +85,7 @@ export async function runNodeServer(
   const { server, consoleUrl } = await starting
   const { node } = server
   process.stdout.write(
-    `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, console: consoleUrl, dns: server.dnsAddress, ...server.doorAddresses })}\n`,
+    `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, console: consoleUrl, dns: server.dnsAddress, ...server.endpointAddresses })}\n`,
   )
   process.once('SIGINT', () => void server.close())
   const failure = await node.closed
@@ -94,16 +94,20 @@ export async function runNodeServer(
   if (failure !== undefined) throw failure
 }
 
-function doorsFrom(
+function endpointsFrom(
   given: Typed<typeof nodeForm>,
-): Pick<NodeServerOptions, 'doors' | 'doorTls' | 'isDoorInsecure'> {
-  const { etcd, zookeeper, endpointCert, endpointKey, endpointInsecure: isDoorInsecure } = given
-  const doorTls = certificateFiles('--endpoint-', endpointCert, endpointKey)
-  if (etcd === undefined && zookeeper === undefined && (doorTls !== undefined || isDoorInsecure === true)) {
-    const flag = doorTls === undefined ? '--endpoint-insecure' : '--endpoint-cert'
+): Pick<NodeServerOptions, 'doors' | 'endpointTls' | 'isEndpointInsecure'> {
+  const { etcd, zookeeper, endpointCert, endpointKey, endpointInsecure: isEndpointInsecure } = given
+  const endpointTls = certificateFiles('--endpoint-', endpointCert, endpointKey)
+  if (
+    etcd === undefined &&
+    zookeeper === undefined &&
+    (endpointTls !== undefined || isEndpointInsecure === true)
+  ) {
+    const flag = endpointTls === undefined ? '--endpoint-insecure' : '--endpoint-cert'
     throw invalidArgument(flag, endpointCert ?? true, 'given together with --etcd or --zookeeper')
   }
-  return { doors: { etcd, zookeeper }, doorTls, isDoorInsecure }
+  return { doors: { etcd, zookeeper }, endpointTls, isEndpointInsecure }
 }
 
 function delaysFrom({ delays, region }: Typed<typeof nodeForm>): LinkDelays | undefined {

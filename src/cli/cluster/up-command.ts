@@ -7,7 +7,7 @@ import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
 import { untilStopped } from '../until-stopped.ts'
-import { doorLines, doorPortsFrom, localDoorsForm } from './local-doors.ts'
+import { endpointLines, endpointPortsFrom, localEndpointsForm } from './local-doors.ts'
 import { protocolForm } from './protocol-arguments.ts'
 import { delaysAbout } from './run-node.ts'
 
@@ -24,7 +24,7 @@ const takes = {
   '--regions <list>': 'regions to assign to the nodes round-robin, such as eu,us,asia',
   '--zones <list>': 'zones to assign round-robin within each region, such as a,b',
   '--delays <list>': delaysAbout,
-  ...localDoorsForm,
+  ...localEndpointsForm,
   '--json': 'print one JSON object when ready',
 } as const
 
@@ -49,7 +49,7 @@ async function up(options: UpOptions): Promise<void> {
     regions: options.regions?.split(','),
     zones: options.zones?.split(','),
     delays: options.delays,
-    doors: doorPortsFrom(options),
+    doors: endpointPortsFrom(options),
   })
   try {
     await Promise.race([startUp(cluster, options), stopped])
@@ -76,7 +76,7 @@ async function startUp(cluster: LocalCluster, options: UpOptions): Promise<void>
       `Console   ${consoleUrl}`,
       `Logs      ${options.data}/logs`,
       `Try       npx althing put hello world${target}`,
-      ...doorLines(places),
+      ...endpointLines(places),
       `Press Ctrl-C to stop. The data stays in ${options.data}.`,
       '',
     ].join('\n'),

@@ -9,7 +9,7 @@ import { actorsPrefix } from '../../core/block/actor-placement.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { type DumpCall, type DumpSource, openDumpSource } from '../../engines/postgres/dump-source.ts'
 import { type HomeAccess, loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
-import { withDesk } from '../command-desk.ts'
+import { withContext } from '../command-desk.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
 import type { TargetOptions } from '../target.ts'
@@ -36,19 +36,19 @@ export async function backUpStores(options: Options): Promise<void> {
     throw invalidArgument('file', file, 'the name of a new folder, inside an existing one')
   const plugin = await loadHomesPlugin()
   const stores: string[] = []
-  await withDesk(options, async (desk, mainUrl) => {
-    if ((await desk.store.range({ key: actorsPrefix })).revision <= 1)
+  await withContext(options, async (context, mainUrl) => {
+    if ((await context.store.range({ key: actorsPrefix })).revision <= 1)
       process.stderr.write('althing: this store looks unused, so check its URL\n')
     const partial = await mkdtemp(`${folder}.partial-`)
     const place = (name: string, url = ''): Place => ({ name, url, file: join(partial, `${name}.dump`) })
     const pause: Pause = (work) =>
-      plugin.whilePaused(desk, (homes) => {
+      plugin.whilePaused(context, (homes) => {
         stores.push(...homes, 'main')
         return work([...homes.map((name) => place(name, plugin.urlOf(name))), place('main', mainUrl)])
       })
     try {
-      await withSlowProgress(desk.world.timers, 'Saving', json !== true, () =>
-        exec === undefined ? dumpPostgres(desk, pause) : pause((places) => runCommand(exec, places)),
+      await withSlowProgress(context.world.timers, 'Saving', json !== true, () =>
+        exec === undefined ? dumpPostgres(context, pause) : pause((places) => runCommand(exec, places)),
       )
       await rename(partial, folder)
     } finally {

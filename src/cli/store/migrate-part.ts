@@ -85,7 +85,7 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
     if (await hasKeys(raw, prefixRange(prefix)))
       throw refusal('conflict', `topics cannot move to Kafka: ${advice}`)
   const mover = declared('movers').log({ from: raw, to: raw, world, range, replace })
-  const place = await declared('desk').pairedLog(options.to, world)
+  const place = await declared('operationContext').pairedLog(options.to, world)
   const log = await place.openLog()
   try {
     const moved = await mover.handOver(log, dryRun ? undefined : sealing(raw, 'log', options))
@@ -101,7 +101,7 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
 }
 
 async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise<void> {
-  const place = await declared('desk').pairedBlobs(options.to)
+  const place = await declared('operationContext').pairedBlobs(options.to)
   const to = { range: raw.range.bind(raw), txn: raw.txn.bind(raw), openBlobs: () => place.openBlobs() }
   const mover = new BlobMover({ from: raw, to, world, range })
   try {
@@ -123,7 +123,7 @@ async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise
       if (mover.isShared) warnUnsealed('another store keeps its files there')
       await (mover.isShared ? verify() : sealing(raw, 'blobs', options)(verify))
       await raw.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }] })
-      await declared('desk').claimBlobs({ store: raw, world, openBlobs: to.openBlobs })
+      await declared('operationContext').claimBlobs({ store: raw, world, openBlobs: to.openBlobs })
       next = 'From now on, open the store with the option blobs.'
     }
     await print(options.json, { blobs, bytes }, `Copied ${counted(blobs, 'blob')}. ${next}\n`)

@@ -2,15 +2,15 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
-import { DoorBed } from '../../compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../compat/endpoints/door-bed.test-support.ts'
 import { runCommand } from '../command-run.test-support.ts'
 
-let bed: DoorBed
+let bed: EndpointFixture
 let cluster: string
 const folder = (name: string): string => `file:${join(bed.folder, name)}`
 
 beforeAll(async () => {
-  bed = await DoorBed.open({ doors: [] })
+  bed = await EndpointFixture.open({ doors: [] })
   cluster = `althing://${bed.server().node.address}`
 })
 afterAll(() => bed.close())

@@ -2,8 +2,8 @@ import { byteCount } from '../../core/contracts/byte-size.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { NodeServerOptions } from '../../server/node-server.ts'
 import { checkedLingerMs } from '../../cluster/replication/linger.ts'
-import { cacheBytesMin } from '../../cluster/state/cache-shares.ts'
-import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
+import { minCacheBytes } from '../../cluster/state/cache-shares.ts'
+import { minQuotaBytes } from '../../cluster/store/store-admission.ts'
 import { durationMs, numberIn, wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 
@@ -51,7 +51,7 @@ export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
 
 function cacheSize(text: string): number {
   const bytes = byteCount('--cache', text)
-  if (bytes < cacheBytesMin) throw invalidArgument('--cache', text, `at least ${cacheBytesMin / 1024}KiB`)
+  if (bytes < minCacheBytes) throw invalidArgument('--cache', text, `at least ${minCacheBytes / 1024}KiB`)
   return bytes
 }
 
@@ -64,7 +64,7 @@ function driftFrom(text: string): number {
 /** A size that a store's quota may have, as far as its lower end goes. */
 export function quotaSize(field: string, text: string): number {
   const bytes = byteCount(field, text)
-  const least = `${quotaBytesMin / 1024 ** 2}MiB`
-  if (bytes < quotaBytesMin) throw invalidArgument(field, text, `at least ${least}`)
+  const least = `${minQuotaBytes / 1024 ** 2}MiB`
+  if (bytes < minQuotaBytes) throw invalidArgument(field, text, `at least ${least}`)
   return bytes
 }

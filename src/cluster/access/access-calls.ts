@@ -47,10 +47,10 @@ interface Change {
 
 type Plan = (settings: AccessSettings | undefined) => readonly Change[]
 
-const recordsMax = 100_000
-const attemptsMax = 8
+const maxRecords = 100_000
+const maxAttempts = 8
 /** Records in one transaction, which has 128 operations at most. */
-const writtenMax = 100
+const maxWritten = 100
 const rootUser = 'root'
 
 /**
@@ -361,7 +361,7 @@ export class AccessCalls {
 
   /** Resolves with the number of changes that are left. */
   async #writePart(plan: Plan): Promise<number> {
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const settings = this.#store.get<AccessSettings>(settingsKey)
       const changes = plan(settings?.value)
       this.#assertSomebodyIsRoot(changes, settings?.value.isEnabled === true)
@@ -372,8 +372,8 @@ export class AccessCalls {
         modRevision: settings?.modRevision ?? 0,
       }
       const others = changes.filter(({ key }) => key !== settingsKey)
-      if (await this.#store.change([guard, ...others.slice(-writtenMax)]))
-        return Math.max(0, others.length - writtenMax)
+      if (await this.#store.change([guard, ...others.slice(-maxWritten)]))
+        return Math.max(0, others.length - maxWritten)
     }
     throw new AlthingError(
       'conflict',
@@ -464,10 +464,10 @@ export class AccessCalls {
   }
 
   #needRoom(prefix: string): void {
-    if (this.#store.list(prefix).length >= recordsMax)
+    if (this.#store.list(prefix).length >= maxRecords)
       throw new AlthingError(
         'too-large',
-        `the limit of ${recordsMax} users, roles or tokens is reached: remove unused ones`,
+        `the limit of ${maxRecords} users, roles or tokens is reached: remove unused ones`,
         none,
       )
   }

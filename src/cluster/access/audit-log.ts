@@ -38,11 +38,11 @@ export interface AuditLogOptions {
 }
 
 /** Lines waiting for the disk, past which no more are taken. */
-const waitingMax = 1_000
+const maxWaiting = 1_000
 /** Lines of refused access a second, past which they are counted only: who is refused must not be able to fill the disk. */
 const denialsPerSecond = 10
 /** Of each file so much is looked at by {@link AuditLog.tail}. */
-const tailBytesMax = 1024 * 1024
+const maxTailBytes = 1024 * 1024
 
 /**
  * A node's audit log: an append-only file of JSON lines, rotated when full. An admin operation is logged
@@ -52,8 +52,8 @@ export class AuditLog {
   readonly #world: AuditLogOptions['world']
   readonly #path: string
   readonly #node: number
-  readonly #fileBytesMax: number
-  readonly #filesMax: number
+  readonly #maxFileBytes: number
+  readonly #maxFiles: number
   #file: DiskFile | undefined
   #size = 0
   #tail: Promise<void> = Promise.resolve()
@@ -68,8 +68,8 @@ export class AuditLog {
     this.#world = options.world
     this.#path = options.path
     this.#node = options.node
-    this.#fileBytesMax = options.fileBytesMax ?? 16 * 1024 * 1024
-    this.#filesMax = options.filesMax ?? 8
+    this.#maxFileBytes = options.fileBytesMax ?? 16 * 1024 * 1024
+    this.#maxFiles = options.filesMax ?? 8
   }
 
   /** The error of the last write, or `undefined` if it succeeded. */
@@ -84,8 +84,8 @@ export class AuditLog {
 
   /** Writes an entry, and resolves once it is on disk. Rejects with `unavailable` if the write fails. */
   record(entry: AuditEntry): Promise<void> {
-    if (this.#waiting >= waitingMax)
-      return Promise.reject(unwritable(`${waitingMax} entries are already waiting to be written`))
+    if (this.#waiting >= maxWaiting)
+      return Promise.reject(unwritable(`${maxWaiting} entries are already waiting to be written`))
     const line = Buffer.from(
       `${JSON.stringify({ atMs: this.#world.clock.wallMs(), node: this.#node, ...entry })}\n`,
     )
@@ -136,15 +136,15 @@ export class AuditLog {
    * Returns the latest entries, oldest first, from the current and the last rotated file. Rejects with
    * `disk-failed`.
    */
-  async tail(linesMax: number): Promise<readonly AuditLine[]> {
+  async tail(maxLines: number): Promise<readonly AuditLine[]> {
     await this.#tail
     const kept = new Set(await this.#world.disk.list(folderOf(this.#path)))
     const found: AuditLine[] = []
     for (const path of [this.#path, `${this.#path}.1`]) {
-      if (found.length >= linesMax || !kept.has(nameOf(path))) continue
+      if (found.length >= maxLines || !kept.has(nameOf(path))) continue
       found.unshift(...(await this.#linesAtEnd(path)))
     }
-    return found.slice(-linesMax)
+    return found.slice(-maxLines)
   }
 
   /** Waits for pending entries to be written, and closes the log. */
@@ -187,7 +187,7 @@ export class AuditLog {
     const file = await this.#world.disk.open(path, { create: false })
     try {
       const size = await file.size()
-      const from = Math.max(0, size - tailBytesMax)
+      const from = Math.max(0, size - maxTailBytes)
       const text = Buffer.from(await file.read(from, size - from)).toString('utf8')
       // The first may be the end of a line, and a crash may have cut any.
       return text.split('\n').flatMap((line, i) => (i === 0 && from > 0 ? [] : lineIn(line)))
@@ -197,7 +197,7 @@ export class AuditLog {
   }
 
   async #writable(bytes: number): Promise<DiskFile> {
-    if (this.#file !== undefined && this.#size + bytes > this.#fileBytesMax && this.#size > 0)
+    if (this.#file !== undefined && this.#size + bytes > this.#maxFileBytes && this.#size > 0)
       await this.#putAside()
     if (this.#file !== undefined) return this.#file
     const file = await this.#world.disk.open(this.#path, { create: true })
@@ -221,9 +221,9 @@ export class AuditLog {
     const { disk } = this.#world
     await this.#file?.close()
     this.#file = undefined
-    await disk.remove(`${this.#path}.${this.#filesMax}`)
+    await disk.remove(`${this.#path}.${this.#maxFiles}`)
     const kept = new Set(await disk.list(folderOf(this.#path)))
-    for (let i = this.#filesMax - 1; i >= 1; i--) {
+    for (let i = this.#maxFiles - 1; i >= 1; i--) {
       if (kept.has(`${nameOf(this.#path)}.${i}`))
         await disk.rename(`${this.#path}.${i}`, `${this.#path}.${i + 1}`)
     }
@@ -234,7 +234,7 @@ export class AuditLog {
 const newline = 10
 /** Not the keys of the store: which ones an action concerned is what the log is for. */
 const secretField = /password|secret|token|credential|(node|private|shared)key$/i
-const textMax = 256
+const maxText = 256
 
 /** An argument as the audit log may show it: without what could be a secret, and not long. */
 export function withoutSecrets(value: unknown, depth = 0): unknown {
@@ -254,7 +254,7 @@ export function withoutSecrets(value: unknown, depth = 0): unknown {
 }
 
 function shortened(text: string): string {
-  return text.length > textMax ? `${text.slice(0, textMax)}...` : text
+  return text.length > maxText ? `${text.slice(0, maxText)}...` : text
 }
 
 function lineIn(text: string): AuditLine[] {

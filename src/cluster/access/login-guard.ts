@@ -16,9 +16,9 @@ interface Failures {
 const freeFailures = 5
 const delays = { minMs: 500, maxMs: 60_000 }
 /** Addresses remembered; past it the one that failed longest ago is forgotten. */
-const addressesMax = 10_000
+const maxAddresses = 10_000
 /** No user has a longer name, so a longer one is not kept. */
-const nameCharsMax = 64
+const maxNameChars = 64
 /** A quiet time after which an address begins anew. */
 const forgetMs = 15 * 60_000
 
@@ -49,13 +49,13 @@ export class LoginGuard {
     const found = this.#failures.get(host)
     const before = found !== undefined && nowMs - found.lastMs <= forgetMs ? found : undefined
     const count = (before?.count ?? 0) + 1
-    const name = user !== undefined && user.length <= nameCharsMax ? user : undefined
+    const name = user !== undefined && user.length <= maxNameChars ? user : undefined
     const ofUser = (before !== undefined && before.user === name ? before.ofUser : 0) + 1
     const over = count - freeFailures
     const delayMs = over <= 0 ? 0 : doubledMs(delays, over - 1)
     this.#failures.delete(host)
     this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs, user: name, ofUser })
-    if (this.#failures.size <= addressesMax) return
+    if (this.#failures.size <= maxAddresses) return
     for (const oldest of this.#failures.keys()) {
       this.#failures.delete(oldest)
       return

@@ -16,10 +16,10 @@ export interface KeyDerivation {
 /** About 60 ms and 32 MiB for each, on a machine of 2024. */
 const parameters = { cost: 2 ** 15, blockSize: 8, parallelization: 1 } as const
 /** Derivations at a time: each takes memory and a thread of the pool that disks are served by. */
-const concurrencyMax = 2
-const waitingMax = 64
-const passwordBytesMin = 8
-const passwordBytesMax = 1_024
+const maxConcurrency = 2
+const maxWaiting = 64
+const minPasswordBytes = 8
+const maxPasswordBytes = 1_024
 
 /** Makes and checks password hashes, a bounded number at a time. */
 export class Passwords {
@@ -36,11 +36,11 @@ export class Passwords {
   /** Rejects with `invalid-argument` (too short or too long) or `overloaded`. */
   async hash(password: string): Promise<PasswordHash> {
     const bytes = Buffer.byteLength(password)
-    if (bytes < passwordBytesMin || bytes > passwordBytesMax) {
+    if (bytes < minPasswordBytes || bytes > maxPasswordBytes) {
       throw invalidArgument(
         'password',
         `${bytes} bytes long`,
-        `${passwordBytesMin} to ${passwordBytesMax} bytes long`,
+        `${minPasswordBytes} to ${maxPasswordBytes} bytes long`,
       )
     }
     const salt = this.#random.bytes(16)
@@ -55,7 +55,7 @@ export class Passwords {
 
   /** Takes as long without a hash (there is no such user) as with one. Rejects with `overloaded`. */
   async matches(password: string, expected: PasswordHash | undefined): Promise<boolean> {
-    if (Buffer.byteLength(password) > passwordBytesMax) return false
+    if (Buffer.byteLength(password) > maxPasswordBytes) return false
     const salt = expected === undefined ? new Uint8Array(16) : Buffer.from(expected.salt, 'base64url')
     const derived = await this.#derive(password, salt, expected ?? parameters)
     return expected !== undefined && equalSecrets(Buffer.from(derived).toString('base64url'), expected.hash)
@@ -66,7 +66,7 @@ export class Passwords {
     salt: Uint8Array,
     { cost, blockSize, parallelization }: Pick<PasswordHash, 'cost' | 'blockSize' | 'parallelization'>,
   ): Promise<Uint8Array> {
-    if (this.#running >= concurrencyMax) await this.#turn()
+    if (this.#running >= maxConcurrency) await this.#turn()
     else this.#running++
     try {
       return await this.#derivation.scrypt(password, salt, { cost, blockSize, parallelization })
@@ -79,10 +79,10 @@ export class Passwords {
   }
 
   #turn(): Promise<void> {
-    if (this.#waiting.length >= waitingMax) {
+    if (this.#waiting.length >= maxWaiting) {
       throw refusal(
         'overloaded',
-        `${waitingMax} sign-ins are already waiting for a password check; retry later`,
+        `${maxWaiting} sign-ins are already waiting for a password check; retry later`,
         {
           retryAfterMs: 1_000,
         },

@@ -16,7 +16,7 @@ interface Buckets {
 }
 
 /** Callers remembered; past it the one that was heard longest ago is forgotten, and begins with a full bucket. */
-const callersMax = 10_000
+const maxCallers = 10_000
 
 /** One token bucket per caller, keyed by name, or by address for anonymous callers. */
 export class RateLimits {
@@ -78,7 +78,7 @@ export class RateLimits {
     // Last in the order of the map: the first is the one heard longest ago.
     this.#buckets.delete(caller)
     this.#buckets.set(caller, buckets)
-    if (this.#buckets.size > callersMax) {
+    if (this.#buckets.size > maxCallers) {
       const [oldest] = this.#buckets.keys()
       if (oldest !== undefined) this.#buckets.delete(oldest)
     }
@@ -86,6 +86,6 @@ export class RateLimits {
   }
 }
 
-function bucketOf(perSecond: number, tokensMax: number): TokenBucket {
-  return new TokenBucket({ tokensMax, tokensPerMs: perSecond / 1_000 })
+function bucketOf(perSecond: number, maxTokens: number): TokenBucket {
+  return new TokenBucket({ tokensMax: maxTokens, tokensPerMs: perSecond / 1_000 })
 }

@@ -71,7 +71,7 @@ export function validateName(field: string, name: unknown): asserts name is stri
   throw invalidArgument(field, name, '1 to 64 letters, digits, dots, dashes, underscores or @')
 }
 
-const keyBytesMax = 4 * 1024
+const maxKeyBytes = 4 * 1024
 
 /** Throws `invalid-argument`. */
 export function validateGrant(value: unknown): asserts value is Grant {
@@ -94,5 +94,5 @@ function isRight(value: unknown): value is Right {
 }
 
 function isByteString(value: unknown): value is string {
-  return typeof value === 'string' && value.length <= keyBytesMax && /^[\u0000-\u00ff]*$/.test(value)
+  return typeof value === 'string' && value.length <= maxKeyBytes && /^[\u0000-\u00ff]*$/.test(value)
 }

@@ -42,7 +42,7 @@ export interface BackupCallsOptions {
 }
 
 /** Backups open at a time: each holds on to a state that would otherwise be let go. */
-const backupsOpenMax = 4
+const maxBackupsOpen = 4
 /** Groups that must be frozen together, and are read later, have a limit of their own. */
 const maxJointBackups = 1_000
 /** One that nobody reads from for so long is closed. */
@@ -186,7 +186,7 @@ export class OpenBackups {
     held: readonly HeldData[] = [],
     isJoint = false,
   ): number {
-    const max = isJoint ? maxJointBackups : backupsOpenMax
+    const max = isJoint ? maxJointBackups : maxBackupsOpen
     if ([...this.#open.values()].filter((each) => each.isJoint === isJoint).length >= max) {
       release?.()
       throw new AlthingError('overloaded', `${max} backups are being read from this node already`)

@@ -19,7 +19,7 @@ export const oldestFormat = 1
 export const backupHeadBytes = 12
 export const blockHeadBytes = 9
 /** Past it a block is damaged for certain. Data blocks have 256 KiB, or 1 MiB of a blob. */
-export const blockBytesMax = 4 * 1024 * 1024
+export const maxBlockBytes = 4 * 1024 * 1024
 
 export const blockKinds = { manifest: 1, data: 3, groupEnd: 4, end: 5, frames: 7 } as const
 

@@ -39,10 +39,10 @@ export interface CallRequest<T> {
 /** An attempt without an answer for this long is made again, elsewhere. */
 const attemptTimeoutMs = 2_000
 /** A shorter silence says nothing of the node. */
-const silenceMsMin = 100
+const minSilenceMs = 100
 const backoff = { minMs: 10, maxMs: 500 }
 /** A node is not believed when it asks to be left alone for longer. */
-const retryAfterMsMax = 30_000
+const maxRetryAfterMs = 30_000
 
 /** Failures that say something of the node, not of the call: another node, or the same one later, may serve it. */
 const nodeProblems: ReadonlySet<ErrorCode> = new Set([
@@ -183,7 +183,7 @@ class Call<T> {
     const { framesReceived } = connection
     // One caller's short deadline must not cost all others their connection.
     const isHasty = (): boolean =>
-      remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : silenceMsMin)
+      remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : minSilenceMs)
     const waitMs = Math.min(Math.max(attemptTimeoutMs, holdMs + attemptTimeoutMs / 2), remainingMs)
     let isFirstWait = true
     const unanswered = (): void => {
@@ -292,7 +292,7 @@ class Call<T> {
   #delayMs(error: AlthingError): number {
     const { random } = this.#world
     const askedMs = error.code === 'overloaded' ? retryAfterMsOf(error) : 0
-    if (askedMs > 0) return Math.min(retryAfterMsMax, askedMs) * (1 + random.float() / 4)
+    if (askedMs > 0) return Math.min(maxRetryAfterMs, askedMs) * (1 + random.float() / 4)
     return backoffMs(random, backoff, this.#attempts++)
   }
 

@@ -47,7 +47,7 @@ const leaderWaitMs = 100
 const foreignRestMs = 5_000
 
 /** Of the reasons why nodes cannot be reached so many are told. */
-const reasonsMax = 3
+const maxReasons = 3
 
 /** What one node says to a caller that the others would say too: it tells more than that another could not be reached. */
 const telling: readonly ErrorCode[] = [
@@ -372,7 +372,7 @@ function failureOf({ errors }: AggregateError, addresses: readonly string[]): Al
   )
   if (found !== undefined) return found
   const reasons = [...new Set((errors as unknown[]).map(reasonOf))]
-  const problem = `no node of the cluster can be reached (tried ${addresses.join(', ')}): ${reasons.slice(0, reasonsMax).join('; ')}`
+  const problem = `no node of the cluster can be reached (tried ${addresses.join(', ')}): ${reasons.slice(0, maxReasons).join('; ')}`
   return new AlthingError('unavailable', problem, { outcome: 'none', cause: errors.at(-1) })
 }
 

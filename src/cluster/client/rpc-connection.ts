@@ -43,11 +43,11 @@ export interface RpcConnectionOptions {
 /** How long a node counts as busy after it has said so. */
 export const busyMs = 1_000
 /** Requests under way past which more are refused. */
-const requestsMax = 20_000
+const maxRequests = 20_000
 /** While replies are awaited and nothing comes, the node is asked this often whether it still answers ... */
 const pingMs = 1_000
 /** ... and taken for lost after so many questions without an answer: a stopped process keeps its connections open. */
-const unansweredPingsMax = 3
+const maxUnansweredPings = 3
 
 /** The client side of an RPC connection to one node. */
 export class RpcConnection {
@@ -148,7 +148,7 @@ export class RpcConnection {
       handler.done(refusal('unavailable', `not connected to ${this.address}`), undefined)
       return 0
     }
-    if (this.#handlers.size >= requestsMax) {
+    if (this.#handlers.size >= maxRequests) {
       handler.done(
         refusal(
           'overloaded',
@@ -193,7 +193,7 @@ export class RpcConnection {
     const isAlive = this.#hasReceived || this.#handlers.size === 0
     this.#hasReceived = false
     if (isAlive) this.#unansweredPings = 0
-    else if (this.#unansweredPings++ >= unansweredPingsMax) {
+    else if (this.#unansweredPings++ >= maxUnansweredPings) {
       this.#connection.close()
       this.#closed(new AlthingError('timeout', `${this.address} does not answer`))
       return

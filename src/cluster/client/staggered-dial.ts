@@ -3,7 +3,7 @@ import type { Timer, Timers } from '../../core/contracts/world.ts'
 /** An attempt that has not succeeded after so long is joined by the next; one that fails is followed by the next at once. */
 export const staggerMs = 100
 /** Attempts under way at once; the next begins when one of them ends. */
-const atOnceMax = 8
+const maxAtOnce = 8
 
 /**
  * Tries `candidates` in their order, each a little after the one before, until one succeeds: a dead address costs a tenth of a second and not its whole
@@ -26,7 +26,7 @@ export function dialStaggered<T>(
       timer?.cancel()
       timer = undefined
       const candidate = candidates[next]
-      if (isDone || candidate === undefined || underWay >= atOnceMax) return
+      if (isDone || candidate === undefined || underWay >= maxAtOnce) return
       next++
       underWay++
       dial(candidate).then(succeed, fail)

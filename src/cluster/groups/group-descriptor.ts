@@ -67,7 +67,7 @@ export const groupKeys = {
 } as const
 
 /** Groups in a cluster, partitions of topics among them. */
-export const groupsMax = 1_000
+export const maxGroups = 1_000
 
 /** What a group holds whose descriptor names no model. */
 export const storeModel = 'store'

@@ -23,7 +23,7 @@ import {
   checkGroupName,
   type GroupDescriptor,
   groupKeys,
-  groupsMax,
+  maxGroups,
   isSettled,
   moveTo,
   released,
@@ -62,11 +62,11 @@ interface NewGroups {
 }
 
 const replicasDefault = 3
-const replicasMax = 9
+const maxReplicas = 9
 const writeAttempts = 8
 const waitMsDefault = 10_000
 /** Descriptors in one transaction. */
-const writtenMax = 64
+const maxWritten = 64
 
 /**
  * Maintains the settings and replica placement of all replication groups, and balances replicas across
@@ -135,8 +135,8 @@ export class GroupRegistry {
     const { system, groups: known } = this.#options
     const taken = names.find((name) => known.named(name) !== undefined)
     if (taken !== undefined) throw conflict(`group ${taken} already exists`)
-    if (known.all.size + names.length > groupsMax)
-      throw conflict(`there are ${known.all.size} groups already, and the limit is ${groupsMax}`)
+    if (known.all.size + names.length > maxGroups)
+      throw conflict(`there are ${known.all.size} groups already, and the limit is ${maxGroups}`)
     const counter = system.get<number>(groupKeys.counter)
     const first = this.nextId
     const added: GroupDescriptor[] = []
@@ -184,8 +184,8 @@ export class GroupRegistry {
     if (region !== undefined) checkRegion('leaderRegion', region)
     const { groups } = this.#options
     const due = ids.filter((id) => groups.all.has(id) && groups.all.get(id)?.leaderRegion !== region)
-    for (let i = 0; i < due.length; i += writtenMax)
-      await this.#rewrite(due.slice(i, i + writtenMax), (group) => ({ ...group, leaderRegion: region }))
+    for (let i = 0; i < due.length; i += maxWritten)
+      await this.#rewrite(due.slice(i, i + maxWritten), (group) => ({ ...group, leaderRegion: region }))
   }
 
   /** The admin operations that manage groups, by name. */
@@ -235,7 +235,7 @@ export class GroupRegistry {
     const fields = fieldsOf(argument, ['name', 'replicas', 'waitMs', 'model', 'protocol', 'minInSync'])
     const name = checkGroupName(requiredText(fields, 'name'))
     const replicas = optionalWhole(fields, 'replicas') ?? replicasDefault
-    if (replicas > replicasMax) throw conflict(`a group has at most ${replicasMax} replicas`)
+    if (replicas > maxReplicas) throw conflict(`a group has at most ${maxReplicas} replicas`)
     const model = this.#modelFrom(fields)
     const replication = replicationFrom(fields, replicas)
     for (let attempt = 0; attempt < writeAttempts; attempt++) {

@@ -17,11 +17,11 @@ export interface LeaderSpreadOptions {
 const nearEntries = 100
 const stableMsDefault = 5_000
 /** At one look. Each group refuses writes for a round trip or two while it is handed over. */
-const handOversMax = 4
+const maxHandOvers = 4
 /** A hand-over that was not taken is offered again after this, twice as long each time ... */
 const againMs = 10_000
 /** ... but at least so often. */
-const againMsMax = 300_000
+const maxAgainMs = 300_000
 
 interface Offer {
   readonly atMs: number
@@ -74,11 +74,11 @@ export class LeaderSpread {
       this.#fitSince.set(id, { member: preferred, sinceMs: nowMs })
       return
     }
-    if (nowMs - known.sinceMs < stableMs || this.#handOvers >= handOversMax || !this.#mayOffer(id, nowMs))
+    if (nowMs - known.sinceMs < stableMs || this.#handOvers >= maxHandOvers || !this.#mayOffer(id, nowMs))
       return
     this.#handOvers++
     const before = this.#offers.get(id)
-    this.#offers.set(id, { atMs: nowMs, waitMs: Math.min(againMsMax, (before?.waitMs ?? againMs / 2) * 2) })
+    this.#offers.set(id, { atMs: nowMs, waitMs: Math.min(maxAgainMs, (before?.waitMs ?? againMs / 2) * 2) })
     world.logger.log('info', 'transferring leadership of a group to its preferred leader', {
       group: id,
       to: preferred,

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type GroupDescriptor, isSettled, released } from './group-descriptor.ts'
-import { movesPerNodeMax, type Place, placeGroup, planGroups } from './plan-groups.ts'
+import { maxMovesPerNode, type Place, placeGroup, planGroups } from './plan-groups.ts'
 
 const places = (...ids: number[]): Place[] => ids.map((id) => ({ id, isAvailable: true }))
 
@@ -29,9 +29,9 @@ function created(
   const groups = [...before]
   while (groups.length < before.length + count) {
     const id = groups.length + 2
-    const wish = { name: `${prefix}${id}`, leaderRegion }
-    const members = placeGroup(groups, on, replicas, wish)
-    groups.push({ id, ...wish, replicas, members, founders: members, placed: members, former: [] })
+    const preference = { name: `${prefix}${id}`, leaderRegion }
+    const members = placeGroup(groups, on, replicas, preference)
+    groups.push({ id, ...preference, replicas, members, founders: members, placed: members, former: [] })
   }
   return groups
 }
@@ -134,8 +134,8 @@ describe('planning', () => {
 
   test('several copies move at a time, but only a few to one member or from one leader', () => {
     for (const [on, moves] of [
-      [places(1, 2, 3, 4), movesPerNodeMax],
-      [numbered(20), 3 * movesPerNodeMax],
+      [places(1, 2, 3, 4), maxMovesPerNode],
+      [numbered(20), 3 * maxMovesPerNode],
     ] as const) {
       let groups = created(60, places(1, 2, 3))
       for (let look = 0; look < 3; look++) {

@@ -5,12 +5,12 @@ import { familyOf, Shares, type Shift } from './shares.ts'
 
 export type { Place }
 
-type Wish = Pick<GroupDescriptor, 'name' | 'leaderRegion'>
+type Preference = Pick<GroupDescriptor, 'name' | 'leaderRegion'>
 
 /** More wait for the next look: a transaction is bounded. */
-const changesMax = 32
+const maxChanges = 32
 /** Copies that a node may be sending and receiving at a time for the sake of balance. Lost copies are made anew regardless. */
-export const movesPerNodeMax = 4
+export const maxMovesPerNode = 4
 
 /**
  * The nodes for a new group: in as many regions and zones as there are, and there those with the fewest copies. The first, who is to lead, is one that leads the fewest
@@ -20,9 +20,9 @@ export function placeGroup(
   groups: readonly GroupDescriptor[],
   places: readonly Place[],
   replicas: number,
-  wish: Wish = { name: '' },
+  preference: Preference = { name: '' },
 ): NodeId[] {
-  return new Plan(groups, places).place(replicas, wish)
+  return new Plan(groups, places).place(replicas, preference)
 }
 
 /**
@@ -52,9 +52,9 @@ class Plan {
     for (const group of groups) this.#count(group)
   }
 
-  place(replicas: number, wish: Wish): NodeId[] {
-    const chosen = this.#filled([], replicas, wish, () => true)
-    const first = this.#bestLeader(chosen, wish)
+  place(replicas: number, preference: Preference): NodeId[] {
+    const chosen = this.#filled([], replicas, preference, () => true)
+    const first = this.#bestLeader(chosen, preference)
     return first === undefined ? [] : withFirst(chosen, first)
   }
 
@@ -72,7 +72,7 @@ class Plan {
   }
 
   get #isFull(): boolean {
-    return this.#changed.size >= changesMax
+    return this.#changed.size >= maxChanges
   }
 
   #forEachGroup(change: (group: GroupDescriptor) => GroupDescriptor | undefined): void {
@@ -154,23 +154,23 @@ class Plan {
   #filled(
     members: readonly NodeId[],
     replicas: number,
-    wish: Wish,
+    preference: Preference,
     mayGet: (id: NodeId) => boolean,
   ): NodeId[] {
     const chosen = [...members]
     while (chosen.length < replicas) {
       const able = this.#places.available.filter((id) => !chosen.includes(id) && mayGet(id))
-      const flaws = able.map((id) => this.#places.flawOf([...chosen, id], wish.leaderRegion))
+      const flaws = able.map((id) => this.#places.flawOf([...chosen, id], preference.leaderRegion))
       const least = Math.min(...flaws)
       const apart = able.filter((_, i) => flaws[i] === least)
-      const next = this.#copies.lightest(familyOf(wish.name), apart)
+      const next = this.#copies.lightest(familyOf(preference.name), apart)
       if (next === undefined) break
       chosen.push(next)
     }
     return chosen
   }
 
-  #bestLeader(members: readonly NodeId[], { name, leaderRegion }: Wish): NodeId | undefined {
+  #bestLeader(members: readonly NodeId[], { name, leaderRegion }: Preference): NodeId | undefined {
     return this.#leads.lightest(familyOf(name), this.#places.leadersAmong(members, leaderRegion))
   }
 
@@ -181,7 +181,7 @@ class Plan {
   }
 
   #hasRoom(id: NodeId): boolean {
-    return (this.#moves.get(id) ?? 0) < movesPerNodeMax
+    return (this.#moves.get(id) ?? 0) < maxMovesPerNode
   }
 
   #flawAfter(shift: Shift): number {

@@ -4,7 +4,7 @@ import type { Member } from '../transport/peer-transport.ts'
 import { byId } from './member-record.ts'
 
 /** Callers that are not members by this node's copy, as many as it will answer: a copy that is behind does not know who leads now. */
-const strangersMax = 16
+const maxStrangers = 16
 
 /**
  * The cluster's members and their addresses. Addresses missing from the replicated configuration are taken
@@ -71,7 +71,7 @@ export class AddressBook {
     this.#strangers.delete(id)
     this.#strangers.set(id, address)
     for (const oldest of this.#strangers.keys()) {
-      if (this.#strangers.size <= strangersMax) break
+      if (this.#strangers.size <= maxStrangers) break
       this.#strangers.delete(oldest)
     }
     this.#changed()

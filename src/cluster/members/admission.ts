@@ -3,7 +3,7 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { NodeLocation } from '../../core/contracts/location.ts'
 import { isConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
-import { peerVersionMin } from '../transport/message-codec.ts'
+import { minPeerVersion } from '../transport/message-codec.ts'
 import type { ClusterProtocol } from '../node/cluster-protocol.ts'
 import type { Hello } from '../client/protocol.ts'
 import type { SystemStore } from '../node/system-store.ts'
@@ -116,8 +116,8 @@ export class Admission {
 
 /** Why a node that speaks this version is refused, if it is. */
 export function olderRelease(id: NodeId, peerVersion = 1): string | undefined {
-  if (peerVersion >= peerVersionMin) return undefined
-  return `node ${id} runs a release that is too old: it speaks peer protocol version ${peerVersion}, but this node needs ${peerVersionMin} or later. ${upgradeStep}`
+  if (peerVersion >= minPeerVersion) return undefined
+  return `node ${id} runs a release that is too old: it speaks peer protocol version ${peerVersion}, but this node needs ${minPeerVersion} or later. ${upgradeStep}`
 }
 
 function misfitOf(

@@ -61,11 +61,11 @@ function isNear(
   { progress, lastIndex }: ReplicationStatus,
   id: NodeId,
   nowMs: number,
-  silenceMsMax: number,
+  maxSilenceMs: number,
   pace: Pace,
 ): boolean {
   const learner = progress.get(id)
-  if (learner?.state !== 'replicate' || nowMs - learner.lastReplyMs > silenceMsMax) return false
+  if (learner?.state !== 'replicate' || nowMs - learner.lastReplyMs > maxSilenceMs) return false
   const { matchIndex } = learner
   const keepsUp = pace.keepsUp(nowMs, matchIndex, lastIndex)
   return (keepsUp || lastIndex - matchIndex <= nearEntries) && matchIndex >= lastIndex * nearShare

@@ -2,12 +2,12 @@ import { formatAddress, parseAddress, parseHostPort } from '../../core/contracts
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
-import { type DoorAddress, doorNames } from '../node/node-status.ts'
+import { type EndpointAddress, endpointNames } from '../node/node-status.ts'
 import { fieldsOf, requiredWhole } from '../operating/call-fields.ts'
 import { itself, type OperatorCall, type OperatorCalls, type Plain } from '../operating/operator-calls.ts'
 import type { SystemStore } from '../node/system-store.ts'
 
-export interface MemberDoorsOptions {
+export interface MemberEndpointsOptions {
   /** The node's clock. */
   readonly clock: Clock
   /** This node's member id. */
@@ -19,44 +19,48 @@ export interface MemberDoorsOptions {
   /** Whether this node knows the cluster's leader. */
   hasLeader(): boolean
   /** Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. */
-  own(): readonly DoorAddress[] | undefined
+  own(): readonly EndpointAddress[] | undefined
 }
 
 const againMs = 5_000
 
 /** Where the members have their front doors. Each tells the leader when its own have changed, and group 1 remembers it while the member is down. */
-export class MemberDoors {
+export class MemberEndpoints {
   /** Only the leader can carry them out. */
   readonly calls: Readonly<Record<string, OperatorCall>> = {
     'member.doors': async (argument) => {
       const fields = fieldsOf(argument, ['id', 'doors'])
-      const [key, doors] = [keyOf(requiredWhole(fields, 'id')), doorsFrom(fields['doors'])]
-      return await this.#options.system.change([{ key, value: doors.length === 0 ? undefined : doors }])
+      const [key, endpoints] = [keyOf(requiredWhole(fields, 'id')), endpointsFrom(fields['doors'])]
+      return await this.#options.system.change([
+        { key, value: endpoints.length === 0 ? undefined : endpoints },
+      ])
     },
   }
-  readonly #options: MemberDoorsOptions
+  readonly #options: MemberEndpointsOptions
   #toldMs = Number.NEGATIVE_INFINITY
 
-  constructor(options: MemberDoorsOptions) {
+  constructor(options: MemberEndpointsOptions) {
     this.#options = options
   }
 
-  of(member: NodeId): readonly DoorAddress[] {
-    return this.#options.system.get<DoorAddress[]>(keyOf(member))?.value ?? []
+  of(member: NodeId): readonly EndpointAddress[] {
+    return this.#options.system.get<EndpointAddress[]>(keyOf(member))?.value ?? []
   }
 
   tick(): void {
     const { clock, self, operators, own, hasLeader } = this.#options
-    const doors = own()?.map(addressOnly)
-    if (doors === undefined || JSON.stringify(doors) === JSON.stringify(this.of(self))) return
+    const endpoints = own()?.map(addressOnly)
+    if (endpoints === undefined || JSON.stringify(endpoints) === JSON.stringify(this.of(self))) return
     if (!hasLeader() || clock.monotonicMs() - this.#toldMs < againMs) return
     this.#toldMs = clock.monotonicMs()
-    operators.call(['member.doors', { id: self, doors } as unknown as Plain], itself).catch(() => {})
+    operators
+      .call(['member.doors', { id: self, doors: endpoints } as unknown as Plain], itself)
+      .catch(() => {})
   }
 }
 
 /** A door that listens on every interface is reached at the host of its member. */
-export function advertisedDoor(bound: string, member: string): string {
+export function advertisedEndpoint(bound: string, member: string): string {
   const { host, port } = parseAddress(bound)
   return host === '0.0.0.0' || host === '::' ? formatAddress(parseAddress(member).host, port) : bound
 }
@@ -65,22 +69,22 @@ function keyOf(member: NodeId): string {
   return `\0member-doors/${member}`
 }
 
-function addressOnly({ name, address, hasTls }: DoorAddress): DoorAddress {
+function addressOnly({ name, address, hasTls }: EndpointAddress): EndpointAddress {
   return { name, address, hasTls }
 }
 
-function doorsFrom(given: unknown): DoorAddress[] {
-  if (!Array.isArray(given) || given.length > doorNames.length || !given.every(isDoor))
+function endpointsFrom(given: unknown): EndpointAddress[] {
+  if (!Array.isArray(given) || given.length > endpointNames.length || !given.every(isEndpoint))
     throw invalidArgument(
       'doors',
       given,
-      `a list of { name, address, hasTls }, for ${doorNames.join(' and ')}`,
+      `a list of { name, address, hasTls }, for ${endpointNames.join(' and ')}`,
     )
   return given.map(addressOnly)
 }
 
-function isDoor(value: unknown): value is DoorAddress {
-  const { name, address, hasTls } = (value ?? {}) as Partial<Record<keyof DoorAddress, unknown>>
+function isEndpoint(value: unknown): value is EndpointAddress {
+  const { name, address, hasTls } = (value ?? {}) as Partial<Record<keyof EndpointAddress, unknown>>
   const hasAddress = typeof address === 'string' && parseHostPort(address) !== undefined
-  return doorNames.some((known) => known === name) && hasAddress && typeof hasTls === 'boolean'
+  return endpointNames.some((known) => known === name) && hasAddress && typeof hasTls === 'boolean'
 }

@@ -30,7 +30,7 @@ const distantTiming = { probeIntervalMs: 1_500, probeTimeoutMs: 750, slowMs: 550
 const forgetMs = 2 ** 40
 /** Of the last 10 to 20 seconds: from here on a node calls itself degraded. */
 const loopDelayP99Ms = 250
-const loopDelayMaxMs = 1_000
+const maxLoopDelayMs = 1_000
 const reasonEventLoop = 'event-loop'
 const reasonDisk = 'disk-full'
 
@@ -118,7 +118,7 @@ export class MemberWatch {
   #reason(): string {
     const { vitals, isDiskLow } = this.#options
     const loopDelay = vitals()?.loopDelay
-    if (loopDelay !== undefined && (loopDelay.p99Ms >= loopDelayP99Ms || loopDelay.maxMs >= loopDelayMaxMs))
+    if (loopDelay !== undefined && (loopDelay.p99Ms >= loopDelayP99Ms || loopDelay.maxMs >= maxLoopDelayMs))
       return reasonEventLoop
     return isDiskLow() ? reasonDisk : ''
   }

@@ -48,7 +48,7 @@ export interface MembershipOptions {
 }
 
 /** Attempts to hand over before a leader that is to leave changes the members itself. */
-const handOversMax = 3
+const maxHandOvers = 3
 
 /**
  * Runs on the cluster's leader, and changes the membership step by step to match the member records. A new
@@ -173,7 +173,7 @@ export class Membership {
   /** A leader that is to leave lets another one see to it; when nobody takes over it leads until its going is committed (thesis section 4.2.2). */
   #handsOverFirst(next: Configuration): boolean {
     const { host, self, world } = this.#options
-    if (next.voters.includes(self) || this.#handOvers >= handOversMax) return false
+    if (next.voters.includes(self) || this.#handOvers >= maxHandOvers) return false
     const { progress } = host.group.status()
     const heirs = [...this.answering]
       .filter((id) => next.voters.includes(id) && isVoterOf(this.configuration, id))

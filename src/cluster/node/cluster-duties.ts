@@ -23,7 +23,7 @@ import { LedGroups } from '../groups/led-groups.ts'
 import { Admission } from '../members/admission.ts'
 import type { KnownMembers } from '../members/known-members.ts'
 import { MemberCalls } from '../members/member-calls.ts'
-import { MemberDoors, type MemberDoorsOptions } from '../members/member-doors.ts'
+import { MemberEndpoints, type MemberEndpointsOptions } from '../members/member-doors.ts'
 import { Origin } from '../members/origin.ts'
 import { Membership, type MembershipOptions } from '../members/membership.ts'
 import type { MemberSight } from './node-status.ts'
@@ -63,7 +63,7 @@ export interface ClusterDutiesOptions
   readonly operators: OperatorCalls
   readonly links: OperatorLinks
   readonly access?: NodeAccessOptions
-  readonly ownDoors: MemberDoorsOptions['own']
+  readonly ownEndpoints: MemberEndpointsOptions['own']
   /** Called when the settings or replica placement of any replication group may have changed. */
   groupsChanged(): void
   /** Returns a member's health, as seen by this node. */
@@ -84,7 +84,7 @@ export class ClusterDuties {
   readonly origin: Origin
   readonly admission: Admission
   readonly membership: Membership
-  readonly doors: MemberDoors
+  readonly doors: MemberEndpoints
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
   readonly plugged: readonly NodeDuty[]
@@ -141,7 +141,7 @@ export class ClusterDuties {
     })
     const parts = this.#parts()
     this.plugged = plugins.map((plugin) => plugin.start(parts))
-    this.doors = this.#makeDoors()
+    this.doors = this.#makeEndpoints()
     for (const { calls } of [memberCalls, this.#registry, this.access, this.doors])
       operators.register(this.#atLeader(calls))
     operators.register(this.access.ownCalls)
@@ -183,10 +183,10 @@ export class ClusterDuties {
     this.#options.operators.call(['group.sync', { id, revision, epoch, inSync }], itself).catch(() => {})
   }
 
-  #makeDoors(): MemberDoors {
-    const { world, self, operators, host, ownDoors: own } = this.#options
+  #makeEndpoints(): MemberEndpoints {
+    const { world, self, operators, host, ownEndpoints: own } = this.#options
     const hasLeader = (): boolean => host.group.isLeaderReady || ![0, self].includes(host.group.leader)
-    return new MemberDoors({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
+    return new MemberEndpoints({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
   }
 
   #parts(): ClusterParts {

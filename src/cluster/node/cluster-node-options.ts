@@ -24,7 +24,7 @@ import type { StoreHostOptions } from '../store/store-host.ts'
 import type { WatchHubBounds } from '../store/watch-hub.ts'
 import { type MemberKeys, namedProtocol } from './cluster-protocol.ts'
 import type { NodeAccessOptions } from './node-access.ts'
-import type { DoorStatus, NodeVitals } from './node-status.ts'
+import type { EndpointStatus, NodeVitals } from './node-status.ts'
 import type { LinkDelays } from '../serving/link-delays.ts'
 import { checkedLingerMs } from '../replication/linger.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
@@ -76,7 +76,7 @@ export interface ClusterNodeOptions extends NodeLocation {
   /**
    * Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. Default: none.
    */
-  readonly doors?: () => readonly DoorStatus[] | undefined
+  readonly doors?: () => readonly EndpointStatus[] | undefined
   /** Consensus settings, such as the election timeout, for every group on this node. */
   readonly raft?: Partial<Omit<RaftOptions, 'id'>>
   /** Settings for the write-ahead log and snapshot files. */

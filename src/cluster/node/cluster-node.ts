@@ -24,7 +24,7 @@ import { MemberWatch } from '../members/member-watch.ts'
 import type { KnownMembers } from '../members/known-members.ts'
 import type { NodeFolder } from './node-folder.ts'
 import { registerNodeCalls } from '../operating/node-calls.ts'
-import type { DoorAddress, GroupStatus, NodeStatus } from './node-status.ts'
+import type { EndpointAddress, GroupStatus, NodeStatus } from './node-status.ts'
 import { Operations } from '../operating/operations.ts'
 import { OperatorCalls } from '../operating/operator-calls.ts'
 import { type CalledNode, OperatorLinks } from '../operating/operator-links.ts'
@@ -192,7 +192,7 @@ export class ClusterNode {
   }
 
   /** Returns the etcd and ZooKeeper endpoints that a member last advertised, even if it is down. */
-  doorsOf(member: NodeId): readonly DoorAddress[] {
+  endpointsOf(member: NodeId): readonly EndpointAddress[] {
     return this.#duties?.doors.of(member) ?? []
   }
 
@@ -246,7 +246,7 @@ export class ClusterNode {
         book: this.#book,
         known: this.#known,
         access: this.#options.access ?? {},
-        ownDoors: this.#options.doors ?? (() => []),
+        ownEndpoints: this.#options.doors ?? (() => []),
         groupsChanged: () => this.#reconcileGroups(),
         sightOf: (member) => this.#watch.sightOf(member),
         knowsModel: (name) => this.#opener.knowsModel(name),
@@ -276,14 +276,14 @@ export class ClusterNode {
     const raft = host.group.status()
     const problem = this.#readiness.problem()
     const { httpAddress, vitals, clusterId, version = '' } = this.#options
-    const doors = this.#options.doors?.() ?? []
+    const endpoints = this.#options.doors?.() ?? []
     return {
       id: this.id,
       clusterId,
       address: this.#address,
       ...this.location,
       httpAddress,
-      ...(doors.length > 0 && { doors }),
+      ...(endpoints.length > 0 && { doors: endpoints }),
       version,
       ...describeStore(host, raft),
       consensus: describeConsensus(this.protocol, raft),
@@ -302,7 +302,7 @@ export class ClusterNode {
         learnerForMs: (member) => this.#duties?.membership.learnerForMs(member),
         sightOf: (member) => this.#watch.sightOf(member),
         placeOf: (member) => this.#duties?.placeOf(member) ?? {},
-        doorsOf: (member) => this.doorsOf(member),
+        endpointsOf: (member) => this.endpointsOf(member),
       }),
       groups: { copies: this.copies.size, leading: this.#leading },
       blocked: [...this.transport.blocked],

@@ -67,8 +67,8 @@ describe('a node refuses to start', () => {
     ],
     ['with an id that no ballot names', {}, { voters: [1, 1e6], protocol: 'paxos' }, /ids up to 999999/],
     ['on a protocol that is none for a cluster', {}, { voters: [1], protocol: 'chain' }, /cannot run/],
-  ] as const)('%s', (_, wishes, beginning, problem) => {
-    expect(() => clusterProtocolOf({ id: 1, ...wishes }, beginning)).toThrow(problem)
+  ] as const)('%s', (_, requested, beginning, problem) => {
+    expect(() => clusterProtocolOf({ id: 1, ...requested }, beginning)).toThrow(problem)
   })
 })
 

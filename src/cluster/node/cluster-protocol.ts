@@ -9,7 +9,7 @@ import {
 } from '../../protocols/consensus.ts'
 import type { Keyring } from '../../protocols/keyring.ts'
 import { createKeyring } from '../../protocols/member-keys.ts'
-import { proposerIdMax } from '../../protocols/paxos/ballot.ts'
+import { maxProposerId } from '../../protocols/paxos/ballot.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupBeginning } from '../storage/group-beginning.ts'
 
@@ -30,7 +30,7 @@ export interface ClusterProtocol {
 }
 
 /** What a node was told at its start. */
-export interface ProtocolWishes {
+export interface ProtocolRequest {
   readonly id: NodeId
   readonly protocol?: ConsensusProtocol | undefined
   readonly keys?: MemberKeys | undefined
@@ -70,13 +70,13 @@ export function namedProtocol<Name extends string>(
 }
 
 /** A protocol that guards against liars is of no use with fewer members than it needs to survive one. */
-export function membersMin(protocol: ConsensusProtocol): number {
+export function minMembers(protocol: ConsensusProtocol): number {
   return protocolCapabilities[protocol].toleratesLiars ? 4 : 1
 }
 
 /** Throws `invalid-argument`. */
 export function checkMemberCount(field: string, protocol: ConsensusProtocol, count: number): void {
-  const least = membersMin(protocol)
+  const least = minMembers(protocol)
   if (count < least)
     throw invalidArgument(
       field,
@@ -104,22 +104,22 @@ export function canMove(protocol: ConsensusProtocol): boolean {
  * The protocol of a node whose group 1 has, or is to get, this beginning. Throws `conflict` if the node was told another one, and `invalid-argument` or
  * `missing-guarantee` if its options do not fit the protocol.
  */
-export function clusterProtocolOf(wishes: ProtocolWishes, beginning: GroupBeginning): ClusterProtocol {
+export function clusterProtocolOf(requested: ProtocolRequest, beginning: GroupBeginning): ClusterProtocol {
   const { protocol: name = 'raft', voters } = beginning
   if (!isConsensusProtocol(name))
     throw refusal('incompatible-peer', `the folder holds a cluster on ${name}, which this release cannot run`)
-  assertSameProtocol(`the folder of node ${wishes.id}`, name, wishes.protocol)
-  if ((wishes.raft?.leaseDriftMax ?? 0) > 0) requireCapability(name, 'leaseReads', 'read under a lease')
-  if (name === 'paxos' && voters.some((id) => id > proposerIdMax))
+  assertSameProtocol(`the folder of node ${requested.id}`, name, requested.protocol)
+  if ((requested.raft?.leaseDriftMax ?? 0) > 0) requireCapability(name, 'leaseReads', 'read under a lease')
+  if (name === 'paxos' && voters.some((id) => id > maxProposerId))
     throw invalidArgument(
       'members',
       voters,
-      `ids up to ${proposerIdMax}: Paxos encodes the member id in its ballot numbers`,
+      `ids up to ${maxProposerId}: Paxos encodes the member id in its ballot numbers`,
     )
   if (voters.length > 0) checkMemberCount('the number of members', name, voters.length)
   else requireCapability(name, 'reconfiguration', 'join the cluster')
-  if (protocolCapabilities[name].toleratesLiars) return withKeys(name, wishes, voters)
-  if (wishes.keys === undefined) return { name }
+  if (protocolCapabilities[name].toleratesLiars) return withKeys(name, requested, voters)
+  if (requested.keys === undefined) return { name }
   throw refusal('invalid-argument', `member keys are given, but the protocol ${name} does not use them`)
 }
 
@@ -136,7 +136,7 @@ export function assertSameProtocol(
 
 function withKeys(
   name: ConsensusProtocol,
-  { id, keys }: ProtocolWishes,
+  { id, keys }: ProtocolRequest,
   voters: readonly NodeId[],
 ): ClusterProtocol {
   if (keys === undefined) {

@@ -11,7 +11,7 @@ import type { GroupCopy } from '../store/group-copy.ts'
 import { StoreHost } from '../store/store-host.ts'
 import type {
   ConsensusStatus,
-  DoorAddress,
+  EndpointAddress,
   GroupStatus,
   MemberSight,
   MemberStatus,
@@ -51,7 +51,7 @@ export interface MembersView {
   learnerForMs(member: NodeId): number | undefined
   sightOf(member: NodeId): MemberSight | undefined
   placeOf(member: NodeId): NodeLocation
-  doorsOf(member: NodeId): readonly DoorAddress[]
+  endpointsOf(member: NodeId): readonly EndpointAddress[]
 }
 
 /** The members as this node sees them. */
@@ -64,14 +64,14 @@ export function describeMembers({
   learnerForMs,
   sightOf,
   placeOf,
-  doorsOf,
+  endpointsOf,
 }: MembersView): MemberStatus[] {
   return members.map(({ id, address }) => {
     const follower = raft.progress.get(id)
     const protocol = id === self ? peerVersion : transport.protocolOf(id)
     const learnedMs = learnerForMs(id)
     const seen = sightOf(id)
-    const doors = doorsOf(id)
+    const endpoints = endpointsOf(id)
     return {
       id,
       address,
@@ -82,7 +82,7 @@ export function describeMembers({
       learnerForMs: learnedMs,
       ...(follower === undefined ? {} : describeProgress(follower, nowMs)),
       seen,
-      ...(doors.length > 0 && { doors }),
+      ...(endpoints.length > 0 && { doors: endpoints }),
     }
   })
 }

@@ -21,7 +21,7 @@ export interface NodeAccessOptions {
 }
 
 const auditLinesDefault = 100
-const auditLinesMax = 1_000
+const maxAuditLines = 1_000
 
 /** A node's access control state, and the admin operations that change it. */
 export class NodeAccess {
@@ -33,7 +33,7 @@ export class NodeAccess {
   readonly ownCalls: Readonly<Record<string, OperatorCall>> = {
     'audit.read': async (argument) => {
       const limit = optionalWhole(fieldsOf(argument, ['limit']), 'limit') ?? auditLinesDefault
-      return plain((await this.audit?.tail(Math.min(limit, auditLinesMax))) ?? [])
+      return plain((await this.audit?.tail(Math.min(limit, maxAuditLines))) ?? [])
     },
   }
   readonly audit: AuditLog | undefined

@@ -66,7 +66,7 @@ export interface NodeStatus extends OwnGroupStatus, NodeLocation {
   /** The members that an injected network partition has cut this node off from. */
   readonly blocked: readonly NodeId[]
   /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
-  readonly doors?: readonly DoorStatus[]
+  readonly doors?: readonly EndpointStatus[]
   /** Storage, load and backup status. */
   readonly operations?: OperationsStatus
   /** The consensus protocol in use. */
@@ -74,19 +74,19 @@ export interface NodeStatus extends OwnGroupStatus, NodeLocation {
 }
 
 /** The third-party APIs that a node can serve. */
-export const doorNames = ['etcd', 'zookeeper'] as const
+export const endpointNames = ['etcd', 'zookeeper'] as const
 
-export type DoorName = (typeof doorNames)[number]
+export type EndpointName = (typeof endpointNames)[number]
 
 /** The address of an etcd or ZooKeeper endpoint. */
-export interface DoorAddress {
-  readonly name: DoorName
+export interface EndpointAddress {
+  readonly name: EndpointName
   /** `host:port` for clients. */
   readonly address: string
   readonly hasTls: boolean
 }
 
-export interface DoorStatus extends DoorAddress {
+export interface EndpointStatus extends EndpointAddress {
   /** The number of open client connections. */
   readonly clients: number
 }
@@ -157,7 +157,7 @@ export interface MemberStatus extends NodeLocation {
    */
   readonly seen?: MemberSight
   /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
-  readonly doors?: readonly DoorAddress[]
+  readonly doors?: readonly EndpointAddress[]
 }
 
 /**

@@ -3,7 +3,7 @@ import type { StoreHost } from '../store/store-host.ts'
 import type { Eligibility } from '../operating/drain.ts'
 
 /** Entries that a ready node may be behind what it knows to be committed. */
-const readyLagMax = 1_000
+const maxReadyLag = 1_000
 const catchUpRetryMs = 100
 
 interface ReadinessOptions {
@@ -39,7 +39,7 @@ export class Readiness {
     const misfit = this.#options.misfit()
     if (leader === 0) return misfit ?? 'no leader is known: a quorum of the members is needed'
     if (!this.#isCaughtUp) return misfit ?? 'catching up with the leader'
-    if (commitIndex - appliedIndex > readyLagMax)
+    if (commitIndex - appliedIndex > maxReadyLag)
       return `${commitIndex - appliedIndex} committed entries are not yet applied`
     if (eligibility.hindrances.has('no-space'))
       return 'the disk is almost full: this node does not lead; make room, or delete and compact'

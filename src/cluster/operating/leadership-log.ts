@@ -12,7 +12,7 @@ export interface LeadershipStatus {
 }
 
 const hourMs = 3_600_000
-const changesMax = 100
+const maxChanges = 100
 
 /** Remembers when the leader changed. */
 export class LeadershipLog {
@@ -37,7 +37,7 @@ export class LeadershipLog {
     this.#lastLeader = leader
     this.#total++
     this.#changedMs.push(nowMs)
-    if (this.#changedMs.length > changesMax) this.#changedMs.shift()
+    if (this.#changedMs.length > maxChanges) this.#changedMs.shift()
   }
 
   status(): LeadershipStatus {

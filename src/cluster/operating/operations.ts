@@ -48,7 +48,7 @@ export interface OperationsOptions {
 }
 
 /** Names of groups that a status lists. */
-const listedMax = 20
+const maxListed = 20
 
 /** What operators can do with a node that runs: back its groups up, and compare their copies. */
 export class Operations {
@@ -166,7 +166,7 @@ function crowdedOf(hosts: readonly HostedGroup[]): CrowdedStore[] {
   const crowded: CrowdedStore[] = []
   for (const { group, name, host } of hosts) {
     const { bytes, quotaBytes, state } = host.space
-    if (group !== 1 && state !== 'ok' && crowded.length < listedMax)
+    if (group !== 1 && state !== 'ok' && crowded.length < maxListed)
       crowded.push({ name, bytes, quotaBytes, state })
   }
   return crowded
@@ -176,7 +176,7 @@ function leaderlessOf(hosts: readonly HostedGroup[]): string[] {
   const names = hosts.flatMap(({ group, name, host }) =>
     group !== 1 && host.group.leader === 0 ? [name] : [],
   )
-  return names.slice(0, listedMax)
+  return names.slice(0, maxListed)
 }
 
 function activityOf(hosts: readonly HostedGroup[]): OperationsStatus['activity'] {

@@ -14,7 +14,7 @@ export interface ReplicaHash extends StateHash {
 }
 
 /** Checkpoints remembered: more are not asked for at a time. */
-const checkpointsMax = 16
+const maxCheckpoints = 16
 /** Between two steps of a computation, so that the loop is free for other work half of the time at least. */
 const pauseMs = 2
 
@@ -64,7 +64,7 @@ export class CheckpointLog {
   #remember(hash: ReplicaHash): void {
     this.#hashes.set(hash.index, hash)
     for (const index of this.#hashes.keys()) {
-      if (this.#hashes.size <= checkpointsMax) return
+      if (this.#hashes.size <= maxCheckpoints) return
       this.#hashes.delete(index)
     }
   }

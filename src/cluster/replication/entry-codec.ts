@@ -18,7 +18,7 @@ export const entryHeaderBytes = 17
 const kindNumbers: Readonly<Record<EntryKind, number>> = { command: 1, empty: 2, configuration: 3 }
 const kinds: readonly (EntryKind | undefined)[] = [undefined, 'command', 'empty', 'configuration']
 const twoTo32 = 2 ** 32
-const highMax = 2 ** 21 - 1
+const maxHigh = 2 ** 21 - 1
 
 export function encodedEntryBytes(entry: Entry): number {
   return entryHeaderBytes + entry.data.byteLength
@@ -60,7 +60,7 @@ export function writeUint53(target: Buffer, offset: number, value: number): void
 /** Throws `corrupt` when the eight bytes hold more than 2^53-1. */
 export function readUint53(source: Buffer, offset: number): number {
   const high = source.readUInt32LE(offset + 4)
-  if (high > highMax) throw malformed('a number is over 2^53-1')
+  if (high > maxHigh) throw malformed('a number is over 2^53-1')
   return high * twoTo32 + source.readUInt32LE(offset)
 }
 

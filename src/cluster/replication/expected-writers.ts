@@ -1,12 +1,12 @@
 /** A batch of this many commands gains little by waiting. */
-const expectedMax = 16
+const maxExpected = 16
 /** Concurrency counts once it has shown in each of three windows of this many rounds. */
 const windowRounds = 4
 /** After a pause, nothing is known about the load. */
 const pauseMs = 100
 /** A wait that times out costs this many that succeed. */
 const missCost = 4
-const creditMax = 16
+const maxCredit = 16
 /** Without credit, this many rounds start at once. */
 const restRounds = 128
 
@@ -24,7 +24,7 @@ export class ExpectedWriters {
   #arrivedMs = -Infinity
 
   get count(): number {
-    return this.#rounds < this.#restUntilRound ? 0 : Math.min(expectedMax, ...this.#peaks)
+    return this.#rounds < this.#restUntilRound ? 0 : Math.min(maxExpected, ...this.#peaks)
   }
 
   /** `inFlight` includes the command that has arrived. */
@@ -41,7 +41,7 @@ export class ExpectedWriters {
   }
 
   waited(hasTimedOut: boolean): void {
-    this.#credit = Math.min(creditMax, this.#credit + (hasTimedOut ? -missCost : 1))
+    this.#credit = Math.min(maxCredit, this.#credit + (hasTimedOut ? -missCost : 1))
     if (this.#credit >= 0) return
     this.#credit = 0
     this.#restUntilRound = this.#rounds + restRounds

@@ -1,5 +1,5 @@
 /** Views may keep so many times their own bytes alive. */
-const wasteMax = 4
+const maxWaste = 4
 
 export function isFitToKeep(views: readonly Uint8Array[]): boolean {
   let bytes = 0
@@ -10,7 +10,7 @@ export function isFitToKeep(views: readonly Uint8Array[]): boolean {
     if (buffer !== last) heldBytes += buffer.byteLength
     last = buffer
   }
-  return heldBytes <= wasteMax * bytes
+  return heldBytes <= maxWaste * bytes
 }
 
 /**

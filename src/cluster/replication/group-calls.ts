@@ -37,10 +37,10 @@ export class GroupCalls {
     const lingerMs = options.lingerMs ?? (options.transport === undefined ? 0 : undefined)
     this.#linger = new Linger(options.world, lingerMs, () => this.#flush())
     this.proposals = new Proposals(
-      options.waitingProposalsMax ?? 50_000,
-      options.unwrittenBytesMax ?? 64 * 1024 * 1024,
+      options.maxWaitingProposals ?? 50_000,
+      options.maxUnwrittenBytes ?? 64 * 1024 * 1024,
     )
-    this.readers = new Readers(options.readersMax ?? 100_000, 2 * electionTimeoutMs)
+    this.readers = new Readers(options.maxReaders ?? 100_000, 2 * electionTimeoutMs)
   }
 
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void {

@@ -97,11 +97,11 @@ export interface GroupShellOptions {
    */
   readonly lingerMs?: number
   /** The maximum number of proposals queued for the log. Default: 50,000. */
-  readonly waitingProposalsMax?: number
+  readonly maxWaitingProposals?: number
   /** The maximum bytes of proposals that are queued or not yet on disk. Default: 64 MiB. */
-  readonly unwrittenBytesMax?: number
+  readonly maxUnwrittenBytes?: number
   /** The maximum number of waiting reads. Default: 100,000. */
-  readonly readersMax?: number
+  readonly maxReaders?: number
   /**
    * Replays the log in slices at startup, awaiting the model's `prefetch`, so that the node stays responsive.
    * Do not use it with a protocol that needs entries applied synchronously.

@@ -129,7 +129,7 @@ describe('bounds', () => {
         await bench.storage.drain()
         expect(bench.model.applied).toEqual(['a', 'b'])
       },
-      { waitingProposalsMax: 2 },
+      { maxWaitingProposals: 2 },
     )
   })
 
@@ -150,7 +150,7 @@ describe('bounds', () => {
         expect(after).toMatchObject([{ ok: true }])
         expect(model.applied.length).toBe(3)
       },
-      { unwrittenBytesMax: 100 },
+      { maxUnwrittenBytes: 100 },
     )
   })
 
@@ -168,7 +168,7 @@ describe('bounds', () => {
         await bench.turn()
         expect(codes.at(-1)).toBe('served')
       },
-      { readersMax: 2 },
+      { maxReaders: 2 },
     )
   })
 })

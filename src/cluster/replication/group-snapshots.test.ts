@@ -44,7 +44,7 @@ async function withSnapshots(
       newest: undefined,
       entriesMax: 3,
       bytesMax: 1_000,
-      ageMsMax: 1_000,
+      maxAgeMs: 1_000,
       keepEntries: 0,
       describe: () => ({ index: applied, term: 1, configuration: { voters: [1] } }),
       saved: ({ index }) => saved.push({ index, atMs: nowMs() }),
@@ -123,7 +123,7 @@ describe('a snapshot', () => {
 
 describe('a snapshot of a large state', () => {
   const large = (mebibytes: number, more = {}) => ({
-    ageMsMax: 50_000,
+    maxAgeMs: 50_000,
     model: {
       apply: () => undefined,
       snapshot: () => Array.from({ length: 100 }, () => Buffer.from('chunk')),

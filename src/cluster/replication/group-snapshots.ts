@@ -17,7 +17,7 @@ export interface GroupSnapshotsOptions {
   /** The user chose these two: they do not grow with the state. */
   readonly isFixed?: boolean
   /** Longest time for which an applied entry is in the log alone. */
-  readonly ageMsMax: number
+  readonly maxAgeMs: number
   readonly keepEntries: number
   /** What a snapshot of the model as it is now stands for; `undefined` when nothing was applied yet, or while the model is being restored. */
   describe(): SnapshotMeta | undefined
@@ -35,17 +35,17 @@ interface Frozen {
 }
 
 /** Frozen states that wait. Past it, the newest takes the place of the one before. */
-const agreedMax = 8
+const maxAgreed = 8
 
 /** Entries that are kept for slow followers stay in memory: fewer are kept where they are large. */
-const keepBytesMax = 16 * 1024 * 1024
+const maxKeepBytes = 16 * 1024 * 1024
 
 /**
  * A snapshot takes time in proportion to the state. So beyond this size the log between two grows with it (Ongaro's thesis, 5.1.2), but only up to
- * `stretchMax` times: the log is in memory too, and a start replays it.
+ * `maxStretch` times: the log is in memory too, and a start replays it.
  */
 const largeStateBytes = 128 * 1024 * 1024
-const stretchMax = 4
+const maxStretch = 4
 /** After each chunk of a large state. All members write theirs at about the same time, and calls must not wait for the processor or the disk meanwhile. */
 const chunkPauseMs = 10
 
@@ -96,7 +96,7 @@ export class GroupSnapshots {
     const isPast = (stretch: number): boolean =>
       entries >= entriesMax * stretch || this.#bytesSince >= bytesMax * stretch
     if (!(isPast(1) && isPast(this.#stretch)) && model.isSnapshotDue?.() !== true) return
-    this.takeSoon(Math.min(keepEntries, Math.floor((entries * keepBytesMax) / Math.max(1, this.#bytesSince))))
+    this.takeSoon(Math.min(keepEntries, Math.floor((entries * maxKeepBytes) / Math.max(1, this.#bytesSince))))
   }
 
   /** The node's log has begun another segment, and cannot drop its oldest for this group. Whether that may go on for now. */
@@ -152,7 +152,7 @@ export class GroupSnapshots {
     if (snapshot === undefined || snapshot.index <= (this.#newest?.index ?? 0)) return
     this.#stopAgeing()
     this.#bytesSince = 0
-    if (this.#agreed.length >= agreedMax) this.#agreed.pop()
+    if (this.#agreed.length >= maxAgreed) this.#agreed.pop()
     this.#agreed.push({ snapshot, chunks: this.#options.model.snapshot() })
     this.#saveAgreed()
   }
@@ -160,7 +160,7 @@ export class GroupSnapshots {
   get #stretch(): number {
     const { isFixed, model } = this.#options
     const bytes = isFixed === true ? 0 : (model.stateBytes?.() ?? 0)
-    return Math.min(stretchMax, Math.max(1, bytes / largeStateBytes))
+    return Math.min(maxStretch, Math.max(1, bytes / largeStateBytes))
   }
 
   /** At full speed while nothing is written, and once the log has grown too much meanwhile. */
@@ -184,9 +184,9 @@ export class GroupSnapshots {
   }
 
   #startAgeing(): void {
-    const { timers, ageMsMax, keepEntries } = this.#options
+    const { timers, maxAgeMs, keepEntries } = this.#options
     if (this.#isClosed) return
-    this.#ageing = timers.after(ageMsMax, () => {
+    this.#ageing = timers.after(maxAgeMs, () => {
       this.#ageing = undefined
       this.takeSoon(keepEntries)
     })

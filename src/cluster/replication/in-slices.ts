@@ -1,7 +1,7 @@
 import type { World } from '../../core/contracts/world.ts'
 
 const sliceMs = 4
-const stepsMax = 8
+const maxSteps = 8
 
 /** Runs long work step by step, a few steps in one turn of the loop, until it has ended or `isWanted` says no. Rejects with what the work throws. */
 export async function runInSlices(
@@ -11,7 +11,7 @@ export async function runInSlices(
 ): Promise<void> {
   while (isWanted()) {
     const startedMs = world.clock.monotonicMs()
-    for (let steps = 0; steps < stepsMax; steps++) {
+    for (let steps = 0; steps < maxSteps; steps++) {
       if (work.next().done === true) return
       if (world.clock.monotonicMs() - startedMs >= sliceMs) break
     }

@@ -1,7 +1,7 @@
 import type { NodeId, RaftStatus } from '../../protocols/raft/types.ts'
 
 /** The log is in memory. Past this, a peer's transfer has to start again. */
-const keptBytesMax = 1024 * 1024 * 1024
+const maxKeptBytes = 1024 * 1024 * 1024
 /** About what an entry takes in memory beside its data. */
 const entryOverheadBytes = 200
 
@@ -37,7 +37,7 @@ export class KeptForPeers {
       const matchIndex = progress?.matchIndex ?? 0
       const needed = index - Math.max(kept.index, matchIndex)
       const hasCaughtUp = matchIndex >= kept.index && needed <= usual
-      const isTooMuch = (needed * kept.bytes) / Math.max(1, kept.entries) > keptBytesMax
+      const isTooMuch = (needed * kept.bytes) / Math.max(1, kept.entries) > maxKeptBytes
       if (progress === undefined || hasCaughtUp || isTooMuch) this.#peers.delete(peer)
       else keep = Math.max(keep, needed)
     }

@@ -5,7 +5,7 @@ import { ExpectedWriters } from './expected-writers.ts'
 
 /** Without a period, a round waits at most this long for the writers that it expects. */
 const gatherMs = 2
-const lingerMsMax = 50
+const maxLingerMs = 50
 /** Of the period. Clients that batch at the same beat need this time to arrive. */
 const lagShare = 0.15
 /** A batch of this size gains nothing by waiting. */
@@ -14,8 +14,8 @@ export const fullBatchBytes = 128 * 1024
 /** Throws `invalid-argument`. */
 export function checkedLingerMs(field: string, ms: number | undefined, given: unknown = ms): number {
   if (ms === undefined) return 0
-  if (typeof ms === 'number' && ms >= 0 && ms <= lingerMsMax) return ms
-  throw invalidArgument(field, given, `from 0 to ${lingerMsMax}ms`)
+  if (typeof ms === 'number' && ms >= 0 && ms <= maxLingerMs) return ms
+  throw invalidArgument(field, given, `from 0 to ${maxLingerMs}ms`)
 }
 
 /**

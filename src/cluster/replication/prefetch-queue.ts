@@ -10,7 +10,7 @@ export interface Batch {
 }
 
 /** Past this, entries are applied without waiting. That slows the member to the pace of its disk, and bounds its memory. */
-const waitingMax = { entries: 4_096, bytes: 4 * 1024 * 1024 }
+const maxWaiting = { entries: 4_096, bytes: 4 * 1024 * 1024 }
 
 /** Holds committed entries back, in order, while the model reads what they need. */
 export class PrefetchQueue {
@@ -48,7 +48,7 @@ export class PrefetchQueue {
     this.#isApplying = true
     try {
       for (let first = this.#waiting[0]; first !== undefined; first = this.#waiting[0]) {
-        if (!first.isReady && this.#entries <= waitingMax.entries && this.#bytes <= waitingMax.bytes) return
+        if (!first.isReady && this.#entries <= maxWaiting.entries && this.#bytes <= maxWaiting.bytes) return
         this.#waiting.shift()
         this.#entries -= first.batch.entries.length
         this.#bytes -= first.bytes

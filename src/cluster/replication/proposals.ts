@@ -23,17 +23,17 @@ export interface Proposal {
 
 /** The commands that were proposed on this node, from the call to the answer: waiting for their turn, given to the machine, in the log. */
 export class Proposals {
-  readonly #waitingMax: number
-  readonly #unwrittenBytesMax: number
+  readonly #maxWaiting: number
+  readonly #maxUnwrittenBytes: number
   #waiting: Proposal[] = []
   #waitingBytes = 0
   readonly #batches = new IndexWindow<readonly Proposal[]>()
   readonly #inLog = new IndexWindow<Proposal>()
 
   /** Bounds of the number that waits, and of the bytes that wait or are not yet on this node's disk. */
-  constructor(waitingMax: number, unwrittenBytesMax: number) {
-    this.#waitingMax = waitingMax
-    this.#unwrittenBytesMax = unwrittenBytesMax
+  constructor(maxWaiting: number, maxUnwrittenBytes: number) {
+    this.#maxWaiting = maxWaiting
+    this.#maxUnwrittenBytes = maxUnwrittenBytes
   }
 
   get hasWaiting(): boolean {
@@ -55,7 +55,7 @@ export class Proposals {
   /** Returns whether it was taken; one that was not has been answered. */
   add(data: Uint8Array, hint: unknown, done: ProposalCallback, diskBytes: number): boolean {
     const unwrittenBytes = this.#waitingBytes + diskBytes
-    if (this.#waiting.length >= this.#waitingMax || unwrittenBytes > this.#unwrittenBytesMax) {
+    if (this.#waiting.length >= this.#maxWaiting || unwrittenBytes > this.#maxUnwrittenBytes) {
       const problem = `too many pending writes: ${this.#waiting.length} commands are queued for the log, and ${unwrittenBytes} bytes for the disk`
       done({ ok: false, error: refusal('overloaded', problem) })
       return false

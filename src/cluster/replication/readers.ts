@@ -13,17 +13,17 @@ interface ReadBatch {
 /** Those who wait to read: for their turn, for a read index, and for the model to have applied as much. */
 export class Readers {
   readonly #max: number
-  readonly #patienceMs: number
+  readonly #timeoutMs: number
   #waiting: ReadCallback[] = []
   #count = 0
   readonly #asked = new IndexWindow<ReadBatch>()
   /** Batches whose index is known but not yet applied, in no particular order. */
   #toApply: ReadBatch[] = []
 
-  /** More than `max` are refused; who waits for longer than `patienceMs` is told so. */
-  constructor(max: number, patienceMs: number) {
+  /** More than `max` are refused; who waits for longer than `timeoutMs` is told so. */
+  constructor(max: number, timeoutMs: number) {
     this.#max = max
-    this.#patienceMs = patienceMs
+    this.#timeoutMs = timeoutMs
   }
 
   get isEmpty(): boolean {
@@ -74,7 +74,7 @@ export class Readers {
    */
   dropOld(nowMs: number): void {
     if (this.isEmpty) return
-    const oldestMs = nowMs - this.#patienceMs
+    const oldestMs = nowMs - this.#timeoutMs
     for (const [id, batch] of [...this.#asked.entries()]) {
       if (batch.startedMs >= oldestMs) break
       this.dropped(id)

@@ -76,7 +76,7 @@ export class SnapshotFlow {
       entriesMax: options.snapshotEntries ?? 100_000,
       bytesMax: options.snapshotBytes ?? 64 * 1024 * 1024,
       isFixed: options.snapshotEntries !== undefined || options.snapshotBytes !== undefined,
-      ageMsMax: options.snapshotAgeMs ?? 24 * 60 * 60_000,
+      maxAgeMs: options.snapshotAgeMs ?? 24 * 60 * 60_000,
       keepEntries: this.keepEntries,
       describe: () => this.#describeState(),
       wanted: this.#shell.machine.vouchesFor && (() => this.#shell.step({ type: 'snapshotWanted' })),

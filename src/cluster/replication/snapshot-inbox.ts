@@ -36,7 +36,7 @@ interface Transfer {
 }
 
 /** Chunks waiting for the disk past which more are dropped: the sender has a smaller window, and sends again. */
-const waitingChunksMax = 32
+const maxWaitingChunks = 32
 
 /** The follower's end of a snapshot transfer (paper section 7): one at a time, a newer one replaces it. */
 export class SnapshotInbox {
@@ -51,7 +51,7 @@ export class SnapshotInbox {
   accept(chunk: Chunk): void {
     if (this.#closed) return
     const transfer = this.#transferOf(chunk)
-    if (transfer === undefined || transfer.waiting >= waitingChunksMax) return
+    if (transfer === undefined || transfer.waiting >= maxWaitingChunks) return
     transfer.waiting++
     transfer.tail = transfer.tail
       .then(() => this.#store(transfer, chunk))

@@ -37,7 +37,7 @@ const windowBytes = 4 * chunkBytes
 /** How far back a transfer goes after a lost chunk. */
 export const rewindBytes = 2 * windowBytes
 const resendMs = 1_000
-const silentRoundsMax = 10
+const maxSilentRounds = 10
 
 /** The leader's end of snapshot transfers (paper section 7): one stream a follower, a window of chunks, sent again from the last gap when nothing moves. */
 export class SnapshotOutbox {
@@ -145,7 +145,7 @@ export class SnapshotOutbox {
     stream.timer = this.#options.world.timers.after(resendMs, () => {
       // A follower that has every byte so far is not silent: it waits for a slow read.
       if (stream.isSending && stream.offset === stream.acknowledged) stream.silentRounds = 0
-      if (++stream.silentRounds > silentRoundsMax) {
+      if (++stream.silentRounds > maxSilentRounds) {
         this.#end(stream, false)
         return
       }

@@ -5,7 +5,7 @@ import { AlthingError, asAlthingError, refusal } from '../../core/contracts/erro
 import type { Connection, Listener, World } from '../../core/contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../replication/group-id.ts'
-import { peerVersionMin } from '../transport/message-codec.ts'
+import { minPeerVersion } from '../transport/message-codec.ts'
 import type { PeerTransport } from '../transport/peer-transport.ts'
 import { ClientSession } from './client-session.ts'
 import { DelayedConnection } from './delayed-connection.ts'
@@ -43,11 +43,11 @@ export interface ClusterServerOptions {
 }
 
 /** Client connections past which more are refused. */
-const clientsMax = 10_000
+const maxClients = 10_000
 /** A caller that has not greeted by then is cut off. */
 const helloTimeoutMs = 5_000
 /** Callers that have not greeted yet, past which more are cut off at once. */
-const greetingsMax = 1_024
+const maxGreetings = 1_024
 
 const answered: ReadonlySet<string> = new Set([
   'not-member',
@@ -123,12 +123,12 @@ export class ClusterServer {
   }
 
   #greet(connection: Connection): void {
-    if (this.#greetings >= greetingsMax) {
+    if (this.#greetings >= maxGreetings) {
       this.#refuse(
         connection,
         new AlthingError(
           'overloaded',
-          `${greetingsMax} connections are already waiting to complete their handshake`,
+          `${maxGreetings} connections are already waiting to complete their handshake`,
         ),
       )
       return
@@ -192,10 +192,10 @@ export class ClusterServer {
           'the caller has not authenticated as a node of this cluster',
         )
       this.#options.admitPeer(hello)
-      transport.accept(hello.from, hello.peerVersion ?? peerVersionMin, connection)
+      transport.accept(hello.from, hello.peerVersion ?? minPeerVersion, connection)
       return
     }
-    if (this.#sessions.size >= clientsMax)
+    if (this.#sessions.size >= maxClients)
       throw new AlthingError(
         'overloaded',
         'this node has reached its limit of client connections; retry later, or use another node',

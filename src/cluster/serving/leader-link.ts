@@ -7,7 +7,7 @@ import { forwardedFlag, type Hello, type Method, speaksForFlag } from '../client
 import { type ReplyHandler, RpcConnection } from '../client/rpc-connection.ts'
 
 /** Requests that wait for a connection to the leader past which more are refused. */
-const waitingMax = 10_000
+const maxWaiting = 10_000
 const connectTimeoutMs = 1_000
 
 export interface LeaderLinkOptions {
@@ -59,7 +59,7 @@ export class LeaderLink {
       connection.request(method, timeoutMs, flags, owned, handler)
       return
     }
-    if (this.#waiting >= waitingMax) {
+    if (this.#waiting >= maxWaiting) {
       handler.done(refusal('overloaded', 'too many requests wait for a connection to the leader'), undefined)
       return
     }

@@ -3,7 +3,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { checkRegion } from '../../core/contracts/location.ts'
 
 /** Beyond this, callers give up waiting for the answer to their greeting. */
-const roundTripMsMax = 800
+const maxRoundTripMs = 800
 
 /** Simulated round-trip times between regions, for testing on one machine. */
 export class LinkDelays {
@@ -18,7 +18,7 @@ export class LinkDelays {
       if (duration === '' || new Set(pair).size < pair.length || this.#roundTripsMs.has(keyOf(pair)))
         throw invalidArgument(field, part, 'a duration, or REGION:REGION=DURATION; each pair once')
       const roundTripMs = durationArgument(field, duration, 0)
-      if (roundTripMs > roundTripMsMax) throw invalidArgument(field, part, `at most ${roundTripMsMax}ms`)
+      if (roundTripMs > maxRoundTripMs) throw invalidArgument(field, part, `at most ${maxRoundTripMs}ms`)
       this.#roundTripsMs.set(keyOf(pair), roundTripMs)
       for (const region of pair) this.#regions.add(region)
     }

@@ -13,10 +13,10 @@ interface Following {
 }
 
 /** Bytes waiting for a client past which its watchers are set aside until it has read them. */
-const watchBytesMax = 1024 * 1024
+const maxWatchBytes = 1024 * 1024
 /** Bytes waiting for a client past which it is cut off: it does not read its replies. */
-const queuedBytesMax = 64 * 1024 * 1024
-const watchersMax = 10_000
+const maxQueuedBytes = 64 * 1024 * 1024
+const maxWatchers = 10_000
 
 export type StartFeed = (isCancelled: () => boolean, started: Callback<Feed>) => void
 type Options = Pick<ClientSessionOptions, 'connection' | 'logger' | 'ended'> & { answered(id: number): void }
@@ -28,8 +28,8 @@ export class ReplyChannel {
   readonly #followed = new Map<number, Following>()
   /** Watches set aside until the client has read what it was sent, in the order in which they will go on. */
   readonly #pausedWatches = new Set<number>()
-  /** {@link queuedBytesMax}, and on top of it what a batch left to be read. */
-  #deafBytes = queuedBytesMax
+  /** {@link maxQueuedBytes}, and on top of it what a batch left to be read. */
+  #deafBytes = maxQueuedBytes
   isClosed = false
 
   constructor(options: Options) {
@@ -51,8 +51,8 @@ export class ReplyChannel {
   }
 
   assertCanFollow(id: number): void {
-    if (this.#followed.size >= watchersMax)
-      throw new AlthingError('overloaded', `the limit of ${watchersMax} watches on one connection is reached`)
+    if (this.#followed.size >= maxWatchers)
+      throw new AlthingError('overloaded', `the limit of ${maxWatchers} watches on one connection is reached`)
     if (this.#followed.has(id)) throw invalidArgument('id', id, 'unique among the watches of the connection')
   }
 
@@ -103,7 +103,7 @@ export class ReplyChannel {
     if (this.isClosed || this.#cutOffWhenDeaf()) return false
     // Whole, whatever its size: a batch that is begun must be ended, and the next one waits until it has been read.
     for (const part of parts) this.#connection.send(encodeReplyAround(id, replyStatus.more, part))
-    this.#deafBytes = Math.max(this.#deafBytes, this.#connection.queuedBytes + queuedBytesMax)
+    this.#deafBytes = Math.max(this.#deafBytes, this.#connection.queuedBytes + maxQueuedBytes)
     if (!this.#isFull) return true
     this.#pausedWatches.add(id)
     return false
@@ -130,12 +130,12 @@ export class ReplyChannel {
   }
 
   get #isFull(): boolean {
-    return this.#connection.queuedBytes >= watchBytesMax
+    return this.#connection.queuedBytes >= maxWatchBytes
   }
 
   /** Only as many as the connection takes: the others have their turn when it has drained again. */
   #resumeWatches(): void {
-    this.#deafBytes = queuedBytesMax
+    this.#deafBytes = maxQueuedBytes
     for (const id of [...this.#pausedWatches]) {
       if (this.#isFull || this.isClosed) return
       this.#pausedWatches.delete(id)

@@ -29,12 +29,12 @@ import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
  * Version 2 says that the configuration has learners or is joint: a node of the first release, which reads the voters alone, must not take it. What else a
  * configuration holds (addresses) such a node passes over, so a file without those two stays of version 1 and can be sent to it.
  */
-const snapshotFormatVersionMax = 2
+const maxSnapshotFormatVersion = 2
 export const snapshotPreludeBytes = 24
 export const blockHeaderBytes = 8
 export const blockBytesDefault = 128 * 1024
-const blockBytesMax = 16 * 1024 * 1024
-const metaBytesMax = 1024 * 1024
+const maxBlockBytes = 16 * 1024 * 1024
+const maxMetaBytes = 1024 * 1024
 const lastFlag = 0x8000_0000
 
 const magic = Buffer.from('ALTHSNAP', 'latin1')
@@ -66,7 +66,7 @@ export function snapshotHeaderBytes(prelude: Buffer): number | string {
   if (prelude.length < snapshotPreludeBytes) return 'the file is shorter than its header'
   if (prelude.compare(magic, 0, 8, 0, 8) !== 0) return 'the file does not start with "ALTHSNAP"'
   const metaBytes = prelude.readUInt32LE(16)
-  return metaBytes > metaBytesMax
+  return metaBytes > maxMetaBytes
     ? `the metadata has an invalid length of ${metaBytes} bytes`
     : snapshotPreludeBytes + metaBytes
 }
@@ -80,10 +80,10 @@ export function decodeSnapshotHeader(bytes: Buffer): SnapshotLayout | string {
   const crc = header.readUInt32LE(20)
   if (headerCrc(header) !== crc) return 'the header has a checksum mismatch'
   const version = header.readUInt32LE(8)
-  refuseNewerFormat('the snapshot file', version, snapshotFormatVersionMax)
-  if (version < 1) return `format version ${version} is not one of 1 to ${snapshotFormatVersionMax}`
+  refuseNewerFormat('the snapshot file', version, maxSnapshotFormatVersion)
+  if (version < 1) return `format version ${version} is not one of 1 to ${maxSnapshotFormatVersion}`
   const blockBytes = header.readUInt32LE(12)
-  if (blockBytes < 1 || blockBytes > blockBytesMax) return `blocks of ${blockBytes} bytes are not allowed`
+  if (blockBytes < 1 || blockBytes > maxBlockBytes) return `blocks of ${blockBytes} bytes are not allowed`
   const meta = decodeMeta(header.subarray(snapshotPreludeBytes))
   if (typeof meta === 'string') return meta
   return { meta, blockBytes, blocksOffset: length, headerCrc: crc }

@@ -8,7 +8,7 @@ import {
 } from './format.ts'
 
 /** A sync of a whole large file at its end would hold up the syncs of the log for seconds. */
-const unsyncedBytesMax = 8 * 1024 * 1024
+const maxUnsyncedBytes = 8 * 1024 * 1024
 
 /** Writes header and blocks of a snapshot from chunks of any size, holding one block at a time. */
 export class SnapshotFileWriter {
@@ -55,7 +55,7 @@ export class SnapshotFileWriter {
     await this.#write([encodeBlockHeader(this.#layout, this.#number, data, isLast), data])
     this.#number++
     this.#filled = 0
-    if (isLast || this.#offset - this.#syncedOffset < unsyncedBytesMax) return
+    if (isLast || this.#offset - this.#syncedOffset < maxUnsyncedBytes) return
     await this.#file.sync()
     this.#syncedOffset = this.#offset
   }

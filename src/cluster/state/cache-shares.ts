@@ -2,7 +2,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
 /** A store of up to this size, counted as for its quota, stays in memory. A larger one keeps about so much of itself there. */
 export const cacheBytesDefault = 96 * 1024 * 1024
-export const cacheBytesMin = 1024
+export const minCacheBytes = 1024
 
 /** How a store on disk divides its cache. */
 export const cacheShares = {
@@ -34,6 +34,6 @@ export const cacheShares = {
 
 /** Throws `invalid-argument`. */
 export function checkCacheBytes(bytes: number): number {
-  wholeNumber('cacheBytes', bytes, cacheBytesMin, Number.MAX_SAFE_INTEGER)
+  wholeNumber('cacheBytes', bytes, minCacheBytes, Number.MAX_SAFE_INTEGER)
   return bytes
 }

@@ -33,8 +33,8 @@ export interface DiskStateEvents {
 /** The part of the work on a layer that its checkpoint is taken to be. */
 const savingShare = 1 / 3
 /** Reading so much takes about a tenth of a second. */
-const copiedAtOnceBytesMax = 6 * 1024 * 1024
-const largeDeleteBytesMax = 1024 * 1024
+const maxCopiedAtOnceBytes = 6 * 1024 * 1024
+const maxLargeDeleteBytes = 1024 * 1024
 
 /**
  * Keeps the keys of a store or a shard on disk while they or their history are too large for its cache.
@@ -94,7 +94,7 @@ export class DiskState {
     this.#folder = folder
     this.#form = form
     this.#pace = new FlushPace(world)
-    form.keys().largeDeleteBytes = Math.min(largeDeleteBytesMax, cacheBytes / 8)
+    form.keys().largeDeleteBytes = Math.min(maxLargeDeleteBytes, cacheBytes / 8)
     this.cacheBytes = cacheBytes
     folder.onClose(() => this.#close())
   }
@@ -279,7 +279,7 @@ export class DiskState {
     return (
       this.isOnDisk &&
       sums.isSettled &&
-      versionBytes < Math.min(cacheShares.small * this.cacheBytes, copiedAtOnceBytesMax) &&
+      versionBytes < Math.min(cacheShares.small * this.cacheBytes, maxCopiedAtOnceBytes) &&
       this.#historyBytes <= this.cacheBytes &&
       this.#form.history?.().needsDisk !== true
     )

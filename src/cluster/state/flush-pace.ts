@@ -1,8 +1,8 @@
 import type { World } from '../../core/contracts/world.ts'
 
-const workMsMin = 3
+const minWorkMs = 3
 const restFactor = 5
-const restMsMax = 100
+const maxRestMs = 100
 /** A store that has not changed for this long has nobody to spare. */
 const idleMs = 200
 
@@ -21,21 +21,21 @@ export class FlushPace {
   }
 
   /** Call it after each step, with the changes that have gathered for the next flush. */
-  rest(changedBytes: number, unhurriedBytesMax: number): Promise<void> | undefined {
+  rest(changedBytes: number, maxUnhurriedBytes: number): Promise<void> | undefined {
     const { clock, timers } = this.#world
     const nowMs = clock.monotonicMs()
     if (changedBytes > 0 && changedBytes !== this.#changedBytes) this.#changedMs = nowMs
     this.#changedBytes = changedBytes
     const workedMs = nowMs - this.#restedMs
-    if (workedMs < workMsMin) return undefined
+    if (workedMs < minWorkMs) return undefined
     this.#restedMs = nowMs
-    if (changedBytes > unhurriedBytesMax || nowMs - this.#changedMs > idleMs) return undefined
+    if (changedBytes > maxUnhurriedBytes || nowMs - this.#changedMs > idleMs) return undefined
     return new Promise((resolve) => {
       const resume = (): void => {
         this.#restedMs = clock.monotonicMs()
         resolve()
       }
-      timers.after(Math.min(restMsMax, restFactor * workedMs), resume, true)
+      timers.after(Math.min(maxRestMs, restFactor * workedMs), resume, true)
     })
   }
 }

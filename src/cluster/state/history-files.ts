@@ -29,7 +29,7 @@ interface HistoryFilesOptions {
   damaged(error: AlthingError): void
 }
 
-const pageBytesMax = 256 * 1024
+const maxPageBytes = 256 * 1024
 /** Pages are removed in groups, whose keys differ in the last digit. */
 const groupPages = 64
 
@@ -78,7 +78,7 @@ export class HistoryFiles {
   async *move(history: History, revision: number): AsyncGenerator<number, void> {
     const pages = [...history.stored.pages]
     const events = history.after(0).events(everyKey, 0, revision)
-    for (const some of inPages(events, Math.min(pageBytesMax, this.#options.cacheBytes / 8))) {
+    for (const some of inPages(events, Math.min(maxPageBytes, this.#options.cacheBytes / 8))) {
       yield await this.#use(async (engine) => {
         const { page, content } = encodePage(this.ids.nextId, some)
         this.ids = { ...this.ids, nextId: page.id + 1 }
@@ -189,13 +189,13 @@ function pageKey(id: number): string {
   return `h${group}${String.fromCharCode(48 + (id % groupPages))}`
 }
 
-function* inPages(events: Iterable<WatchEvent>, bytesMax: number): Generator<WatchEvent[]> {
+function* inPages(events: Iterable<WatchEvent>, maxBytes: number): Generator<WatchEvent[]> {
   let page: WatchEvent[] = []
   let bytes = 0
   for (const event of events) {
     page.push(event)
     bytes += wholeEventBytes(event)
-    if (bytes < bytesMax) continue
+    if (bytes < maxBytes) continue
     yield page
     page = []
     bytes = 0

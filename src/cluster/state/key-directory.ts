@@ -132,18 +132,18 @@ export class KeyDirectory {
 
 /** The sections in memory, shared by the states of all flushes. When it is full, the oldest goes. */
 export class SectionCache {
-  readonly #bytesMax: number
+  readonly #maxBytes: number
   readonly #handles = new Set<SectionHandle>()
   #bytes = 0
 
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes
   }
 
   add(handle: SectionHandle, section: Section): Section {
     this.#bytes += section.record.length
     for (const oldest of this.#handles) {
-      if (this.#bytes <= this.#bytesMax) break
+      if (this.#bytes <= this.#maxBytes) break
       this.remove(oldest)
     }
     this.#handles.add(handle)

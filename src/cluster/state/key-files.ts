@@ -37,7 +37,7 @@ type OnProgress = (share: number) => Promise<void> | undefined
 
 const convertedAtOnceBytes = 24 * 1024 * 1024
 /** A flush waits for so many dead segments to be dropped, which is more than it adds. */
-const droppedMin = 4
+const minDropped = 4
 
 /** A store's keys on disk: two engines, and the flushes that change them. See `key-records.ts` for their content. */
 export class KeyFiles {
@@ -208,7 +208,7 @@ export class KeyFiles {
 
   /** Takes from `dead` what it has dropped. The rest waits for the end of the next flush. */
   async #dropAll(dead: Set<DeadSegment>): Promise<void> {
-    const left = dead.size - droppedMin
+    const left = dead.size - minDropped
     for (const segment of dead) {
       if (this.isClosed || (this.#isFlushWaiting && dead.size <= left)) return
       if (await this.#drop(segment)) dead.delete(segment)

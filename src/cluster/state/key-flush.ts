@@ -11,8 +11,8 @@ import { Cursor, SectionRewrite } from './section-rewrite.ts'
 import type { StoredVersions } from './stored-versions.ts'
 
 /** One write is about a millisecond of work for the loop. */
-const writeStepsMax = 192
-const writeBytesMax = 256 * 1024
+const maxWriteSteps = 192
+const maxWriteBytes = 256 * 1024
 
 /**
  * Works out the records that follow from one layer's changes: first the versions, then the pages and sections, which die sooner and so get a segment of
@@ -53,7 +53,7 @@ export class KeyFlush {
     const { segments } = this.directory
     let steps = 0
     for (const _ of this.#steps()) {
-      if (++steps < writeStepsMax && segments.unwrittenBytes < writeBytesMax) continue
+      if (++steps < maxWriteSteps && segments.unwrittenBytes < maxWriteBytes) continue
       yield segments.takeUnwritten()
       steps = 0
     }

@@ -54,7 +54,7 @@ export class KeyList {
   }
 
   /** Neighbours share long prefixes. The bytes that `key` shares with both bounds are not compared again. */
-  #firstFrom(key: ByteString, differenceMin: 0 | 1): number {
+  #firstFrom(key: ByteString, minDifference: 0 | 1): number {
     const { record } = this
     let low = 0
     for (let high = this.count, lowShared = 0, highShared = 0; low < high; ) {
@@ -65,7 +65,7 @@ export class KeyList {
       let i = Math.min(lowShared, highShared)
       while (i < end && record[start + i] === key.charCodeAt(i)) i++
       const difference = i < end ? (record[start + i] as number) - key.charCodeAt(i) : length - key.length
-      if (difference >= differenceMin) {
+      if (difference >= minDifference) {
         high = middle
         highShared = i
       } else {

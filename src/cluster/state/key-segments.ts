@@ -11,8 +11,8 @@ export const addressBytes = 6
 const fingerprintBits = 11
 export const fingerprintMask = 2 ** fingerprintBits - 1
 
-const slotsMax = 2 ** 16
-const recordsMax = 2 ** 16
+const maxSlots = 2 ** 16
+const maxRecords = 2 ** 16
 /** Two classes for each doubling. So a record is released without being read. */
 const classBytes = Array.from({ length: 32 }, (_, sizeClass) => (sizeClass % 2 ? 45 : 32) << (sizeClass >> 1))
 
@@ -113,12 +113,12 @@ export class Segments {
 
   /** Takes `record` over, and seals it. */
   append(record: Buffer, fingerprint = 0): Address {
-    if (this.#open === undefined || this.#open.records === recordsMax) this.#open = this.#begin()
+    if (this.#open === undefined || this.#open.records === maxRecords) this.#open = this.#begin()
     const segment = this.#open
     const number = segment.records++
     const sizeClass = Math.max(0, Math.min(31, Math.round(2 * Math.log2(record.length / 32))))
     const address =
-      (this.#openSlot * recordsMax + number) * 2 ** 16 + (sizeClass << fingerprintBits) + fingerprint
+      (this.#openSlot * maxRecords + number) * 2 ** 16 + (sizeClass << fingerprintBits) + fingerprint
     segment.bytes += bytesOf(address)
     segment.liveBytes += bytesOf(address)
     this.unwritten.push([recordName(segment.prefix, number), seal(record, seedOf(segment.serial, number))])
@@ -145,12 +145,12 @@ export class Segments {
     let live = 0
     for (const { liveBytes } of this.#bySlot.values()) live += liveBytes
     const all = [...this.#bySlot].map(([slot, { records, bytes, liveBytes }]) => {
-      const counted = records === recordsMax ? bytes : Math.max(bytes, smallestShare * live)
+      const counted = records === maxRecords ? bytes : Math.max(bytes, smallestShare * live)
       return { slot, garbage: counted - liveBytes, liveShare: liveBytes / counted }
     })
     let excess = all.reduce((sum, { garbage }) => sum + garbage, 0) - (spaceFactor - 1) * live
     if (excess <= 0) return undefined
-    const victims = new Uint8Array(slotsMax)
+    const victims = new Uint8Array(maxSlots)
     for (const { slot, garbage } of all.sort((a, b) => a.liveShare - b.liveShare)) {
       if (excess < -collectedShare * live) break
       victims[slot] = 1
@@ -178,7 +178,7 @@ export class Segments {
 
   #begin(): Segment {
     while (this.#bySlot.has(this.#openSlot)) this.#openSlot++
-    assert(this.#openSlot < slotsMax, 'small segments are merged before the slots run out')
+    assert(this.#openSlot < maxSlots, 'small segments are merged before the slots run out')
     const serial = this.#nextSerial++
     const segment = {
       serial,

@@ -14,7 +14,7 @@ export interface ReadAheadOptions {
 }
 
 /** More would leave the cache before they are used. */
-const keysMax = 1_024
+const maxKeys = 1_024
 
 /** Reads the keys of transactions from disk before they are applied, so that the event loop does not wait for them. A leader reads while its log syncs. */
 export class ReadAhead {
@@ -65,7 +65,7 @@ export class ReadAhead {
     const keys: ByteString[] = []
     for (const command of commands)
       if (command.type === 'txn')
-        for (const { key } of command.then) if (keys.length < keysMax) keys.push(key)
+        for (const { key } of command.then) if (keys.length < maxKeys) keys.push(key)
     return keys.length === 0 ? undefined : this.#options.prefetch(keys)
   }
 }

@@ -6,8 +6,8 @@ export class RecentCache<Key, Value> {
   #older = new Map<Key, Value>()
   #bytes = 0
 
-  constructor(bytesMax: number, bytesOf: (value: Value) => number) {
-    this.#halfBytes = bytesMax / 2
+  constructor(maxBytes: number, bytesOf: (value: Value) => number) {
+    this.#halfBytes = maxBytes / 2
     this.#bytesOf = bytesOf
   }
 

@@ -291,7 +291,7 @@ function isFresh({ image, segments }: RecoveredLog): boolean {
 }
 
 /** Before the snapshot, for followers that are a little behind. A segment can hold twenty times as many. */
-const keptEntriesMax = 10_000
+const maxKeptEntries = 10_000
 
 function restoredState(
   { log, initialConfiguration }: GroupImage,
@@ -299,6 +299,6 @@ function restoredState(
   kept: RetiredGroup | undefined,
 ): RestoredCopy {
   const isRaft = (initialConfiguration.protocol ?? 'raft') === 'raft'
-  const entries = log.entriesFrom(isRaft ? (snapshot?.index ?? 0) - keptEntriesMax : 0)
+  const entries = log.entriesFrom(isRaft ? (snapshot?.index ?? 0) - maxKeptEntries : 0)
   return { hardState: log.hardState, entries, initialConfiguration, snapshot, votingFloor: kept?.last }
 }

@@ -4,7 +4,7 @@ import type { GroupId } from '../replication/group-id.ts'
 import type { RetiredGroup } from '../wal/retired-groups.ts'
 
 /** Groups a node can hold, those that it keeps votes of included; each costs a few hundred bytes in every segment of the log. */
-export const groupsMax = 10_000
+export const maxGroups = 10_000
 
 export function noSuchGroup(id: GroupId): AlthingError {
   return refusal('not-found', `this node has no group ${id}`)
@@ -22,8 +22,8 @@ export function checkNewGroup(
     throw refusal('conflict', `group ${id} ${reason}`)
   }
   const known = new Set([...groups.keys(), ...retired.keys()])
-  if (!known.has(id) && known.size >= groupsMax)
-    throw refusal('overloaded', `this node has reached its limit of ${groupsMax} groups`)
+  if (!known.has(id) && known.size >= maxGroups)
+    throw refusal('overloaded', `this node has reached its limit of ${maxGroups} groups`)
 }
 
 /** What a new copy starts from: nothing, or, where an earlier copy was retired, what is kept of that. */

@@ -1,7 +1,7 @@
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 
-const heldMax = 50_000
-const heldBytesMax = 64 * 1024 * 1024
+const maxHeld = 50_000
+const maxHeldBytes = 64 * 1024 * 1024
 
 /** Commands that wait, in order, for a flush that has fallen behind. */
 export class HeldWrites {
@@ -14,7 +14,7 @@ export class HeldWrites {
 
   /** Returns what the command is to be refused with, if too many wait. */
   hold(bytes: number, go: () => void): AlthingError | undefined {
-    if (this.#held.length >= heldMax || this.#bytes >= heldBytesMax)
+    if (this.#held.length >= maxHeld || this.#bytes >= maxHeldBytes)
       return refusal('overloaded', 'writes are arriving faster than the disk can store them; retry later')
     this.#held.push(go)
     this.#bytes += bytes

@@ -86,9 +86,9 @@ export class HistoryPolicy {
   }
 
   noteBulk(revision: number, writes: number): void {
-    const writesMax = this.#bounds.keepRevisions * bulkWritesPerRevision
+    const maxWrites = this.#bounds.keepRevisions * bulkWritesPerRevision
     this.#bulk.writes += writes
-    if (writesMax > 0 && this.#bulk.writes >= writesMax)
+    if (maxWrites > 0 && this.#bulk.writes >= maxWrites)
       this.#bulk = { writes: 0, from: revision, due: this.#bulk.from }
   }
 

@@ -6,7 +6,7 @@ import type { StoreModel } from '../../core/model/store-model.ts'
 import type { StoreChange } from '../../core/model/types.ts'
 
 /** One command expires at most so many leases, or a quarter as many again for each key on them, so that a pile-up does not stop the loop. */
-const expiriesPerCommandMax = 500
+const maxExpiriesPerCommand = 500
 const keysPerExpiry = 4
 /** After a full command: at most 25,000 leases end in a second, and most of the loop is left for others meanwhile. */
 const pauseAfterFullMs = 20
@@ -104,7 +104,7 @@ export class LeaseClock {
     const nowMs = this.#world.clock.monotonicMs()
     let weight = 0
     const leases = this.#lessor.due(nowMs, (lease) => {
-      if (weight >= expiriesPerCommandMax) return false
+      if (weight >= maxExpiriesPerCommand) return false
       weight += 1 + Math.floor(this.#options.model.leaseKeyCount(lease) / keysPerExpiry)
       return true
     })
@@ -118,7 +118,7 @@ export class LeaseClock {
       if (failed) this.#lessor.expiryFailed(leases)
       if (!this.#options.isLeading()) return
       if (failed) this.#wakeIn(retryMs)
-      else if (weight >= expiriesPerCommandMax) this.#wakeIn(pauseAfterFullMs)
+      else if (weight >= maxExpiriesPerCommand) this.#wakeIn(pauseAfterFullMs)
       else this.#expireDue()
     })
   }

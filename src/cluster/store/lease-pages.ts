@@ -17,27 +17,27 @@ export interface LeasePage {
   readonly more: boolean
 }
 
-const leasesMax = 10_000
+const maxLeases = 10_000
 /** Of the keys of a page, so that it fits in a frame and is made in a few milliseconds. */
-const keyBytesMax = 2 * 1024 * 1024
+const maxKeyBytes = 2 * 1024 * 1024
 /** What a lease, or a key, takes beside the bytes of its key. */
 const overheadBytes = 16
 
 /** One page as the model has it now. A lease with more keys than a page holds is shown with the first of them (`moreKeys`). */
 export function pageOfLeases(
   model: StoreModel,
-  { after = 0, limit = leasesMax }: LeasePageRequest,
+  { after = 0, limit = maxLeases }: LeasePageRequest,
 ): LeasePage {
-  const countMax = Math.min(limit < 1 ? leasesMax : limit, leasesMax)
+  const maxCount = Math.min(limit < 1 ? maxLeases : limit, maxLeases)
   const leases: LeaseStatus[] = []
   let bytes = 0
   let more = false
   model.leases(after, (status) => {
-    if (leases.length >= countMax || bytes >= keyBytesMax) {
+    if (leases.length >= maxCount || bytes >= maxKeyBytes) {
       more = true
       return false
     }
-    const shown = withinRoom(status, keyBytesMax - bytes)
+    const shown = withinRoom(status, maxKeyBytes - bytes)
     if (shown === undefined && leases.length > 0) {
       more = true
       return false
@@ -58,7 +58,7 @@ function cut(status: LeaseStatus): LeaseStatus {
   let bytes = overheadBytes
   const end = status.keys.findIndex((key) => {
     bytes += key.length + overheadBytes
-    return bytes > keyBytesMax
+    return bytes > maxKeyBytes
   })
   return { ...status, keys: status.keys.slice(0, end), moreKeys: true }
 }
@@ -78,7 +78,7 @@ export async function allLeases(
   const last = few?.at(-1) ?? Infinity
   const all: LeaseStatus[] = []
   for (let after = (few?.[0] ?? 1) - 1; after < last; ) {
-    const { leases, more } = await page({ after, limit: few && Math.min(leasesMax, last - after) })
+    const { leases, more } = await page({ after, limit: few && Math.min(maxLeases, last - after) })
     for (const status of leases) all.push(status)
     if (!more) break
     after = leases.at(-1)?.lease ?? last

@@ -29,7 +29,7 @@ export class Reserve {
 
   /** `addedBytes`: this transaction and those in flight. */
   admits(txn: TxnMutation, usedBytes: number, addedBytes: number, quotaBytes: number): boolean {
-    const reserveBytes = Math.max(reserveSize.bytesMin, reserveSize.share * quotaBytes)
+    const reserveBytes = Math.max(reserveSize.minBytes, reserveSize.share * quotaBytes)
     if (quotaBytes !== this.#quotaBytes) {
       this.#quotaBytes = quotaBytes
       this.#floorBytes = usedBytes > quotaBytes + reserveBytes ? usedBytes : quotaBytes

@@ -3,7 +3,7 @@ import { bytesFromText } from '../../core/base/bytes.ts'
 import type { Operation } from '../../core/contracts/store.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import type { SessionStamp, StoreCommand } from '../../core/model/types.ts'
-import { quotaBytesMin, StoreAdmission } from './store-admission.ts'
+import { minQuotaBytes, StoreAdmission } from './store-admission.ts'
 
 const noSession: SessionStamp = { session: 0, sequence: 0, acknowledged: 0 }
 
@@ -36,12 +36,12 @@ function codes(admission: StoreAdmission, commands: readonly StoreCommand[]): un
 
 describe('store admission', () => {
   test('past the quota what grows is refused, outcome none, and what makes room is let in', () => {
-    const admission = new StoreAdmission(fullModel(), { quotaBytes: quotaBytesMin })
+    const admission = new StoreAdmission(fullModel(), { quotaBytes: minQuotaBytes })
     const refused = [txn([put('a')]), txn([], [put('a')]), txn([remove, put('b')])]
     expect(codes(admission, refused)).toEqual(Array(3).fill('no-space'))
     expect(admission.refusal(txn([put('a')]), 100)).toMatchObject({
       outcome: 'none',
-      details: { quotaBytes: quotaBytesMin },
+      details: { quotaBytes: minQuotaBytes },
     })
     const letIn: StoreCommand[] = [
       grant,
@@ -60,10 +60,10 @@ describe('store admission', () => {
 
   test('commands under way count as if they were applied', () => {
     const model = new StoreModel()
-    const admission = new StoreAdmission(model, { quotaBytes: quotaBytesMin })
-    admission.started(quotaBytesMin - 50)
+    const admission = new StoreAdmission(model, { quotaBytes: minQuotaBytes })
+    admission.started(minQuotaBytes - 50)
     expect(admission.refusal(txn([put('a')]), 100)?.code).toBe('no-space')
-    admission.ended(quotaBytesMin - 50)
+    admission.ended(minQuotaBytes - 50)
     expect(admission.refusal(txn([put('a')]), 100)).toBeUndefined()
   })
 
@@ -73,7 +73,7 @@ describe('store admission', () => {
     const session = opened.ok && opened.type === 'openSession' ? opened.session : 0
     const first = txn([put('a')], [], { session, sequence: 1, acknowledged: 0 })
     model.apply(first)
-    const admission = new StoreAdmission(model, { quotaBytes: quotaBytesMin })
+    const admission = new StoreAdmission(model, { quotaBytes: minQuotaBytes })
     expect(admission.refusal(first, 100)).toBeUndefined()
     const second = txn([put('a')], [], { session, sequence: 2, acknowledged: 0 })
     expect(admission.refusal(second, 100)?.code).toBe('no-space')
@@ -81,17 +81,17 @@ describe('store admission', () => {
 
   test('a quota set through the log takes the place of the configured one', () => {
     const model = fullModel()
-    const admission = new StoreAdmission(model, { quotaBytes: quotaBytesMin })
+    const admission = new StoreAdmission(model, { quotaBytes: minQuotaBytes })
     model.apply({ type: 'setQuota', bytes: 2 ** 31 })
     expect(admission.refusal(txn([put('a')]), 100)).toBeUndefined()
     expect(admission.space).toMatchObject({ state: 'ok', quotaBytes: 2 ** 31 })
     model.apply({ type: 'setQuota', bytes: 0 })
-    expect(admission.space).toMatchObject({ state: 'full', quotaBytes: quotaBytesMin })
+    expect(admission.space).toMatchObject({ state: 'full', quotaBytes: minQuotaBytes })
   })
 
   test('the store is nearly full from 80 % on', () => {
     const model = new StoreModel()
-    const admission = new StoreAdmission(model, { quotaBytes: quotaBytesMin })
+    const admission = new StoreAdmission(model, { quotaBytes: minQuotaBytes })
     for (let i = 0; i < 12; i++) model.apply(txn([put(`k${i}`, 1024 * 1024)]))
     expect(admission.space.state).toBe('ok')
     model.apply(txn([put('k13', 1024 * 1024)]))

@@ -46,8 +46,8 @@ export const storeBounds: StoreBounds = {
 const diskQuotaBytes = 8 * 1024 ** 3
 
 /** A smaller quota would not hold what one client can have under way. */
-export const quotaBytesMin = 16 * 1024 * 1024
-const quotaBytesMax = 2 ** 50
+export const minQuotaBytes = 16 * 1024 * 1024
+const maxQuotaBytes = 2 ** 50
 
 /** Share of the quota from which on the store is called nearly full. */
 export const softShare = 0.8
@@ -232,8 +232,8 @@ export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
 
 /** Throws `invalid-argument`. */
 export function validateQuota(bytes: number): void {
-  if (Number.isSafeInteger(bytes) && bytes >= quotaBytesMin && bytes <= quotaBytesMax) return
-  throw invalidArgument('quotaBytes', bytes, `an integer from ${quotaBytesMin} to ${quotaBytesMax}`)
+  if (Number.isSafeInteger(bytes) && bytes >= minQuotaBytes && bytes <= maxQuotaBytes) return
+  throw invalidArgument('quotaBytes', bytes, `an integer from ${minQuotaBytes} to ${maxQuotaBytes}`)
 }
 
 function validateBound(field: string, value: number, max: number): void {

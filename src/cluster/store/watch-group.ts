@@ -116,9 +116,9 @@ export class SharedEvents {
 }
 
 /** Revisions that are read from the history in one turn of the loop. */
-const revisionsMax = 1_000
+const maxRevisions = 1_000
 /** Bytes of keys and values after which a batch from the history ends (with its last revision whole). */
-const bytesMax = 1024 * 1024
+const maxBytes = 1024 * 1024
 
 /** What the history has from `from` on, up to a bound. `from` must not be compacted. */
 export function readHistory(
@@ -127,7 +127,7 @@ export function readHistory(
   from: number,
   newest: number,
 ): SharedEvents {
-  let to = Math.min(newest, from + revisionsMax - 1)
+  let to = Math.min(newest, from + maxRevisions - 1)
   const events: WatchEvent[] = []
   let bytes = 0
   for (const change of reader.eventsBetween(range, from, to)) {
@@ -135,7 +135,7 @@ export function readHistory(
       events.push(event)
       bytes += event.type === 'put' ? event.kv.value.byteLength + event.kv.key.length : event.key.length
     }
-    if (bytes < bytesMax) continue
+    if (bytes < maxBytes) continue
     to = change.revision
     break
   }

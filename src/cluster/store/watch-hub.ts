@@ -35,7 +35,7 @@ export interface WatchHubBounds {
 }
 
 /** Throws `invalid-argument`. */
-export function checkWatchersMax({ watchersMax = 100_000 }: Partial<WatchHubBounds>): number {
+export function maxCheckWatchers({ watchersMax = 100_000 }: Partial<WatchHubBounds>): number {
   return wholeNumber('watchersMax', watchersMax, 1)
 }
 
@@ -54,7 +54,7 @@ export interface WatchStats {
 }
 
 /** A group of no more watchers is served in the turn of the loop in which the change is applied. */
-const servedAtOnceMax = 64
+const maxServedAtOnce = 64
 /** Watchers of a larger group that are served in one turn. */
 const servedPerTurn = 500
 const progressTickMs = 500
@@ -68,7 +68,7 @@ const warnEveryMs = 10_000
 export class WatchHub {
   readonly #world: World
   readonly #reader: StoreReader
-  readonly #watchersMax: number
+  readonly #maxWatchers: number
   readonly #isInTouch: () => boolean
   readonly #groups = new WatchGroups()
   /** In the order of their turns. */
@@ -92,7 +92,7 @@ export class WatchHub {
   ) {
     this.#world = world
     this.#reader = reader
-    this.#watchersMax = checkWatchersMax(options)
+    this.#maxWatchers = maxCheckWatchers(options)
     this.#isInTouch = options.isInTouch ?? (() => true)
     this.#published = reader.revision
   }
@@ -117,9 +117,9 @@ export class WatchHub {
    */
   add(request: WatchRequest, sink: WatchSink): Watcher {
     validateWatch(request)
-    if (this.#size >= this.#watchersMax) {
+    if (this.#size >= this.#maxWatchers) {
       throw new AlthingError('overloaded', `there are ${this.#size} watchers, the most allowed`, {
-        details: { limit: this.#watchersMax },
+        details: { limit: this.#maxWatchers },
       })
     }
     const state: WatcherState = {
@@ -155,7 +155,7 @@ export class WatchHub {
       this.#dissolve(group, group.undeliveredFrom(change.revision))
     }
     for (const [group, events] of concerned) {
-      if (group.isIdle && group.watchers.size <= servedAtOnceMax) {
+      if (group.isIdle && group.watchers.size <= maxServedAtOnce) {
         const shared = new SharedEvents(change.revision, change.revision, events)
         for (const watcher of group.watchers) this.#give(watcher, shared)
       } else {

@@ -3,8 +3,8 @@ import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue, Watch, WatchBatch } from '../../core/contracts/store.ts'
 
 /** Events, and bytes of them, held for a consumer past which its source is told to wait. */
-const eventsMax = 10_000
-const bytesMax = 16 * 1024 * 1024
+const maxEvents = 10_000
+const maxBytes = 16 * 1024 * 1024
 /** What an event or a key counts besides its key and value. */
 const overheadBytes = 64
 
@@ -19,8 +19,8 @@ export interface WatchStreamSource {
 export class WatchStream extends BoundedStream<WatchBatch> implements Watch {
   constructor(source: WatchStreamSource, signal?: AbortSignal) {
     super({
-      itemsMax: eventsMax,
-      bytesMax,
+      itemsMax: maxEvents,
+      bytesMax: maxBytes,
       sizeOf,
       signal,
       onDrained: () => source.resume(),

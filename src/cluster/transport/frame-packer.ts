@@ -2,7 +2,7 @@ import { Packr } from 'msgpackr'
 
 const usualBytes = 64 * 1024
 /** The buffer shrinks after this many frames in a row that would have fit into a quarter of the usual one. */
-const smallFramesMax = 256
+const maxSmallFrames = 256
 
 /**
  * Encodes frames as MessagePack. After one large frame, msgpackr would allocate buffers of that size forever. Those fill
@@ -15,7 +15,7 @@ export class FramePacker {
   pack(value: unknown): Buffer {
     const frame = this.#packr.pack(value)
     if (frame.length > usualBytes / 4) this.#smallFrames = 0
-    else if (++this.#smallFrames % smallFramesMax === 0 && frame.buffer.byteLength > usualBytes)
+    else if (++this.#smallFrames % maxSmallFrames === 0 && frame.buffer.byteLength > usualBytes)
       this.#packr.useBuffer(Buffer.allocUnsafeSlow(usualBytes / 2))
     return frame
   }

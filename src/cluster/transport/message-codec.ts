@@ -18,7 +18,7 @@ const frameVersion = 2
 /** The version of the messages and log entries that this node speaks, as its greeting says. */
 export const peerVersion = 7
 /** The version of the previous release. A node that speaks an older one is refused, so every member can apply every entry. */
-export const peerVersionMin = 7
+export const minPeerVersion = 7
 
 const packr = new FramePacker()
 
@@ -109,22 +109,22 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
 export function messageBytes(message: Message): number {
   switch (message.type) {
     case 'appendEntries':
-      return message.entries.reduce((sum, entry) => sum + encodedEntryBytes(entry) + 5, messageHeadBytesMax)
+      return message.entries.reduce((sum, entry) => sum + encodedEntryBytes(entry) + 5, maxMessageHeadBytes)
     case 'installSnapshot':
       return (
-        messageHeadBytesMax +
+        maxMessageHeadBytes +
         message.data.byteLength +
         encodeConfiguration(message.snapshot.configuration).byteLength
       )
     case 'protocol':
-      return messageHeadBytesMax + message.data.byteLength
+      return maxMessageHeadBytes + message.data.byteLength
     default:
-      return messageHeadBytesMax
+      return maxMessageHeadBytes
   }
 }
 
 /** A dozen numbers of nine bytes, and what announces arrays and bytes. */
-const messageHeadBytesMax = 128
+const maxMessageHeadBytes = 128
 
 function itemOf({ group, message }: GroupMessage): unknown[] {
   const type = types.indexOf(message.type)

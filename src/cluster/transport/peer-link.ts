@@ -10,12 +10,12 @@ export interface PeerLinkOptions {
   /** The first frame on the connection: it says who is calling. */
   readonly hello: Uint8Array
   /** Bytes waiting for the peer past which messages to it are dropped: raft sends again what matters (default 32 MiB). */
-  readonly queuedBytesMax?: number
+  readonly maxQueuedBytes?: number
   /**
    * When messages have been sent to the peer for so long and none has come from it, the connection to it is made anew: one to a machine that lost power hangs
    * for minutes after that machine is back (default 3000).
    */
-  readonly silenceMsMax?: number
+  readonly maxSilenceMs?: number
 }
 
 export interface PeerLinkState {
@@ -32,7 +32,7 @@ export interface PeerLinkState {
 /** Between attempts to connect: doubling, with jitter. */
 const reconnect = { minMs: 20, maxMs: 1_000 }
 /** A connection is replaced at the peer's call only from this age on, or two nodes would answer each other's calls for ever. */
-const replaceAgeMsMin = 3_000
+const minReplaceAgeMs = 3_000
 /** Calls that are further apart have different causes. */
 const callsApartMs = 30_000
 /** Bytes of messages, about, past which a frame is sent without waiting for more. */
@@ -56,7 +56,7 @@ export class PeerLink {
   #toldReason: unknown
   #connectedMs = 0
   #calledMs: number | undefined
-  #replaceAgeMs = replaceAgeMsMin
+  #replaceAgeMs = minReplaceAgeMs
   /** When the first message left since the last one came from the peer. */
   #unansweredSinceMs: number | undefined
   #waiting: GroupMessage[] = []
@@ -100,7 +100,7 @@ export class PeerLink {
   called(): void {
     const [beforeMs, nowMs] = [this.#calledMs, this.#world.clock.monotonicMs()]
     this.#calledMs = nowMs
-    if (nowMs - (beforeMs ?? nowMs) > callsApartMs) this.#replaceAgeMs = replaceAgeMsMin
+    if (nowMs - (beforeMs ?? nowMs) > callsApartMs) this.#replaceAgeMs = minReplaceAgeMs
     if (this.#connection !== undefined) {
       if (beforeMs !== undefined && nowMs - this.#connectedMs >= this.#replaceAgeMs) this.#replace()
       return
@@ -134,8 +134,8 @@ export class PeerLink {
   }
 
   #canTake(connection: Connection): boolean {
-    const { queuedBytesMax = 32 * 1024 * 1024 } = this.#options
-    if (connection.queuedBytes + this.#waitingBytes > queuedBytesMax) return false
+    const { maxQueuedBytes = 32 * 1024 * 1024 } = this.#options
+    if (connection.queuedBytes + this.#waitingBytes > maxQueuedBytes) return false
     if (!this.#isSilent()) return true
     this.#lost(connection, new Error('the peer has stopped responding'))
     connection.close()
@@ -145,7 +145,7 @@ export class PeerLink {
   #isSilent(): boolean {
     const nowMs = this.#world.clock.monotonicMs()
     this.#unansweredSinceMs ??= nowMs
-    return nowMs - this.#unansweredSinceMs > (this.#options.silenceMsMax ?? 3_000)
+    return nowMs - this.#unansweredSinceMs > (this.#options.maxSilenceMs ?? 3_000)
   }
 
   #armFlush(canWait: boolean): void {

@@ -43,7 +43,7 @@ export function newGroupState(
 export function groupStateOf(group: GroupId, { log, initialConfiguration }: GroupImage): GroupState {
   return {
     ...newGroupState(group, initialConfiguration, log.hardState),
-    nextIndex: log.nextIndexMax,
+    nextIndex: log.maxNextIndex,
     compactedIndex: log.firstIndex - 1,
   }
 }

@@ -5,7 +5,7 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 import { bytesFromText } from '../../core/base/bytes.ts'
 import { replaceFile } from '../../core/contracts/replace-file.ts'
 import { corruptFile } from './failure-latch.ts'
-import { clusterIdBytesMax } from './segment-header.ts'
+import { maxClusterIdBytes } from './segment-header.ts'
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts'
 
 /** The cluster and node that own a data folder. It never changes. */
@@ -25,8 +25,8 @@ const formatVersion = 1
 
 export function checkIdentity(identity: StorageIdentity): void {
   const bytes = bytesFromText(identity.clusterId).byteLength
-  if (bytes < 1 || bytes > clusterIdBytesMax) {
-    throw invalidArgument('clusterId', identity.clusterId, `a string of 1 to ${clusterIdBytesMax} bytes`)
+  if (bytes < 1 || bytes > maxClusterIdBytes) {
+    throw invalidArgument('clusterId', identity.clusterId, `a string of 1 to ${maxClusterIdBytes} bytes`)
   }
   wholeNumber('nodeId', identity.nodeId, 1)
 }

@@ -10,14 +10,14 @@ export interface Job {
   readonly done?: Deferred<void>
 }
 
-/** None for no items. A piece has one item at least, and takes no more than `bytesMax` with more. */
-export function splitIntoJobs(group: GroupId, items: readonly Item[], bytesMax: number): Job[] {
+/** None for no items. A piece has one item at least, and takes no more than `maxBytes` with more. */
+export function splitIntoJobs(group: GroupId, items: readonly Item[], maxBytes: number): Job[] {
   const jobs: Job[] = []
   let gathered: Item[] = []
   let bytes = 0
   for (const item of items) {
     const length = itemBytes(item)
-    if (gathered.length > 0 && bytes + length > bytesMax) {
+    if (gathered.length > 0 && bytes + length > maxBytes) {
       jobs.push({ group, items: gathered, bytes })
       gathered = []
       bytes = 0

@@ -9,7 +9,7 @@ export class LogImage {
   #entries: Entry[] = []
   #nextIndex: number
   #resetIndex = 0
-  #nextIndexMax: number
+  #maxNextIndex: number
   readonly #hasIndependentSlots: boolean
 
   /** `nextIndex`, `hardState`: from the first record of the oldest segment. `protocol`: the group's; default raft. */
@@ -17,7 +17,7 @@ export class LogImage {
     this.#hasIndependentSlots =
       isConsensusProtocol(protocol) && protocolCapabilities[protocol].independentSlots
     this.#nextIndex = nextIndex
-    this.#nextIndexMax = nextIndex
+    this.#maxNextIndex = nextIndex
     this.#hardState = hardState
   }
 
@@ -42,8 +42,8 @@ export class LogImage {
   }
 
   /** As the log reckons it while it is written, without knowing what a reset has dropped: see `GroupState.nextIndex`. */
-  get nextIndexMax(): number {
-    return this.#nextIndexMax
+  get maxNextIndex(): number {
+    return this.#maxNextIndex
   }
 
   /** The lowest index that is in the log, or would be. */
@@ -61,7 +61,7 @@ export class LogImage {
         return this.#append(item.entry)
       case 'reset':
         this.#resetIndex = item.index
-        this.#nextIndexMax = Math.max(this.#nextIndexMax, item.index + 1)
+        this.#maxNextIndex = Math.max(this.#maxNextIndex, item.index + 1)
         this.#startAfter(item.index, item.term)
         return undefined
     }
@@ -83,7 +83,7 @@ export class LogImage {
 
   #append(entry: Entry): string | undefined {
     // Of a log whose beginning has gone with its segment nobody knows what a reset kept. Whoever needs what is missing finds so in `join`.
-    const mayBegin = this.#entries.length === 0 && entry.index <= this.#nextIndexMax
+    const mayBegin = this.#entries.length === 0 && entry.index <= this.#maxNextIndex
     if (entry.index > this.#nextIndex && !mayBegin) {
       return `entry ${entry.index} follows, but ${this.#nextIndex} should be the next`
     }
@@ -91,7 +91,7 @@ export class LogImage {
     this.#entries.length = Math.max(0, Math.min(this.#entries.length, entry.index - firstIndex))
     this.#entries.push(entry)
     this.#nextIndex = entry.index + 1
-    this.#nextIndexMax = this.#nextIndex
+    this.#maxNextIndex = this.#nextIndex
     return undefined
   }
 

@@ -7,7 +7,7 @@ import type { SpaceWatch } from './space-watch.ts'
 /** Zeros are laid in pieces of this size, so far ahead of the records at least: a sync that need not allocate blocks takes half the time. */
 export const fillStepBytes = 1024 * 1024
 /** In a log that grows, so far ahead: room to go on for a while when the disk is found full. */
-const fillAheadBytesMax = 4 * 1024 * 1024
+const maxFillAheadBytes = 4 * 1024 * 1024
 /** After the disk was full it is asked again when so much more has been written. */
 const retryBytes = 64 * 1024
 
@@ -102,7 +102,7 @@ export class OpenSegment {
   #fillAhead(): void {
     if (this.#fill !== undefined || this.#offset < this.#retryAt) return
     const { sizeBytes, space, latch } = this.#options
-    const ahead = Math.min(fillAheadBytesMax, Math.max(fillStepBytes, this.#offset))
+    const ahead = Math.min(maxFillAheadBytes, Math.max(fillStepBytes, this.#offset))
     if (this.#filledTo - this.#offset > ahead - fillStepBytes / 2) return
     const to = Math.min(this.#filledTo + fillStepBytes, sizeBytes)
     if (to <= this.#filledTo) return

@@ -5,9 +5,9 @@ import { segmentPath } from './segment-files.ts'
 import type { WalDependencies } from './write-ahead-log.ts'
 
 /** With more segments than this, a group that needs the oldest one is told that it holds them back. */
-const pinnedSegmentsMax = 4
+const maxPinnedSegments = 4
 /** Groups that may be told at once: each answers with a snapshot. */
-const toldMax = 16
+const maxTold = 16
 
 /** Which segments there are, who needs the oldest, and its removal when nobody does. */
 export class Retention {
@@ -40,7 +40,7 @@ export class Retention {
 
   /** A segment has been started. Where too many are kept, whoever needs the oldest is asked to do without it. */
   async check(): Promise<void> {
-    if (this.segments.length <= pinnedSegmentsMax) return
+    if (this.segments.length <= maxPinnedSegments) return
     await this.#doWithoutSnapshotted()
     this.#tell()
   }
@@ -59,7 +59,7 @@ export class Retention {
       // One by one, so that a crash never leaves a gap between segments.
       await disk.syncDirectory(directory)
     }
-    if (this.segments.length > pinnedSegmentsMax) this.#tell()
+    if (this.segments.length > maxPinnedSegments) this.#tell()
   }
 
   /** Entries that are kept only for followers that are a little behind: those get the snapshot instead. */
@@ -80,7 +80,7 @@ export class Retention {
     const now = this.last.sequence
     const holders = this.#holders(this.segments[0] as SegmentSummary)
     const waiting = holders.filter((state) => state.toldAtSequence < now)
-    const room = toldMax - (holders.length - waiting.length)
+    const room = maxTold - (holders.length - waiting.length)
     waiting.sort((a, b) => a.toldAtSequence - b.toldAtSequence)
     for (const state of waiting.slice(0, Math.max(room, 0))) {
       state.toldAtSequence = now

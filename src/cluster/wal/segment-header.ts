@@ -41,7 +41,7 @@ const walFormatVersion = 2
 export const recordsOffset = 3 * sectorBytes
 export const sealOffset = sectorBytes
 export const markOffset = 2 * sectorBytes
-export const clusterIdBytesMax = 255
+export const maxClusterIdBytes = 255
 
 const magic = Buffer.from('ALTHWAL\0', 'latin1')
 const sealMagic = Buffer.from('SEAL', 'latin1')

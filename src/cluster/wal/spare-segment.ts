@@ -5,7 +5,7 @@ import type { SpaceWatch } from './space-watch.ts'
 import type { WalDependencies } from './write-ahead-log.ts'
 
 /** Zeros that are laid into the spare file: so much of the next segment has its place on the disk. */
-const laidBytesMax = 1024 * 1024
+const maxLaidBytes = 1024 * 1024
 
 export interface Spare {
   readonly file: DiskFile
@@ -60,7 +60,7 @@ export class SpareSegment {
 
   async #prepare(): Promise<Spare> {
     const { disk, directory } = this.#dependencies
-    const filledTo = Math.min(this.#sizeBytes, laidBytesMax)
+    const filledTo = Math.min(this.#sizeBytes, maxLaidBytes)
     try {
       const file = await createZeros(disk, sparePath(directory), this.#sizeBytes)
       try {

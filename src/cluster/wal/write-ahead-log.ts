@@ -258,14 +258,14 @@ export class WriteAheadLog {
 
   #putJob(record: Buffer, offset: number, { group, items }: Job): number {
     const state = this.#stateFor(group, items[0])
-    let indexMax = 0
+    let maxIndex = 0
     let at = offset
     for (const item of items) {
       if (state !== undefined) noteItem(state, item)
-      if (item.type === 'entry' && item.entry.index > indexMax) indexMax = item.entry.index
+      if (item.type === 'entry' && item.entry.index > maxIndex) maxIndex = item.entry.index
       at = writeItem(record, at, item)
     }
-    if (indexMax > 0) noteEntry(this.#retention.last, group, indexMax)
+    if (maxIndex > 0) noteEntry(this.#retention.last, group, maxIndex)
     return at
   }
 

@@ -15,9 +15,9 @@ export type BackoffStrategy = (
   job?: Job,
 ) => number | Promise<number>
 
-const textCharsMax = 8_000
-const tracesCharsMax = 64_000
-const delayMsMax = 100 * 365 * 86_400_000
+const maxTextChars = 8_000
+const maxTracesChars = 64_000
+const maxDelayMs = 100 * 365 * 86_400_000
 
 /** What a failed attempt stores, and whether another follows. */
 export async function failureOf(
@@ -27,11 +27,11 @@ export async function failureOf(
   strategy?: BackoffStrategy,
 ): Promise<Failure> {
   const isRejected = error instanceof UnrecoverableError || error.name === 'UnrecoverableError'
-  let message = String(error.message as string | undefined).slice(0, textCharsMax)
+  let message = String(error.message as string | undefined).slice(0, maxTextChars)
   let delayMs = -1
   try {
     if (!isRejected && job.attemptsMade + 1 < (job.opts.attempts ?? 0))
-      delayMs = Math.min((await backoffMs(world, job, error, strategy)) || 0, delayMsMax)
+      delayMs = Math.min((await backoffMs(world, job, error, strategy)) || 0, maxDelayMs)
   } catch (wrong) {
     logUserError(world, 'error', 'the custom backoff strategy threw; the job fails without a retry', wrong, {
       queue: job.queueName,
@@ -39,10 +39,10 @@ export async function failureOf(
     })
     message += `; ${errorText(wrong)}`
   }
-  const stack = world.isSimulated === true ? undefined : error.stack?.slice(0, textCharsMax)
+  const stack = world.isSimulated === true ? undefined : error.stack?.slice(0, maxTextChars)
   const stacktrace = job.stacktrace.concat(stack ?? [])
   const most = Math.max(0, job.opts.stackTraceLimit ?? Infinity)
-  while (stacktrace.length > most || stacktrace.join('').length > tracesCharsMax) stacktrace.shift()
+  while (stacktrace.length > most || stacktrace.join('').length > maxTracesChars) stacktrace.shift()
   return { failure: { reason: isRejected ? 'rejected' : 'failed', message, stack }, stacktrace, delayMs }
 }
 

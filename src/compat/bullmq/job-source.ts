@@ -35,7 +35,7 @@ export interface JobSink {
 const sweepMs = 30_000
 const markMs = 3_600_000
 /** A shorter lease would be lost to ordinary delays. */
-const leaseMsMin = 1_000
+const minLeaseMs = 1_000
 
 /** A worker's claim loop with BullMQ's rules: schedulers, locks and stalled jobs. It starts with no slots. */
 export class JobSource {
@@ -64,7 +64,7 @@ export class JobSource {
       isTtlGiven: true,
       link,
       keeper: works.keeper,
-      ttlMs: Math.min(Math.max(Math.ceil(lockDuration), leaseMsMin, leaseTtlMsMin), leaseTtlMsMax),
+      ttlMs: Math.min(Math.max(Math.ceil(lockDuration), minLeaseMs, leaseTtlMsMin), leaseTtlMsMax),
       program: name === undefined ? works.program : works.program + workerNameMark + name,
       concurrency: 0,
       prefetch: 0,

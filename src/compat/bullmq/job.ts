@@ -466,10 +466,10 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
 
   /** The end is stored, so a failure here is not the job's. */
   async #ended(data: QueueData, state: 'completed' | 'failed', kept: KeepJobs, atMs: number): Promise<void> {
-    const pointsMax = this.#home.opts.metrics?.maxDataPoints
+    const maxPoints = this.#home.opts.metrics?.maxDataPoints
     this.finishedOn = atMs
     try {
-      if (pointsMax) await countEnd(data, state, atMs, pointsMax)
+      if (maxPoints) await countEnd(data, state, atMs, maxPoints)
       if (needsTrim(kept)) await data.trims[state].keep(kept)
     } catch (error) {
       this.#home.emit('error', error)

@@ -18,7 +18,7 @@ export interface QueueEventsOptions extends QueueBaseOptions {
 }
 
 const retryMs = 500
-const recentMax = { ends: 1_000, chars: 16 * 1024 }
+const maxRecent = { ends: 1_000, chars: 16 * 1024 }
 
 /** Emits the events of a queue from all processes. */
 export class QueueEvents extends QueueBase<QueueEventsOptions> {
@@ -90,7 +90,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
       for (const [name, given] of told) {
         const fields: { jobId?: string } & JobEnd = id === '' ? { ...given } : { jobId, ...given }
         const isEnd = name === 'completed' || name === 'failed'
-        if (isEnd && event.to === 'removed' && text.length <= recentMax.chars) this.#remember(jobId, fields)
+        if (isEnd && event.to === 'removed' && text.length <= maxRecent.chars) this.#remember(jobId, fields)
         hasEnd ||= isEnd
         this.emit(name, fields, position)
         if (fields.jobId !== undefined) this.emit(`${name}:${fields.jobId}`, fields, position)
@@ -104,7 +104,7 @@ export class QueueEvents extends QueueBase<QueueEventsOptions> {
 
   #remember(jobId: string, end: JobEnd): void {
     const [oldest = jobId] = this.#recentEnds.set(jobId, end).keys()
-    if (this.#recentEnds.size > recentMax.ends) this.#recentEnds.delete(oldest)
+    if (this.#recentEnds.size > maxRecent.ends) this.#recentEnds.delete(oldest)
   }
 }
 

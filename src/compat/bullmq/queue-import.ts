@@ -30,9 +30,9 @@ export interface QueueImportReport {
 }
 
 /** At a time: more would be kept from all workers for longer where the import is interrupted. */
-const batchMax = 100
+const maxBatch = 100
 
-const headerBytesMax = 64 * 1024
+const maxHeaderBytes = 64 * 1024
 
 /** An import that was killed has its lock until the lease ends. */
 const waitTimeout = '1m'
@@ -92,7 +92,7 @@ async function move(
   for (const source of sources) {
     for (let skip = 0; ; ) {
       const { seen, tied, unfit } = await redis.take({
-        ...{ source, skip, most: batchMax, bytesMax: target.bytesMax },
+        ...{ source, skip, most: maxBatch, bytesMax: target.bytesMax },
         isDryRun: dryRun,
       })
       if (seen === 0) break
@@ -122,7 +122,7 @@ class ImportTarget {
 
   /** Of the data of a job: beside it stand its options. */
   get bytesMax(): number {
-    return limitsOf(this.#data.link.store.capabilities).valueBytesMax - headerBytesMax
+    return limitsOf(this.#data.link.store.capabilities).valueBytesMax - maxHeaderBytes
   }
 
   /** Adds those that are not here yet. */
@@ -154,9 +154,9 @@ class ImportTarget {
   /** Removes the marks of jobs that BullMQ has no more; `there` are those that it still has. */
   async forget(there: readonly string[] = []): Promise<void> {
     const old = [...(await this.#marked())].filter((id) => !there.includes(id))
-    for (let at = 0; at < old.length; at += batchMax)
+    for (let at = 0; at < old.length; at += maxBatch)
       await this.#data.link.store.txn({
-        then: old.slice(at, at + batchMax).map((id) => ({ op: 'delete', key: this.#markOf(id) })),
+        then: old.slice(at, at + maxBatch).map((id) => ({ op: 'delete', key: this.#markOf(id) })),
       })
   }
 

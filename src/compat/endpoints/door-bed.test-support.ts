@@ -11,14 +11,14 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { NodeTimers } from '../../world/timers.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../server/node-server.ts'
-import type { DoorName } from './front-doors.ts'
+import type { EndpointName } from './front-doors.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
 
-export interface DoorBedOptions {
+export interface EndpointFixtureOptions {
   /** Default 1. */
   readonly nodes?: number
   /** Default: both. */
-  readonly doors?: readonly DoorName[]
+  readonly doors?: readonly EndpointName[]
   /** Switches access control on. The user `root` has the password {@link rootPassword}. */
   readonly hasAccessControl?: boolean
   /** For all nodes and `store`. Default: the machine's. */
@@ -31,7 +31,7 @@ export const rootPassword = 'open sesame'
 const clusterId = 'test'
 
 /** Nodes in this process with their doors on free ports of this machine. Nodes count from 0 here, and keep their ports when they restart. */
-export class DoorBed implements AsyncDisposable {
+export class EndpointFixture implements AsyncDisposable {
   /** A client of our own protocol, with all rights. */
   store!: Store
   /** With access control. */
@@ -41,10 +41,14 @@ export class DoorBed implements AsyncDisposable {
   readonly #clock: Clock | undefined
   readonly #running = new Map<number, NodeServer>()
 
-  static async open(options: DoorBedOptions = {}): Promise<DoorBed> {
+  static async open(options: EndpointFixtureOptions = {}): Promise<EndpointFixture> {
     const { nodes = 1 } = options
     const folder = await mkdtemp(join(tmpdir(), 'althing-doors-'))
-    const bed = new DoorBed(folder, nodesOf(options, folder, await reservePorts(3 * nodes)), options.clock)
+    const bed = new EndpointFixture(
+      folder,
+      nodesOf(options, folder, await reservePorts(3 * nodes)),
+      options.clock,
+    )
     try {
       await Promise.all(bed.#options.map((_, index) => bed.start(index)))
       if (options.hasAccessControl === true) await bed.enableAccessControl()
@@ -63,14 +67,14 @@ export class DoorBed implements AsyncDisposable {
   }
 
   /** `host:port` of a door, also while its node is stopped. */
-  address(door: DoorName, index = 0): string {
-    const address = this.#options[index]?.doors?.[door]
-    if (address === undefined) throw new Error(`node ${index} has no door ${door}`)
+  address(endpoint: EndpointName, index = 0): string {
+    const address = this.#options[index]?.doors?.[endpoint]
+    if (address === undefined) throw new Error(`node ${index} has no door ${endpoint}`)
     return address
   }
 
-  addresses(door: DoorName): string[] {
-    return this.#options.map((_, index) => this.address(door, index))
+  addresses(endpoint: EndpointName): string[] {
+    return this.#options.map((_, index) => this.address(endpoint, index))
   }
 
   server(index = 0): NodeServer {
@@ -95,7 +99,7 @@ export class DoorBed implements AsyncDisposable {
     // Telling the cluster of its doors takes a revision, which must not fall into a test.
     const isSettled = (): boolean => {
       const { isReady, doors = [] } = server.node.status()
-      return isReady && doors.length === server.node.doorsOf(options.id).length
+      return isReady && doors.length === server.node.endpointsOf(options.id).length
     }
     while (this.#running.get(index) === server && !isSettled()) await sleep(5)
   }
@@ -154,7 +158,11 @@ export class DoorBed implements AsyncDisposable {
   }
 }
 
-function nodesOf(options: DoorBedOptions, folder: string, ports: readonly number[]): NodeServerOptions[] {
+function nodesOf(
+  options: EndpointFixtureOptions,
+  folder: string,
+  ports: readonly number[],
+): NodeServerOptions[] {
   const { nodes = 1, doors = ['etcd', 'zookeeper'], server } = options
   const address = (index: number, offset: number): string => `127.0.0.1:${ports[3 * index + offset]}`
   const members = Array.from({ length: nodes }, (_, index) => ({ id: index + 1, address: address(index, 0) }))
@@ -163,7 +171,9 @@ function nodesOf(options: DoorBedOptions, folder: string, ports: readonly number
     members,
     clusterId,
     dataFolder: join(folder, `node-${id}`),
-    doors: Object.fromEntries(doors.map((door) => [door, address(index, door === 'etcd' ? 1 : 2)])),
+    doors: Object.fromEntries(
+      doors.map((endpoint) => [endpoint, address(index, endpoint === 'etcd' ? 1 : 2)]),
+    ),
     raft:
       nodes === 1 ? { electionTimeoutMs: 50, heartbeatMs: 10 } : { electionTimeoutMs: 500, heartbeatMs: 50 },
     ...server,

@@ -3,21 +3,21 @@ import { createServer as createTlsServer, type Server as TlsServer, type TLSSock
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import { formatAddress, parseAddress } from '../../core/contracts/address.ts'
 import type { ConnectionIdentity, Logger } from '../../core/contracts/world.ts'
-import { handshakesMax } from '../../world/network.ts'
+import { maxHandshakes } from '../../world/network.ts'
 import { listenOn, ownPort } from '../../world/listen-options.ts'
 import { dialReason } from '../../world/system-errors.ts'
-import { handshakeMsMax, shownIdentity } from '../../world/transport-security.ts'
+import { maxHandshakeMs, shownIdentity } from '../../world/transport-security.ts'
 import { type CertificateFiles, ServerCertificate } from '../../server/server-certificate.ts'
 
-export interface DoorTls extends CertificateFiles {
+export interface EndpointTls extends CertificateFiles {
   /** With `caFile`: whether a client must show a certificate (default `'required'`). */
   readonly clientCertificates?: 'required' | 'optional'
 }
 
-export interface DoorListenerOptions {
+export interface EndpointListenerOptions {
   readonly address: string
   readonly logger: Logger
-  readonly tls?: DoorTls
+  readonly tls?: EndpointTls
   /** The protocols that TLS announces, such as `h2`. */
   readonly alpn?: string | readonly string[]
   /** Default 10,000, handshakes included. */
@@ -36,8 +36,8 @@ const keepAliveMs = 30_000
 const handshakeHint = "does the client use TLS, and trust this node's certificate?"
 
 /** The socket of a front door: it secures and bounds connections, and closes those that may not be there. */
-export class DoorListener {
-  readonly #options: DoorListenerOptions
+export class EndpointListener {
+  readonly #options: EndpointListenerOptions
   readonly #server: Server
   /** Makes the handshakes; it listens on nothing itself. */
   readonly #tls: TlsServer | undefined
@@ -49,15 +49,15 @@ export class DoorListener {
   #address = ''
 
   /** Rejects with `unavailable` when the address is taken, and with `invalid-argument` when the certificate cannot be used. */
-  static async start(options: DoorListenerOptions): Promise<DoorListener> {
+  static async start(options: EndpointListenerOptions): Promise<EndpointListener> {
     const { host, port } = parseAddress(options.address, 'listen')
-    const listener = new DoorListener(options)
+    const listener = new EndpointListener(options)
     const bound = await listenOn(listener.#server, ownPort(host, port))
     listener.#address = formatAddress(host, bound.port)
     return listener
   }
 
-  private constructor(options: DoorListenerOptions) {
+  private constructor(options: EndpointListenerOptions) {
     this.#options = options
     this.#tls = options.tls && this.#createTls(options.tls)
     const settings = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs }
@@ -90,11 +90,11 @@ export class DoorListener {
     })
   }
 
-  #createTls(tls: DoorTls): TlsServer {
+  #createTls(tls: EndpointTls): TlsServer {
     const { alpn, logger } = this.#options
     const settings = {
       ALPNProtocols: alpn === undefined ? undefined : [alpn].flat(),
-      handshakeTimeout: handshakeMsMax,
+      handshakeTimeout: maxHandshakeMs,
       requestCert: tls.caFile !== undefined,
       // Judged after the handshake, where a client may be allowed to have none.
       rejectUnauthorized: false,
@@ -129,12 +129,12 @@ export class DoorListener {
     const { connectionsMax = 10_000, takesClients } = this.#options
     if (!takesClients()) return 'this node is being drained'
     if (this.#sockets.size >= connectionsMax) return `the limit of ${connectionsMax} connections is reached`
-    return this.#handshakes.size >= handshakesMax
-      ? `the limit of ${handshakesMax} concurrent handshakes is reached`
+    return this.#handshakes.size >= maxHandshakes
+      ? `the limit of ${maxHandshakes} concurrent handshakes is reached`
       : undefined
   }
 
-  #secured(socket: TLSSocket, { caFile, clientCertificates }: DoorTls): void {
+  #secured(socket: TLSSocket, { caFile, clientCertificates }: EndpointTls): void {
     this.#handshakes.delete(nameOf(socket))
     socket.on('error', () => socket.destroy())
     // The name was checked once, and must not change.

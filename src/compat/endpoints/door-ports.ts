@@ -1,11 +1,11 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { type DoorName, doorNames } from '../../cluster/node/node-status.ts'
+import { type EndpointName, endpointNames } from '../../cluster/node/node-status.ts'
 import type { NodePlace } from '../../server/cluster-note.ts'
 import { freePorts } from '../../server/free-ports.ts'
-import type { DoorAddresses } from './front-doors.ts'
+import type { EndpointAddresses } from './front-doors.ts'
 
 /** The doors that are wanted on this machine, each with the port of the first node. The other nodes take the next ports. */
-export type DoorPorts = Readonly<Partial<Record<DoorName, number | 'any'>>>
+export type EndpointPorts = Readonly<Partial<Record<EndpointName, number | 'any'>>>
 
 const usualPorts = { etcd: 2379, zookeeper: 2181 } as const
 
@@ -13,21 +13,22 @@ const usualPorts = { etcd: 2379, zookeeper: 2181 } as const
  * The addresses of the wanted doors, for each node of a cluster on this machine. `former` has an entry for each node: with `'any'` it keeps the
  * address that it had.
  */
-export async function localDoors(
-  wanted: DoorPorts,
-  former: readonly (DoorAddresses & Pick<NodePlace, 'address' | 'http'>)[],
-): Promise<DoorAddresses[]> {
-  const nodes = former.map((): Partial<Record<DoorName, string>> => ({}))
-  for (const name of doorNames) {
+export async function localEndpoints(
+  wanted: EndpointPorts,
+  former: readonly (EndpointAddresses & Pick<NodePlace, 'address' | 'http'>)[],
+): Promise<EndpointAddresses[]> {
+  const nodes = former.map((): Partial<Record<EndpointName, string>> => ({}))
+  for (const name of endpointNames) {
     const first = wanted[name]
     if (first === undefined) continue
-    const portMax = 65_536 - nodes.length
-    if (first !== 'any' && first > portMax)
-      throw invalidArgument(`--${name}`, first, `a port up to ${portMax}`)
+    const maxPort = 65_536 - nodes.length
+    if (first !== 'any' && first > maxPort)
+      throw invalidArgument(`--${name}`, first, `a port up to ${maxPort}`)
     const free =
       first === 'any' ? await freePortsBeside([...former, ...nodes], nodes.length, usualPorts[name]) : []
-    nodes.forEach((doors, i) => {
-      doors[name] = first === 'any' ? (former[i]?.[name] ?? `127.0.0.1:${free[i]}`) : `127.0.0.1:${first + i}`
+    nodes.forEach((endpoints, i) => {
+      endpoints[name] =
+        first === 'any' ? (former[i]?.[name] ?? `127.0.0.1:${free[i]}`) : `127.0.0.1:${first + i}`
     })
   }
   return nodes

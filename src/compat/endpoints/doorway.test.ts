@@ -5,33 +5,43 @@ import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
-import { advertisedDoor } from '../../cluster/members/member-doors.ts'
-import { DoorMeter } from '../../server/metrics/door-meter.ts'
+import { advertisedEndpoint } from '../../cluster/members/member-doors.ts'
+import { EndpointMeter } from '../../server/metrics/door-meter.ts'
 import { type CertificateFiles, hasOpenssl, TestAuthority } from '../../world/certificates.test-support.ts'
-import { assertDoorsMayListen } from '../../server/exposure.ts'
-import { DoorBed, type DoorBedOptions } from './door-bed.test-support.ts'
-import { DoorListener } from './door-listener.ts'
-import { Doorway, type DoorwayOptions } from './doorway.ts'
+import { assertEndpointsMayListen } from '../../server/exposure.ts'
+import { EndpointFixture, type EndpointFixtureOptions } from './door-bed.test-support.ts'
+import { EndpointListener } from './door-listener.ts'
+import { EndpointHost, type EndpointHostOptions } from './doorway.ts'
 
 const patient = { timeout: 30_000 }
 
-async function openBed(options: DoorBedOptions = {}): Promise<DoorBed> {
-  const bed = await DoorBed.open({ doors: [], ...options })
+async function openBed(options: EndpointFixtureOptions = {}): Promise<EndpointFixture> {
+  const bed = await EndpointFixture.open({ doors: [], ...options })
   onTestFinished(() => bed.close())
   return bed
 }
 
 /** A door that greets each caller with one byte. */
-async function openDoor(bed: DoorBed, options: Partial<DoorwayOptions> = {}, host = '127.0.0.1') {
+async function openEndpoint(
+  bed: EndpointFixture,
+  options: Partial<EndpointHostOptions> = {},
+  host = '127.0.0.1',
+) {
   const { node, world } = bed.server()
-  const doorway = new Doorway('etcd', { node, world, clusterId: 'test', meter: new DoorMeter(), ...options })
+  const endpointHost = new EndpointHost('etcd', {
+    node,
+    world,
+    clusterId: 'test',
+    meter: new EndpointMeter(),
+    ...options,
+  })
   const origins: CallerOrigin[] = []
-  const listener = await doorway.listen(`${host}:0`, (socket, origin) => {
+  const listener = await endpointHost.listen(`${host}:0`, (socket, origin) => {
     origins.push(origin)
     socket.resume().write('!')
   })
-  onTestFinished(async () => void (await Promise.all([listener.close(), doorway.close()])))
-  return { doorway, origins, port: parseAddress(listener.address).port }
+  onTestFinished(async () => void (await Promise.all([listener.close(), endpointHost.close()])))
+  return { endpointHost, origins, port: parseAddress(listener.address).port }
 }
 
 function isServed(socket: Socket): Promise<boolean> {
@@ -49,7 +59,7 @@ function secured(port: number, { caFile }: TestAuthority, own?: CertificateFiles
   return connectTls({ port, host: '127.0.0.1', ca: readFileSync(caFile), ...shown })
 }
 
-async function denials(bed: DoorBed): Promise<string[]> {
+async function denials(bed: EndpointFixture): Promise<string[]> {
   const lines = (await bed.server().node.access.audit?.tail(100)) ?? []
   return lines.filter(({ outcome }) => outcome === 'denied').map(({ what }) => what)
 }
@@ -66,19 +76,23 @@ describe('a door that other machines can reach', () => {
   const exposed = '[::ffff:127.0.0.1]'
 
   test('needs a certificate, as does any door of a cluster with a secret', () => {
-    expect(() => assertDoorsMayListen(exposure)).toThrow(/--etcd.*--endpoint-cert/)
-    expect(() => assertDoorsMayListen({ ...local, isSecured: true })).toThrow(/--zookeeper.*cluster secret/)
-    expect(() => assertDoorsMayListen({ ...local, addresses: { etcd: '2379' } })).toThrow(/--etcd.*HOST:PORT/)
+    expect(() => assertEndpointsMayListen(exposure)).toThrow(/--etcd.*--endpoint-cert/)
+    expect(() => assertEndpointsMayListen({ ...local, isSecured: true })).toThrow(
+      /--zookeeper.*cluster secret/,
+    )
+    expect(() => assertEndpointsMayListen({ ...local, addresses: { etcd: '2379' } })).toThrow(
+      /--etcd.*HOST:PORT/,
+    )
     for (const fine of [local, { ...exposure, hasTls: true }, { ...exposure, isInsecure: true }])
-      expect(() => assertDoorsMayListen(fine)).not.toThrow()
+      expect(() => assertEndpointsMayListen(fine)).not.toThrow()
   })
 
   test('serves nobody while access control is off, unless it is told to', async () => {
     const bed = await openBed()
-    const { port } = await openDoor(bed, {}, exposed)
+    const { port } = await openEndpoint(bed, {}, exposed)
     expect(await isServed(plain(port))).toBe(false)
     expect(await denials(bed)).toEqual(['etcd.connect'])
-    expect(await isServed(plain((await openDoor(bed, { isInsecure: true }, exposed)).port))).toBe(true)
+    expect(await isServed(plain((await openEndpoint(bed, { isInsecure: true }, exposed)).port))).toBe(true)
 
     await bed.operate('access.enable')
     const client = plain(port)
@@ -87,9 +101,9 @@ describe('a door that other machines can reach', () => {
   })
 
   test('is advertised at the host of its member where it listens everywhere', () => {
-    expect(advertisedDoor('0.0.0.0:2379', 'db-1:7400')).toBe('db-1:2379')
-    expect(advertisedDoor('[::]:2379', '[fd00::1]:7400')).toBe('[fd00::1]:2379')
-    expect(advertisedDoor('10.1.0.1:2379', 'db-1:7400')).toBe('10.1.0.1:2379')
+    expect(advertisedEndpoint('0.0.0.0:2379', 'db-1:7400')).toBe('db-1:2379')
+    expect(advertisedEndpoint('[::]:2379', '[fd00::1]:7400')).toBe('[fd00::1]:2379')
+    expect(advertisedEndpoint('10.1.0.1:2379', 'db-1:7400')).toBe('10.1.0.1:2379')
   })
 })
 
@@ -99,7 +113,9 @@ describe.skipIf(!hasOpenssl)('a door with TLS', () => {
     await bed.addUser('ann', undefined, [{ rights: ['read'], key: 'a', end: 'b' }])
     const authority = new TestAuthority(bed.folder)
     const own = authority.issue('node')
-    const { port, origins, doorway } = await openDoor(bed, { tls: { ...own, caFile: authority.caFile } })
+    const { port, origins, endpointHost } = await openEndpoint(bed, {
+      tls: { ...own, caFile: authority.caFile },
+    })
     const stranger = new TestAuthority(bed.folder, 'other').issue('ann', 'stranger')
     for (const shown of [undefined, stranger, authority.issue('ann', 'expired', -1)])
       expect(await isServed(secured(port, authority, shown))).toBe(false)
@@ -107,10 +123,10 @@ describe.skipIf(!hasOpenssl)('a door with TLS', () => {
 
     for (const shown of [authority.issue('ann'), own]) await isServed(secured(port, authority, shown))
     const { nodeKey } = bed.server().node.access
-    const principals = await Promise.all(origins.map((origin) => doorway.signIn({ nodeKey }, origin)))
+    const principals = await Promise.all(origins.map((origin) => endpointHost.signIn({ nodeKey }, origin)))
     expect(principals).toEqual([['certificate', 'ann'], ['anonymous']])
-    expect(await doorway.signIn({ nodeKey }, { remoteAddress: '127.0.0.1:1' })).toEqual(['anonymous'])
-    const { store } = doorway.take(['certificate', 'ann'])
+    expect(await endpointHost.signIn({ nodeKey }, { remoteAddress: '127.0.0.1:1' })).toEqual(['anonymous'])
+    const { store } = endpointHost.take(['certificate', 'ann'])
     await store.range({ key: 'a' })
     await expect(store.range({ key: 'b' })).rejects.toMatchObject({ code: 'permission-denied' })
   })
@@ -123,7 +139,7 @@ describe.skipIf(!hasOpenssl)('a door with TLS', () => {
       caFile: authority.caFile,
       clientCertificates: 'optional',
     } as const
-    const { port } = await openDoor(bed, { tls })
+    const { port } = await openEndpoint(bed, { tls })
     expect(await isServed(secured(port, authority))).toBe(false)
     await bed.operate('access.enable')
     expect(await isServed(secured(port, authority))).toBe(true)
@@ -133,7 +149,7 @@ describe.skipIf(!hasOpenssl)('a door with TLS', () => {
   test('shows a new certificate without a restart', async () => {
     const bed = await openBed()
     const authority = new TestAuthority(bed.folder)
-    const { port } = await openDoor(bed, { tls: authority.issue('first', 'door') })
+    const { port } = await openEndpoint(bed, { tls: authority.issue('first', 'door') })
     const shownName = async (): Promise<unknown> => {
       const socket = secured(port, authority)
       await isServed(socket)
@@ -147,7 +163,7 @@ describe.skipIf(!hasOpenssl)('a door with TLS', () => {
 
 describe('a door', () => {
   test('takes no more connections than its bound, and again when one has left', async () => {
-    const listener = await DoorListener.start({
+    const listener = await EndpointListener.start({
       address: '127.0.0.1:0',
       logger: { log: () => {} },
       connectionsMax: 1,
@@ -166,18 +182,18 @@ describe('a door', () => {
 
   test('of a drained node keeps its clients, and takes no new ones', async () => {
     const bed = await openBed()
-    const { port, doorway } = await openDoor(bed)
+    const { port, endpointHost } = await openEndpoint(bed)
     await isServed(plain(port))
     await bed.server().node.drain(0)
-    expect([await isServed(plain(port)), doorway.status?.clients]).toEqual([false, 1])
+    expect([await isServed(plain(port)), endpointHost.status?.clients]).toEqual([false, 1])
     bed.server().node.undrain()
     expect(await isServed(plain(port))).toBe(true)
   })
 
   test('gives each caller its own rate limit', async () => {
     const bed = await openBed({ server: { rateLimits: { requestsPerSecond: 0.001 } } })
-    const { doorway } = await openDoor(bed)
-    const from = (remoteAddress: string) => () => doorway.count(['anonymous'], { remoteAddress }, 10)
+    const { endpointHost } = await openEndpoint(bed)
+    const from = (remoteAddress: string) => () => endpointHost.count(['anonymous'], { remoteAddress }, 10)
     from('10.0.0.1:1')()
     expect(from('10.0.0.1:2')).toThrow(/rate limit of 10.0.0.1 \(etcd\)/)
     expect(from('10.0.0.2:1')).not.toThrow()
@@ -186,7 +202,7 @@ describe('a door', () => {
   test('reaches the store of its own node without the network', async () => {
     const bed = await openBed()
     const dials = vi.spyOn(bed.server().world.network, 'connect')
-    const { store } = (await openDoor(bed)).doorway.take(['anonymous'])
+    const { store } = (await openEndpoint(bed)).endpointHost.take(['anonymous'])
     await store.txn({ then: [{ op: 'put', key: 'a', value: Uint8Array.of(1) }] })
     expect((await store.range({ key: 'a' })).count).toBe(1)
     expect(dials).not.toHaveBeenCalled()

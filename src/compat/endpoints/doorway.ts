@@ -7,58 +7,58 @@ import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
-import { advertisedDoor } from '../../cluster/members/member-doors.ts'
-import type { DoorName, DoorStatus } from '../../cluster/node/node-status.ts'
-import type { DoorMeter } from '../../server/metrics/door-meter.ts'
+import { advertisedEndpoint } from '../../cluster/members/member-doors.ts'
+import type { EndpointName, EndpointStatus } from '../../cluster/node/node-status.ts'
+import type { EndpointMeter } from '../../server/metrics/door-meter.ts'
 import type { CallerStores } from '../../server/http/access/caller-stores.ts'
 import { NodeStores } from '../../server/node-stores.ts'
-import { DoorListener, type DoorTls } from './door-listener.ts'
-import type { DoorStore } from './door-store.ts'
+import { EndpointListener, type EndpointTls } from './door-listener.ts'
+import type { EndpointStore } from './door-store.ts'
 
 /** A server of another system's protocol on a node. */
-export interface FrontDoor {
+export interface EndpointServer {
   /** `host:port`, as bound. */
   readonly address: string
   /** Ends its connections so that clients move to another node, and keep their sessions and leases. Idempotent. */
   close(): Promise<void>
 }
 
-export interface DoorwayOptions {
+export interface EndpointHostOptions {
   readonly world: World
   readonly node: ClusterNode
   readonly clusterId: string
-  readonly meter: DoorMeter
-  readonly tls?: DoorTls
+  readonly meter: EndpointMeter
+  readonly tls?: EndpointTls
   /** Serves other machines although access control is off. */
   readonly isInsecure?: boolean
 }
 
 /** The default store as one caller may use it. */
 export interface CallerStore {
-  readonly store: DoorStore
+  readonly store: EndpointStore
   /** Idempotent. */
   release(): void
 }
 
 /** Refused connections are logged this often at most; the metrics count them all. */
 const warningEveryMs = 1_000
-const electionMsMax = 5_000
+const maxElectionMs = 5_000
 
 /** What each front door of a node gets: how callers connect, who they are, and the store in their name. */
-export class Doorway {
+export class EndpointHost {
   readonly world: World
   readonly node: ClusterNode
   readonly clusterId: string
   /** With the rights of the node: only for what a door keeps for itself. */
   readonly own: ClusterStore
-  readonly #name: DoorName
-  readonly #options: DoorwayOptions
+  readonly #name: EndpointName
+  readonly #options: EndpointHostOptions
   readonly #stores: CallerStores
   readonly #stopReviews: () => void
-  #listener: DoorListener | undefined
+  #listener: EndpointListener | undefined
   #warnedMs = Number.NEGATIVE_INFINITY
 
-  constructor(name: DoorName, options: DoorwayOptions) {
+  constructor(name: EndpointName, options: EndpointHostOptions) {
     this.#name = name
     this.#options = options
     this.world = options.world
@@ -71,20 +71,23 @@ export class Doorway {
   }
 
   /** Absent until the door listens. */
-  get status(): DoorStatus | undefined {
+  get status(): EndpointStatus | undefined {
     if (this.#listener === undefined) return undefined
     const { address, clients } = this.#listener
     const hasTls = this.#options.tls !== undefined
-    return { name: this.#name, address: advertisedDoor(address, this.node.advertised), hasTls, clients }
+    return { name: this.#name, address: advertisedEndpoint(address, this.node.advertised), hasTls, clients }
   }
 
   /**
    * Where clients reach the door `name` of a member (default: this node), also while that member is down. `undefined`: it has no such door, or has
    * not said so yet.
    */
-  advertised(name: DoorName, member = this.node.id): Pick<DoorStatus, 'address' | 'hasTls'> | undefined {
+  advertised(
+    name: EndpointName,
+    member = this.node.id,
+  ): Pick<EndpointStatus, 'address' | 'hasTls'> | undefined {
     if (name === this.#name && member === this.node.id) return this.status
-    return this.node.doorsOf(member).find((door) => door.name === name)
+    return this.node.endpointsOf(member).find((endpoint) => endpoint.name === name)
   }
 
   /** `accept` gets each connection once it is secured. Rejects with `unavailable` when the address is taken. */
@@ -92,10 +95,10 @@ export class Doorway {
     address: string,
     accept: (socket: Socket, origin: CallerOrigin) => void,
     options: { readonly alpn?: string | readonly string[] } = {},
-  ): Promise<DoorListener> {
+  ): Promise<EndpointListener> {
     const { tls, isInsecure = false } = this.#options
     const needsAccessControl = !isLoopback(address) && !isInsecure
-    this.#listener = await DoorListener.start({
+    this.#listener = await EndpointListener.start({
       ...options,
       address,
       tls,
@@ -148,7 +151,7 @@ export class Doorway {
     const mayRepeat = (error: unknown): boolean =>
       isAlthingError(error, 'unavailable') && !this.node.isClosing
     return retry(this.world, attempt, {
-      timeoutMs: electionMsMax,
+      timeoutMs: maxElectionMs,
       backoff: { minMs: 10, maxMs: 100 },
       mayRepeat,
     })
@@ -164,14 +167,14 @@ export class Doorway {
   }
 
   #refused(from: string, reason: string, isDenied: boolean): void {
-    const door = this.#name
-    this.#options.meter.refused(door)
-    if (isDenied) this.node.access.audit?.denied({ who: '', from, what: `${door}.connect` })
+    const endpoint = this.#name
+    this.#options.meter.refused(endpoint)
+    if (isDenied) this.node.access.audit?.denied({ who: '', from, what: `${endpoint}.connect` })
     const nowMs = this.world.clock.monotonicMs()
     if (nowMs - this.#warnedMs < warningEveryMs) return
     this.#warnedMs = nowMs
     this.world.logger.log('warn', 'an etcd or ZooKeeper endpoint refused a connection', {
-      door,
+      endpoint,
       remoteAddress: from,
       reason,
     })

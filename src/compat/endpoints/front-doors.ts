@@ -1,55 +1,59 @@
-import { type DoorStatus, doorNames } from '../../cluster/node/node-status.ts'
-import { Doorway, type DoorwayOptions, type FrontDoor } from './doorway.ts'
+import { type EndpointStatus, endpointNames } from '../../cluster/node/node-status.ts'
+import { EndpointHost, type EndpointHostOptions, type EndpointServer } from './doorway.ts'
 
 /** `host:port` of each protocol that a node speaks beside its own. */
-export interface DoorAddresses {
+export interface EndpointAddresses {
   readonly etcd?: string | undefined
   readonly zookeeper?: string | undefined
 }
 
-export type DoorName = keyof DoorAddresses
+export type EndpointName = keyof EndpointAddresses
 
 /** Each is loaded only where it is asked for. */
-const starters: Record<DoorName, (doorway: Doorway, listen: string) => Promise<FrontDoor>> = {
-  etcd: async (doorway, listen) => (await import('../etcd/etcd-door.ts')).startEtcdDoor(doorway, listen),
-  zookeeper: async (doorway, listen) =>
-    (await import('../zookeeper/zookeeper-door.ts')).startZooKeeperDoor(doorway, listen),
+const starters: Record<
+  EndpointName,
+  (endpointHost: EndpointHost, listen: string) => Promise<EndpointServer>
+> = {
+  etcd: async (endpointHost, listen) =>
+    (await import('../etcd/etcd-door.ts')).startEtcdEndpoint(endpointHost, listen),
+  zookeeper: async (endpointHost, listen) =>
+    (await import('../zookeeper/zookeeper-door.ts')).startZooKeeperEndpoint(endpointHost, listen),
 }
 
 /** The front doors of one node. */
-export class FrontDoors {
-  readonly #doorways: Doorway[] = []
-  readonly #doors = new Map<DoorName, FrontDoor>()
+export class NodeEndpoints {
+  readonly #endpointHosts: EndpointHost[] = []
+  readonly #endpoints = new Map<EndpointName, EndpointServer>()
 
   /** Rejects with `unavailable` when an address is taken. */
-  static async start(options: DoorwayOptions, addresses: DoorAddresses): Promise<FrontDoors> {
-    const doors = new FrontDoors()
+  static async start(options: EndpointHostOptions, addresses: EndpointAddresses): Promise<NodeEndpoints> {
+    const endpoints = new NodeEndpoints()
     try {
-      for (const name of doorNames) {
+      for (const name of endpointNames) {
         const listen = addresses[name]
         if (listen === undefined) continue
-        const doorway = new Doorway(name, options)
-        doors.#doorways.push(doorway)
-        doors.#doors.set(name, await starters[name](doorway, listen))
+        const endpointHost = new EndpointHost(name, options)
+        endpoints.#endpointHosts.push(endpointHost)
+        endpoints.#endpoints.set(name, await starters[name](endpointHost, listen))
       }
-      return doors
+      return endpoints
     } catch (error) {
-      await doors.close()
+      await endpoints.close()
       throw error
     }
   }
 
   /** As bound. */
-  get addresses(): DoorAddresses {
-    return Object.fromEntries([...this.#doors].map(([name, door]) => [name, door.address]))
+  get addresses(): EndpointAddresses {
+    return Object.fromEntries([...this.#endpoints].map(([name, endpoint]) => [name, endpoint.address]))
   }
 
-  get status(): readonly DoorStatus[] {
-    return this.#doorways.flatMap(({ status }) => status ?? [])
+  get status(): readonly EndpointStatus[] {
+    return this.#endpointHosts.flatMap(({ status }) => status ?? [])
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#doors.values()].map((door) => door.close()))
-    await Promise.all(this.#doorways.map((doorway) => doorway.close()))
+    await Promise.all([...this.#endpoints.values()].map((endpoint) => endpoint.close()))
+    await Promise.all(this.#endpointHosts.map((endpointHost) => endpointHost.close()))
   }
 }

@@ -42,13 +42,13 @@ export function authService(callers: EtcdCallers): readonly Handler[] {
       { isPublic: true },
     ),
     unary(methods.status, async (_, call) => {
-      const { access } = call.door.doorway.node
+      const { access } = call.endpoint.endpointHost.node
       await access.caughtUp()
       const authRevision = recordsOf(call).get(settingsKey)?.modRevision
       return { header: call.header(), enabled: access.isEnabled, authRevision }
     }),
     change(methods.enable, 'access.enable', async (_, operator, call) => {
-      if (call.door.doorway.node.access.isEnabled) return
+      if (call.endpoint.endpointHost.node.access.isEnabled) return
       const root = recordsOf(call).get<UserRecord>(usersPrefix + rootUser)?.value
       if (root === undefined) throw etcdError('rootUserMissing')
       if (!root.roles.includes(rootRole)) throw etcdError('rootRoleMissing')
@@ -156,13 +156,13 @@ function change<Request>(
   return unary(method, async (request, call) => {
     await make(request, await Operator.admit(call, what), call)
     // The change is made, whether or not this node can learn of it now.
-    await call.door.doorway.node.access.caughtUp().catch(() => {})
+    await call.endpoint.endpointHost.node.access.caughtUp().catch(() => {})
     return { header: call.header() }
   })
 }
 
 function recordsOf(call: EtcdCall): SystemStore {
-  return new SystemStore(call.door.doorway.node.host)
+  return new SystemStore(call.endpoint.endpointHost.node.host)
 }
 
 function namesUnder(call: EtcdCall, prefix: string): string[] {
@@ -187,7 +187,7 @@ function grantsOf(call: EtcdCall, role: string): readonly Grant[] {
 }
 
 function assertDisabled(call: EtcdCall): void {
-  if (call.door.doorway.node.access.isEnabled) throw etcdError('invalidAuthManagement')
+  if (call.endpoint.endpointHost.node.access.isEnabled) throw etcdError('invalidAuthManagement')
 }
 
 function grantOf(asked: Received<typeof permission> | undefined): Grant {

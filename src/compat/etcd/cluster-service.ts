@@ -13,7 +13,7 @@ const waitMs = 4_000
 /** etcd's members are the nodes of the cluster. */
 export const clusterService: readonly Handler[] = [
   unary(methods.list, async ({ linearizable }, call) => {
-    if (linearizable) await call.door.doorway.node.access.caughtUp()
+    if (linearizable) await call.endpoint.endpointHost.node.access.caughtUp()
     return listed(call)
   }),
   unary(methods.add, () => {
@@ -46,12 +46,13 @@ export const clusterService: readonly Handler[] = [
 ]
 
 export function isVoter(call: EtcdCall, id: number): boolean {
-  return call.door.doorway.node.host.group.configuration.voters.includes(id)
+  return call.endpoint.endpointHost.node.host.group.configuration.voters.includes(id)
 }
 
 async function operatorFor(call: EtcdCall, what: string, id: number): Promise<Operator> {
   const operator = await Operator.admit(call, what)
-  if (!call.door.doorway.node.members.some((each) => each.id === id)) throw etcdError('memberNotFound')
+  if (!call.endpoint.endpointHost.node.members.some((each) => each.id === id))
+    throw etcdError('memberNotFound')
   return operator
 }
 
@@ -62,15 +63,16 @@ function assertDone(answer: Plain, field: string): void {
 
 /** A node that has removed itself cannot catch up, and answers with what it has. */
 async function listedAnew(call: EtcdCall) {
-  await call.door.doorway.node.access.caughtUp().catch(() => {})
+  await call.endpoint.endpointHost.node.access.caughtUp().catch(() => {})
   return listed(call)
 }
 
 function listed(call: EtcdCall) {
-  const { doorway } = call.door
-  const members = doorway.node.members.map(({ id, address }): Sent<typeof member> => {
-    const door = doorway.advertised('etcd', id)
-    const clientUrls = door === undefined ? [] : [`${door.hasTls ? 'https' : 'http'}://${door.address}`]
+  const { endpointHost } = call.endpoint
+  const members = endpointHost.node.members.map(({ id, address }): Sent<typeof member> => {
+    const endpoint = endpointHost.advertised('etcd', id)
+    const clientUrls =
+      endpoint === undefined ? [] : [`${endpoint.hasTls ? 'https' : 'http'}://${endpoint.address}`]
     return {
       id,
       name: `node-${id}`,

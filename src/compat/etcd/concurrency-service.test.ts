@@ -2,16 +2,16 @@ import { Etcd3 } from 'etcd3'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { bytesFromText, prefixRange, textFromBytes } from '../../core/base/bytes.ts'
 import { methods } from '../../engines/etcd/messages.ts'
-import { DoorBed } from '../endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../endpoints/door-bed.test-support.ts'
 import { electionMethods, lockMethods } from './admin-messages.ts'
 import { WaitingLine } from './waiting-line.ts'
 import { WireClient } from './wire-client.test-support.ts'
 
 const patient = { timeout: 30_000, interval: 10 }
-let bed: DoorBed
+let bed: EndpointFixture
 
 beforeAll(async () => {
-  bed = await DoorBed.open({ nodes: 3, doors: ['etcd'] })
+  bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'] })
 })
 afterAll(() => bed.close())
 

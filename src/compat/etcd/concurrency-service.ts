@@ -75,20 +75,20 @@ async function takeTurn(
   asked: { readonly name: ByteString; readonly lease: bigint; readonly value: Uint8Array },
   closing: AbortSignal,
 ): Promise<Turn> {
-  const { store, door, signal } = call
+  const { store, endpoint, signal } = call
   const granted =
     asked.lease === 0n ? await store.grantLease({ ttlMs: defaultTtlMs }, call.options) : undefined
-  const lease = granted === undefined ? asked.lease : door.leaseIds.idOf(granted.lease)
+  const lease = granted === undefined ? asked.lease : endpoint.leaseIds.idOf(granted.lease)
   const line = new WaitingLine(store, asked.name)
   const key = line.prefix + lease.toString(16)
-  const place = await line.enter(key, asked.value, await door.leaseIds.leaseOf(lease, call.options))
+  const place = await line.enter(key, asked.value, await endpoint.leaseIds.leaseOf(lease, call.options))
   try {
     const revision = await line.awaitTurn(place, signal)
     signal.throwIfAborted()
     return { place, lease, revision }
   } catch (error) {
     // If that fails too, the key goes with its lease.
-    if (signal.aborted && !closing.aborted && hasLeader(door)) await line.leave(place).catch(() => {})
+    if (signal.aborted && !closing.aborted && hasLeader(endpoint)) await line.leave(place).catch(() => {})
     throw error
   }
 }
@@ -110,6 +110,6 @@ function asLeader(
 }
 
 async function leaderResponse(call: EtcdCall, kv: KeyValue, revision: number) {
-  await call.door.leaseIds.reach([kv])
-  return { header: call.header(revision), kv: call.door.leaseIds.show(kv) }
+  await call.endpoint.leaseIds.reach([kv])
+  return { header: call.header(revision), kv: call.endpoint.leaseIds.show(kv) }
 }

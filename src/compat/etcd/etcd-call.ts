@@ -6,8 +6,8 @@ import { isAlthingError } from '../../core/contracts/errors.ts'
 import { ownKeyPrefix, refuseOwn } from '../../core/contracts/own-names.ts'
 import type { CallOptions, ReadOptions, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { responseHeader } from '../../engines/etcd/messages.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
-import type { CallerStore, Doorway } from '../endpoints/doorway.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
+import type { CallerStore, EndpointHost } from '../endpoints/doorway.ts'
 import { etcdError } from './etcd-status.ts'
 import type { GrpcCall } from './grpc/grpc-call.ts'
 import type { LeaseIds } from './lease-ids.ts'
@@ -15,8 +15,8 @@ import type { LeaseIds } from './lease-ids.ts'
 export type ResponseHeader = Sent<typeof responseHeader>
 
 /** What the services of one etcd door share. */
-export interface EtcdDoor {
-  readonly doorway: Doorway
+export interface EtcdEndpoint {
+  readonly endpointHost: EndpointHost
   readonly gate: RequestGate
   readonly leaseIds: LeaseIds
   /** The newest revision that a reply of this door has named. */
@@ -30,27 +30,27 @@ export interface EtcdDoor {
 /** As long as etcd lets a request wait for its cluster. */
 const storeTimeoutMs = 7_000
 /** etcd's default for a request that writes. */
-const writeBytesMax = 1.5 * 1024 * 1024
+const maxWriteBytes = 1.5 * 1024 * 1024
 const usualOptions: CallOptions = { timeoutMs: storeTimeoutMs }
 
 /** One call of a client that is known. */
 export class EtcdCall {
-  readonly door: EtcdDoor
+  readonly endpoint: EtcdEndpoint
   readonly principal: PrincipalRef
   readonly grpc: GrpcCall
   /** Of the last request. */
   requestBytes = 0
   #taken: CallerStore | undefined
 
-  constructor(door: EtcdDoor, grpc: GrpcCall, principal: PrincipalRef) {
-    this.door = door
+  constructor(endpoint: EtcdEndpoint, grpc: GrpcCall, principal: PrincipalRef) {
+    this.endpoint = endpoint
     this.grpc = grpc
     this.principal = principal
   }
 
   /** With the caller's rights, until the handler ends. Throws `overloaded`. */
-  get store(): DoorStore {
-    this.#taken ??= this.door.doorway.take(this.principal)
+  get store(): EndpointStore {
+    this.#taken ??= this.endpoint.endpointHost.take(this.principal)
     return this.#taken.store
   }
 
@@ -68,8 +68,8 @@ export class EtcdCall {
 
   /** Default: the revision of this node's copy. */
   header(revision?: number): ResponseHeader {
-    if (revision !== undefined && revision > this.door.toldRevision) this.door.toldRevision = revision
-    return this.door.header(revision)
+    if (revision !== undefined && revision > this.endpoint.toldRevision) this.endpoint.toldRevision = revision
+    return this.endpoint.header(revision)
   }
 
   /** Althing's etcd engine writes the blocks' keys. It is known only by its gRPC library, which `etcdctl` does not use. */
@@ -84,7 +84,7 @@ export class EtcdCall {
 
   /** Throws for a request that etcd would not write to its log. */
   assertWritable(): void {
-    if (this.requestBytes > writeBytesMax) throw etcdError('tooLarge')
+    if (this.requestBytes > maxWriteBytes) throw etcdError('tooLarge')
   }
 
   /** Within etcd's limits, which are wider than those of a plain transaction. */

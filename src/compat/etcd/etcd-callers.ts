@@ -2,26 +2,26 @@ import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import { parseToken } from '../../cluster/access/token.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import { etcdError } from './etcd-status.ts'
 import { SignInTokens } from './sign-in-tokens.ts'
 
 /** Who calls: the user that a token names, or else the common name of the connection's certificate. */
 export class EtcdCallers {
-  readonly #doorway: Doorway
+  readonly #endpointHost: EndpointHost
   readonly #tokens: SignInTokens
 
-  constructor(doorway: Doorway) {
-    this.#doorway = doorway
-    this.#tokens = new SignInTokens(doorway)
+  constructor(endpointHost: EndpointHost) {
+    this.#endpointHost = endpointHost
+    this.#tokens = new SignInTokens(endpointHost)
   }
 
   /** Resolves with a token. */
   async signIn(user: string, password: string, origin: CallerOrigin): Promise<string> {
-    const { access } = this.#doorway.node
-    await this.#doorway.caughtUp()
+    const { access } = this.#endpointHost.node
+    await this.#endpointHost.caughtUp()
     if (!access.isEnabled) throw etcdError('authNotEnabled')
-    const principal = await this.#doorway.signIn({ user, password }, origin).catch((error: unknown) => {
+    const principal = await this.#endpointHost.signIn({ user, password }, origin).catch((error: unknown) => {
       throw isAlthingError(error, 'unauthenticated') ? etcdError('authFailed') : error
     })
     // Access control was switched off meanwhile, and nobody has looked at the password.
@@ -37,7 +37,7 @@ export class EtcdCallers {
 
   /** By this node's copy as it is. */
   #known(token: string | undefined, origin: CallerOrigin): PrincipalRef | undefined {
-    const { access } = this.#doorway.node
+    const { access } = this.#endpointHost.node
     const signed = token === undefined ? undefined : this.#tokens.read(token)
     const principal = signed ?? access.recognise(token === undefined ? {} : { token }, origin)
     if (principal === undefined || !access.isEnabled) return principal
@@ -52,9 +52,9 @@ export class EtcdCallers {
   /** This copy may lack the user, the key of the token, or the news that access control is off. */
   async #identifyAnew(token: string | undefined, origin: CallerOrigin): Promise<PrincipalRef> {
     if (token !== undefined && parseToken(token) !== undefined)
-      return await this.#doorway.signIn({ token }, origin)
-    const { access } = this.#doorway.node
-    await this.#doorway.caughtUp()
+      return await this.#endpointHost.signIn({ token }, origin)
+    const { access } = this.#endpointHost.node
+    await this.#endpointHost.caughtUp()
     const principal = this.#known(access.isEnabled ? token : undefined, origin)
     if (principal !== undefined) return principal
     const certified = origin.identity?.kind === 'certificate' ? origin.identity.name : undefined

@@ -5,7 +5,7 @@ import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { ownGroup } from '../../cluster/groups/group-host.ts'
 import { NodeStores } from '../../server/node-stores.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { adminName, Operator } from './operator.ts'
 
@@ -13,7 +13,7 @@ import { adminName, Operator } from './operator.ts'
 const sectorBytes = 512
 const checksumBytes = 32
 /** Well below the 4 MiB that gRPC's clients accept by default. */
-const blobBytesMax = 1024 * 1024
+const maxBlobBytes = 1024 * 1024
 
 /** The size is not known beforehand, so `remainingBytes` counts the next piece only. It is 0 in the last one, by which some clients stop. */
 export async function* snapshotOf(
@@ -21,8 +21,8 @@ export async function* snapshotOf(
 ): AsyncGenerator<{ header: ResponseHeader; remainingBytes: number; blob: Uint8Array }> {
   let held: Uint8Array | undefined
   for await (const bytes of backupOf(call)) {
-    for (let offset = 0; offset < bytes.byteLength; offset += blobBytesMax) {
-      const next = bytes.subarray(offset, offset + blobBytesMax)
+    for (let offset = 0; offset < bytes.byteLength; offset += maxBlobBytes) {
+      const next = bytes.subarray(offset, offset + maxBlobBytes)
       if (held !== undefined) yield { header: call.header(), remainingBytes: next.byteLength, blob: held }
       held = next
     }
@@ -32,8 +32,8 @@ export async function* snapshotOf(
 
 /** What `althing backup` would write: the store with its topics, sharded stores and blobs. */
 async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
-  const { doorway } = call.door
-  const { node, world } = doorway
+  const { endpointHost } = call.endpoint
+  const { node, world } = endpointHost
   const operator = await Operator.admit(call, 'backup.begin')
   const here: CalledNode = {
     operate: (name, argument = null) =>
@@ -44,14 +44,14 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
   const backup = takeBackup({
     groups: [{ group: ownGroup, node: here }],
     takenAtMs: world.clock.wallMs(),
-    nodeOf: copiesOf(doorway),
-    openSharded: (name) => new NodeStores(doorway).openSharded(call.principal, name),
+    nodeOf: copiesOf(endpointHost),
+    openSharded: (name) => new NodeStores(endpointHost).openSharded(call.principal, name),
     padding: (bytes) => (sectorBytes + checksumBytes - (bytes % sectorBytes)) % sectorBytes,
   })
   try {
     for (;;) {
       const next = await backup.next()
-      if (next.done === true) return await record(doorway, next.value)
+      if (next.done === true) return await record(endpointHost, next.value)
       adminName(call, 'backup.read')
       yield Buffer.concat(next.value)
     }
@@ -61,7 +61,7 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
 }
 
 /** Finds a node that has a copy of a group: this one if it has. The others are asked once, when the first such group comes up. */
-function copiesOf({ node }: Doorway): (group: number) => Promise<CalledNode | undefined> {
+function copiesOf({ node }: EndpointHost): (group: number) => Promise<CalledNode | undefined> {
   const groupsOf = async (member: number) => {
     const groups = await node
       .callsOf(member)
@@ -85,7 +85,7 @@ function copiesOf({ node }: Doorway): (group: number) => Promise<CalledNode | un
 }
 
 /** So that the age of the last backup can be watched. The backup is good without it. */
-async function record({ node, world }: Doorway, taken: TakenBackup): Promise<void> {
+async function record({ node, world }: EndpointHost, taken: TakenBackup): Promise<void> {
   try {
     await reportBackup(node.callsOf(node.host.group.leader), taken)
   } catch (error) {

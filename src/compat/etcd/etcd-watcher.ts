@@ -25,7 +25,7 @@ const progressMs = 5_000
 /** A watch that cannot be set within this time ends its stream, so that the client tries another node. */
 const openWithinMs = 7_000
 /** A response ends after the revision that fills it. Most clients take 4 MiB. */
-const responseBytesMax = 1024 * 1024
+const maxResponseBytes = 1024 * 1024
 
 /** One watch of etcd on one watch of the store. While the client does not read, neither does this, and the store sets the watch aside. */
 export class EtcdWatcher {
@@ -56,14 +56,14 @@ export class EtcdWatcher {
   /** Sets the watch. */
   async open(): Promise<void> {
     const { startRevision, prevKv: previous } = this.#asked
-    const { doorway } = this.#call.door
-    if (startRevision - 1 > doorway.node.host.model.revision)
-      this.#newestRevision = (await caughtUpCopy(doorway)).revision
+    const { endpointHost } = this.#call.endpoint
+    if (startRevision - 1 > endpointHost.node.host.model.revision)
+      this.#newestRevision = (await caughtUpCopy(endpointHost)).revision
     const from = startRevision > 0 ? { fromRevision: safe(startRevision) } : {}
     const watch = this.#call.store.watch({ ...this.#range, ...from, previous, progressMs })
     this.#watch = watch
     this.#batches = watch[Symbol.asyncIterator]()
-    const timer = doorway.world.timers.after(openWithinMs, () => watch.close())
+    const timer = endpointHost.world.timers.after(openWithinMs, () => watch.close())
     const created = await this.#batches.next().finally(() => timer.cancel())
     if (created.done) throw etcdError('timeout')
     this.#sentRevision = created.value.revision
@@ -116,7 +116,7 @@ export class EtcdWatcher {
 
   /** Where the history is gone or on disk, the store's next word on its progress has to do. */
   #lastChangeUpTo(revision: number): number {
-    const { model } = this.#call.door.doorway.node.host
+    const { model } = this.#call.endpoint.endpointHost.node.host
     if (this.#isClosed || this.#sentRevision >= revision || this.#sentRevision < model.compactRevision)
       return revision
     if (model.history.nextOnDisk(spanOf(this.#range), this.#sentRevision + 1) !== undefined) return revision
@@ -140,7 +140,7 @@ export class EtcdWatcher {
 
   /** The store keeps no events of the revision that it was compacted to, so a watch from just there is told the next one. */
   async #cancelAsCompacted(fromRevision: number): Promise<void> {
-    const { compactRevision } = await caughtUpCopy(this.#call.door.doorway)
+    const { compactRevision } = await caughtUpCopy(this.#call.endpoint.endpointHost)
     await this.#tell({ canceled: true, compactRevision: Math.max(compactRevision, fromRevision + 1) })
     this.close()
   }
@@ -150,7 +150,7 @@ export class EtcdWatcher {
     const events = all.filter(
       ({ type }) => !filters.includes(type === 'put' ? watchFilter.noPut : watchFilter.noDelete),
     )
-    await this.#call.door.leaseIds.reach(
+    await this.#call.endpoint.leaseIds.reach(
       events.map((each) => (each.type === 'put' ? each.kv : each.previous)),
     )
     let part: Sent<typeof event>[] = []
@@ -161,7 +161,7 @@ export class EtcdWatcher {
       const revision = eventRevision(each)
       const next = events[index + 1]
       const isMidway = next !== undefined && eventRevision(next) === revision
-      if (next !== undefined && (bytes < responseBytesMax || (isMidway && !canFragment))) continue
+      if (next !== undefined && (bytes < maxResponseBytes || (isMidway && !canFragment))) continue
       this.#eventRevision = revision
       // Some clients resume after the header's revision, so it is that of the last event.
       const sent = this.#tell({ header: this.#call.header(revision), events: part, fragment: isMidway })
@@ -173,7 +173,7 @@ export class EtcdWatcher {
   }
 
   #show(change: WatchEvent): Sent<typeof event> {
-    const { leaseIds } = this.#call.door
+    const { leaseIds } = this.#call.endpoint
     const prevKv = change.previous && leaseIds.show(change.previous)
     if (change.type === 'put') return { type: eventType.put, kv: leaseIds.show(change.kv), prevKv }
     return { type: eventType.delete, kv: { key: change.key, modRevision: change.modRevision }, prevKv }

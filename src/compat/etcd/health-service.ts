@@ -32,7 +32,7 @@ export const healthService: readonly Handler[] = [
 
 function healthOf(service: string, call: EtcdCall): number {
   if (service !== '') return statuses.serviceUnknown
-  return hasLeader(call.door) ? statuses.serving : statuses.notServing
+  return hasLeader(call.endpoint) ? statuses.serving : statuses.notServing
 }
 
 async function* changesOfHealth(service: string, call: EtcdCall): AsyncGenerator<{ status: number }> {
@@ -41,6 +41,6 @@ async function* changesOfHealth(service: string, call: EtcdCall): AsyncGenerator
     const status = healthOf(service, call)
     if (status !== told) yield { status }
     told = status
-    await pause(call.door.doorway.world, lookEveryMs, call.signal)
+    await pause(call.endpoint.endpointHost.world, lookEveryMs, call.signal)
   }
 }

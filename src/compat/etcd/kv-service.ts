@@ -15,7 +15,7 @@ export const kvService: readonly Handler[] = [
     const found = await (asked.serializable
       ? readSerializable(call, (options) => readRange(call, request, options))
       : readRange(call, request, call.options))
-    await call.door.leaseIds.reach(found.kvs)
+    await call.endpoint.leaseIds.reach(found.kvs)
     return rangeResponseOf(call, asked, found, call.header(found.revision))
   }),
 
@@ -27,7 +27,7 @@ export const kvService: readonly Handler[] = [
       const { header, response } = await runAlone(call, { put })
       return { ...response?.put, header }
     }
-    const lease = await call.door.leaseIds.leaseOf(put.lease, call.options)
+    const lease = await call.endpoint.leaseIds.leaseOf(put.lease, call.options)
     const { revision } = await call.txn({ then: [{ op: 'put', key: put.key, value: put.value, lease }] })
     return { header: call.header(revision) }
   }),
@@ -52,7 +52,7 @@ export const kvService: readonly Handler[] = [
 
   unary(methods.compact, async ({ revision }, call) => {
     // The store takes a revision that is compacted already; etcd refuses it.
-    const { compactRevision } = await caughtUpCopy(call.door.doorway)
+    const { compactRevision } = await caughtUpCopy(call.endpoint.endpointHost)
     if (revision > 0) await call.store.compact(safe(revision), call.options)
     if (revision < 0 || (compactRevision > 0 && revision <= compactRevision)) throw etcdError('compacted')
     return { header: call.header() }

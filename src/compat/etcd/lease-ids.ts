@@ -2,7 +2,7 @@ import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
 import type { CallOptions, KeyValue, LeaseId, WatchBatch } from '../../core/contracts/store.ts'
 import { allUnder } from '../../cluster/node/system-store.ts'
 import type { Watcher } from '../../cluster/store/watch-hub.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import { caughtUpCopy } from './own-copy.ts'
 
 /** A lease of the store has the id `assignedFrom + lease`, far from the small numbers that clients choose. */
@@ -11,22 +11,22 @@ const assignedCount = 2n ** 44n
 /** Followed by an id that a client has chosen. The key hangs on the lease that has this id. */
 export const chosenPrefix: ByteString = '/althing/etcd/leases/'
 /** Chosen ids of ended leases that are remembered, for events and reads of old revisions. */
-const endedMax = 10_000
+const maxEnded = 10_000
 
 /** A lease that never exists. */
 export const unknownLease: LeaseId = Number.MAX_SAFE_INTEGER
 
 /** The ids by which etcd's clients know the leases of the store. */
 export class LeaseIds {
-  readonly #doorway: Doorway
+  readonly #endpointHost: EndpointHost
   readonly #watcher: Watcher
   /** As this node's copy has them. */
   readonly #chosen = new Map<LeaseId, bigint>()
   readonly #ended = new Map<LeaseId, bigint>()
 
-  constructor(doorway: Doorway) {
-    this.#doorway = doorway
-    const { host } = doorway.node
+  constructor(endpointHost: EndpointHost) {
+    this.#endpointHost = endpointHost
+    const { host } = endpointHost.node
     this.#replace(allUnder(host, chosenPrefix))
     // On this node's copy, so that it hears of a change in the turn in which that is applied.
     this.#watcher = host.watches.add(
@@ -50,7 +50,7 @@ export class LeaseIds {
     if (id === 0n) return 0
     if (isAssigned(id)) return Number(id - assignedFrom)
     // Not from this node's copy: the id may have passed to another lease a moment ago.
-    return this.#doorway.own
+    return this.#endpointHost.own
       .range({ key: chosenPrefix + id }, options)
       .then(({ kvs }) => kvs[0]?.lease || unknownLease)
   }
@@ -63,7 +63,7 @@ export class LeaseIds {
   async choose(id: bigint, lease: LeaseId, options: CallOptions): Promise<boolean> {
     if (isAssigned(id)) return false
     const key = chosenPrefix + id
-    const { succeeded } = await this.#doorway.own.txn(
+    const { succeeded } = await this.#endpointHost.own.txn(
       {
         compare: [{ target: 'version', key, op: '=', value: 0 }],
         then: [{ op: 'put', key, value: new Uint8Array(0), lease }],
@@ -75,9 +75,9 @@ export class LeaseIds {
 
   /** Waits until {@link idOf} is right for these keys, which another node may have read. */
   reach(kvs: readonly (KeyValue | undefined)[]): Promise<unknown> | undefined {
-    const { revision } = this.#doorway.node.host.model
+    const { revision } = this.#endpointHost.node.host.model
     const isBehind = kvs.some((kv) => kv !== undefined && kv.lease !== 0 && kv.modRevision > revision)
-    return isBehind ? caughtUpCopy(this.#doorway) : undefined
+    return isBehind ? caughtUpCopy(this.#endpointHost) : undefined
   }
 
   /** A key as etcd's clients see it. */
@@ -110,7 +110,7 @@ export class LeaseIds {
     if (id === undefined) return
     this.#chosen.delete(lease)
     this.#ended.set(lease, id)
-    if (this.#ended.size > endedMax) this.#ended.delete(this.#ended.keys().next().value as LeaseId)
+    if (this.#ended.size > maxEnded) this.#ended.delete(this.#ended.keys().next().value as LeaseId)
   }
 }
 

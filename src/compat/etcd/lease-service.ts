@@ -17,26 +17,26 @@ interface Renewal {
 }
 
 /** What etcd grants at least, with its default timing. */
-const ttlSecondsMin = 2
+const minTtlSeconds = 2
 /** A client renews all its leases on one stream, and each renewal waits for a quorum. */
-const renewalsUnderWayMax = 256
+const maxRenewalsUnderWay = 256
 const leaderSearch = { attemptsMax: 50, pauseMs: 100 }
 
 export const leaseService: readonly Handler[] = [
   admitted(methods.leaseGrant, async (request, call) => {
-    const { leaseIds, doorway } = call.door
-    const ttl = Math.max(request.ttl, ttlSecondsMin)
+    const { leaseIds, endpointHost } = call.endpoint
+    const ttl = Math.max(request.ttl, minTtlSeconds)
     if (ttl * 1_000 > storeLimits.leaseTtlMsMax) throw etcdError('leaseTtlTooLarge')
     const { lease } = await call.store.grantLease({ ttlMs: ttl * 1_000 }, call.options)
     if (request.id === 0n) return { header: call.header(), id: leaseIds.idOf(lease), ttl }
     if (await leaseIds.choose(request.id, lease, call.options))
       return { header: call.header(), id: request.id, ttl }
-    await doorway.own.revokeLease(lease, call.options)
+    await endpointHost.own.revokeLease(lease, call.options)
     throw etcdError('leaseExists')
   }),
 
   unary(methods.leaseRevoke, async ({ id }, call) => {
-    const { leaseIds, doorway } = call.door
+    const { leaseIds, endpointHost } = call.endpoint
     const lease = await existing(id, call)
     if (!leaseIds.isChosen(id))
       return { header: call.header((await call.store.revokeLease(lease, call.options)).revision) }
@@ -44,7 +44,7 @@ export const leaseService: readonly Handler[] = [
     const keys = await keysOf(lease, call)
     const rights = leaseRights(call)
     for (const key of keys) needRange(rights, 'write', { key })
-    return { header: call.header((await doorway.own.revokeLease(lease, call.options)).revision) }
+    return { header: call.header((await endpointHost.own.revokeLease(lease, call.options)).revision) }
   }),
 
   twoWayStream(methods.leaseKeepAlive, keepAlive),
@@ -64,33 +64,33 @@ export const leaseService: readonly Handler[] = [
   }),
 
   unary(methods.leaseLeases, async (_, call) => {
-    const copy = await caughtUpCopy(call.door.doorway)
+    const copy = await caughtUpCopy(call.endpoint.endpointHost)
     leaseRights(call)
-    const leases = Array.from(copy.leaseTtls(), ({ lease }) => ({ id: call.door.leaseIds.idOf(lease) }))
+    const leases = Array.from(copy.leaseTtls(), ({ lease }) => ({ id: call.endpoint.leaseIds.idOf(lease) }))
     return { header: call.header(), leases }
   }),
 ]
 
 /** Throws `permission-denied` for a caller who may not use leases. */
-function leaseRights({ door, principal }: EtcdCall): RightSet {
-  const rights = door.doorway.node.access.principal(principal).rightsIn(undefined)
+function leaseRights({ endpoint, principal }: EtcdCall): RightSet {
+  const rights = endpoint.endpointHost.node.access.principal(principal).rightsIn(undefined)
   needAny(rights, 'lease')
   return rights
 }
 
 async function existing(id: bigint, call: EtcdCall): Promise<LeaseId> {
   if (id === 0n) throw etcdError('leaseNotFound')
-  return await call.door.leaseIds.leaseOf(id, call.options)
+  return await call.endpoint.leaseIds.leaseOf(id, call.options)
 }
 
 async function keysOf(lease: LeaseId, call: EtcdCall): Promise<readonly string[]> {
-  const copy = await caughtUpCopy(call.door.doorway)
+  const copy = await caughtUpCopy(call.endpoint.endpointHost)
   return copy.lease(lease)?.keys.filter((key) => !key.startsWith(chosenPrefix)) ?? []
 }
 
 /** Only the leader knows how much time is left, and another node may answer until the leader is found. */
 async function measured(lease: LeaseId, call: EtcdCall): Promise<LeaseStatus | undefined> {
-  const { own, world } = call.door.doorway
+  const { own, world } = call.endpoint.endpointHost
   for (let attempts = 0; attempts < leaderSearch.attemptsMax && !call.grpc.isEnded; attempts++) {
     const status = await own.lease(lease, call.options)
     if (status === undefined || status.remainingMs !== undefined) return status
@@ -112,7 +112,7 @@ async function keepAlive(
       (error: unknown) => call.grpc.fail(statusOf(error)),
     )
     underWay.push(answer)
-    if (underWay.length >= renewalsUnderWayMax) await underWay.shift()
+    if (underWay.length >= maxRenewalsUnderWay) await underWay.shift()
   }
   await underWay.at(-1)
 }
@@ -120,7 +120,7 @@ async function keepAlive(
 /** A lease that has ended is answered with a time of 0. */
 async function renew(id: bigint, call: EtcdCall): Promise<Renewal> {
   try {
-    const lease = await call.door.leaseIds.leaseOf(id, call.options)
+    const lease = await call.endpoint.leaseIds.leaseOf(id, call.options)
     const ttlMs = lease === 0 ? 0 : (await call.store.keepLeaseAlive(lease, call.options)).ttlMs
     return { header: call.header(), id, ttl: Math.ceil(ttlMs / 1_000) }
   } catch (error) {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { verifyBackup } from '../../server/backup/verify-backup.ts'
 import { methods } from '../../engines/etcd/messages.ts'
-import { DoorBed } from '../endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../endpoints/door-bed.test-support.ts'
 import {
   alarmAction,
   alarmType,
@@ -10,10 +10,10 @@ import {
 } from './admin-messages.ts'
 import { WireClient } from './wire-client.test-support.ts'
 
-let bed: DoorBed
+let bed: EndpointFixture
 
 beforeAll(async () => {
-  bed = await DoorBed.open({ nodes: 3, doors: ['etcd'] })
+  bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'] })
 })
 afterAll(() => bed.close())
 
@@ -95,7 +95,7 @@ test("changes of members are refused with etcd's errors, or made", async () => {
 })
 
 test('a snapshot has the topics and sharded stores of other nodes too, and counts as a backup', async () => {
-  await using four = await DoorBed.open({ nodes: 4, doors: ['etcd'] })
+  await using four = await EndpointFixture.open({ nodes: 4, doors: ['etcd'] })
   const [log, shards] = [await four.store.openLog?.(), await four.store.openShards?.()]
   const patient = { timeoutMs: 60_000 }
   await log?.create({ name: 'orders', partitions: 4 }, patient)

@@ -21,7 +21,7 @@ const handOver = { everyMs: 10, timeoutMs: 7_000 }
 
 export const maintenanceService: readonly Handler[] = [
   unary(methods.status, (_, call) => {
-    const { node } = call.door.doorway
+    const { node } = call.endpoint.endpointHost
     const { leader, term, commitIndex, appliedIndex } = node.host.group.status()
     const { bytes } = node.host.space
     const errors = [
@@ -42,7 +42,7 @@ export const maintenanceService: readonly Handler[] = [
     }
   }),
   unary(methods.alarm, async ({ action }, call) => {
-    const { node } = call.door.doorway
+    const { node } = call.endpoint.endpointHost
     if (action === alarmAction.get)
       return {
         header: call.header(),
@@ -79,7 +79,7 @@ export function isFull(node: ClusterNode): boolean {
 /** Of the clients' keys in this node's own copy, as they were at one revision (0: the newest). */
 async function hashAt(call: EtcdCall, asked: number) {
   await Operator.admit(call, 'replicas.hash')
-  const { node, world } = call.door.doorway
+  const { node, world } = call.endpoint.endpointHost
   const revision = asked > 0 ? safe(asked) : node.host.model.revision
   const digest = new StateDigest()
   for (let key = clientKeysStart; ; ) {
@@ -95,7 +95,7 @@ async function hashAt(call: EtcdCall, asked: number) {
 }
 
 async function moveLeader(call: EtcdCall, to: number): Promise<void> {
-  const { node, world } = call.door.doorway
+  const { node, world } = call.endpoint.endpointHost
   const { group } = node.host
   const operator = await Operator.admit(call, 'transfer-leadership')
   if (group.role !== 'leader') throw etcdError('notLeader')

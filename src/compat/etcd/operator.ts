@@ -13,7 +13,7 @@ export class Operator {
 
   /** Also brings this node's copy up to date. `what` names a refusal in the audit log. Rejects with `permission-denied`, `unauthenticated` or `unavailable`. */
   static async admit(call: EtcdCall, what: string): Promise<Operator> {
-    await call.door.doorway.node.access.caughtUp()
+    await call.endpoint.endpointHost.node.access.caughtUp()
     return new Operator(call, { name: adminName(call, what), remoteAddress: call.grpc.origin.remoteAddress })
   }
 
@@ -28,7 +28,7 @@ export class Operator {
     argument: Plain,
     refusals: Partial<Record<ErrorCode, Refusal>> = {},
   ): Promise<Plain> {
-    const { operators } = this.#call.door.doorway.node
+    const { operators } = this.#call.endpoint.endpointHost.node
     try {
       return await this.audited(name, argument, () => operators.call([name, argument], this.#caller))
     } catch (error) {
@@ -38,14 +38,14 @@ export class Operator {
   }
 
   audited<T>(name: string, argument: unknown, work: () => Promise<T>): Promise<T> {
-    const { audit } = this.#call.door.doorway.node.access
+    const { audit } = this.#call.endpoint.endpointHost.node.access
     return auditedOperation(audit, { name, argument, caller: this.#caller }, work)
   }
 }
 
 /** The caller's name for the audit log, if it has the right `admin` now. Throws `permission-denied` or `unauthenticated`. */
-export function adminName({ door, principal, grpc }: EtcdCall, what: string): string {
-  const { access } = door.doorway.node
+export function adminName({ endpoint, principal, grpc }: EtcdCall, what: string): string {
+  const { access } = endpoint.endpointHost.node
   const who = access.nameOf(principal)
   try {
     needAny(access.principal(principal).rightsIn(undefined), 'admin')

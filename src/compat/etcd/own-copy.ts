@@ -1,14 +1,14 @@
 import type { ReadOptions } from '../../core/contracts/store.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import type { EtcdCall } from './etcd-call.ts'
 
 const leaderWaitMs = 1_000
 
 /** Waits until this node's copy of the store has all that was acknowledged before. It checks nobody's rights. Rejects with `unavailable`. */
-export async function caughtUpCopy(doorway: Doorway): Promise<StoreModel> {
-  await doorway.caughtUp()
-  return doorway.node.host.model
+export async function caughtUpCopy(endpointHost: EndpointHost): Promise<StoreModel> {
+  await endpointHost.caughtUp()
+  return endpointHost.node.host.model
 }
 
 /**
@@ -19,7 +19,7 @@ export async function readSerializable<Reply extends { readonly revision: number
   call: EtcdCall,
   read: (options: ReadOptions) => Promise<Reply>,
 ): Promise<Reply> {
-  const told = call.door.toldRevision
+  const told = call.endpoint.toldRevision
   const own = await read({ ...call.options, consistency: 'serializable' })
   return own.revision >= told ? own : await read({ timeoutMs: leaderWaitMs }).catch(() => own)
 }

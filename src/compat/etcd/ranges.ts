@@ -11,7 +11,7 @@ export type AskedRange = Received<typeof rangeRequest>
 export type Found = Omit<RangeReply, 'revision'>
 
 /** Of the keys and values that one range may hold in memory. */
-const rangeBytesMax = 256 * 1024 * 1024
+const maxRangeBytes = 256 * 1024 * 1024
 
 const orders: Readonly<Record<number, (a: KeyValue, b: KeyValue) => number>> = {
   [sortTarget.key]: (a, b) => (a.key < b.key ? -1 : 1),
@@ -92,10 +92,10 @@ export async function readRest(
       call.options,
     )
     for (const kv of page.kvs) bytes += keyValueBytes(kv)
-    if (bytes > rangeBytesMax)
+    if (bytes > maxRangeBytes)
       throw new GrpcError(
         'resourceExhausted',
-        `althing: the range has over ${rangeBytesMax} bytes: read it in parts`,
+        `althing: the range has over ${maxRangeBytes} bytes: read it in parts`,
       )
     found = { kvs: found.kvs.concat(page.kvs), count: first.count, more: page.more }
   }
@@ -110,7 +110,7 @@ export function rangeResponseOf(
   header: ResponseHeader,
 ): Sent<typeof rangeResponse> {
   const { kvs, more } = isPlain(asked) ? found : select(asked, found.kvs)
-  return { header, kvs: kvs.map((kv) => call.door.leaseIds.show(kv)), more, count: found.count }
+  return { header, kvs: kvs.map((kv) => call.endpoint.leaseIds.show(kv)), more, count: found.count }
 }
 
 function isPlain(asked: AskedRange): boolean {

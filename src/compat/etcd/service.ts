@@ -2,7 +2,7 @@ import { anonymous } from '../../cluster/access/principal.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { pause, pollUntil } from '../../core/contracts/waiting.ts'
 import type { ServedMethod } from '../../engines/etcd/messages.ts'
-import { EtcdCall, type EtcdDoor } from './etcd-call.ts'
+import { EtcdCall, type EtcdEndpoint } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import type { GrpcCall } from './grpc/grpc-call.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
@@ -31,7 +31,7 @@ export interface HandlerOptions {
 export type Send<Response> = (response: Response) => Promise<void> | undefined
 
 /** A stream that needs a leader ends after this many looks in a row have found none: an election must not end it. */
-const leaderlessLooksMax = 3
+const maxLeaderlessLooks = 3
 const leaderLookEveryMs = 1_000
 const tooManyRequests = etcdError('tooManyRequests')
 const tooLate = new GrpcError('deadlineExceeded', 'context deadline exceeded')
@@ -56,13 +56,13 @@ export function admitted<Request, Response>(
   { isFinishing = false } = {},
 ): Handler {
   const run = async (call: EtcdCall): Promise<Uint8Array> => {
-    const { grpc, door } = call
+    const { grpc, endpoint } = call
     const bytes = await grpc.receive()
     const pass =
-      door.gate.tryEnter() ??
-      (await door.gate.wait({
+      endpoint.gate.tryEnter() ??
+      (await endpoint.gate.wait({
         caller: grpc.origin,
-        deadlineMs: door.doorway.world.clock.monotonicMs() + (grpc.remainingMs ?? Infinity),
+        deadlineMs: endpoint.endpointHost.world.clock.monotonicMs() + (grpc.remainingMs ?? Infinity),
         isFinishing,
         onGone: (cancel) => {
           grpc.onEnd = cancel
@@ -72,7 +72,7 @@ export function admitted<Request, Response>(
     try {
       return method.encodeResponse(await handle(decode(method, bytes, call), call))
     } finally {
-      door.gate.leave(pass)
+      endpoint.gate.leave(pass)
     }
   }
   return { path: method.path, run }
@@ -113,17 +113,17 @@ export function twoWayStream<Request, Response>(
 
 /** Puts before a handler what all calls go through: is there a leader, and who calls? */
 export function routeOf(
-  door: EtcdDoor,
+  endpoint: EtcdEndpoint,
   { path, run, isPublic = false, isEndless = false }: Handler,
 ): GrpcRoute {
   const serve = async (grpc: GrpcCall): Promise<Uint8Array | undefined> => {
     if (grpc.metadata('hasleader') === 'true') {
-      if (!hasLeader(door) && !(await leaderComes(door, grpc))) throw etcdError('noLeader')
-      if (isEndless) void endWithoutLeader(door, grpc)
+      if (!hasLeader(endpoint) && !(await leaderComes(endpoint, grpc))) throw etcdError('noLeader')
+      if (isEndless) void endWithoutLeader(endpoint, grpc)
     }
     const token = grpc.metadata('token') ?? grpc.metadata('authorization')
-    const principal = isPublic ? anonymous : door.identify(token, grpc.origin)
-    const call = new EtcdCall(door, grpc, principal instanceof Promise ? await principal : principal)
+    const principal = isPublic ? anonymous : endpoint.identify(token, grpc.origin)
+    const call = new EtcdCall(endpoint, grpc, principal instanceof Promise ? await principal : principal)
     try {
       return await run(call)
     } finally {
@@ -133,19 +133,19 @@ export function routeOf(
   return { path, isEndless, serve }
 }
 
-export function hasLeader({ doorway }: EtcdDoor): boolean {
-  return doorway.node.host.group.leader !== 0
+export function hasLeader({ endpointHost }: EtcdEndpoint): boolean {
+  return endpointHost.node.host.group.leader !== 0
 }
 
 /** A client that moves here from a dead leader arrives during the election. If it were refused, Go's client would give its watches up. */
-function leaderComes(door: EtcdDoor, { signal }: GrpcCall): Promise<boolean> {
-  const timeoutMs = leaderlessLooksMax * leaderLookEveryMs
-  return pollUntil(door.doorway.world, () => hasLeader(door), { everyMs: 20, timeoutMs, signal })
+function leaderComes(endpoint: EtcdEndpoint, { signal }: GrpcCall): Promise<boolean> {
+  const timeoutMs = maxLeaderlessLooks * leaderLookEveryMs
+  return pollUntil(endpoint.endpointHost.world, () => hasLeader(endpoint), { everyMs: 20, timeoutMs, signal })
 }
 
-async function endWithoutLeader(door: EtcdDoor, grpc: GrpcCall): Promise<void> {
-  for (let looks = 0; looks < leaderlessLooksMax; looks = hasLeader(door) ? 0 : looks + 1) {
-    await pause(door.doorway.world, leaderLookEveryMs, grpc.signal)
+async function endWithoutLeader(endpoint: EtcdEndpoint, grpc: GrpcCall): Promise<void> {
+  for (let looks = 0; looks < maxLeaderlessLooks; looks = hasLeader(endpoint) ? 0 : looks + 1) {
+    await pause(endpoint.endpointHost.world, leaderLookEveryMs, grpc.signal)
     if (grpc.isEnded) return
   }
   grpc.fail(etcdError('noLeader'))
@@ -167,7 +167,7 @@ function decode<Request>(
 ): Request {
   if (bytes === undefined) throw new GrpcError('internal', 'grpc: the call has no request')
   call.requestBytes = bytes.byteLength
-  call.door.doorway.count(call.principal, call.grpc.origin, bytes.byteLength)
+  call.endpoint.endpointHost.count(call.principal, call.grpc.origin, bytes.byteLength)
   try {
     return method.decodeRequest(bytes)
   } catch (error) {

@@ -4,7 +4,7 @@ import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { SystemStore } from '../../cluster/node/system-store.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 
 /** The public keys with which one node has signed, newest first, in base64url. */
 interface SignerRecord {
@@ -26,7 +26,7 @@ export const tokenLifeMs = 12 * 3_600_000
 /** A node makes a key at its first sign-in after each start. The tokens of older keys end early. */
 const keysPerNode = 16
 /** Tokens whose signature need not be checked again; past it the oldest is forgotten. */
-const checkedMax = 10_000
+const maxChecked = 10_000
 /** `etcd.NODE.PUBLIC-KEY.CLAIM.SIGNATURE` */
 const form = /^(etcd\.(\d{1,10})\.([\w-]{43})\.([\w-]{1,400}))\.([\w-]{86})$/
 /** What precedes the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
@@ -38,14 +38,14 @@ const privateKeyHead = Buffer.from('302e020100300506032b657004220420', 'hex')
  * every node accepts the token, also after a restart, and a backup is of no help in forging one.
  */
 export class SignInTokens {
-  readonly #doorway: Doorway
+  readonly #endpointHost: EndpointHost
   readonly #system: SystemStore
   readonly #checked = new Map<string, Claim>()
   #signer: Promise<Signer> | undefined
 
-  constructor(doorway: Doorway) {
-    this.#doorway = doorway
-    this.#system = new SystemStore(doorway.node.host)
+  constructor(endpointHost: EndpointHost) {
+    this.#endpointHost = endpointHost
+    this.#system = new SystemStore(endpointHost.node.host)
   }
 
   async issue(principal: PrincipalRef): Promise<string> {
@@ -54,7 +54,7 @@ export class SignInTokens {
       throw error
     })
     const { privateKey, publicKey } = await this.#signer
-    const { node, world } = this.#doorway
+    const { node, world } = this.#endpointHost
     const claim: Claim = { principal, endsAtMs: Math.round(world.clock.wallMs()) + tokenLifeMs }
     const text = `etcd.${node.id}.${publicKey}.${Buffer.from(jsonBytes(claim)).toString('base64url')}`
     return `${text}.${sign(null, Buffer.from(text), privateKey).toString('base64url')}`
@@ -63,7 +63,7 @@ export class SignInTokens {
   /** Whom the token names, as far as this node's copy knows its key. Whether that user is still valid is not looked at. */
   read(token: string): PrincipalRef | undefined {
     const claim = this.#checked.get(token) ?? this.#check(token)
-    return claim !== undefined && claim.endsAtMs > this.#doorway.world.clock.wallMs()
+    return claim !== undefined && claim.endsAtMs > this.#endpointHost.world.clock.wallMs()
       ? claim.principal
       : undefined
   }
@@ -78,18 +78,18 @@ export class SignInTokens {
     const { principal, endsAtMs } = JSON.parse(Buffer.from(payload, 'base64url').toString()) as Claim
     const claim = { principal: principalRefFrom(principal), endsAtMs }
     if (claim.principal[0] !== 'user') return undefined
-    if (this.#checked.size >= checkedMax) this.#checked.delete(this.#checked.keys().next().value ?? '')
+    if (this.#checked.size >= maxChecked) this.#checked.delete(this.#checked.keys().next().value ?? '')
     this.#checked.set(token, claim)
     return claim
   }
 
   async #makeSigner(): Promise<Signer> {
-    const { node, world, own } = this.#doorway
+    const { node, world, own } = this.#endpointHost
     const der = Buffer.concat([privateKeyHead, world.random.bytes(32)])
     const privateKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' })
     const publicKey = String(createPublicKey(privateKey).export({ format: 'jwk' }).x)
     const key = signerKey(node.id)
-    await this.#doorway.caughtUp()
+    await this.#endpointHost.caughtUp()
     const before = this.#system.get<SignerRecord>(key)
     const keys = [publicKey, ...(before?.value.keys ?? [])].slice(0, keysPerNode)
     const { succeeded } = await own.txn({

@@ -44,7 +44,9 @@ export class Branch {
       if (each.put !== undefined) {
         const { key, value, prevKv, ignoreLease } = each.put
         call.assertMayPut(key)
-        const lease = ignoreLease ? 'keep' : await call.door.leaseIds.leaseOf(each.put.lease, call.options)
+        const lease = ignoreLease
+          ? 'keep'
+          : await call.endpoint.leaseIds.leaseOf(each.put.lease, call.options)
         operations.push({ op: 'put', key, value, lease, previous: prevKv })
       }
       branch.#steps.push({ asked: each, from, to: operations.length })
@@ -58,7 +60,7 @@ export class Branch {
     replies,
   }: Pick<TxnReply, 'revision' | 'replies'>): Promise<SentOperationResponse[]> {
     const call = this.#call
-    const { leaseIds } = call.door
+    const { leaseIds } = call.endpoint
     const firstChange = replies.findIndex(isChange)
     const responses: SentOperationResponse[] = []
     for (const { asked, from, to } of this.#steps) {

@@ -11,7 +11,7 @@ interface Writes {
 }
 
 /** All that etcd takes on two levels. There is a bound, because each put is checked against each delete. */
-const writesMax = 64 * 64
+const maxWrites = 64 * 64
 
 /** Refuses what etcd refuses without a look at the store, and in its order. */
 export function checkTxn(txn: ReceivedTxn): void {
@@ -27,9 +27,9 @@ export function checkPut(put: Received<typeof putRequest>): void {
 }
 
 /** An inner transaction may have as many operations as the outer ones have left, which also bounds the depth. */
-function checkForm({ compare, success, failure }: ReceivedTxn, operationsMax: number): void {
+function checkForm({ compare, success, failure }: ReceivedTxn, maxOperations: number): void {
   const count = Math.max(compare.length, success.length, failure.length)
-  if (count > operationsMax) throw etcdError('tooManyOperations')
+  if (count > maxOperations) throw etcdError('tooManyOperations')
   if (compare.some(({ key }) => key === '')) throw etcdError('emptyKey')
   for (const operation of [...success, ...failure]) {
     const { range, put, delete: deletion, txn } = operation
@@ -38,7 +38,7 @@ function checkForm({ compare, success, failure }: ReceivedTxn, operationsMax: nu
     if (range !== undefined) checkRange(range)
     if (put !== undefined) checkPut(put)
     if (deletion?.key === '') throw etcdError('emptyKey')
-    if (txn !== undefined) checkForm(txn, operationsMax - count)
+    if (txn !== undefined) checkForm(txn, maxOperations - count)
   }
 }
 
@@ -56,7 +56,7 @@ function writesOf(operations: readonly ReceivedOperation[]): Writes {
       deletes = deletes.concat(own.deletes)
     }
     for (const key of own.puts) puts.add(key)
-    if (puts.size + deletes.length > writesMax) throw etcdError('tooManyOperations')
+    if (puts.size + deletes.length > maxWrites) throw etcdError('tooManyOperations')
   }
   return { puts, deletes }
 }

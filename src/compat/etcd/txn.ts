@@ -22,7 +22,7 @@ interface Path {
 }
 
 /** Each failed attempt means that another client's write has gone through. */
-const attemptsMax = 200
+const maxAttempts = 200
 
 /**
  * Carries out a transaction that has passed its checks. Most are one transaction of the store. The others (nested ones, comparisons of ranges or leases, puts
@@ -32,7 +32,7 @@ export async function runTxn(call: EtcdCall, txn: ReceivedTxn): Promise<SentTxnR
   const compare = txn.compare.map(storeCompareOf)
   if (compare.every((each) => each !== undefined) && txn.success.every(isPlain) && txn.failure.every(isPlain))
     return await runPlain(call, txn, compare)
-  for (let attempts = 0; attempts < attemptsMax && !call.grpc.isEnded; attempts++) {
+  for (let attempts = 0; attempts < maxAttempts && !call.grpc.isEnded; attempts++) {
     const response = await new Attempt(call).run(txn)
     if (response !== undefined) return response
   }
@@ -127,8 +127,8 @@ class Attempt {
 
   async #judge(compare: AskedCompare): Promise<Verdict> {
     const kvs = await this.#read(keyRangeOf(compare), compare.target !== compareTarget.value)
-    await this.#call.door.leaseIds.reach(kvs)
-    return judge(compare, kvs, (await this.#revision) ?? 0, this.#call.door.leaseIds)
+    await this.#call.endpoint.leaseIds.reach(kvs)
+    return judge(compare, kvs, (await this.#revision) ?? 0, this.#call.endpoint.leaseIds)
   }
 
   /** A put that keeps something needs its key to exist. */

@@ -15,7 +15,7 @@ const lastCancelHeldMs = 10
 
 /** The id in a response that is about no single watch. */
 const noWatch = -1n
-const watchersMax = 100_000
+const maxWatchers = 100_000
 
 export const watchService: readonly Handler[] = [
   twoWayStream(methods.watch, (requests, send, call) => new WatchCall(call, send).serve(requests)),
@@ -57,7 +57,7 @@ class WatchCall {
       return await this.#refuse('mvcc: watcher range is empty')
     if (asked.watchId !== 0n && this.#watchers.has(asked.watchId))
       return await this.#refuse('mvcc: duplicate watch ID provided on the WatchStream')
-    if (this.#watchers.size >= watchersMax) return await this.#refuse(reasonOf(etcdError('tooManyRequests')))
+    if (this.#watchers.size >= maxWatchers) return await this.#refuse(reasonOf(etcdError('tooManyRequests')))
     while (asked.watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++
     const id = asked.watchId === 0n ? this.#nextId : asked.watchId
     const watcher = new EtcdWatcher(this.#call, this.#send, id, asked)
@@ -97,7 +97,7 @@ class WatchCall {
       this.#sendHeld = undefined
       void answer()
     }
-    const timer = this.#call.door.doorway.world.timers.after(lastCancelHeldMs, sendHeld)
+    const timer = this.#call.endpoint.endpointHost.world.timers.after(lastCancelHeldMs, sendHeld)
     this.#sendHeld = sendHeld
   }
 
@@ -108,7 +108,7 @@ class WatchCall {
     this.#isProgressUnderWay = true
     while (this.#isProgressAsked && !this.#call.grpc.isEnded) {
       this.#isProgressAsked = false
-      const { revision } = await caughtUpCopy(this.#call.door.doorway)
+      const { revision } = await caughtUpCopy(this.#call.endpoint.endpointHost)
       // Also those that are created meanwhile.
       for (const watcher of this.#watchers.values()) await watcher.reach(revision)
       // Never behind an event that was sent: a client would step back, and see it again.

@@ -37,7 +37,7 @@ const keptNames = Object.entries(kept) as readonly [keyof typeof kept, string][]
 
 /** RabbitMQ acts on these itself: they told of the way that the message came. */
 const ofTheBroker = /^(?:CC|BCC|x-death|x-(?:first|last)-death-.*)$/
-const priorityMax = 255
+const maxPriority = 255
 
 /** `newId` names a message that has no id of its own. */
 export function fromRabbit(
@@ -87,7 +87,7 @@ export function toRabbit(
     type,
     appId: source,
     correlationId,
-    priority: priority === undefined ? undefined : Math.min(priorityMax, Math.max(0, priority)),
+    priority: priority === undefined ? undefined : Math.min(maxPriority, Math.max(0, priority)),
     expiration: ttlMs === undefined ? undefined : String(Math.max(0, Math.ceil(atMs + ttlMs - nowMs))),
     contentType: contentType ?? 'application/json',
     timestamp: Math.floor(atMs / 1_000),

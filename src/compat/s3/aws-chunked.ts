@@ -4,8 +4,8 @@ import { S3Error } from './s3-error.ts'
 import { splitAt } from './s3-request.ts'
 import { sha256Hex, type Signed } from './signature.ts'
 
-const lineBytesMax = 256
-const trailerLinesMax = 8
+const maxLineBytes = 256
+const maxTrailerLines = 8
 
 /**
  * Passes bytes on before their chunk's signature is checked, so the reader must keep nothing unless this ends well. Returns the
@@ -46,7 +46,7 @@ async function trailersOf(
   const trailers = new Map<string, string>()
   let signature = ''
   for (let lines = 0; await input.hasMore(); lines++) {
-    if (lines === trailerLinesMax) throw malformed('there is too much data after the last chunk')
+    if (lines === maxTrailerLines) throw malformed('there is too much data after the last chunk')
     const [name, value] = splitAt(await input.line(), ':')
     if (name === 'x-amz-trailer-signature') signature = value.trim()
     else if (name !== '') trailers.set(name.toLowerCase(), value.trim())
@@ -78,9 +78,9 @@ class Input {
   }
 
   /** One byte or more. */
-  async take(bytesMax: number): Promise<Uint8Array> {
+  async take(maxBytes: number): Promise<Uint8Array> {
     if (!(await this.hasMore())) throw malformed('it ends too early')
-    const bytes = this.#rest.subarray(0, bytesMax)
+    const bytes = this.#rest.subarray(0, maxBytes)
     this.#rest = this.#rest.subarray(bytes.length)
     return bytes
   }
@@ -89,8 +89,8 @@ class Input {
     let line = ''
     while (!line.endsWith('\n')) {
       await this.hasMore()
-      const bytes = await this.take(this.#rest.indexOf(10) + 1 || lineBytesMax)
-      if (line.length + bytes.length > lineBytesMax) throw malformed('a line is too long')
+      const bytes = await this.take(this.#rest.indexOf(10) + 1 || maxLineBytes)
+      if (line.length + bytes.length > maxLineBytes) throw malformed('a line is too long')
       line += Buffer.from(bytes).toString('latin1')
     }
     return line.replace(/\r?\n$/, '')

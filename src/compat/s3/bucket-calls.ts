@@ -5,10 +5,10 @@ import { wholeIn } from './s3-request.ts'
 import { isoTime } from './s3-time.ts'
 import { readXml, type Xml } from './xml.ts'
 
-const listedMax = 10_000
+const maxListed = 10_000
 
 export async function listBuckets({ buckets, query }: S3Call): Promise<S3Reply> {
-  const limit = wholeIn('max-buckets', query.get('max-buckets') ?? String(listedMax), 1, listedMax)
+  const limit = wholeIn('max-buckets', query.get('max-buckets') ?? String(maxListed), 1, maxListed)
   const [prefix, after] = [query.get('prefix'), byteStringFromText(query.get('continuation-token') ?? '')]
   const found: Xml[] = []
   let next: Xml[string]

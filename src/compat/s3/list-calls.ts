@@ -102,7 +102,7 @@ export async function listMultipartUploads(call: S3Call): Promise<S3Reply> {
 
 /** A larger number counts as the most that a page has. */
 export function limitIn({ query }: S3Call, field: string): number {
-  return Math.min(blobLimits.listedMax, wholeIn(field, query.get(field) ?? String(blobLimits.listedMax), 0))
+  return Math.min(blobLimits.maxListed, wholeIn(field, query.get(field) ?? String(blobLimits.maxListed), 0))
 }
 
 function askedIn(call: S3Call, limitField: string, after = ''): Asked {
@@ -169,7 +169,7 @@ async function firstUploads(
     const place = common === undefined ? placeOf(upload.key, upload.id) : placeOf(common, '')
     if (!upload.key.startsWith(asked.prefix) || place <= after) continue
     items.set(place, { name: common ?? upload.key, upload: common === undefined ? upload : undefined })
-    if (items.size > 2 * blobLimits.listedMax) cut()
+    if (items.size > 2 * blobLimits.maxListed) cut()
   }
   cut()
   return [...items.values()]

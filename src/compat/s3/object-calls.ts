@@ -23,7 +23,7 @@ import { decoded, headerValue, splitAt, wholeIn } from './s3-request.ts'
 import { isoTime } from './s3-time.ts'
 import { malformedXml, readXml, type Xml } from './xml.ts'
 
-const deletedMax = 1_000
+const maxDeleted = 1_000
 
 export async function putObject(call: S3Call): Promise<S3Reply> {
   checkNewKey(call.key)
@@ -50,8 +50,8 @@ export async function getObject(call: S3Call): Promise<S3Reply> {
     describing(Object.entries(object.attributes)),
   )
   for (const name of contentHeaders) {
-    const wish = call.query.get(`response-${name}`)
-    if (wish !== undefined) headers[name] = headerValue(`response-${name}`, wish)
+    const retryHint = call.query.get(`response-${name}`)
+    if (retryHint !== undefined) headers[name] = headerValue(`response-${name}`, retryHint)
   }
   const range = call.query.has('partNumber') ? partOf(call, object, headers) : rangeOf(call, object)
   const { start, end } = range ?? { start: 0, end: object.size }
@@ -114,8 +114,8 @@ export async function deleteObjects(call: S3Call): Promise<S3Reply> {
       check: preconditionOf(key, new Map(etag === undefined ? [] : [['if-match', etag]])),
     }
   })
-  if (objects.length === 0 || objects.length > deletedMax)
-    throw malformedXml(`must name 1 to ${deletedMax} objects`)
+  if (objects.length === 0 || objects.length > maxDeleted)
+    throw malformedXml(`must name 1 to ${maxDeleted} objects`)
   const isQuiet = request?.text('Quiet') === 'true'
   await call.buckets.head(call.bucket)
   const results = await call.buckets.remove(call.bucket, objects)
@@ -184,7 +184,7 @@ function rangeOf({ headers }: S3Call, object: StoredObject): Span | undefined {
 /** Each part of an upload has stayed one extent. Any other object is its own first part. */
 function partOf(call: S3Call, object: StoredObject, headers: Record<string, string>): Span | undefined {
   if (call.headers.has('range')) throw new S3Error('InvalidRequest', 'give Range or partNumber, not both')
-  const number = wholeIn('partNumber', call.query.get('partNumber') ?? '', 1, blobLimits.partsMax)
+  const number = wholeIn('partNumber', call.query.get('partNumber') ?? '', 1, blobLimits.maxParts)
   const { entry, attributes, size } = object
   const isOfParts = entry.kind === 'file' && 'etag' in attributes && etagOf(object).includes('-') && size > 0
   const sizes = isOfParts ? entry.extents.map(({ length }) => length) : [size]

@@ -19,8 +19,8 @@ export const contentHeaders = [
   'expires',
 ]
 const metadataPrefix = 'x-amz-meta-'
-const metadataBytesMax = 2_048
-const contentBytesMax = 2_048
+const maxMetadataBytes = 2_048
+const maxContentBytes = 2_048
 
 /** Those that describe an object, of a request's headers or of another object's attributes. */
 export function describing(headers: Iterable<readonly [string, string]>): Attributes {
@@ -41,10 +41,10 @@ export function describing(headers: Iterable<readonly [string, string]>): Attrib
     if (name.startsWith(metadataPrefix)) metadataBytes += name.length - metadataPrefix.length + value.length
     else contentBytes += value.length
   }
-  if (metadataBytes > metadataBytesMax || contentBytes > contentBytesMax)
+  if (metadataBytes > maxMetadataBytes || contentBytes > maxContentBytes)
     throw new S3Error(
       'MetadataTooLarge',
-      `an object has at most ${metadataBytesMax} bytes of metadata, and ${contentBytesMax} of other headers`,
+      `an object has at most ${maxMetadataBytes} bytes of metadata, and ${maxContentBytes} of other headers`,
     )
   return Object.fromEntries(kept)
 }

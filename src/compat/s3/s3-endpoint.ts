@@ -31,7 +31,7 @@ export interface S3EndpointOptions extends Pick<OpenOptions, 'blobs'> {
 }
 
 /** Leaves room for the requests that wait until shedding begins. */
-const connectionsMax = 10_000
+const maxConnections = 10_000
 const maxInFlight = 1_024
 /** A body may take any time, but a connection on which nothing moves is closed. */
 const idleMs = 300_000
@@ -68,7 +68,7 @@ export class S3Endpoint {
       throw refusal('missing-guarantee', 'this engine has no blob storage: pass one with --blobs')
     const settings = {
       server,
-      connectionsMax,
+      connectionsMax: maxConnections,
       tls: options.tls,
       logger: althing.world.logger,
       asksForBodies: true,

@@ -25,8 +25,8 @@ interface Claim {
 }
 
 const algorithm = 'AWS4-HMAC-SHA256'
-const skewMsMax = 15 * 60_000
-const validSecondsMax = 7 * 86_400
+const maxSkewMs = 15 * 60_000
+const maxValidSeconds = 7 * 86_400
 
 export function sha256Hex(bytes: string): string {
   return createHash('sha256').update(bytes, 'latin1').digest('hex')
@@ -90,7 +90,7 @@ function claimInHeader({ headers, query }: S3Request, nowMs: number): Claim {
   const atMs = parseCompactTime(time) ?? parseHttpDate(time.replace(/ [+-]0000$/, ' GMT'))
   if (atMs === undefined)
     throw new S3Error('AccessDenied', 'x-amz-date or Date must have the time of the request')
-  if (Math.abs(atMs - nowMs) > skewMsMax)
+  if (Math.abs(atMs - nowMs) > maxSkewMs)
     throw new S3Error(
       'RequestTimeTooSkewed',
       `the time of the request is more than 15 minutes from ${compactTime(nowMs)}`,
@@ -119,9 +119,9 @@ function claimInUrl({ headers, query }: S3Request, nowMs: number): Claim {
   if (field('Algorithm') !== algorithm) throw new S3Error(malformed, `X-Amz-Algorithm must be ${algorithm}`)
   const [atMs, seconds] = [parseCompactTime(field('Date')), field('Expires')]
   if (atMs === undefined) throw new S3Error(malformed, 'X-Amz-Date must be a time such as 20260131T120000Z')
-  if (!/^\d+$/.test(seconds) || Number(seconds) > validSecondsMax)
-    throw new S3Error(malformed, `X-Amz-Expires must be a number of seconds up to ${validSecondsMax}`)
-  if (atMs > nowMs + skewMsMax) throw new S3Error('AccessDenied', 'the URL is not valid yet')
+  if (!/^\d+$/.test(seconds) || Number(seconds) > maxValidSeconds)
+    throw new S3Error(malformed, `X-Amz-Expires must be a number of seconds up to ${maxValidSeconds}`)
+  if (atMs > nowMs + maxSkewMs) throw new S3Error('AccessDenied', 'the URL is not valid yet')
   if (nowMs > atMs + Number(seconds) * 1_000) throw new S3Error('AccessDenied', 'the URL has expired')
   const payload =
     headers.get('x-amz-content-sha256') ?? query.get('X-Amz-Content-Sha256') ?? 'UNSIGNED-PAYLOAD'

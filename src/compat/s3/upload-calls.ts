@@ -36,7 +36,7 @@ import { S3Error, wrongArgument } from './s3-error.ts'
 import { encodedPath, wholeIn } from './s3-request.ts'
 import { type Element, malformedXml, readXml } from './xml.ts'
 
-const partBytesMin = 5 * 1024 * 1024
+const minPartBytes = 5 * 1024 * 1024
 const algorithmHeader = 'x-amz-checksum-algorithm'
 const typeHeader = 'x-amz-checksum-type'
 
@@ -155,7 +155,7 @@ function uploadOf({ buckets, bucket, key, query }: S3Call): {
 }
 
 function partNumberOf({ query }: S3Call): number {
-  return wholeIn('partNumber', query.get('partNumber') ?? '', 1, blobLimits.partsMax)
+  return wholeIn('partNumber', query.get('partNumber') ?? '', 1, blobLimits.maxParts)
 }
 
 function copiedSpan({ headers }: S3Call, { size }: StoredObject): Span {
@@ -186,7 +186,7 @@ function chosenParts(named: readonly Element[], parts: Parts): StoredObject[] {
       throw new S3Error('InvalidPart', `the upload has no part ${numbers[i]} with this etag and checksum`)
     return part
   })
-  if (chosen.slice(0, -1).some(({ size }) => size < partBytesMin))
+  if (chosen.slice(0, -1).some(({ size }) => size < minPartBytes))
     throw new S3Error('EntityTooSmall', 'each part but the last must have at least 5 MiB')
   return chosen
 }

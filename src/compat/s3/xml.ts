@@ -17,7 +17,7 @@ export interface Element {
 }
 
 /** Enough for 10,000 parts with their checksums, and for 1,000 keys. */
-const bytesMax = 4 * 1024 * 1024
+const maxBytes = 4 * 1024 * 1024
 
 export function xmlText(root: string, content: Xml | string): string {
   const namespace = root === 'Error' ? '' : ' xmlns="http://s3.amazonaws.com/doc/2006-03-01/"'
@@ -26,9 +26,9 @@ export function xmlText(root: string, content: Xml | string): string {
 
 /** `undefined` for an empty body. */
 export async function readXml(body: AsyncIterable<Uint8Array>, root: string): Promise<Element | undefined> {
-  const bytes = await readStart(body, bytesMax + 1)
-  if (bytes.length > bytesMax)
-    throw new S3Error('MaxMessageLengthExceeded', `the XML has more than ${bytesMax} bytes`)
+  const bytes = await readStart(body, maxBytes + 1)
+  if (bytes.length > maxBytes)
+    throw new S3Error('MaxMessageLengthExceeded', `the XML has more than ${maxBytes} bytes`)
   if (bytes.length === 0) return undefined
   const document = parsed(bytes)
   if (document.children.some((node) => node instanceof XmlDocumentType)) throw malformedXml('may have no DTD')

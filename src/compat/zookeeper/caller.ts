@@ -4,18 +4,18 @@ import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import { hostOf } from '../../core/contracts/address.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Compare, LeaseId } from '../../core/contracts/store.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
-import type { CallerStore, Doorway } from '../endpoints/doorway.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
+import type { CallerStore, EndpointHost } from '../endpoints/doorway.ts'
 import type { RequestOf } from './records.ts'
 import type { Session } from './session.ts'
 import { digestIdentity } from './znodes-acl.ts'
 import type { Identity, ZnodeCaller } from './znodes-types.ts'
 
-const identitiesMax = 32
-const authBytesMax = 4_096
+const maxIdentities = 32
+const maxAuthBytes = 4_096
 
 /** `undefined`: the caller has not signed in, or its sign-in is valid no more. */
-export function rightsOf({ node }: Doorway, principal: PrincipalRef): RightSet | undefined {
+export function rightsOf({ node }: EndpointHost, principal: PrincipalRef): RightSet | undefined {
   try {
     return node.access.principal(principal).rightsIn(undefined)
   } catch (error) {
@@ -29,14 +29,14 @@ export class Caller implements ZnodeCaller {
   principal: PrincipalRef
   identities: readonly Identity[]
   readonly session: LeaseId
-  readonly #doorway: Doorway
+  readonly #endpointHost: EndpointHost
   readonly #origin: CallerOrigin
   readonly #fence: Compare
   #taken: CallerStore | undefined
   #wasAdmitted: boolean
 
-  constructor(doorway: Doorway, origin: CallerOrigin, principal: PrincipalRef, session: Session) {
-    this.#doorway = doorway
+  constructor(endpointHost: EndpointHost, origin: CallerOrigin, principal: PrincipalRef, session: Session) {
+    this.#endpointHost = endpointHost
     this.#origin = origin
     this.#fence = session.fence
     this.principal = principal
@@ -48,7 +48,7 @@ export class Caller implements ZnodeCaller {
   }
 
   get rights(): RightSet | undefined {
-    return rightsOf(this.#doorway, this.principal)
+    return rightsOf(this.#endpointHost, this.principal)
   }
 
   /** Its sign-in was revoked, or access control was switched on. It must reconnect, or its watches would silently stop. */
@@ -57,8 +57,8 @@ export class Caller implements ZnodeCaller {
   }
 
   /** Throws `overloaded`. */
-  get store(): DoorStore {
-    this.#taken ??= this.#doorway.take(this.principal)
+  get store(): EndpointStore {
+    this.#taken ??= this.#endpointHost.take(this.principal)
     return this.#taken.store
   }
 
@@ -71,7 +71,7 @@ export class Caller implements ZnodeCaller {
   async addAuth({ scheme, auth }: RequestOf<'auth'>): Promise<boolean> {
     // The connection has shown these already.
     if (scheme === 'ip' || scheme === 'x509') return this.identities.some((each) => each.scheme === scheme)
-    if (auth === null || auth.length > authBytesMax) return false
+    if (auth === null || auth.length > maxAuthBytes) return false
     const text = Buffer.from(auth).toString('utf8')
     if (scheme === 'token') return await this.#signIn({ token: text })
     if (scheme !== 'digest') return false
@@ -79,7 +79,7 @@ export class Caller implements ZnodeCaller {
     if (!(await this.#signIn({ user, password: rest.join(':') }))) return false
     const identity = digestIdentity(auth)
     const others = this.identities.filter(({ scheme, id }) => scheme !== 'digest' || id !== identity.id)
-    if (others.length >= identitiesMax) return false
+    if (others.length >= maxIdentities) return false
     this.identities = [...others, identity]
     return true
   }
@@ -91,9 +91,9 @@ export class Caller implements ZnodeCaller {
 
   async #signIn(credentials: Credentials): Promise<boolean> {
     // The handshake has brought this copy up to date. If access control comes on later, the connection is outdated.
-    if (!this.#doorway.node.access.isEnabled) return true
+    if (!this.#endpointHost.node.access.isEnabled) return true
     try {
-      this.principal = await this.#doorway.signIn(credentials, this.#origin)
+      this.principal = await this.#endpointHost.signIn(credentials, this.#origin)
     } catch (error) {
       if (isAlthingError(error, 'unauthenticated') || isAlthingError(error, 'permission-denied')) return false
       throw error

@@ -4,7 +4,7 @@ import { placeOf } from '../../core/admission/places.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { Caller, rightsOf } from './caller.ts'
 import { Conversation, type Line } from './conversation.ts'
-import type { DoorParts } from './door-parts.ts'
+import type { EndpointParts } from './door-parts.ts'
 import { Inbox } from './inbox.ts'
 import { JuteReader } from './jute.ts'
 import { Outbox } from './outbox.ts'
@@ -12,10 +12,10 @@ import { connectReply, type ConnectRequest, connectRequest } from './records.ts'
 import type { Session } from './session.ts'
 import { passwordBytes } from './sessions.ts'
 
-const connectBytesMax = 1_024
-const handshakeMsMax = 10_000
+const maxConnectBytes = 1_024
+const maxHandshakeMs = 10_000
 /** For the client to read our last bytes and close its side. */
-const farewellMsMax = 2_000
+const maxFarewellMs = 2_000
 
 /** One socket: a four-letter word, or a handshake and then a {@link Conversation}. */
 export class Connection implements Line {
@@ -24,21 +24,21 @@ export class Connection implements Line {
   readonly outbox: Outbox
   readonly establishedWallMs: number
   conversation: Conversation | undefined
-  readonly #parts: DoorParts
+  readonly #parts: EndpointParts
   readonly #socket: Socket
   #state: 'new' | 'greeting' | 'open' | 'over' = 'new'
   /** Unless it is open. */
   #deadlineMs: number
 
-  constructor(parts: DoorParts, socket: Socket, origin: CallerOrigin) {
-    const { world } = parts.doorway
+  constructor(parts: EndpointParts, socket: Socket, origin: CallerOrigin) {
+    const { world } = parts.endpointHost
     this.#parts = parts
     this.#socket = socket
     this.origin = origin
     this.inbox = new Inbox(socket, placeOf(world.clock, 'zookeeper-api'))
     this.outbox = new Outbox(socket, world)
     this.establishedWallMs = world.clock.wallMs()
-    this.#deadlineMs = world.clock.monotonicMs() + handshakeMsMax
+    this.#deadlineMs = world.clock.monotonicMs() + maxHandshakeMs
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('close', () => this.#stop())
   }
@@ -54,7 +54,7 @@ export class Connection implements Line {
   end(): void {
     if (this.#state === 'over') return
     this.#stop()
-    this.#deadlineMs = this.#parts.doorway.world.clock.monotonicMs() + farewellMsMax
+    this.#deadlineMs = this.#parts.endpointHost.world.clock.monotonicMs() + maxFarewellMs
     this.outbox.end()
     this.#socket.resume()
   }
@@ -68,7 +68,7 @@ export class Connection implements Line {
     const { code, message } = asAlthingError(error)
     const fields = { remoteAddress: this.origin.remoteAddress, reason: message }
     const level = code === 'internal' ? 'error' : 'debug'
-    this.#parts.doorway.world.logger.log(
+    this.#parts.endpointHost.world.logger.log(
       level,
       'closed the connection of a ZooKeeper client after an error; the client can reconnect',
       fields,
@@ -95,13 +95,13 @@ export class Connection implements Line {
     const { frames } = this.inbox
     const first = frames.peek()
     if (first === undefined) return
-    const isWord = first > connectBytesMax
-    const frame = isWord ? undefined : frames.next(connectBytesMax)
+    const isWord = first > maxConnectBytes
+    const frame = isWord ? undefined : frames.next(maxConnectBytes)
     if (!isWord && frame === undefined) return
     this.#state = 'greeting'
-    const { doorway } = this.#parts
-    const principal = await doorway.signIn({}, this.origin)
-    const rights = rightsOf(doorway, principal)
+    const { endpointHost } = this.#parts
+    const principal = await endpointHost.signIn({}, this.origin)
+    const rights = rightsOf(endpointHost, principal)
     if (frame === undefined) {
       const word = String.fromCharCode(...[24, 16, 8, 0].map((shift) => (first >> shift) & 0xff))
       const answer = this.#parts.answerWord(word, rights?.has('admin') === true)
@@ -116,7 +116,7 @@ export class Connection implements Line {
     else if (this.#state !== 'greeting') this.#parts.sessions.release(session)
     else {
       this.#state = 'open'
-      const caller = new Caller(doorway, this.origin, principal, session)
+      const caller = new Caller(endpointHost, this.origin, principal, session)
       this.conversation = new Conversation(this.#parts, this, session, caller)
       this.conversation.proceed()
     }
@@ -124,14 +124,14 @@ export class Connection implements Line {
 
   /** `undefined`: it has expired. */
   async #sessionFor(request: ConnectRequest, isStranger: boolean): Promise<Session | undefined> {
-    const { sessions, strangers, isReadOnly, doorway } = this.#parts
+    const { sessions, strangers, isReadOnly, endpointHost } = this.#parts
     if (isReadOnly) {
-      doorway.node.assertServing()
+      endpointHost.node.assertServing()
       if (request.readOnly === true) return sessions.readOnly(request)
       throw refusal('unavailable', 'this node has no quorum')
     }
     if (request.sessionId === 0n) {
-      if (isStranger && strangers.take(doorway.world.clock.monotonicMs()) > 0)
+      if (isStranger && strangers.take(endpointHost.world.clock.monotonicMs()) > 0)
         throw refusal('overloaded', 'too many unauthenticated ZooKeeper sessions are being opened')
       return await sessions.begin(request.timeoutMs)
     }

@@ -208,10 +208,10 @@ describe('with access control', () => {
     onTestFinished(() => rm(folder, { recursive: true }))
     const authority = new TestAuthority(folder)
     const { caFile } = authority
-    const doorTls = { ...authority.issue('node'), caFile }
+    const endpointTls = { ...authority.issue('node'), caFile }
     const bed = await openBed({
       hasAccessControl: true,
-      server: { doorTls },
+      server: { endpointTls },
     })
     await bed.addUser('ann', undefined, [{ rights: ['read', 'write'], ...prefixRange('/althing/tree/') }])
     const outcomes = []

@@ -1,6 +1,6 @@
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { Caller } from './caller.ts'
-import type { DoorParts } from './door-parts.ts'
+import type { EndpointParts } from './door-parts.ts'
 import type { Call, Inbox } from './inbox.ts'
 import type { Jute } from './jute.ts'
 import type { Outbox } from './outbox.ts'
@@ -44,11 +44,11 @@ export class Conversation implements Asker {
   /** Requests that wait for the cluster. */
   outstanding = 0
   isClosed = false
-  readonly #parts: DoorParts
+  readonly #parts: EndpointParts
   readonly #line: Line
   #isWaiting = false
 
-  constructor(parts: DoorParts, line: Line, session: Session, caller: Caller) {
+  constructor(parts: EndpointParts, line: Line, session: Session, caller: Caller) {
     this.#parts = parts
     this.#line = line
     this.session = session
@@ -141,7 +141,8 @@ export class Conversation implements Asker {
   /** Throws `overloaded`. */
   #count({ request, bytes }: Call): void {
     this.#receive()
-    if (request?.op !== 'ping') this.#parts.doorway.count(this.caller.principal, this.#line.origin, bytes)
+    if (request?.op !== 'ping')
+      this.#parts.endpointHost.count(this.caller.principal, this.#line.origin, bytes)
   }
 
   #run(call: Call): Promise<void> | undefined {
@@ -184,7 +185,7 @@ export class Conversation implements Asker {
 
   #reply({ xid, request, startedMs }: Call, answer: Answer): void {
     if (this.isClosed) return
-    const { feed, traffic, doorway } = this.#parts
+    const { feed, traffic, endpointHost } = this.#parts
     const { error, body } = answer
     // A client takes the zxid of an answer as the point up to which it has all events.
     const zxid = Math.min(answer.zxid ?? feed.revision, feed.revision)
@@ -195,11 +196,11 @@ export class Conversation implements Asker {
     const latencyMs = this.#nowMs() - startedMs
     this.traffic.answered(latencyMs)
     traffic.answered(latencyMs)
-    doorway.answered(request?.op ?? 'unknown', errorNames.get(error) ?? 'other', startedMs)
+    endpointHost.answered(request?.op ?? 'unknown', errorNames.get(error) ?? 'other', startedMs)
     if (answer.isLast === true || error === errorNumbers.sessionMoved) this.#line.end()
   }
 
   #nowMs(): number {
-    return this.#parts.doorway.world.clock.monotonicMs()
+    return this.#parts.endpointHost.world.clock.monotonicMs()
   }
 }

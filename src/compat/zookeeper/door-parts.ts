@@ -1,5 +1,5 @@
 import type { TokenBucket } from '../../core/base/token-bucket.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { Sessions } from './sessions.ts'
 import type { Traffic } from './traffic.ts'
@@ -7,8 +7,8 @@ import type { WatchTable } from './watch-table.ts'
 import type { ZnodeService } from './znodes-types.ts'
 
 /** What the connections of one door share. */
-export interface DoorParts {
-  readonly doorway: Doorway
+export interface EndpointParts {
+  readonly endpointHost: EndpointHost
   readonly znodes: ZnodeService
   readonly feed: ChangeFeed
   readonly sessions: Sessions

@@ -4,11 +4,11 @@ import { parseAddress } from '../../core/contracts/address.ts'
 import { nodesPrefix } from '../../blocks/tree/tree-path.ts'
 import { version } from '../../core/base/version.ts'
 import type { Connection } from './connection.ts'
-import type { DoorParts } from './door-parts.ts'
-import { sessionsPrefix, sessionTimeoutMsMax, sessionTimeoutMsMin } from './session.ts'
+import type { EndpointParts } from './door-parts.ts'
+import { sessionsPrefix, maxSessionTimeoutMs, minSessionTimeoutMs } from './session.ts'
 import type { Traffic } from './traffic.ts'
 
-interface Door extends DoorParts {
+interface Endpoint extends EndpointParts {
   readonly address: string
   readonly connections: ReadonlySet<Connection>
 }
@@ -17,11 +17,14 @@ interface Door extends DoorParts {
 const release = `3.9.0-althing-${version}`
 const notServing = 'This ZooKeeper instance is not currently serving requests\n'
 
-const forAll = new Map<string, (door: Door, isAdmin: boolean) => string>([
+const forAll = new Map<string, (endpoint: Endpoint, isAdmin: boolean) => string>([
   ['ruok', () => 'imok'],
-  ['isro', (door) => (modeOf(door) === undefined ? 'null' : door.isReadOnly ? 'ro' : 'rw')],
-  ['srvr', (door) => serverText(door, '')],
-  ['stat', (door, isAdmin) => serverText(door, `Clients:\n${isAdmin ? clientsText(door, false) : ''}\n`)],
+  ['isro', (endpoint) => (modeOf(endpoint) === undefined ? 'null' : endpoint.isReadOnly ? 'ro' : 'rw')],
+  ['srvr', (endpoint) => serverText(endpoint, '')],
+  [
+    'stat',
+    (endpoint, isAdmin) => serverText(endpoint, `Clients:\n${isAdmin ? clientsText(endpoint, false) : ''}\n`),
+  ],
   ['mntr', monitorText],
   ['conf', configurationText],
   ['envi', () => `Environment:\nzookeeper.version=${release}\nalthing.version=${version}\n`],
@@ -33,14 +36,14 @@ const forAll = new Map<string, (door: Door, isAdmin: boolean) => string>([
 ])
 
 /** These show other clients, or change something. */
-const forAdmins = new Map<string, (door: Door) => string>([
-  ['cons', (door) => `${clientsText(door, true)}\n`],
-  ['srst', (door) => reset([door.traffic], 'Server')],
+const forAdmins = new Map<string, (endpoint: Endpoint) => string>([
+  ['cons', (endpoint) => `${clientsText(endpoint, true)}\n`],
+  ['srst', (endpoint) => reset([endpoint.traffic], 'Server')],
   [
     'crst',
-    (door) =>
+    (endpoint) =>
       reset(
-        [...door.connections].flatMap((each) => each.conversation?.traffic ?? []),
+        [...endpoint.connections].flatMap((each) => each.conversation?.traffic ?? []),
         'Connection',
       ),
   ],
@@ -48,27 +51,27 @@ const forAdmins = new Map<string, (door: Door) => string>([
 
 const refused = new Set(['dump', 'wchc', 'wchp', 'dirs', 'hash', 'gtmk', 'stmk'])
 
-export function answerWord(door: Door, word: string, isAdmin: boolean): string | undefined {
+export function answerWord(endpoint: Endpoint, word: string, isAdmin: boolean): string | undefined {
   const answer = forAll.get(word) ?? (isAdmin ? forAdmins.get(word) : undefined)
-  if (answer !== undefined) return answer(door, isAdmin)
+  if (answer !== undefined) return answer(endpoint, isAdmin)
   const isKnown = refused.has(word) || forAdmins.has(word)
   return isKnown ? `${word} is not executed because it is not in the whitelist.\n` : undefined
 }
 
-function modeOf({ doorway, isReadOnly }: Door): string | undefined {
-  const { isReady, role, members } = doorway.node.status()
+function modeOf({ endpointHost, isReadOnly }: Endpoint): string | undefined {
+  const { isReady, role, members } = endpointHost.node.status()
   if (isReadOnly) return 'read-only'
   if (!isReady) return undefined
   if (members.length === 1) return 'standalone'
   if (role === 'leader') return 'leader'
-  return members.some(({ id, isVoter }) => id === doorway.node.id && isVoter) ? 'follower' : 'observer'
+  return members.some(({ id, isVoter }) => id === endpointHost.node.id && isVoter) ? 'follower' : 'observer'
 }
 
-function countKeys({ doorway }: Door, prefix: string): number {
-  return doorway.node.host.model.range({ ...prefixRange(prefix), countOnly: true }).count
+function countKeys({ endpointHost }: Endpoint, prefix: string): number {
+  return endpointHost.node.host.model.range({ ...prefixRange(prefix), countOnly: true }).count
 }
 
-function outstandingOf({ connections }: Door): number {
+function outstandingOf({ connections }: Endpoint): number {
   return [...connections].reduce((sum, { conversation }) => sum + (conversation?.outstanding ?? 0), 0)
 }
 
@@ -82,43 +85,43 @@ function lines(fields: Readonly<Record<string, string | number>>, separator: str
     .join('')
 }
 
-function serverText(door: Door, clients: string): string {
-  const mode = modeOf(door)
+function serverText(endpoint: Endpoint, clients: string): string {
+  const mode = modeOf(endpoint)
   if (mode === undefined) return notServing
-  const figures = {
-    'Latency min/avg/max': latenciesOf(door.traffic).join('/'),
-    Received: door.traffic.received,
-    Sent: door.traffic.sent,
-    Connections: door.connections.size,
-    Outstanding: outstandingOf(door),
-    Zxid: `0x${door.feed.revision.toString(16)}`,
+  const metrics = {
+    'Latency min/avg/max': latenciesOf(endpoint.traffic).join('/'),
+    Received: endpoint.traffic.received,
+    Sent: endpoint.traffic.sent,
+    Connections: endpoint.connections.size,
+    Outstanding: outstandingOf(endpoint),
+    Zxid: `0x${endpoint.feed.revision.toString(16)}`,
     Mode: mode,
-    'Node count': countKeys(door, nodesPrefix),
+    'Node count': countKeys(endpoint, nodesPrefix),
   }
-  return `Zookeeper version: ${release}\n${clients}${lines(figures, ': ')}`
+  return `Zookeeper version: ${release}\n${clients}${lines(metrics, ': ')}`
 }
 
-function monitorText(door: Door): string {
-  const mode = modeOf(door)
+function monitorText(endpoint: Endpoint): string {
+  const mode = modeOf(endpoint)
   if (mode === undefined) return notServing
-  const { node } = door.doorway
+  const { node } = endpoint.endpointHost
   const { members, uptimeMs } = node.status()
   const followers = members.filter(({ id, isVoter, isConnected }) => id !== node.id && isVoter && isConnected)
-  const [min, mean, max] = latenciesOf(door.traffic)
-  const figures = {
+  const [min, mean, max] = latenciesOf(endpoint.traffic)
+  const metrics = {
     zk_version: release,
     zk_server_state: mode,
     zk_avg_latency: mean,
     zk_max_latency: max,
     zk_min_latency: min,
-    zk_packets_received: door.traffic.received,
-    zk_packets_sent: door.traffic.sent,
-    zk_num_alive_connections: door.connections.size,
-    zk_outstanding_requests: outstandingOf(door),
-    zk_znode_count: countKeys(door, nodesPrefix),
-    zk_watch_count: door.watches.size,
-    zk_ephemerals_count: countEphemerals(door),
-    zk_global_sessions: countKeys(door, sessionsPrefix),
+    zk_packets_received: endpoint.traffic.received,
+    zk_packets_sent: endpoint.traffic.sent,
+    zk_num_alive_connections: endpoint.connections.size,
+    zk_outstanding_requests: outstandingOf(endpoint),
+    zk_znode_count: countKeys(endpoint, nodesPrefix),
+    zk_watch_count: endpoint.watches.size,
+    zk_ephemerals_count: countEphemerals(endpoint),
+    zk_global_sessions: countKeys(endpoint, sessionsPrefix),
     zk_approximate_data_size: node.host.model.bytes,
     zk_uptime: Math.round(uptimeMs),
     zk_quorum_size: members.filter(({ isVoter }) => isVoter).length,
@@ -127,29 +130,29 @@ function monitorText(door: Door): string {
       zk_synced_followers: followers.filter(({ state }) => state === 'replicate').length,
     }),
   }
-  return lines(figures, '\t')
+  return lines(metrics, '\t')
 }
 
 /** The nodes on the leases of sessions. */
-function countEphemerals({ doorway }: Door): number {
-  const { model } = doorway.node.host
+function countEphemerals({ endpointHost }: Endpoint): number {
+  const { model } = endpointHost.node.host
   return model
     .range({ ...prefixRange(sessionsPrefix), keysOnly: true })
     .kvs.flatMap(({ lease }) => model.lease(lease)?.keys ?? [])
     .filter((key) => key.startsWith(nodesPrefix)).length
 }
 
-function configurationText({ address, doorway }: Door): string {
+function configurationText({ address, endpointHost }: Endpoint): string {
   const settings = {
     clientPort: parseAddress(address).port,
-    minSessionTimeout: sessionTimeoutMsMin,
-    maxSessionTimeout: sessionTimeoutMsMax,
-    serverId: doorway.node.id,
+    minSessionTimeout: minSessionTimeoutMs,
+    maxSessionTimeout: maxSessionTimeoutMs,
+    serverId: endpointHost.node.id,
   }
   return lines(settings, '=')
 }
 
-function clientsText({ connections }: Door, isLong: boolean): string {
+function clientsText({ connections }: Endpoint, isLong: boolean): string {
   const rows = [...connections].map(({ origin, conversation, establishedWallMs }) => {
     if (conversation === undefined) return ` /${origin.remoteAddress}[0](queued=0,recved=0,sent=0)\n`
     const { session, traffic, outstanding } = conversation

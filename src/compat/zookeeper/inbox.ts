@@ -6,7 +6,7 @@ import { FrameSplitter, type Jute, JuteReader } from './jute.ts'
 import { operationNames, operations, type Request, requestHeader } from './records.ts'
 
 /** ZooKeeper's default for data, and a little for the rest of the request. */
-export const requestBytesMax = 1024 * 1024 + 1024
+export const maxRequestBytes = 1024 * 1024 + 1024
 
 export interface Call {
   readonly xid: number
@@ -47,14 +47,14 @@ export class Inbox {
 
   push(chunk: Buffer): void {
     this.frames.push(chunk)
-    if (this.#heldBytes > 2 * requestBytesMax) this.#socket.pause()
+    if (this.#heldBytes > 2 * maxRequestBytes) this.#socket.pause()
   }
 
   /** Queues the requests that have arrived whole. As in ZooKeeper, a request is stale after its session's timeout. */
   collect(nowMs: number, timeoutMs: number): void {
     try {
       while (this.#corruption === undefined) {
-        const frame = this.frames.next(requestBytesMax)
+        const frame = this.frames.next(maxRequestBytes)
         if (frame === undefined) return
         this.#detector.arrived(nowMs, this.#calls.size, nowMs + timeoutMs)
         this.#calls.set(this.#first + this.#calls.size, decodeCall(frame, nowMs))
@@ -102,7 +102,7 @@ export class Inbox {
     const call = this.#calls.take(this.#first++) as Call
     this.#bytes -= call.bytes
     this.#place.waiting--
-    if (this.#heldBytes <= 2 * requestBytesMax && this.#socket.isPaused()) this.#socket.resume()
+    if (this.#heldBytes <= 2 * maxRequestBytes && this.#socket.isPaused()) this.#socket.resume()
     return call
   }
 }

@@ -216,12 +216,12 @@ export class FrameSplitter {
     return this.#length < 4 ? undefined : this.#joined(4).readInt32BE(this.#at)
   }
 
-  /** The next frame without its length, if it is whole. Throws `corrupt` for one of more than `bytesMax`. */
-  next(bytesMax: number): Buffer | undefined {
+  /** The next frame without its length, if it is whole. Throws `corrupt` for one of more than `maxBytes`. */
+  next(maxBytes: number): Buffer | undefined {
     const length = this.peek()
     if (length === undefined) return undefined
-    if (length < 0 || length > bytesMax)
-      throw malformed(`declares a length of ${length} bytes, but may have at most ${bytesMax}`)
+    if (length < 0 || length > maxBytes)
+      throw malformed(`declares a length of ${length} bytes, but may have at most ${maxBytes}`)
     if (this.#length < 4 + length) return undefined
     const bytes = this.#joined(4 + length)
     const frame = bytes.subarray(this.#at + 4, this.#at + 4 + length)

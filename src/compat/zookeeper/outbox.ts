@@ -5,7 +5,7 @@ import { JuteWriter } from './jute.ts'
 /** Beyond this, no further request is run until the client has read some. */
 const roomBytes = 2 * 1024 * 1024
 /** Watch events cannot wait. Beyond this the connection is cut, and the client gets the rest when it comes back. */
-const eventBacklogBytesMax = 32 * 1024 * 1024
+const maxEventBacklogBytes = 32 * 1024 * 1024
 
 /** The frames for one socket, in order. Those of one turn of the loop leave in one write. */
 export class Outbox {
@@ -43,7 +43,7 @@ export class Outbox {
     const before = this.#writer.length
     write(this.#writer.beginFrame())
     this.#eventBytes += this.#writer.endFrame().length - before
-    if (this.#eventBytes > eventBacklogBytesMax) this.#socket.destroy()
+    if (this.#eventBytes > maxEventBacklogBytes) this.#socket.destroy()
     else this.flushSoon()
   }
 

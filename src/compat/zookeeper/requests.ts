@@ -1,6 +1,6 @@
 import { isPath } from '../../blocks/tree/tree-path.ts'
 import type { Caller } from './caller.ts'
-import type { DoorParts } from './door-parts.ts'
+import type { EndpointParts } from './door-parts.ts'
 import {
   addWatchModes,
   errorNumbers,
@@ -29,7 +29,7 @@ export interface Asker extends ReturningOwner {
   readonly session: Session
 }
 
-const multiReadBytesMax = 16 * 1024 * 1024
+const maxMultiReadBytes = 16 * 1024 * 1024
 const done: Answer = { error: errorNumbers.ok, body: {} }
 const kindsByType: Readonly<Record<number, number>> = {
   [watcherTypes.children]: watchKinds.child,
@@ -47,7 +47,7 @@ const kindsByMode: Readonly<Record<number, number>> = {
  * Runs one request. A read is answered at once, in the same step that sets its watch, so no change can come between the two. Fails when the
  * cluster cannot decide.
  */
-export function runRequest(parts: DoorParts, asker: Asker, request: Request): Answer | Promise<Answer> {
+export function runRequest(parts: EndpointParts, asker: Asker, request: Request): Answer | Promise<Answer> {
   const { znodes } = parts
   const { caller, session } = asker
   switch (request.op) {
@@ -98,7 +98,7 @@ export function objectionTo({ caller, session }: Asker): Answer | undefined {
 }
 
 function askCluster(
-  { znodes }: DoorParts,
+  { znodes }: EndpointParts,
   asker: Asker,
   request: WriteRequest | Extract<Request, { op: 'sync' }>,
 ): Answer | Promise<Answer> {
@@ -108,7 +108,12 @@ function askCluster(
   return znodes.sync().then(() => ({ error: errorNumbers.ok, body: request.body }))
 }
 
-function read(parts: DoorParts, asker: Asker, op: ReadName, { path, watch }: RequestOf<'getData'>): Answer {
+function read(
+  parts: EndpointParts,
+  asker: Asker,
+  op: ReadName,
+  { path, watch }: RequestOf<'getData'>,
+): Answer {
   const answer = parts.znodes.read(asker.caller, op, path)
   if (!watch) return answer
   const mayCome = op === 'exists' && answer.error === errorNumbers.noNode && isPath(path)
@@ -118,7 +123,7 @@ function read(parts: DoorParts, asker: Asker, op: ReadName, { path, watch }: Req
 }
 
 /** A small request can name a large node many times, so the answer has a bound. */
-function multiRead({ znodes }: DoorParts, caller: Caller, steps: readonly Step[]): Answer {
+function multiRead({ znodes }: EndpointParts, caller: Caller, steps: readonly Step[]): Answer {
   const results: StepResult[] = []
   let bytes = 0
   for (const step of steps) {
@@ -126,13 +131,13 @@ function multiRead({ znodes }: DoorParts, caller: Caller, steps: readonly Step[]
     if (result === undefined) return { error }
     if (result.op === 'getData') bytes += result.body.data?.length ?? 0
     if (result.op === 'getChildren') for (const name of result.body.children) bytes += 4 + name.length
-    if (bytes > multiReadBytesMax) return { error: errorNumbers.badArguments }
+    if (bytes > maxMultiReadBytes) return { error: errorNumbers.badArguments }
     results.push(result)
   }
   return { error: errorNumbers.ok, body: results }
 }
 
-function addWatch({ watches }: DoorParts, asker: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
+function addWatch({ watches }: EndpointParts, asker: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
   const kind = kindsByMode[mode]
   if (kind === undefined || !isPath(path)) return { error: errorNumbers.badArguments }
   if (!asker.mayWatch(path)) return { error: errorNumbers.noAuth }
@@ -140,7 +145,11 @@ function addWatch({ watches }: DoorParts, asker: Asker, { path, mode }: RequestO
   return { error: errorNumbers.ok, body: { error: errorNumbers.ok } }
 }
 
-async function setWatches(parts: DoorParts, asker: Asker, watches: RequestOf<'setWatches'>): Promise<Answer> {
+async function setWatches(
+  parts: EndpointParts,
+  asker: Asker,
+  watches: RequestOf<'setWatches'>,
+): Promise<Answer> {
   if (asker.caller.rights === undefined) return { error: errorNumbers.noAuth }
   await restoreWatches(parts, asker, watches)
   // A client with many watches sends several of these. Its zxid must not pass events that the later ones will replay.
@@ -148,7 +157,7 @@ async function setWatches(parts: DoorParts, asker: Asker, watches: RequestOf<'se
 }
 
 function findWatches(
-  { watches }: DoorParts,
+  { watches }: EndpointParts,
   asker: Asker,
   { op, body }: Extract<Request, { op: 'checkWatches' | 'removeWatches' }>,
 ): Answer {

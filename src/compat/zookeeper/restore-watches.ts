@@ -1,6 +1,6 @@
 import { refusal } from '../../core/contracts/errors.ts'
 import { isPath } from '../../blocks/tree/tree-path.ts'
-import type { DoorParts } from './door-parts.ts'
+import type { EndpointParts } from './door-parts.ts'
 import { errorNumbers, eventTypes, type RequestOf } from './records.ts'
 import { type WatchOwner, WatchTable, watchKinds } from './watch-table.ts'
 import { changesOf, znodeKeys } from './znodes.ts'
@@ -22,12 +22,12 @@ const revisionsPerTurn = 1_000
  * watches, as in ZooKeeper. Only the history shows a node that came and went, and what persistent watches missed.
  */
 export async function restoreWatches(
-  parts: DoorParts,
+  parts: EndpointParts,
   owner: ReturningOwner,
   watches: Watches,
 ): Promise<void> {
-  const { feed, doorway } = parts
-  const { model } = doorway.node.host
+  const { feed, endpointHost } = parts
+  const { model } = endpointHost.node.host
   const { relativeZxid, persistent = [], recursive = [] } = watches
   const returning = new WatchTable()
   const add = (paths: readonly string[], kind: number): void => {
@@ -61,11 +61,11 @@ export async function restoreWatches(
 
 /** Fires one-shot watches by what a node looks like now. */
 class PresentState {
-  readonly #parts: DoorParts
+  readonly #parts: EndpointParts
   readonly #owner: ReturningOwner
   readonly #table: WatchTable
 
-  constructor(parts: DoorParts, owner: ReturningOwner, table: WatchTable) {
+  constructor(parts: EndpointParts, owner: ReturningOwner, table: WatchTable) {
     this.#parts = parts
     this.#owner = owner
     this.#table = table

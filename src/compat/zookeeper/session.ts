@@ -3,15 +3,15 @@ import type { Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { Renewable, Renewals } from './renewals.ts'
 
 export const sessionsPrefix: ByteString = '/althing/zookeeper/sessions/'
-export const sessionTimeoutMsMin = 2_000
-export const sessionTimeoutMsMax = 600_000
+export const minSessionTimeoutMs = 2_000
+export const maxSessionTimeoutMs = 600_000
 
 export function sessionKey(lease: LeaseId): ByteString {
   return sessionsPrefix + String(lease)
 }
 
 export function negotiatedTimeoutMs(askedMs: number): number {
-  return Math.min(sessionTimeoutMsMax, Math.max(sessionTimeoutMsMin, askedMs))
+  return Math.min(maxSessionTimeoutMs, Math.max(minSessionTimeoutMs, askedMs))
 }
 
 /** A session's lease lasts this much longer than its timeout. */

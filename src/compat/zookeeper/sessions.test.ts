@@ -4,8 +4,8 @@ import { createDeferred } from '../../core/base/deferred.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import type { DoorBed } from '../endpoints/door-bed.test-support.ts'
-import { type CallerStore, Doorway } from '../endpoints/doorway.ts'
+import type { EndpointFixture } from '../endpoints/door-bed.test-support.ts'
+import { type CallerStore, EndpointHost } from '../endpoints/doorway.ts'
 import { Renewals } from './renewals.ts'
 import { marginMsOf, Session } from './session.ts'
 import { dial, openBed, patient, sayWord, WireClient } from './wire-client.test-support.ts'
@@ -13,7 +13,7 @@ import { dial, openBed, patient, sayWord, WireClient } from './wire-client.test-
 const expired = { timeoutMs: 0, sessionId: 0n }
 
 /** Cuts one node off from the others, or heals that. */
-function isolate(bed: DoorBed, index: number, isCut: boolean): void {
+function isolate(bed: EndpointFixture, index: number, isCut: boolean): void {
   const others = [1, 2, 3].filter((id) => id !== index + 1)
   bed.server(index).node.transport.block(isCut ? others : [])
 }
@@ -84,7 +84,7 @@ describe('a session', () => {
     const bed = await openBed({ nodes: 3 })
     const old = await WireClient.open(dial(bed, 0))
     const [held, release, sent] = [createDeferred<void>(), createDeferred<void>(), createDeferred<unknown>()]
-    const take = vi.spyOn(Doorway.prototype, 'take')
+    const take = vi.spyOn(EndpointHost.prototype, 'take')
     await old.create('/mine', 1)
     const [{ value }] = take.mock.results as [{ type: 'return'; value: CallerStore }]
     const { store } = value

@@ -5,7 +5,7 @@ import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, LeaseId, WatchEvent } from '../../core/contracts/store.ts'
 import { eventKey, eventRevision } from '../../core/model/key-space.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { ConnectRequest } from './records.ts'
 import { Renewals } from './renewals.ts'
@@ -34,20 +34,20 @@ const ownPrefixes = [sessionsPrefix, '/althing/tree/']
 
 /** The sessions that are connected to this node. A session is a lease, and its id is the lease's. */
 export class Sessions {
-  readonly #doorway: Doorway
+  readonly #endpointHost: EndpointHost
   readonly #feed: ChangeFeed
   readonly #renewals: Renewals
   readonly #held = new Map<LeaseId, Session>()
 
-  constructor(doorway: Doorway, feed: ChangeFeed) {
-    this.#doorway = doorway
+  constructor(endpointHost: EndpointHost, feed: ChangeFeed) {
+    this.#endpointHost = endpointHost
     this.#feed = feed
-    this.#renewals = new Renewals(doorway.world, doorway.own)
+    this.#renewals = new Renewals(endpointHost.world, endpointHost.own)
   }
 
   /** When this resolves, the node's copy holds all that was committed before the call. */
   async begin(askedTimeoutMs: number): Promise<Session> {
-    const { own, world, node } = this.#doorway
+    const { own, world, node } = this.#endpointHost
     const timeoutMs = negotiatedTimeoutMs(askedTimeoutMs)
     const password = world.random.bytes(passwordBytes)
     const renewedMs = world.clock.monotonicMs()
@@ -61,7 +61,7 @@ export class Sessions {
    * or the client has seen a zxid that this cluster never had.
    */
   async resume(request: ConnectRequest, isWanted: () => boolean): Promise<Session | undefined> {
-    const { own, world, node } = this.#doorway
+    const { own, world, node } = this.#endpointHost
     const lease = Number(request.sessionId)
     const { kvs, revision: newest } = await own.range({ key: sessionKey(lease) })
     const [kv] = kvs
@@ -77,7 +77,7 @@ export class Sessions {
 
   /** For a node without a quorum. Throws `unavailable` where its copy is too old for the client. */
   readOnly(request: ConnectRequest): Session {
-    const { random, clock } = this.#doorway.world
+    const { random, clock } = this.#endpointHost.world
     const { sessionId, lastZxidSeen } = request
     const isNew = sessionId === 0n
     const isKnown = sessionId >= readOnlyBit || recordOf(this.#kvOf(Number(sessionId)), request) !== undefined
@@ -106,9 +106,9 @@ export class Sessions {
     this.release(session)
     if (session.isReadOnly) return
     // The node's rights must not delete other keys that someone has hung on this lease: those wait for its end.
-    const keys = this.#doorway.node.host.model.lease(session.lease)?.keys ?? []
+    const keys = this.#endpointHost.node.host.model.lease(session.lease)?.keys ?? []
     if (!keys.every((key) => ownPrefixes.some((prefix) => key.startsWith(prefix)))) return
-    const { revision } = await this.#doorway.own.revokeLease(session.lease)
+    const { revision } = await this.#endpointHost.own.revokeLease(session.lease)
     await this.#feed.reached(revision)
   }
 
@@ -126,7 +126,7 @@ export class Sessions {
 
   async #claim(lease: LeaseId, lastRevision: number, record: SessionRecord): Promise<number> {
     const key = sessionKey(lease)
-    const { succeeded, revision } = await this.#doorway.own.txn({
+    const { succeeded, revision } = await this.#endpointHost.own.txn({
       compare: [{ target: 'modRevision', key, op: '=', value: lastRevision }],
       then: [{ op: 'put', key, value: jsonBytes(record), lease }],
     })
@@ -144,7 +144,7 @@ export class Sessions {
   }
 
   #kvOf(lease: LeaseId): KeyValue | undefined {
-    return this.#doorway.node.host.model.range({ key: sessionKey(lease) }).kvs[0]
+    return this.#endpointHost.node.host.model.range({ key: sessionKey(lease) }).kvs[0]
   }
 }
 

@@ -12,7 +12,7 @@ export interface WatchOwner {
 }
 
 /** Of one node. */
-export const watchesMax = 1_000_000
+export const maxWatches = 1_000_000
 
 /** Who watches which path. An owner gets one event for a change, however many of its watches match. */
 export class WatchTable {
@@ -46,7 +46,7 @@ export class WatchTable {
   add(owner: WatchOwner, path: string, kinds: number): boolean {
     const before = this.kindsOf(owner, path)
     if (before === 0) {
-      if (this.#size >= watchesMax) return false
+      if (this.#size >= maxWatches) return false
       this.#size++
       this.#byOwner.set(owner, (this.#byOwner.get(owner) ?? new Set<string>()).add(path))
     }

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { onTestFinished } from 'vitest'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
-import { DoorBed, type DoorBedOptions } from '../endpoints/door-bed.test-support.ts'
+import { EndpointFixture, type EndpointFixtureOptions } from '../endpoints/door-bed.test-support.ts'
 import { FrameSplitter, type Jute, JuteReader, type JuteValue, JuteWriter } from './jute.ts'
 import {
   type ConnectRequest,
@@ -36,20 +36,20 @@ function nameIn(table: Readonly<Record<string, number>>, value: number): string 
   return Object.keys(table).find((name) => table[name] === value) ?? String(value)
 }
 
-export async function openBed(options: DoorBedOptions = {}): Promise<DoorBed> {
-  const bed = await DoorBed.open({ doors: ['zookeeper'], ...options })
+export async function openBed(options: EndpointFixtureOptions = {}): Promise<EndpointFixture> {
+  const bed = await EndpointFixture.open({ doors: ['zookeeper'], ...options })
   onTestFinished(() => bed.close())
   return bed
 }
 
-export function dial(bed: DoorBed, index = 0): Socket {
+export function dial(bed: EndpointFixture, index = 0): Socket {
   const socket = connect({ ...parseAddress(bed.address('zookeeper', index)), noDelay: true })
   socket.on('error', () => {})
   onTestFinished(() => void socket.destroy())
   return socket
 }
 
-export function sayWord(bed: DoorBed, word: string, index = 0): Promise<string> {
+export function sayWord(bed: EndpointFixture, word: string, index = 0): Promise<string> {
   return text(dial(bed, index).end(`${word}\n`))
 }
 

@@ -2,17 +2,17 @@
 import type { Call, Inbox } from './inbox.ts'
 
 /** ZooKeeper's default for outstanding requests. */
-const runLengthMax = 1_000
-const runBytesMax = 512 * 1024
+const maxRunLength = 1_000
+const maxRunBytes = 512 * 1024
 const writes = /^(create|setData|setACL|delete$|multi$)/
 
 /** `first`, and the calls that may share its round: further writes, or further syncs. */
 export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   const run = [first]
   const kind = kindOf(first)
-  for (let bytes = first.bytes; kind !== undefined && run.length < runLengthMax; ) {
+  for (let bytes = first.bytes; kind !== undefined && run.length < maxRunLength; ) {
     const next = inbox.peek()
-    if (next === undefined || kindOf(next) !== kind || bytes + next.bytes > runBytesMax) break
+    if (next === undefined || kindOf(next) !== kind || bytes + next.bytes > maxRunBytes) break
     inbox.take(nowMs)
     run.push(next)
     bytes += next.bytes

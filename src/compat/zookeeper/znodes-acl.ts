@@ -79,9 +79,9 @@ function matches(entry: AclEntry, { scheme, id }: Identity): boolean {
 function subnetOf(id: string): BlockList | undefined {
   const [, address = '', bits] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(id) ?? []
   const family = isIP(address)
-  const bitsMax = family === 6 ? 128 : 32
-  if (family === 0 || Number(bits ?? 0) > bitsMax) return undefined
+  const maxBits = family === 6 ? 128 : 32
+  if (family === 0 || Number(bits ?? 0) > maxBits) return undefined
   const subnet = new BlockList()
-  subnet.addSubnet(address, Number(bits ?? bitsMax), family === 6 ? 'ipv6' : 'ipv4')
+  subnet.addSubnet(address, Number(bits ?? maxBits), family === 6 ? 'ipv6' : 'ipv4')
   return subnet
 }

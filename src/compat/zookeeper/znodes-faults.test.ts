@@ -12,7 +12,7 @@ import { nodeKey, parentOf } from '../../blocks/tree/tree-path.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type StepResult } from './records.ts'
 import { openAcl } from './znodes-acl.ts'
 import type { WriteRequest, ZnodeCaller } from './znodes-types.ts'
@@ -25,11 +25,11 @@ const members = [1, 2, 3].map((id) => ({ id, address: `n${id}:7400` }))
 const endpoints = members.map(({ address }) => address)
 const flags = { persistent: 0, ephemeral: 1, sequential: 2, ephemeralSequential: 3, container: 4 }
 
-interface Door {
+interface Endpoint {
   readonly id: number
   readonly world: World
   readonly znodes: Znodes
-  readonly store: DoorStore
+  readonly store: EndpointStore
 }
 
 /** What clients were told, on whichever node. */
@@ -45,11 +45,16 @@ class Told {
 class Cluster {
   readonly simulation: Simulation
   readonly nodes = new Map<number, ClusterNode>()
-  readonly doors = new Map<number, Door>()
+  readonly doors = new Map<number, Endpoint>()
   spoiled = 0
   commits = 0
 
-  constructor(seed: number, clients: number, client: (door: Door) => Promise<void>, refusesWide = false) {
+  constructor(
+    seed: number,
+    clients: number,
+    client: (endpoint: Endpoint) => Promise<void>,
+    refusesWide = false,
+  ) {
     this.simulation = new Simulation({ seed })
     for (const { id, address } of members)
       this.simulation.process(`n${id}`, async (world) => {
@@ -65,18 +70,18 @@ class Cluster {
           this[reply.succeeded ? 'commits' : 'spoiled']++
           return reply
         }
-        const spies: Partial<DoorStore> = {
+        const spies: Partial<EndpointStore> = {
           txn: (request) => own.txn(request).then(counted),
           wideTxn: (request, numberings) =>
             refusesWide
               ? Promise.reject(refusal('incompatible-peer', 'node 3 was never seen'))
               : own.wideTxn(request, numberings).then(counted),
         }
-        const store = overriding(own, spies) as DoorStore
-        const door = { id, world, store, znodes: new Znodes({ world, node, own }, { sweepMs: 300 }) }
+        const store = overriding(own, spies) as EndpointStore
+        const endpoint = { id, world, store, znodes: new Znodes({ world, node, own }, { sweepMs: 300 }) }
         this.nodes.set(id, node)
-        this.doors.set(id, door)
-        await Promise.all(Array.from({ length: clients }, () => client(door)))
+        this.doors.set(id, endpoint)
+        await Promise.all(Array.from({ length: clients }, () => client(endpoint)))
       })
   }
 
@@ -86,7 +91,7 @@ class Cluster {
   }
 }
 
-function callerAt({ store }: Door, session = 0): ZnodeCaller {
+function callerAt({ store }: Endpoint, session = 0): ZnodeCaller {
   return { principal: anonymous, store, identities: [], session }
 }
 
@@ -108,18 +113,18 @@ async function untilOver(world: World, told: Told, round: () => Promise<void>): 
   }
 }
 
-async function queue(door: Door, caller: ZnodeCaller, told: Told): Promise<void> {
-  const write = (request: WriteRequest) => door.znodes.write(caller, request)
+async function queue(endpoint: Endpoint, caller: ZnodeCaller, told: Told): Promise<void> {
+  const write = (request: WriteRequest) => endpoint.znodes.write(caller, request)
   const mine = create('/queue/n-', flags.ephemeralSequential)
-  const plain = create(`/queue/plain-${door.world.random.integer(0, 1e9)}`, flags.ephemeral)
+  const plain = create(`/queue/plain-${endpoint.world.random.integer(0, 1e9)}`, flags.ephemeral)
   for (const { body } of await Promise.all([mine, plain, mine].map(write))) {
     const { path } = (body ?? {}) as { path?: string }
     if (path?.includes('/n-') === true) told.numbered.push(path)
-    if (path !== undefined && door.world.random.float() < 0.7) await write(remove(path))
+    if (path !== undefined && endpoint.world.random.float() < 0.7) await write(remove(path))
   }
 }
 
-async function count({ znodes }: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+async function count({ znodes }: Endpoint, caller: ZnodeCaller, told: Told): Promise<void> {
   const { body } = znodes.read(caller, 'getData', '/count')
   if (body?.data === undefined || body.data === null) return
   const data = bytesFromText(String(Number(textFromBytes(body.data)) + 1))
@@ -134,7 +139,7 @@ async function count({ znodes }: Door, caller: ZnodeCaller, told: Told): Promise
  * A pipeline on a node that every door changes. The last request succeeds whatever came before, so its version tells whether the refusal before it was
  * right at the moment of the commit.
  */
-async function pipeline({ znodes, world }: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+async function pipeline({ znodes, world }: Endpoint, caller: ZnodeCaller, told: Told): Promise<void> {
   const seen = znodes.read(caller, 'exists', '/hot').body?.stat.version ?? 0
   const guess = seen + world.random.integer(0, 1)
   const set = (version: number) => ({ op: 'setData', body: { path: '/hot', data: null, version } }) as const
@@ -150,7 +155,7 @@ async function pipeline({ znodes, world }: Door, caller: ZnodeCaller, told: Told
 }
 
 /** Parents come and go while children are created below them. */
-async function race({ znodes, world }: Door, caller: ZnodeCaller): Promise<void> {
+async function race({ znodes, world }: Endpoint, caller: ZnodeCaller): Promise<void> {
   const parent = `/race-${world.random.integer(0, 1)}`
   const child = `${parent}/${world.random.integer(0, 1)}`
   const requests: WriteRequest[] = [
@@ -166,7 +171,7 @@ async function race({ znodes, world }: Door, caller: ZnodeCaller): Promise<void>
 }
 
 /** A node that was locked on one door is locked on all: it is neither missing nor open. */
-async function lock({ znodes, world }: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+async function lock({ znodes, world }: Endpoint, caller: ZnodeCaller, told: Told): Promise<void> {
   const known = told.locked.at(-1)
   if (known !== undefined) {
     const { error } = await znodes.write(caller, {
@@ -183,17 +188,17 @@ async function lock({ znodes, world }: Door, caller: ZnodeCaller, told: Told): P
   if (error === errorNumbers.ok) told.locked.push(path)
 }
 
-function doorClient(door: Door, told: Told): Promise<void> {
+function endpointClient(endpoint: Endpoint, told: Told): Promise<void> {
   const works = [queue, count, race, race, lock, pipeline, pipeline]
-  return untilOver(door.world, told, async () => {
-    const { lease } = await door.store.grantLease({ ttlMs: 1_500 })
-    const caller = callerAt(door, lease)
+  return untilOver(endpoint.world, told, async () => {
+    const { lease } = await endpoint.store.grantLease({ ttlMs: 1_500 })
+    const caller = callerAt(endpoint, lease)
     for (const request of [create('/queue'), create('/hot'), create('/count', flags.persistent, '0')])
-      if (door.znodes.read(caller, 'exists', request.body.path).body === undefined)
-        await door.znodes.write(caller, request)
+      if (endpoint.znodes.read(caller, 'exists', request.body.path).body === undefined)
+        await endpoint.znodes.write(caller, request)
     for (let step = 0; step < 5; step++) {
-      await works[door.world.random.integer(0, works.length - 1)]?.(door, caller, told)
-      await sleep(door.world, door.world.random.integer(0, 150))
+      await works[endpoint.world.random.integer(0, works.length - 1)]?.(endpoint, caller, told)
+      await sleep(endpoint.world, endpoint.world.random.integer(0, 150))
     }
   })
 }
@@ -245,7 +250,7 @@ test.each(effort([1], [1, 2]))(
   'no number twice, no orphan, no ephemeral node past its session, no lost update, no stale refusal (seed %i)',
   async (seed) => {
     const told = new Told()
-    const cluster = new Cluster(seed, 3, (door) => doorClient(door, told))
+    const cluster = new Cluster(seed, 3, (endpoint) => endpointClient(endpoint, told))
     const { simulation } = cluster
     simulation.process('program', async (world) => {
       const tree = new Tree({ world, store: openClusterStore(world, { endpoints }) })
@@ -268,9 +273,9 @@ test.each(effort([1], [1, 2]))(
     expect(
       Math.min(told.numbered.length, told.counted, told.locked.length, told.refused, cluster.spoiled),
     ).toBeGreaterThan(10)
-    for (const door of cluster.doors.values()) {
-      const stat = (path: string) => door.znodes.read(callerAt(door), 'exists', path).body?.stat
-      const left = door.znodes.read(callerAt(door), 'getChildren', '/queue').body?.children
+    for (const endpoint of cluster.doors.values()) {
+      const stat = (path: string) => endpoint.znodes.read(callerAt(endpoint), 'exists', path).body?.stat
+      const left = endpoint.znodes.read(callerAt(endpoint), 'getChildren', '/queue').body?.children
       expect(stat('/queue')).toMatchObject({ cversion, pzxid })
       expect(stat('/count')?.version).toBeGreaterThanOrEqual(told.counted)
       expect(
@@ -282,20 +287,22 @@ test.each(effort([1], [1, 2]))(
 
 test('a door that is cut off gives no refusal from its old copy', async () => {
   const answers: number[] = []
-  const cluster: Cluster = new Cluster(1, 1, async (door) => {
-    await sleep(door.world, 3_000)
-    const { isLeaderReady } = (cluster.nodes.get(door.id) as ClusterNode).host.group
+  const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
+    await sleep(endpoint.world, 3_000)
+    const { isLeaderReady } = (cluster.nodes.get(endpoint.id) as ClusterNode).host.group
     if (isLeaderReady) {
-      const behind = `n${(door.id % 3) + 1}`
+      const behind = `n${(endpoint.id % 3) + 1}`
       cluster.simulation.after(400, cluster.simulation.network.isolate(behind))
-      await door.znodes.write(callerAt(door), create('/new'))
+      await endpoint.znodes.write(callerAt(endpoint), create('/new'))
       return
     }
-    await sleep(door.world, 200)
+    await sleep(endpoint.world, 200)
     const request = { op: 'setData', body: { path: '/new', data: null, version: -1 } } as const
     // It may say that it cannot decide, as often as it likes.
     const patience = { timeoutMs: 30_000, backoff: { minMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
-    answers.push((await retry(door.world, () => door.znodes.write(callerAt(door), request), patience)).error)
+    answers.push(
+      (await retry(endpoint.world, () => endpoint.znodes.write(callerAt(endpoint), request), patience)).error,
+    )
   })
   await cluster.simulation.runUntil(() => answers.length === 2)
   expect(answers).toEqual([errorNumbers.ok, errorNumbers.ok])
@@ -303,17 +310,17 @@ test('a door that is cut off gives no refusal from its old copy', async () => {
 
 test('a door that is cut off lets nobody in by an old ACL', async () => {
   const answers: number[] = []
-  const cluster: Cluster = new Cluster(1, 1, async (door) => {
-    const write = (request: WriteRequest) => door.znodes.write(callerAt(door), request)
-    await sleep(door.world, 3_000)
-    await Promise.all([write(create('/shut')), sleep(door.world, 1_000)])
-    if ((cluster.nodes.get(door.id) as ClusterNode).host.group.isLeaderReady) {
-      cluster.simulation.after(400, cluster.simulation.network.isolate(`n${(door.id % 3) + 1}`))
+  const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
+    const write = (request: WriteRequest) => endpoint.znodes.write(callerAt(endpoint), request)
+    await sleep(endpoint.world, 3_000)
+    await Promise.all([write(create('/shut')), sleep(endpoint.world, 1_000)])
+    if ((cluster.nodes.get(endpoint.id) as ClusterNode).host.group.isLeaderReady) {
+      cluster.simulation.after(400, cluster.simulation.network.isolate(`n${(endpoint.id % 3) + 1}`))
       const acl = [{ perms: 1, scheme: 'world', id: 'anyone' }]
       await write({ op: 'setACL', body: { path: '/shut', acl, version: 0 } })
       return
     }
-    await sleep(door.world, 200)
+    await sleep(endpoint.world, 200)
     answers.push((await write({ op: 'setData', body: { path: '/shut', data: null, version: -1 } })).error)
   })
   await cluster.simulation.runUntil(() => answers.length === 2)
@@ -322,20 +329,20 @@ test('a door that is cut off lets nobody in by an old ACL', async () => {
 
 test('a door that is cut off refuses nothing in a pipeline for an old version', async () => {
   const answers: number[] = []
-  const cluster: Cluster = new Cluster(1, 1, async (door) => {
-    const write = (request: WriteRequest) => door.znodes.write(callerAt(door), request)
-    await sleep(door.world, 3_000)
-    await Promise.all([write(create(`/v${door.id}`)), sleep(door.world, 1_000)])
+  const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
+    const write = (request: WriteRequest) => endpoint.znodes.write(callerAt(endpoint), request)
+    await sleep(endpoint.world, 3_000)
+    await Promise.all([write(create(`/v${endpoint.id}`)), sleep(endpoint.world, 1_000)])
     const set = (id: number, version: number) =>
       ({ op: 'setData', body: { path: `/v${id}`, data: null, version } }) as const
-    if ((cluster.nodes.get(door.id) as ClusterNode).host.group.isLeaderReady) {
-      cluster.simulation.after(400, cluster.simulation.network.isolate(`n${(door.id % 3) + 1}`))
+    if ((cluster.nodes.get(endpoint.id) as ClusterNode).host.group.isLeaderReady) {
+      cluster.simulation.after(400, cluster.simulation.network.isolate(`n${(endpoint.id % 3) + 1}`))
       await Promise.all(members.map(({ id }) => write(set(id, 0))))
       return
     }
-    await sleep(door.world, 200)
-    for (const run = [create(`/first${door.id}`), set(door.id, 1)]; run.length > 0; ) {
-      const done = await door.znodes.writeRun(callerAt(door), run)
+    await sleep(endpoint.world, 200)
+    for (const run = [create(`/first${endpoint.id}`), set(endpoint.id, 1)]; run.length > 0; ) {
+      const done = await endpoint.znodes.writeRun(callerAt(endpoint), run)
       run.splice(0, done.length)
       answers.push(...done.map(({ error }) => error))
     }
@@ -350,14 +357,14 @@ test.each([
 ])('three doors create below one parent %s: each gets its share, and no plan is spoiled', async (_, mode) => {
   const made = new Map(members.map(({ id }) => [id, 0]))
   const total = (): number => [...made.values()].reduce((sum, each) => sum + each)
-  const cluster = new Cluster(1, 10, async (door) => {
-    await sleep(door.world, 3_000)
-    await door.znodes.write(callerAt(door), create('/q'))
+  const cluster = new Cluster(1, 10, async (endpoint) => {
+    await sleep(endpoint.world, 3_000)
+    await endpoint.znodes.write(callerAt(endpoint), create('/q'))
     for (;;) {
-      const name = `/q/${door.world.random.integer(0, 1e9)}-`
-      const { error } = await door.znodes.write(callerAt(door), create(name, mode))
+      const name = `/q/${endpoint.world.random.integer(0, 1e9)}-`
+      const { error } = await endpoint.znodes.write(callerAt(endpoint), create(name, mode))
       expect(error).toBe(errorNumbers.ok)
-      made.set(door.id, (made.get(door.id) ?? 0) + 1)
+      made.set(endpoint.id, (made.get(endpoint.id) ?? 0) + 1)
     }
   })
   await cluster.simulation.runUntil(() => total() >= 300)
@@ -369,17 +376,17 @@ test.each([
 
 test('a pipeline of multis, refusals and sequential creates is one commit', async () => {
   let errors: readonly number[] = []
-  const cluster: Cluster = new Cluster(1, 1, async (door) => {
-    if (door.id !== 1) return
-    await sleep(door.world, 3_000)
-    await door.znodes.write(callerAt(door), create('/q'))
+  const cluster: Cluster = new Cluster(1, 1, async (endpoint) => {
+    if (endpoint.id !== 1) return
+    await sleep(endpoint.world, 3_000)
+    await endpoint.znodes.write(callerAt(endpoint), create('/q'))
     const three = (i: number): WriteRequest[] => [
       { op: 'multi', body: [create(`/q/a${i}`), create('/q/n-', flags.sequential)] },
       create('/q'),
       remove(`/q/a${i}`),
     ]
     const run = Array.from({ length: 100 }, (_, i) => three(i)).flat()
-    errors = (await door.znodes.writeRun(callerAt(door), run)).map(({ error }) => error)
+    errors = (await endpoint.znodes.writeRun(callerAt(endpoint), run)).map(({ error }) => error)
   })
   await cluster.simulation.runUntil(() => errors.length > 0)
   expect(errors).toEqual(Array.from({ length: 100 }, () => [0, errorNumbers.nodeExists, 0]).flat())
@@ -389,12 +396,13 @@ test('a pipeline of multis, refusals and sequential creates is one commit', asyn
 test('doors write plain transactions while the leader refuses wide ones', async () => {
   const paths: unknown[] = []
   const refusals: unknown[] = []
-  const client = async (door: Door): Promise<void> => {
-    await sleep(door.world, 3_000)
-    const write = async (request: WriteRequest) => (await door.znodes.write(callerAt(door), request)).body
+  const client = async (endpoint: Endpoint): Promise<void> => {
+    await sleep(endpoint.world, 3_000)
+    const write = async (request: WriteRequest) =>
+      (await endpoint.znodes.write(callerAt(endpoint), request)).body
     const large = Array.from({ length: 100 }, (_, i) => create(`/m${i}`))
     refusals.push(((await write({ op: 'multi', body: large })) as readonly StepResult[])[0]?.body)
-    for (let i = 0; i < 5; i++) paths.push(await write(create(`/n${door.id}-`, flags.sequential)))
+    for (let i = 0; i < 5; i++) paths.push(await write(create(`/n${endpoint.id}-`, flags.sequential)))
   }
   const cluster = new Cluster(1, 1, client, true)
   await cluster.simulation.runUntil(() => paths.length === 15)

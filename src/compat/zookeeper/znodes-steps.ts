@@ -29,7 +29,7 @@ const modes: readonly { readonly kind: NodeKind; readonly sequential: boolean }[
   { kind: 'ttl', sequential: false },
   { kind: 'ttl', sequential: true },
 ]
-const ttlMsMax = 2 ** 40 - 1
+const maxTtlMs = 2 ** 40 - 1
 /** ZooKeeper refuses these beside what the tree does. Java counts in UTF-16, so all above U+FFFF is among them. */
 const refusedInNames = /[\u0080-\u009f\ud800-\uf8ff\ufff0-\uffff]/
 
@@ -69,7 +69,7 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan)
   const mode = modes[body.flags]
   const ttlMs = op === 'createTTL' && body.ttl >= 0 ? body.ttl : undefined
   const isTtlRight =
-    ttlMs === undefined ? mode?.kind !== 'ttl' : mode?.kind === 'ttl' && ttlMs > 0 && ttlMs <= ttlMsMax
+    ttlMs === undefined ? mode?.kind !== 'ttl' : mode?.kind === 'ttl' && ttlMs > 0 && ttlMs <= maxTtlMs
   if (mode === undefined || !isTtlRight || !path.includes('/')) throw new ZnodeRefusal('badArguments')
   const { kind, sequential } = mode
   const acl = storedAcl(body.acl, caller.identities)

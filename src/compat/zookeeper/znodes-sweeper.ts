@@ -4,7 +4,7 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { encodeLeft, isSpent, isSwept, nodeFrom } from '../../blocks/tree/tree-node.ts'
 import { containerKey, containersPrefix, nodeKey, nodesPrefix, noteKey } from '../../blocks/tree/tree-path.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
 import { pathOfNode, type TreeCopy } from './znodes-copy.ts'
 import type { TreeWriter } from './znodes-writer.ts'
 
@@ -17,7 +17,7 @@ export interface SweeperOptions {
   readonly copy: TreeCopy
   readonly writer: TreeWriter
   /** With the rights of the node. */
-  readonly store: DoorStore
+  readonly store: EndpointStore
   readonly sweepMs: number
 }
 

@@ -1,7 +1,7 @@
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import type { Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { AclEntry } from '../../blocks/tree/tree-node.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type ReplyOf, type Request, type Step, type StepResult } from './records.ts'
 
 /** Who a connection is for ACLs: `digest` with `user:hash`, `ip` with its address, `x509` with its subject. */
@@ -14,7 +14,7 @@ export interface ZnodeCaller {
   /** Its rights on keys hold whatever an ACL says. */
   readonly principal: PrincipalRef
   /** In the name of `principal`. */
-  readonly store: DoorStore
+  readonly store: EndpointStore
   readonly identities: readonly Identity[]
   /** The lease of its session. This is the `ephemeralOwner` of its nodes, so it is the session's id too. */
   readonly session: LeaseId

@@ -6,7 +6,7 @@ import type { PathRead } from '../../blocks/tree/tree-node.ts'
 import { parentOf } from '../../blocks/tree/tree-path.ts'
 import { type StepResult, TreePlan, type TreePlanOptions } from '../../blocks/tree/tree-plan.ts'
 import { transactionOf, type TreeTransaction } from '../../blocks/tree/tree-transaction.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
 import type { TreeCopy } from './znodes-copy.ts'
 import { ZnodeRefusal } from './znodes-types.ts'
 
@@ -14,7 +14,7 @@ import { ZnodeRefusal } from './znodes-types.ts'
 const retryForMs = 30_000
 
 export interface Run {
-  readonly store: DoorStore
+  readonly store: EndpointStore
   /** Must hold too. Once it has failed, each change must throw. */
   readonly fence?: Compare | undefined
   /** Called with each path before it is read. May throw. */

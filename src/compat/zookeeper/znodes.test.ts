@@ -8,8 +8,8 @@ import { Tree } from '../../blocks/tree/tree.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import { DoorBed } from '../endpoints/door-bed.test-support.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
+import { EndpointFixture } from '../endpoints/door-bed.test-support.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type Request, type Step } from './records.ts'
 import { admits, openAcl, storedAcl } from './znodes-acl.ts'
 import type { ReadName, WriteRequest, ZnodeCaller } from './znodes-types.ts'
@@ -23,13 +23,13 @@ const some = bytesFromText('some')
 
 class Place {
   readonly world: World
-  readonly store: DoorStore
+  readonly store: EndpointStore
   readonly tree: Tree
   readonly node: ClusterNode
   znodes: Znodes
   caller: ZnodeCaller
 
-  constructor(world: World, node: ClusterNode, store: DoorStore) {
+  constructor(world: World, node: ClusterNode, store: EndpointStore) {
     this.world = world
     this.node = node
     this.store = store
@@ -239,7 +239,7 @@ describe('access', () => {
   })
 
   test('rights on keys hold where an ACL is open, and a refusal tells nothing of other nodes', async () => {
-    await using bed = await DoorBed.open({ doors: ['zookeeper'], hasAccessControl: true })
+    await using bed = await EndpointFixture.open({ doors: ['zookeeper'], hasAccessControl: true })
     const world = createNodeWorld({ dataFolder: bed.folder })
     const tree = new Tree({ world, store: bed.store })
     for (const path of ['/app', '/app/config', '/other']) await tree.create(path, some)

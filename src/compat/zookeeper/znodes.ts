@@ -4,8 +4,8 @@ import type { KeyRange } from '../../core/contracts/store.ts'
 import type { TreeNode } from '../../blocks/tree/tree-node.ts'
 import { childrenRange, isPath, nameOf, nodeKey } from '../../blocks/tree/tree-path.ts'
 import { type StepResult as PlannedStep, TreePlan } from '../../blocks/tree/tree-plan.ts'
-import type { DoorStore } from '../endpoints/door-store.ts'
-import type { Doorway } from '../endpoints/doorway.ts'
+import type { EndpointStore } from '../endpoints/door-store.ts'
+import type { EndpointHost } from '../endpoints/doorway.ts'
 import { errorNumbers, type ReplyOf, type Step, type StepResult } from './records.ts'
 import { admits, permissionBits, shownAcl } from './znodes-acl.ts'
 import { done, refused, stepsOf } from './znodes-answers.ts'
@@ -39,7 +39,7 @@ export interface ZnodesOptions {
   readonly sweepMs?: number | undefined
 }
 
-type Place = Pick<Doorway, 'world' | 'node'> & { readonly own: DoorStore }
+type Place = Pick<EndpointHost, 'world' | 'node'> & { readonly own: EndpointStore }
 
 const { ok, noNode, noAuth } = errorNumbers
 

@@ -51,8 +51,8 @@ interface Call {
 const connectWithinMs = 10_000
 const closeWithinMs = 1_000
 /** A list of children can be far longer than the 1 MiB that a server accepts: this holds some millions of names. */
-const replyBytesMax = 256 * 1024 * 1024
-const callsMax = 10_000
+const maxReplyBytes = 256 * 1024 * 1024
+const maxCalls = 10_000
 
 /**
  * One session on one connection to a ZooKeeper server. Calls are pipelined: those of one turn of the loop leave in one write. It does not
@@ -120,8 +120,8 @@ export class ZooKeeperClient {
   call<Name extends OperationName>(name: Name, body: RequestOf<Name>): Promise<Answer<ReplyOf<Name>>> {
     return new Promise((resolve, reject) => {
       this.lost.throwIfAborted()
-      if (this.#calls.length >= callsMax)
-        throw refusal('overloaded', `${callsMax} calls are already waiting for ZooKeeper`)
+      if (this.#calls.length >= maxCalls)
+        throw refusal('overloaded', `${maxCalls} calls are already waiting for ZooKeeper`)
       const { opcode, request, reply } = operations[name]
       this.#xid = (this.#xid % 0x7fff_ffff) + 1
       const xid = name === 'auth' || name === 'ping' ? specialXids[name as 'auth' | 'ping'] : this.#xid
@@ -149,7 +149,7 @@ export class ZooKeeperClient {
     this.#frames.push(chunk)
     try {
       while (!this.lost.aborted) {
-        const frame = this.#frames.next(replyBytesMax)
+        const frame = this.#frames.next(maxReplyBytes)
         if (frame === undefined) return
         if (this.#opening === undefined) this.#answered(new JuteReader(frame))
         else this.#opened(new JuteReader(frame))

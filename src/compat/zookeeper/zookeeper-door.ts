@@ -6,11 +6,11 @@ import { TokenBucket } from '../../core/base/token-bucket.ts'
 import type { WatchEvent } from '../../core/contracts/store.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { eventKey } from '../../core/model/key-space.ts'
-import type { DoorListener } from '../endpoints/door-listener.ts'
-import type { Doorway, FrontDoor } from '../endpoints/doorway.ts'
+import type { EndpointListener } from '../endpoints/door-listener.ts'
+import type { EndpointHost, EndpointServer } from '../endpoints/doorway.ts'
 import { ChangeFeed, isIn } from './change-feed.ts'
 import { Connection } from './connection.ts'
-import type { DoorParts } from './door-parts.ts'
+import type { EndpointParts } from './door-parts.ts'
 import { answerWord } from './four-letter-words.ts'
 import { sessionsPrefix } from './session.ts'
 import { Sessions } from './sessions.ts'
@@ -20,22 +20,25 @@ import { changesOf, znodeKeys, Znodes } from './znodes.ts'
 
 const checkEveryMs = 200
 /** Clients stay connected through an election. Past this, they are better off at another node. */
-const leaderlessMsMax = 2_500
+const maxLeaderlessMs = 2_500
 
 /** Serves ZooKeeper's client protocol. Rejects with `unavailable` when the address is taken. */
-export async function startZooKeeperDoor(doorway: Doorway, listen: string): Promise<FrontDoor> {
-  const door = new ZooKeeperDoor(doorway)
+export async function startZooKeeperEndpoint(
+  endpointHost: EndpointHost,
+  listen: string,
+): Promise<EndpointServer> {
+  const endpoint = new ZooKeeperEndpoint(endpointHost)
   try {
-    await door.listen(listen)
-    return door
+    await endpoint.listen(listen)
+    return endpoint
   } catch (error) {
-    await door.close()
+    await endpoint.close()
     throw error
   }
 }
 
-class ZooKeeperDoor implements FrontDoor, DoorParts {
-  readonly doorway: Doorway
+class ZooKeeperEndpoint implements EndpointServer, EndpointParts {
+  readonly endpointHost: EndpointHost
   readonly znodes: Znodes
   readonly feed: ChangeFeed
   readonly sessions: Sessions
@@ -45,21 +48,21 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
   readonly connections = new Set<Connection>()
   isReadOnly = false
   readonly #stopReviews: () => void
-  #listener: DoorListener | undefined
+  #listener: EndpointListener | undefined
   #timer: Timer | undefined
   #leaderSeenMs: number
 
-  constructor(doorway: Doorway) {
-    this.doorway = doorway
-    this.#leaderSeenMs = doorway.world.clock.monotonicMs()
-    this.znodes = new Znodes(doorway)
-    this.feed = new ChangeFeed(doorway.node.host, {
+  constructor(endpointHost: EndpointHost) {
+    this.endpointHost = endpointHost
+    this.#leaderSeenMs = endpointHost.world.clock.monotonicMs()
+    this.znodes = new Znodes(endpointHost)
+    this.feed = new ChangeFeed(endpointHost.node.host, {
       needs: [{ key: sessionsPrefix, end: prefixEnd(sessionsPrefix) }, znodeKeys],
       changed: (events) => this.#changed(events),
       missed: (cause) => this.#missed(cause),
     })
-    this.sessions = new Sessions(doorway, this.feed)
-    this.#stopReviews = doorway.node.access.onChange(() => {
+    this.sessions = new Sessions(endpointHost, this.feed)
+    this.#stopReviews = endpointHost.node.access.onChange(() => {
       for (const each of this.connections) if (each.conversation?.caller.isOutdated === true) each.end()
     })
   }
@@ -69,7 +72,7 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
   }
 
   async listen(address: string): Promise<void> {
-    this.#listener = await this.doorway.listen(address, (socket, origin) => this.#accept(socket, origin))
+    this.#listener = await this.endpointHost.listen(address, (socket, origin) => this.#accept(socket, origin))
     this.#check()
   }
 
@@ -94,10 +97,10 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
   }
 
   #check(): void {
-    const { world, node } = this.doorway
+    const { world, node } = this.endpointHost
     const nowMs = world.clock.monotonicMs()
     if (node.copies.size > 0 && node.host.group.leader !== 0) this.#leaderSeenMs = nowMs
-    this.isReadOnly = nowMs - this.#leaderSeenMs > leaderlessMsMax
+    this.isReadOnly = nowMs - this.#leaderSeenMs > maxLeaderlessMs
     for (const connection of this.connections) connection.check(nowMs)
     this.#timer = world.timers.after(checkEveryMs, () => this.#check())
   }
@@ -114,7 +117,7 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
   #missed(cause: unknown): void {
     if (this.connections.size === 0) return
     const fields = { reason: errorText(cause) }
-    this.doorway.world.logger.log(
+    this.endpointHost.world.logger.log(
       'warn',
       'ZooKeeper clients missed changes and must reconnect; closing their connections so that they restore their watches',
       fields,

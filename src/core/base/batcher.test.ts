@@ -9,7 +9,7 @@ function fixture(items: readonly string[]) {
     lanes: 2,
     bytesMax: 4,
     bytesOf: (item) => item.length,
-    countMax: () => 3,
+    maxCount: () => 3,
     defer: (start) => void due.push(start),
     run: (batch, lane) => {
       sent.push(`${lane}:${batch.join()}`)

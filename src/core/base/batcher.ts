@@ -5,7 +5,7 @@ export interface BatcherOptions<Item> {
   readonly bytesMax?: number
   bytesOf?(item: Item): number
   /** How many of the first items may share a batch: at least one. */
-  countMax(items: readonly Item[]): number
+  maxCount(items: readonly Item[]): number
   /** Calls `start` later. Items that arrive until then share a batch. */
   defer(start: () => void): void
   /** Holds batches back although a lane is free. Call `schedule` when the reason has ended. */
@@ -83,9 +83,9 @@ export class Batcher<Item> {
 
   #take(): Item[] {
     const { bytesMax = Number.POSITIVE_INFINITY } = this.#options
-    const countMax = Math.min(this.length, this.#options.countMax(this.#items))
+    const maxCount = Math.min(this.length, this.#options.maxCount(this.#items))
     let count = 0
-    for (let bytes = 0; count < countMax; count++) {
+    for (let bytes = 0; count < maxCount; count++) {
       const more = this.#bytesOf(this.#items[count] as Item)
       bytes += more
       if (count > 0 && bytes > bytesMax) break

@@ -36,7 +36,7 @@ export class BTree<K extends string | number, V> {
     const root = owned(this.#root, this.#owner)
     this.#root = root
     const previous = insert(root, key, value, this.#owner)
-    if (root.keys.length > entriesMax) this.#growRoot(root)
+    if (root.keys.length > maxEntries) this.#growRoot(root)
     return previous
   }
 
@@ -158,8 +158,8 @@ interface Node<K, V> {
   size: number
 }
 
-const entriesMax = 63
-const entriesMin = 31
+const maxEntries = 63
+const minEntries = 31
 
 /** Index of the first key that is not smaller than `key`. */
 function lowerBound<K>(keys: readonly K[], key: K): number {
@@ -201,7 +201,7 @@ function insert<K, V>(node: Node<K, V>, key: K, value: V, owner: object): V | un
   const childSizeBefore = child.size
   const previous = insert(child, key, value, owner)
   node.size = sizeBefore + child.size - childSizeBefore
-  if (child.keys.length > entriesMax) {
+  if (child.keys.length > maxEntries) {
     const [separator, right] = split(child, owner)
     node.keys.splice(index, 0, separator)
     node.children.splice(index + 1, 0, right)
@@ -258,7 +258,7 @@ function remove<K, V>(node: Node<K, V>, key: K, owner: object): V | undefined {
   const child = owned(node.children[index] as Node<K, V>, owner)
   node.children[index] = child
   const removed = remove(child, key, owner)
-  if (child.keys.length < entriesMin) refill(node, index, owner)
+  if (child.keys.length < minEntries) refill(node, index, owner)
   return removed
 }
 
@@ -267,8 +267,8 @@ function refill<K, V>(parent: Node<K, V>, index: number, owner: object): void {
   const children = parent.children as Node<K, V>[]
   const left = children[index - 1]
   const right = children[index + 1]
-  if (left !== undefined && left.keys.length > entriesMin) borrowFromLeft(parent, index, owner)
-  else if (right !== undefined && right.keys.length > entriesMin) borrowFromRight(parent, index, owner)
+  if (left !== undefined && left.keys.length > minEntries) borrowFromLeft(parent, index, owner)
+  else if (right !== undefined && right.keys.length > minEntries) borrowFromRight(parent, index, owner)
   else merge(parent, left === undefined ? index : index - 1, owner)
 }
 

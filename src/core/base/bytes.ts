@@ -5,7 +5,7 @@
 export type ByteString = string
 
 /** V8 keeps an array of up to so many bytes in its heap. Native code first moves it out, which costs more than a loop over it. */
-const inHeapBytesMax = 64
+const maxInHeapBytes = 64
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const notAscii = /[^\u0000-\u007f]/
@@ -16,7 +16,7 @@ export function byteStringFromText(text: string): ByteString {
 }
 
 /** Scratch space: a new array for each text would cost more than the rest. */
-const codesOfLength: (number[] | undefined)[] = Array.from({ length: inHeapBytesMax + 1 })
+const codesOfLength: (number[] | undefined)[] = Array.from({ length: maxInHeapBytes + 1 })
 
 /** Decodes UTF-8. Throws a `TypeError` when the bytes are not valid UTF-8. */
 export function textFromByteString(bytes: ByteString): string {
@@ -32,7 +32,7 @@ export function bytesFromByteString(bytes: ByteString): Uint8Array {
 }
 
 export function bytesFromText(text: string): Uint8Array {
-  if (typeof text !== 'string' || text.length > inHeapBytesMax) return encoder.encode(text)
+  if (typeof text !== 'string' || text.length > maxInHeapBytes) return encoder.encode(text)
   const bytes = new Uint8Array(text.length)
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i)
@@ -44,7 +44,7 @@ export function bytesFromText(text: string): Uint8Array {
 
 /** Decodes UTF-8. Throws a `TypeError` when the bytes are not valid UTF-8. */
 export function textFromBytes(bytes: Uint8Array): string {
-  if (!(bytes instanceof Uint8Array) || bytes.length > inHeapBytesMax) return decoder.decode(bytes)
+  if (!(bytes instanceof Uint8Array) || bytes.length > maxInHeapBytes) return decoder.decode(bytes)
   const codes = (codesOfLength[bytes.length] ??= Array.from(bytes))
   for (let i = 0; i < bytes.length; i++) {
     const code = bytes[i] as number
@@ -60,7 +60,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const shared = Math.min(a.length, b.length)
-  if (shared > inHeapBytesMax) return Buffer.compare(a, b)
+  if (shared > maxInHeapBytes) return Buffer.compare(a, b)
   for (let i = 0; i < shared; i++) if (a[i] !== b[i]) return Math.sign((a[i] as number) - (b[i] as number))
   return Math.sign(a.length - b.length)
 }

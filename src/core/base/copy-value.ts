@@ -2,7 +2,7 @@ import { isDate, isPlainObject } from './any-realm.ts'
 import { markedCollection, markOfCollection } from './marked-json.ts'
 
 /** Deeper values may be circular, and stay shared. */
-const depthMax = 64
+const maxDepth = 64
 const tooDeep = new RangeError('the value is too deep to copy')
 
 /** Copies arrays, plain objects, dates, buffers and collections. Instances of other classes stay shared. */
@@ -17,7 +17,7 @@ export function copyValue<Value>(value: Value): Value {
 }
 
 function copyObject(value: object, depth: number): object {
-  if (depth > depthMax) throw tooDeep
+  if (depth > maxDepth) throw tooDeep
   if (Array.isArray(value))
     return value.map((item: unknown) =>
       typeof item === 'object' && item !== null ? copyObject(item, depth + 1) : item,

@@ -71,7 +71,7 @@ export interface Misfit {
   readonly allowed: string
 }
 
-const plainDepthMax = 64
+const maxPlainDepth = 64
 const boxes: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt'])
 
 /** Empty where `JSON.stringify` gives `undefined`. `onMisfit` refuses a part by throwing. An unwritable part throws a `TypeError` otherwise. */
@@ -89,7 +89,7 @@ export function isPlainJson(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object')
     return typeof value === 'string' || typeof value === 'boolean' || value === undefined
   if (value === null) return true
-  if (depth > plainDepthMax || hasToJson(value)) return false
+  if (depth > maxPlainDepth || hasToJson(value)) return false
   if (Array.isArray(value)) {
     for (const item of value) if (item === undefined || !isPlainJson(item, depth + 1)) return false
     return true
@@ -104,7 +104,7 @@ export function isPlainJson(value: unknown, depth = 0): boolean {
 export function maxJsonBytes(value: unknown, depth = 0): number {
   if (typeof value === 'string') return 6 * value.length + 3
   if (typeof value !== 'object' || value === null) return isPlainJson(value) ? 26 : Infinity
-  if (depth > plainDepthMax || hasToJson(value)) return Infinity
+  if (depth > maxPlainDepth || hasToJson(value)) return Infinity
   let bytes = 3
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length && bytes < Infinity; i++)
@@ -122,7 +122,7 @@ export function maxJsonBytes(value: unknown, depth = 0): number {
 /** As {@link isPlainJson}, and freezes each plain part on the way. It leaves the inside of a frozen object as it is. */
 export function freezeIfPlain(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || Object.isFrozen(value)) return isPlainJson(value, depth)
-  if (depth > plainDepthMax || hasToJson(value)) return false
+  if (depth > maxPlainDepth || hasToJson(value)) return false
   if (Array.isArray(value)) {
     for (const item of value) if (item === undefined || !freezeIfPlain(item, depth + 1)) return false
   } else {
@@ -343,14 +343,14 @@ const isoDate = /^"[+-]?\d+-\d\d-\d\dT[\d:.]{12}Z"$/
 /** Only these can be numbers that JavaScript cannot hold. */
 const suspicious = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
 /** In a short text, a look at the parsed numbers costs less than that search. */
-const walkedCharsMax = 512
+const maxWalkedChars = 512
 
 /** A fraction is the nearest number, as everywhere in JavaScript. Throws a `SyntaxError`, and a `RangeError` for a number that would become `Infinity`. */
 export function parseExactJson(text: string, dialect: DateDialect = 'internal'): unknown {
   const value = JSON.parse(text) as unknown
   if (isOwn(dialect)) return text.includes('\t') ? withMarkedParts(text, dialect) : value
   if (readsDates(dialect) && text.includes('\t')) return withMarkedParts(text, dialect)
-  if (text.length <= walkedCharsMax && !hasHugeNumber(value)) return value
+  if (text.length <= maxWalkedChars && !hasHugeNumber(value)) return value
   return suspicious.test(text) ? withMarkedParts(text, dialect) : value
 }
 

@@ -1,13 +1,13 @@
 import { assert } from './assert.ts'
 
-const capacityMin = 64
+const minCapacity = 64
 
 /**
  * Values under whole numbers that lie close together and move up all the time: a window over a sequence, such as the entries of a log that are under way. Takes room
  * for the distance between the lowest and the highest. For why it is no `Map` see {@link SlotTable}.
  */
 export class IndexWindow<T> {
-  #slots: (T | undefined)[] = newSlots(capacityMin)
+  #slots: (T | undefined)[] = newSlots(minCapacity)
   /** Every index with a value is in `[#low, #high)`; #low has one unless the window is empty. */
   #low = 0
   #high = 0
@@ -63,7 +63,7 @@ export class IndexWindow<T> {
   }
 
   clear(): void {
-    this.#slots = newSlots(capacityMin)
+    this.#slots = newSlots(minCapacity)
     this.#size = 0
     this.#low = this.#high = 0
   }

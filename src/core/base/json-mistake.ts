@@ -10,7 +10,7 @@ type Wanted =
   | 'a colon'
   | 'more'
 
-const shownMax = 30
+const maxShown = 30
 
 /** Where and why a text that `JSON.parse` refuses is not JSON: `line 4, column 2 has "]", but a value must stand there`. The messages of the runtime leave out the place. With `isShown` false, nothing of the text is in it. */
 export function jsonMistake(text: string, { isShown = true } = {}): string {
@@ -26,7 +26,7 @@ export function jsonMistake(text: string, { isShown = true } = {}): string {
   }
   const lines = text.slice(0, at).split('\n')
   const place = `line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}`
-  const [rest = ''] = text.slice(at, at + shownMax).split(/\r?\n/)
+  const [rest = ''] = text.slice(at, at + maxShown).split(/\r?\n/)
   const found =
     rest === ''
       ? 'is the end of the input'

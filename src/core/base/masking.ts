@@ -16,7 +16,7 @@ const identityName = /^(?:id|key|name|cursor|next|after)$/
 const errorFields = ['name', 'message', 'stack', 'code', 'cause', 'errors']
 const settingFields: ReadonlySet<string> = new Set(['value', 'before', 'after'])
 
-const randomCharsMin = 16
+const minRandomChars = 16
 /** A number, or a word in any usual case with a short number behind it. */
 const plainWord =
   /^(?:\d{0,20}|(?:[A-Z]{1,12}|[a-z]{0,20}(?:[A-Z][a-z]{2,19}|By|To|Of|In|On|Is|At|Up|Id|ID){0,8})\d{0,4})$/
@@ -35,14 +35,14 @@ export function isSecretName(name: string): boolean {
 /** Whether a segment of a path may be a credential: it is long, and not made of words and numbers. */
 export function looksRandom(segment: string): boolean {
   return (
-    segment.length >= randomCharsMin &&
+    segment.length >= minRandomChars &&
     !segment.split(/%[\dA-F]{2}|[\W_]/).every((word) => plainWord.test(word))
   )
 }
 
 /** Masks the segments of a URL's path, or of a key, that look random. */
 export function maskedPath(path: string): string {
-  if (path.length < randomCharsMin) return path
+  if (path.length < minRandomChars) return path
   return path.replace(/[^/]{16,}/g, (segment) => (looksRandom(segment) ? mask : segment))
 }
 

@@ -1,16 +1,16 @@
-const comparedCharsMax = 256
+const maxComparedChars = 256
 
 /** The name that `given` is most likely a misspelling of, if any is close enough. */
 export function nearestName(given: string, names: Iterable<string>): string | undefined {
-  if (given.length > comparedCharsMax) return undefined
+  if (given.length > maxComparedChars) return undefined
   let nearest: string | undefined
-  let editsMax = Math.min(3, Math.ceil(given.length / 4))
+  let maxEdits = Math.min(3, Math.ceil(given.length / 4))
   for (const name of names) {
-    if (name === given || Math.abs(name.length - given.length) > editsMax) continue
+    if (name === given || Math.abs(name.length - given.length) > maxEdits) continue
     const edits = editDistance(given.toLowerCase(), name.toLowerCase())
-    if (edits > editsMax) continue
+    if (edits > maxEdits) continue
     nearest = name
-    editsMax = edits - 1
+    maxEdits = edits - 1
   }
   return nearest
 }

@@ -1,14 +1,14 @@
-/** The first `bytesMax` bytes of a body. The rest is cancelled, which frees its connection. */
+/** The first `maxBytes` bytes of a body. The rest is cancelled, which frees its connection. */
 export async function readStart(
   body: AsyncIterable<Uint8Array> | null,
-  bytesMax: number,
+  maxBytes: number,
 ): Promise<Buffer<ArrayBuffer>> {
   const chunks: Uint8Array[] = []
   let length = 0
   for await (const chunk of body ?? []) {
     chunks.push(chunk)
     length += chunk.byteLength
-    if (length >= bytesMax) break
+    if (length >= maxBytes) break
   }
-  return Buffer.concat(chunks, Math.min(length, bytesMax))
+  return Buffer.concat(chunks, Math.min(length, maxBytes))
 }

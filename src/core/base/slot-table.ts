@@ -1,4 +1,4 @@
-const capacityMin = 64
+const minCapacity = 64
 
 /**
  * Values under numbers that the table gives out: each larger than the one before, none given twice. For what is added and taken away all the time.
@@ -7,8 +7,8 @@ const capacityMin = 64
  */
 export class SlotTable<T> {
   /** Slot `id & mask`; an id whose slot is taken is never given out. */
-  #values: (T | undefined)[] = newSlots(capacityMin)
-  #ids = new Float64Array(capacityMin)
+  #values: (T | undefined)[] = newSlots(minCapacity)
+  #ids = new Float64Array(minCapacity)
   #next = 1
   #size = 0
 
@@ -64,8 +64,8 @@ export class SlotTable<T> {
   /** Removes and returns all, in the order in which they were added. */
   takeAll(): T[] {
     const kept = this.values()
-    this.#values = newSlots(capacityMin)
-    this.#ids = new Float64Array(capacityMin)
+    this.#values = newSlots(minCapacity)
+    this.#ids = new Float64Array(minCapacity)
     this.#size = 0
     return kept
   }

@@ -28,7 +28,7 @@ const bestEffortRisk =
 const leaseTtl = '30s'
 const retryMs = 5_000
 /** More are not read: they say nothing new. */
-const readMax = 1_000
+const maxRead = 1_000
 
 export interface AcceptanceNoticesOptions {
   /** The store to read from and write to. */
@@ -98,7 +98,7 @@ export async function acceptedWeaknesses(
 ): Promise<readonly AcceptedWeakness[]> {
   // The keys from `~` on are other reports, such as a mark for each lease.
   const { kvs } = await store.range(
-    { key: acceptedPrefix, end: `${acceptedPrefix}~`, limit: readMax, skipCount: true },
+    { key: acceptedPrefix, end: `${acceptedPrefix}~`, limit: maxRead, skipCount: true },
     options,
   )
   return kvs.flatMap((kv) => decode(kv) ?? [])

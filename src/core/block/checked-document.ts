@@ -12,12 +12,12 @@ const kinds: Readonly<Record<string, string>> = {
   object: 'an object',
 }
 /** Characters of a value or a name. */
-const shownMax = 60
-const mistakesMax = 5
-const namesMax = 5
+const maxShown = 60
+const maxMistakes = 5
+const maxNames = 5
 
 /** Of a document with more values than this only the first mistake is looked for: a wrong value costs far more than a right one. */
-const valuesMax = 2_000
+const maxValues = 2_000
 /** Of a list that is too long. */
 const itemsLookedAt = 3
 
@@ -49,7 +49,7 @@ function refusal(
   issues: readonly Issue[],
 ): AlthingError {
   const [first] = issues
-  const told = issues.slice(0, mistakesMax).map((issue) => mistake(`the ${where}`, document, issue))
+  const told = issues.slice(0, maxMistakes).map((issue) => mistake(`the ${where}`, document, issue))
   const more = issues.length - told.length
   const limit = first?.code === 'too_big' && code === 'too-large' ? { limit: Number(first.maximum) } : {}
   return new AlthingError(code, `${told.join('; ')}${more > 0 ? `; and ${more} more` : ''}`, {
@@ -63,7 +63,7 @@ function allIssues(schema: z.ZodType, document: unknown): readonly Issue[] {
 }
 
 function isShort(document: unknown): boolean {
-  let left = valuesMax
+  let left = maxValues
   const count = (value: unknown): boolean =>
     --left >= 0 && (typeof value !== 'object' || value === null || Object.values(value).every(count))
   return count(document)
@@ -93,8 +93,8 @@ function mistake(whole: string, document: unknown, issue: Issue): string {
 }
 
 function unknownNames(keys: readonly string[]): string {
-  const more = keys.length - namesMax
-  const names = keys.slice(0, namesMax).map(shown).join(', ')
+  const more = keys.length - maxNames
+  const names = keys.slice(0, maxNames).map(shown).join(', ')
   return more > 0
     ? `${names} and ${more} more, which are not known there`
     : `${names}, which is not known there`
@@ -140,16 +140,16 @@ function shown(value: unknown): string {
 
 /** Enough of a value to be shown cut: writing all of a large one takes long. */
 function beginning(value: unknown, depth = 0): unknown {
-  if (typeof value === 'string') return value.slice(0, shownMax)
+  if (typeof value === 'string') return value.slice(0, maxShown)
   if (typeof value !== 'object' || value === null) return value
   if (depth === 3) return Array.isArray(value) ? [] : {}
-  if (Array.isArray(value)) return value.slice(0, shownMax).map((item) => beginning(item, depth + 1))
-  const names = Object.keys(value).slice(0, shownMax / 2)
+  if (Array.isArray(value)) return value.slice(0, maxShown).map((item) => beginning(item, depth + 1))
+  const names = Object.keys(value).slice(0, maxShown / 2)
   return Object.fromEntries(
     names.map((name) => [name, beginning((value as Record<string, unknown>)[name], depth + 1)]),
   )
 }
 
 function cut(text: string): string {
-  return text.length > shownMax ? `${text.slice(0, shownMax - 3)}...` : text
+  return text.length > maxShown ? `${text.slice(0, maxShown - 3)}...` : text
 }

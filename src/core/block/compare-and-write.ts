@@ -17,7 +17,7 @@ export interface SingleFenceOptions extends WriteOptions {
 export type Change<T> = (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: T }
 
 /** So often may others be faster: then `conflict`. */
-const attemptsMax = 100
+const maxAttempts = 100
 
 /**
  * Reads a key and writes it if nobody was faster; otherwise again, with what the refused transaction has read. `guess` saves the first read where it is
@@ -32,7 +32,7 @@ export async function compareAndWrite<T>(
 ): Promise<{ readonly result: T; readonly revision: number; readonly attempts: number }> {
   let found = guess ?? (await store.range({ key }, options)).kvs[0]
   return await withTurn(store, async (turn) => {
-    for (let attempts = 1; attempts <= attemptsMax; attempts++) {
+    for (let attempts = 1; attempts <= maxAttempts; attempts++) {
       const { write, result } = change(found)
       const then = write === undefined ? [] : [write]
       const otherwise = [{ op: 'range' as const, key }]
@@ -42,7 +42,7 @@ export async function compareAndWrite<T>(
       await untilAborted(turn(key), options.signal)
     }
     throw retryableConflict(
-      `could not update ${key}: all ${attemptsMax} attempts conflicted with other writes`,
+      `could not update ${key}: all ${maxAttempts} attempts conflicted with other writes`,
       { key },
     )
   })

@@ -23,7 +23,7 @@ interface Waiters extends Addressee {
 }
 
 const retryMs = 200
-const readsMax = 64
+const maxReads = 64
 const failure = 'could not watch the store for the results that callers are waiting for; retrying'
 
 /** Waits for the end of jobs, tasks and the like. It watches only while somebody waits. */
@@ -86,7 +86,7 @@ export class EndWatch {
       const reads: Promise<void>[] = []
       for (const id of this.#unread) {
         this.#unread.delete(id)
-        if (reads.push(this.#readOne(id)) === readsMax) break
+        if (reads.push(this.#readOne(id)) === maxReads) break
       }
       await Promise.all(reads)
     }

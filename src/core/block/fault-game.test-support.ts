@@ -71,9 +71,9 @@ export const cutOff: ProcessFault = ({ bed, name, lengthMs }) => {
 }
 /** A clock that runs up to so many hundredths too fast or too slow from then on. */
 export const drifting =
-  (percentMax: number): ProcessFault =>
+  (maxPercent: number): ProcessFault =>
   ({ process, random }) =>
-    process.clock.setRate(random.integer(100 - percentMax, 100 + percentMax) / 100)
+    process.clock.setRate(random.integer(100 - maxPercent, 100 + maxPercent) / 100)
 export const killed: ProcessFault = ({ process }) => process.restart('kill')
 export const powerLost: ProcessFault = ({ process }) => process.restart('power')
 

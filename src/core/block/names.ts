@@ -3,15 +3,15 @@ import { invalidArgument } from '../contracts/errors.ts'
 import { storeLimits } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 
-const nameCharsMax = 256
+const maxNameChars = 256
 
 /**
  * A name given by a user as one part of a key: percent-encoded, so that `/` in it cannot reach into another's keys. Throws
  * `invalid-argument` unless it has 1..256 characters and is well-formed Unicode without control characters.
  */
 export function keySegment(field: string, name: string): string {
-  const allowed = `1..${nameCharsMax} characters of well-formed text without control characters`
-  if (typeof name !== 'string' || name.length === 0 || name.length > nameCharsMax) {
+  const allowed = `1..${maxNameChars} characters of well-formed text without control characters`
+  if (typeof name !== 'string' || name.length === 0 || name.length > maxNameChars) {
     throw invalidArgument(field, name, allowed)
   }
   // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
@@ -35,10 +35,10 @@ export function leaseTtlMs(field: string, ttl: Duration): number {
 }
 
 /** Text that goes into an entry for people to read. */
-export function shortText(field: string, text: string | undefined, charsMax: number): string | undefined {
+export function shortText(field: string, text: string | undefined, maxChars: number): string | undefined {
   if (text === undefined) return undefined
-  if (typeof text !== 'string' || text.length > charsMax) {
-    throw invalidArgument(field, text, `text of at most ${charsMax} characters`)
+  if (typeof text !== 'string' || text.length > maxChars) {
+    throw invalidArgument(field, text, `text of at most ${maxChars} characters`)
   }
   return text
 }
@@ -54,7 +54,7 @@ function isWellFormed(text: string): boolean {
 
 /** A name that is no part of a key, by the rules of {@link keySegment}. */
 export function checkedName(field: string, name: string): string {
-  if (typeof name !== 'string' || name.length > nameCharsMax || !/^[ -~]+$/.test(name))
+  if (typeof name !== 'string' || name.length > maxNameChars || !/^[ -~]+$/.test(name))
     keySegment(field, name)
   return name
 }

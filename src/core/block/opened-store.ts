@@ -1,6 +1,6 @@
 import type { Store } from '../contracts/store.ts'
 import type { Guarantee } from './guarantees.ts'
-import type { Desk } from './operation.ts'
+import type { OperationContext } from './operation.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import type { Logger } from '../contracts/world.ts'
 
@@ -14,7 +14,10 @@ export type Collector = (
 export interface OpenedStore {
   /** Includes the login. Absent if the application opened the engine itself. */
   readonly url: string | undefined
-  readonly parts: Pick<Desk, 'store' | 'world' | 'secrets' | 'openLog' | 'openBlobs' | 'openHome'> & {
+  readonly parts: Pick<
+    OperationContext,
+    'store' | 'world' | 'secrets' | 'openLog' | 'openBlobs' | 'openHome'
+  > & {
     readonly keeper?: LeaseKeeper
     readonly accept?: readonly Guarantee[] | undefined
   }

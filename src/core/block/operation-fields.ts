@@ -9,7 +9,7 @@ export const whole = z.number().int()
 
 export const wholeFrom = (least: number, most: number = Number.MAX_SAFE_INTEGER) => whole.min(least).max(most)
 
-export const text = (charactersMax: number) => z.string().min(1).max(charactersMax)
+export const text = (maxCharacters: number) => z.string().min(1).max(maxCharacters)
 
 export const flagField = z.stringbool({ truthy: ['true', '1', ''], falsy: ['false', '0'] })
 

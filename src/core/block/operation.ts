@@ -12,7 +12,7 @@ export type Fields = Readonly<Record<string, z.ZodType>>
 export type OpenHome = (name: string) => Promise<Store>
 
 /** What the place that runs an operation gives it: a node for its HTTP callers, or a command. */
-export interface Desk {
+export interface OperationContext {
   /** The store, with the rights of who asks. */
   readonly store: Store
   readonly world: World
@@ -66,7 +66,7 @@ export interface Operation<Input extends Fields = Fields, Answer extends z.ZodTy
   show?(answer: Sent<z.output<Answer>>, input: Given<Input>, nowMs: number): string
   /** Text that precedes that of `show`. It goes to standard error, so that scripts can rely on the output. */
   remark?(answer: Sent<z.output<Answer>>, input: Given<Input>): string
-  run(desk: Desk, input: Given<Input>, call: OperationCall): Promise<Sent<z.output<Answer>>>
+  run(context: OperationContext, input: Given<Input>, call: OperationCall): Promise<Sent<z.output<Answer>>>
 }
 
 export interface OperationCall extends CallOptions {
@@ -115,11 +115,11 @@ type Declaration<Service, Input extends Fields, Answer extends z.ZodType> = Omit
 }
 
 /** Declares operations on a service, which is made once for each desk. */
-export function operationsOn<Service>(make: (desk: Desk) => Service) {
-  const services = new WeakMap<Desk, { readonly service: Service }>()
-  const serviceAt = (desk: Desk): Service => {
-    const made = services.get(desk) ?? { service: make(desk) }
-    services.set(desk, made)
+export function operationsOn<Service>(make: (context: OperationContext) => Service) {
+  const services = new WeakMap<OperationContext, { readonly service: Service }>()
+  const serviceAt = (context: OperationContext): Service => {
+    const made = services.get(context) ?? { service: make(context) }
+    services.set(context, made)
     return made.service
   }
   const declare =
@@ -129,7 +129,7 @@ export function operationsOn<Service>(make: (desk: Desk) => Service) {
     ): Operation<Input, Answer> => ({
       ...declaration,
       kind,
-      run: (desk, input, call) => declaration.run(serviceAt(desk), input, call),
+      run: (context, input, call) => declaration.run(serviceAt(context), input, call),
     })
   return { read: declare('read'), change: declare('change') }
 }

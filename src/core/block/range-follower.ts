@@ -38,7 +38,7 @@ export interface RangeState {
 }
 
 const pauses = { minMs: 100, maxMs: 2_000 }
-const silenceMsMin = 5_000
+const minSilenceMs = 5_000
 
 /**
  * Holds a copy of a range and keeps it up to date: reads it once, then follows its watch. What it knows stays while the store cannot be
@@ -137,7 +137,7 @@ async function untilSilent(
 ): Promise<void> {
   for (let before = -1; answers() > before && !signal.aborted; ) {
     before = answers()
-    await pause(forUpkeep(world), Math.max(silenceMsMin, 3 * progressMs), signal)
+    await pause(forUpkeep(world), Math.max(minSilenceMs, 3 * progressMs), signal)
   }
 }
 

@@ -7,7 +7,7 @@ import { readKeys } from './key-operations.ts'
 
 type Found = readonly (KeyValue | undefined)[]
 
-const keysMax = 96
+const maxKeys = 96
 
 /** Reads of single keys that are asked for in one turn of the loop go to the store as one transaction. */
 export class SharedReads {
@@ -22,7 +22,7 @@ export class SharedReads {
 
   /** As {@link readKeys}. */
   async read(wanted: readonly ByteString[]): Promise<Found> {
-    if (this.#next === undefined || this.#next.keys.length + wanted.length > keysMax) {
+    if (this.#next === undefined || this.#next.keys.length + wanted.length > maxKeys) {
       const keys: ByteString[] = []
       this.#next = { keys, found: detached(() => this.#send(keys)) }
     }

@@ -16,10 +16,10 @@ interface DueWrite extends QueueWrite {
 }
 
 /** More would wait for the disk, and not share a transaction. */
-const inFlightMax = 3
+const maxInFlight = 3
 type AddsWork = (operations: readonly Operation[]) => boolean
 
-const bytesMax = 256 * 1024
+const maxBytes = 256 * 1024
 
 /**
  * Writes that are due at the same moment, or while others are in flight, go to the store as one transaction.
@@ -27,7 +27,7 @@ const bytesMax = 256 * 1024
  */
 export class SharedWrites {
   readonly #store: Store
-  readonly #operationsMax: number
+  readonly #maxOperations: number
   readonly #addsWork: AddsWork
   #due: DueWrite[] = []
   #inFlight = 0
@@ -36,7 +36,7 @@ export class SharedWrites {
   constructor(store: Store, addsWork: AddsWork) {
     this.#addsWork = addsWork
     this.#store = store
-    this.#operationsMax = limitsOf(store.capabilities).txnOperationsMax
+    this.#maxOperations = limitsOf(store.capabilities).txnOperationsMax
   }
 
   /** The revision; `undefined` when a comparison did not hold. */
@@ -52,7 +52,7 @@ export class SharedWrites {
 
   #flush(): void {
     this.#isFlushing = false
-    while (this.#due.length > 0 && this.#inFlight < inFlightMax) void this.#send(this.#takeGroup())
+    while (this.#due.length > 0 && this.#inFlight < maxInFlight) void this.#send(this.#takeGroup())
   }
 
   #takeGroup(): readonly DueWrite[] {
@@ -70,7 +70,7 @@ export class SharedWrites {
         keys.add(operation.key)
       }
       return (
-        keys.size === operations && Math.max(compares, operations) <= this.#operationsMax && bytes <= bytesMax
+        keys.size === operations && Math.max(compares, operations) <= this.#maxOperations && bytes <= maxBytes
       )
     }
     let count = 0

@@ -71,18 +71,18 @@ export function isLoopback(address: string): boolean {
   return /^(127(\.\d{1,3}){3}|localhost|\[::1\]):\d{1,5}$/.test(address)
 }
 
-const urlCharsMax = 1_024
+const maxUrlChars = 1_024
 
 /** The address of something on the web that others may read: so it has no password in it. Throws `invalid-argument`. */
 export function httpUrlArgument(field: string, text: string): string {
   const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : undefined
   const isHttp = url !== undefined && ['http:', 'https:'].includes(url.protocol)
   const hasCredentials = url !== undefined && (url.username !== '' || url.password !== '')
-  if (isHttp && !hasCredentials && text.length <= urlCharsMax) return text
+  if (isHttp && !hasCredentials && text.length <= maxUrlChars) return text
   const given = hasCredentials ? 'a URL with user or password' : text
   throw invalidArgument(
     field,
     given,
-    `an http: or https: URL without user and password, at most ${urlCharsMax} characters`,
+    `an http: or https: URL without user and password, at most ${maxUrlChars} characters`,
   )
 }

@@ -31,8 +31,8 @@ export const text: Format<string> = {
   read: (reader) => reader.text(),
 }
 
-export function bigUint(bitsMax: number): Format<bigint> {
-  return { write: (writer, value) => writer.bigUint(value), read: (reader) => reader.bigUint(bitsMax) }
+export function bigUint(maxBits: number): Format<bigint> {
+  return { write: (writer, value) => writer.bigUint(value), read: (reader) => reader.bigUint(maxBits) }
 }
 
 export const byteString: Format<ByteString> = {
@@ -88,7 +88,7 @@ export function optional<Value>(format: Format<Value>): Format<Value | undefined
   }
 }
 
-export function list<Value>(format: Format<Value>, lengthMax = Infinity): Format<readonly Value[]> {
+export function list<Value>(format: Format<Value>, maxLength = Infinity): Format<readonly Value[]> {
   return {
     write(writer, values) {
       writer.uint(values.length)
@@ -96,7 +96,7 @@ export function list<Value>(format: Format<Value>, lengthMax = Infinity): Format
     },
     read(reader) {
       const length = reader.count()
-      if (length > lengthMax) throw reader.corrupt('has a list that is too long')
+      if (length > maxLength) throw reader.corrupt('has a list that is too long')
       const values: Value[] = []
       while (values.length < length) values.push(format.read(reader))
       return values

@@ -4,7 +4,7 @@ import { pooledCopy } from '../base/pooled-bytes.ts'
 import { AlthingError } from './errors.ts'
 
 /** An array of up to so many bytes lies within V8's own heap: a memory block of its own would cost more than the copy. */
-const copiedInLoopMax = 64
+const maxCopiedInLoop = 64
 
 /**
  * How a reader returns values. Copies are independent of the input. Views are faster and smaller, but keep
@@ -60,7 +60,7 @@ export class BinaryWriter {
   byteString(value: ByteString): void {
     this.uint(value.length)
     this.#reserve(value.length)
-    if (value.length > copiedInLoopMax) {
+    if (value.length > maxCopiedInLoop) {
       this.#length += this.#buffer.write(value, this.#length, 'latin1')
       return
     }
@@ -168,15 +168,15 @@ export class BinaryReader {
     throw this.corrupt('has an integer that is too long')
   }
 
-  /** An integer of at most `bitsMax` bits. */
-  bigUint(bitsMax: number): bigint {
+  /** An integer of at most `maxBits` bits. */
+  bigUint(maxBits: number): bigint {
     let value = 0n
-    for (let shift = 0; shift < bitsMax; shift += 7) {
+    for (let shift = 0; shift < maxBits; shift += 7) {
       const byte = this.byte()
       value |= BigInt(byte & 0x7f) << BigInt(shift)
       if (byte >= 0x80) continue
       if (byte === 0 && shift > 0) throw this.corrupt('has an integer that is longer than needed')
-      if (value >> BigInt(bitsMax) !== 0n) break
+      if (value >> BigInt(maxBits) !== 0n) break
       return value
     }
     throw this.corrupt('has an integer that is too large')
@@ -227,7 +227,7 @@ export class BinaryReader {
     const length = this.count()
     const start = this.#at
     this.#at += length
-    if (length > copiedInLoopMax) {
+    if (length > maxCopiedInLoop) {
       const from = this.#buffer.byteOffset + start
       if (this.#values === 'pooled') return pooledCopy(new Uint8Array(this.#buffer.buffer, from, length))
       return new Uint8Array(this.#buffer.buffer.slice(from, from + length) as ArrayBuffer)

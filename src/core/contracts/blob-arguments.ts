@@ -42,7 +42,7 @@ export function checkAttributes({ contentType, metadata }: BlobAttributes): Blob
       throw invalidArgument(`metadata.${name}`, value, 'a string')
     bytes += name.length + Buffer.byteLength(value)
   }
-  if (bytes > blobLimits.attributeBytesMax) throw tooLarge('metadata', bytes, blobLimits.attributeBytesMax)
+  if (bytes > blobLimits.maxAttributeBytes) throw tooLarge('metadata', bytes, blobLimits.maxAttributeBytes)
   return {
     ...(contentType !== undefined && { contentType }),
     ...(entries.length > 0 && { metadata: Object.fromEntries(entries) }),
@@ -90,8 +90,8 @@ export function spanOf(
 export function checkListing(
   options: ListBlobsOptions,
 ): Required<Pick<ListBlobsOptions, 'prefix' | 'delimiter' | 'after' | 'limit'>> {
-  const { prefix = '', delimiter = '', after = '', limit = blobLimits.listedMax } = options
-  wholeNumber('limit', limit, 1, blobLimits.listedMax)
+  const { prefix = '', delimiter = '', after = '', limit = blobLimits.maxListed } = options
+  wholeNumber('limit', limit, 1, blobLimits.maxListed)
   return {
     prefix: checkBlobKey(prefix, 'prefix', true),
     delimiter: checkBlobKey(delimiter, 'delimiter', true),
@@ -101,7 +101,7 @@ export function checkListing(
 }
 
 export function checkPartNumber(number: number, field = 'number'): void {
-  wholeNumber(field, number, 1, blobLimits.partsMax)
+  wholeNumber(field, number, 1, blobLimits.maxParts)
 }
 
 export function checkPartNames(parts: readonly PartName[]): void {

@@ -199,8 +199,8 @@ export const blobLimits = {
   /** The maximum size of a key, in bytes. */
   keyBytesMax: 1_024,
   /** The maximum size of the content type and metadata together, in bytes. */
-  attributeBytesMax: 2_048,
-  partsMax: 10_000,
-  listedMax: 1_000,
+  maxAttributeBytes: 2_048,
+  maxParts: 10_000,
+  maxListed: 1_000,
   timeoutMsDefault: 30_000,
 } as const

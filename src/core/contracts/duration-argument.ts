@@ -1,10 +1,10 @@
 import { type Duration, durationForm, parseDurationMs } from '../base/duration.ts'
 import { invalidArgument } from './errors.ts'
 
-/** Milliseconds of a duration given by a user. Throws `invalid-argument`, with an example of the form, unless there are at least `msMin`. */
-export function durationArgument(field: string, duration: Duration, msMin = 0): number {
+/** Milliseconds of a duration given by a user. Throws `invalid-argument`, with an example of the form, unless there are at least `minMs`. */
+export function durationArgument(field: string, duration: Duration, minMs = 0): number {
   const ms = parseDurationMs(duration)
-  if (ms !== undefined && ms >= msMin) return ms
+  if (ms !== undefined && ms >= minMs) return ms
   const allowed = typeof duration === 'number' ? `milliseconds, or ${durationForm}` : durationForm
-  throw invalidArgument(field, duration, msMin === 0 ? allowed : `${allowed}, and at least ${msMin}ms`)
+  throw invalidArgument(field, duration, minMs === 0 ? allowed : `${allowed}, and at least ${minMs}ms`)
 }

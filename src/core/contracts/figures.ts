@@ -5,20 +5,20 @@ import type { AttributeValue } from './tracing.ts'
 export type FigureLabels = Readonly<Record<string, AttributeValue>>
 
 /** What was counted, once. */
-export interface CountedFigure {
+export interface Increment {
   readonly name: string
   readonly by: number
   readonly labels: FigureLabels
 }
 
-interface Published extends CountedFigure {
+interface Published extends Increment {
   isTaken: boolean
 }
 
-const figuresChannel = 'althing.figures'
-const published = channel(figuresChannel)
+const countsChannel = 'althing.figures'
+const published = channel(countsChannel)
 const noLabels: FigureLabels = {}
-const labelsMax = 8
+const maxLabels = 8
 const nameForm = /^(?!althing)[a-z][a-z0-9_.]{0,99}$/i
 const nameRule = "a letter and up to 99 more letters, digits, '_' or '.', without 'althing' in front"
 /** The nodes say these of each figure. */
@@ -45,7 +45,7 @@ function checkLabels(labels: FigureLabels): void {
   if (typeof labels !== 'object' || labels === null)
     throw invalidArgument('labels', labels, "an object, such as { country: 'de' }")
   const names = Object.keys(labels)
-  if (names.length > labelsMax) throw invalidArgument('labels', names.length, `at most ${labelsMax}`)
+  if (names.length > maxLabels) throw invalidArgument('labels', names.length, `at most ${maxLabels}`)
   for (const name of names) {
     if (!nameForm.test(name) || ownLabels.has(name))
       throw invalidArgument(
@@ -60,13 +60,13 @@ function checkLabels(labels: FigureLabels): void {
 }
 
 /** Each figure goes to the first who listens, so that nothing is counted twice. Returns what ends it. */
-export function takeFigures(take: (figure: CountedFigure) => void): () => void {
+export function takeCounts(take: (counter: Increment) => void): () => void {
   const listen = (message: unknown): void => {
-    const figure = message as Published
-    if (figure.isTaken) return
-    figure.isTaken = true
-    take(figure)
+    const counter = message as Published
+    if (counter.isTaken) return
+    counter.isTaken = true
+    take(counter)
   }
-  subscribe(figuresChannel, listen)
-  return () => void unsubscribe(figuresChannel, listen)
+  subscribe(countsChannel, listen)
+  return () => void unsubscribe(countsChannel, listen)
 }

@@ -18,7 +18,7 @@ export const readNames: readonly string[] = [
 
 /** The subjects by code, so that one kind of warning cannot crowd out the others. */
 const warned = new Map<string, Set<string>>()
-const warningsMax = 100
+const maxWarnings = 100
 
 /** Throws `invalid-argument` for an option that is not `known`. The message lists the `shown` names. */
 export function assertKnownOptions(options: object, known: readonly string[], shown = known): void {
@@ -45,9 +45,9 @@ export function callOptions<Options extends object | undefined>(
   for (const name of shown) {
     const given = converted?.[name] as Duration | undefined
     if (given === undefined || known.includes(name)) continue
-    const msMin = name === 'timeout' ? 1 : 0
+    const minMs = name === 'timeout' ? 1 : 0
     const isUnlimited = given === Infinity && name !== 'timeout'
-    const ms = isUnlimited ? given : Math.ceil(durationArgument(name, given, msMin))
+    const ms = isUnlimited ? given : Math.ceil(durationArgument(name, given, minMs))
     const { [name]: _given, ...others } = converted
     others[`${name}Ms`] ??= ms
     converted = Object.setPrototypeOf(others, Object.getPrototypeOf(options))
@@ -93,7 +93,7 @@ export function refuseFence(options: object): void {
 /** A process warning, once for each code and subject. */
 export function warnOnce(code: string, subject: string, text: string): void {
   const subjects = warned.get(code) ?? new Set()
-  if (subjects.has(subject) || subjects.size >= warningsMax) return
+  if (subjects.has(subject) || subjects.size >= maxWarnings) return
   warned.set(code, subjects.add(subject))
   globalThis.process?.emitWarning(text, { type: 'AlthingWarning', code })
 }

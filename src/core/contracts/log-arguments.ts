@@ -14,7 +14,7 @@ import {
 import { wholeNumber } from './whole-number.ts'
 
 const topicName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
-const producerCharsMax = 200
+const maxProducerChars = 200
 
 export function checkTopicName(name: unknown): string {
   if (typeof name === 'string' && topicName.test(name)) return name
@@ -29,7 +29,7 @@ export function checkTopicName(name: unknown): string {
 export function checkTopic(topic: TopicSettings, capabilities: LogCapabilities): TopicSettings {
   const { name, partitions, retentionMs, retentionBytes, compact = false } = topic
   checkTopicName(name)
-  wholeNumber('partitions', partitions, 1, logLimits.partitionsMax)
+  wholeNumber('partitions', partitions, 1, logLimits.maxPartitions)
   if (retentionMs !== undefined) wholeNumber('retentionMs', retentionMs, 1)
   if (retentionBytes !== undefined) wholeNumber('retentionBytes', retentionBytes, 1)
   if (typeof compact !== 'boolean') throw invalidArgument('compact', compact, 'true or false')
@@ -72,7 +72,7 @@ export function checkAppend(request: AppendRequest, capabilities: LogCapabilitie
 export function checkRead(request: ReadRequest): Required<ReadRequest> {
   const { offset, bytesMax = logLimits.readBytesDefault, waitMs = 0 } = request
   wholeNumber('offset', offset, 0)
-  wholeNumber('bytesMax', bytesMax, 1, logLimits.readBytesMax)
+  wholeNumber('bytesMax', bytesMax, 1, logLimits.maxReadBytes)
   wholeNumber('waitMs', waitMs, 0, 2 ** 30)
   return { offset, bytesMax, waitMs }
 }
@@ -83,7 +83,7 @@ export function checkMarker({ producer, transaction, outcome }: TransactionMarke
   checkOneOf('outcome', outcome, ['commit', 'abort'])
 }
 
-/** What a record counts towards {@link logLimits.batchBytesMax}. */
+/** What a record counts towards {@link logLimits.maxBatchBytes}. */
 export function recordBytes({ key, value, headers }: NewRecord): number {
   let bytes = logLimits.recordOverheadBytes + (key?.byteLength ?? 0) + (value?.byteLength ?? 0)
   if (headers === undefined) return bytes
@@ -100,10 +100,10 @@ function checkRecords(records: readonly NewRecord[]): void {
     checkRecord(record)
     bytes += recordBytes(record)
   }
-  if (bytes > logLimits.batchBytesMax)
+  if (bytes > logLimits.maxBatchBytes)
     throw refusal(
       'too-large',
-      `the records have ${bytes} bytes, but one append allows at most ${logLimits.batchBytesMax}`,
+      `the records have ${bytes} bytes, but one append allows at most ${logLimits.maxBatchBytes}`,
     )
 }
 
@@ -126,8 +126,8 @@ export function checkStamp({ id, epoch, sequence }: ProducerStamp): void {
 }
 
 function checkProducer(field: string, id: string): void {
-  if (typeof id !== 'string' || id.length === 0 || id.length > producerCharsMax)
-    throw invalidArgument(field, id, `a string of 1 to ${producerCharsMax} characters`)
+  if (typeof id !== 'string' || id.length === 0 || id.length > maxProducerChars)
+    throw invalidArgument(field, id, `a string of 1 to ${maxProducerChars} characters`)
 }
 
 export function checkOneOf(field: string, value: string, allowed: readonly string[]): void {

@@ -275,15 +275,15 @@ export interface NativeWriter {
 
 /** Log limits that apply on every engine. A server may have lower ones. */
 export const logLimits = {
-  partitionsMax: 100,
+  maxPartitions: 100,
   /**
    * The maximum size of one append: all keys, values and headers, plus {@link logLimits.recordOverheadBytes}
    * per record.
    */
-  batchBytesMax: 1_000_000,
+  maxBatchBytes: 1_000_000,
   recordOverheadBytes: 24,
   readBytesDefault: 1024 * 1024,
-  readBytesMax: 8 * 1024 * 1024,
+  maxReadBytes: 8 * 1024 * 1024,
 } as const
 
 /** @internal Where a store keeps the notes of other stores that use its log. */

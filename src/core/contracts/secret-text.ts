@@ -1,8 +1,8 @@
 import { invalidArgument } from './errors.ts'
 
 /** Of one secret. */
-export const secretBytesMin = 16
-const secretsMax = 4
+export const minSecretBytes = 16
+const maxSecrets = 4
 
 /**
  * The secrets of a text with one a line; empty lines and lines that begin with `#` are passed over. Throws `invalid-argument`, which never shows a
@@ -13,8 +13,8 @@ export function secretsIn(text: string): readonly string[] {
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '' && !line.startsWith('#'))
-  if (secrets.length === 0 || secrets.length > secretsMax)
-    throw invalidArgument('secret', `${secrets.length} lines`, `1 to ${secretsMax} secrets, one a line`)
+  if (secrets.length === 0 || secrets.length > maxSecrets)
+    throw invalidArgument('secret', `${secrets.length} lines`, `1 to ${maxSecrets} secrets, one a line`)
   return secrets
 }
 
@@ -23,8 +23,8 @@ export function secretsLongEnough(text: string): readonly string[] {
   const secrets = secretsIn(text)
   for (const secret of secrets) {
     const bytes = Buffer.byteLength(secret)
-    if (bytes < secretBytesMin)
-      throw invalidArgument('secret', `${bytes} bytes long`, `${secretBytesMin} bytes or more`)
+    if (bytes < minSecretBytes)
+      throw invalidArgument('secret', `${bytes} bytes long`, `${minSecretBytes} bytes or more`)
   }
   return secrets
 }

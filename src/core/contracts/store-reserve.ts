@@ -13,8 +13,8 @@ import type { Compare, Operation } from './store.ts'
 
 export const reserveShares = { none: 0, move: 0.125, start: 0.25, finish: 0.75, upkeep: 1 } as const
 
-/** The reserve is this part of the quota, and at least `bytesMin`. */
-export const reserveSize = { share: 1 / 16, bytesMin: 8 * 1024 * 1024 } as const
+/** The reserve is this part of the quota, and at least `minBytes`. */
+export const reserveSize = { share: 1 / 16, minBytes: 8 * 1024 * 1024 } as const
 
 const blocksPrefix = '/althing/'
 

@@ -34,7 +34,7 @@ export function formatTraceparent({ traceId, spanId, flags }: TraceContext): str
   return `00-${traceId}-${spanId}-${(flags & 3).toString(16).padStart(2, '0')}`
 }
 
-const stateMembersMax = 32
+const maxStateMembers = 32
 const stateKey = /^[a-z0-9][a-z0-9_\-*/@]{0,255}$/
 const stateValue = /^[\x20-\x2b\x2d-\x3c\x3e-\x7e]{0,255}[\x21-\x2b\x2d-\x3c\x3e-\x7e]$/
 
@@ -49,7 +49,7 @@ export function parseTracestate(text: string): string | undefined {
     if (at < 1 || !stateKey.test(member.slice(0, at)) || !stateValue.test(member.slice(at + 1)))
       return undefined
   }
-  return members.length === 0 || members.length > stateMembersMax ? undefined : members.join(',')
+  return members.length === 0 || members.length > maxStateMembers ? undefined : members.join(',')
 }
 
 /** The trace that a request belongs to. */
@@ -63,7 +63,7 @@ export function traceContextIn(headers: HttpHeaders): TraceContext | undefined {
   return {
     ...context,
     state,
-    baggage: baggage === '' || baggage.length > baggageBytesMax ? undefined : baggage,
+    baggage: baggage === '' || baggage.length > maxBaggageBytes ? undefined : baggage,
   }
 }
 
@@ -84,14 +84,14 @@ export function traceHeaders(context: TraceContext | undefined): Readonly<Record
 }
 
 /** Bounds of W3C Baggage that every system must keep. */
-const baggageEntriesMax = 64
-const baggageBytesMax = 8_192
+const maxBaggageEntries = 64
+const maxBaggageBytes = 8_192
 
 /** What travels with a request for all that handle it. Entries that are not of their form are left out. */
 export function parseBaggage(text: string): ReadonlyMap<string, string> {
   const entries = new Map<string, string>()
-  if (text.length > baggageBytesMax) return entries
-  for (const member of text.split(',').slice(0, baggageEntriesMax)) {
+  if (text.length > maxBaggageBytes) return entries
+  for (const member of text.split(',').slice(0, maxBaggageEntries)) {
     const [pair = ''] = member.split(';', 1)
     const at = pair.indexOf('=')
     const key = pair.slice(0, at).trim()

@@ -2,7 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, test } from 'vitest'
 import { type TracedOperation, operationsChannel, traceMethods } from './tracing.ts'
 
-class Desk {
+class OperationContext {
   give<T>(thing: T): T {
     return thing
   }
@@ -13,20 +13,20 @@ class Desk {
 }
 
 test('the caller gets the very promise of the method, whether somebody listens or not', async () => {
-  traceMethods('desks', Desk)
-  traceMethods('desks', Desk)
+  traceMethods('desks', OperationContext)
+  traceMethods('desks', OperationContext)
   const ended: string[] = []
   const listener = (message: unknown): void => {
     const { name, subject, outcome, error } = message as TracedOperation
     if (outcome !== undefined) ended.push(`${name} ${subject} ${outcome} ${String(error)}`)
   }
-  const desk = new Desk()
+  const context = new OperationContext()
   const promise = Promise.resolve(1)
-  expect(desk.give(promise)).toBe(promise)
+  expect(context.give(promise)).toBe(promise)
   subscribe(operationsChannel, listener)
   try {
-    expect(desk.give(promise)).toBe(promise)
-    expect(() => desk.refuse(['a', 'b'])).toThrowError('no')
+    expect(context.give(promise)).toBe(promise)
+    expect(() => context.refuse(['a', 'b'])).toThrowError('no')
     expect(ended).toEqual(['althing.desks.refuse a, b failed Error: no'])
     await promise
     expect(ended).toHaveLength(2)

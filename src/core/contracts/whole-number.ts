@@ -13,6 +13,6 @@ export function wholeNumber(
   max = Number.MAX_SAFE_INTEGER,
 ): number {
   if (isWholeNumber(value, min, max)) return value
-  const showsMax = max < Number.MAX_SAFE_INTEGER || (typeof value === 'number' && value > max)
-  throw invalidArgument(field, value, `a whole number from ${min}${showsMax ? ` to ${max}` : ''}`)
+  const maxShows = max < Number.MAX_SAFE_INTEGER || (typeof value === 'number' && value > max)
+  throw invalidArgument(field, value, `a whole number from ${min}${maxShows ? ` to ${max}` : ''}`)
 }

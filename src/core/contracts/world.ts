@@ -244,7 +244,7 @@ export interface Datagrams {
 export interface DatagramSocket {
   /** The bound address, as `host:port`. */
   readonly address: string
-  /** The number of outgoing packets dropped because the send queue exceeded {@link datagramQueueBytesMax}. */
+  /** The number of outgoing packets dropped because the send queue exceeded {@link maxDatagramQueueBytes}. */
   readonly droppedCount: number
   /**
    * Sets the handler for incoming packets. `from` is the sender's `host:port`. Packets that arrive too fast
@@ -264,7 +264,7 @@ export interface DatagramSocket {
 export const maxDatagramBytes = 65_507
 
 /** Bytes of packets that wait to be taken by the system (when sending) or by the program (when receiving); more are dropped. */
-export const datagramQueueBytesMax = 1024 * 1024
+export const maxDatagramQueueBytes = 1024 * 1024
 
 /**
  * TCP, HTTP and command probes for health checks. Each rejects with `timeout` after `timeoutMs`, or with
@@ -301,19 +301,19 @@ export interface HttpProbe {
 
 export interface HttpProbeReply {
   readonly status: number
-  /** The first {@link probeTextBytesMax} bytes of the body. */
+  /** The first {@link maxProbeTextBytes} bytes of the body. */
   readonly text: string
 }
 
 export interface CommandResult {
   /** The exit code, or `undefined` if a signal killed the process. */
   readonly exitCode: number | undefined
-  /** The first {@link probeTextBytesMax} bytes that the program wrote to its standard output and error. */
+  /** The first {@link maxProbeTextBytes} bytes that the program wrote to its standard output and error. */
   readonly output: string
 }
 
 /** The maximum number of bytes kept of a probe's response or output. */
-export const probeTextBytesMax = 4_096
+export const maxProbeTextBytes = 4_096
 
 /** The maximum frame size, 16 MiB. A larger frame closes the connection before any of it is buffered. */
 export const maxFrameBytes = 16 * 1024 * 1024

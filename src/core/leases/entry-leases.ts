@@ -3,7 +3,7 @@ import { limitsOf, type LeaseId, type Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 
 /** Stores bound the keys on one lease. */
-const keysMax = 4_000
+const maxKeys = 4_000
 const windowShare = 1 / 8
 
 interface SharedLease {
@@ -47,7 +47,7 @@ export class EntryLeases {
     if (lease === undefined || lease.untilMs <= nowMs || lease.keysLeft < keys) {
       const ttlMs = Math.min(leaseTtlMsMax, classMs + windowMs)
       const granting = this.#store.grantLease({ ttlMs }).then((grant) => grant.lease)
-      lease = { granting, untilMs: nowMs + windowMs, keysLeft: keysMax }
+      lease = { granting, untilMs: nowMs + windowMs, keysLeft: maxKeys }
       this.#leases.set(classMs, lease)
       granting.catch(() => this.forget())
     }

@@ -43,7 +43,7 @@ const longTtlMs = 40_000
 /** How long a lease that was given back waits for its next use before it is revoked. */
 const idleMs = 5_000
 /** Bound on those that wait; more are revoked at once. */
-const idleMax = 256
+const maxIdle = 256
 const revokeTimeoutMs = 1_000
 
 type Renewer = Pick<RenewalRunner, 'request' | 'close'>
@@ -87,7 +87,7 @@ export class LeaseKeeper {
     const maxLeases = wholeNumber('maxLeases', options.maxLeases ?? defaults.maxLeases, 1, 1_000_000)
     this.#maxLeases = maxLeases
     // Leases that wait for their next use take no place from those in use.
-    const slots = maxLeases + idleMax
+    const slots = maxLeases + maxIdle
     this.#slots = SharedSlots.allocate(slots)
     this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + slots - 1 - index)
     this.#watch = new LoopWatch(this.#world, {
@@ -236,7 +236,7 @@ export class LeaseKeeper {
     const lease = new KeptLeaseHandle(this.#owner, { lease: id, ttlMs, slot })
     this.#kept.set(id, lease)
     this.#idle.set(id, { lease, sinceMs: this.#world.clock.monotonicMs() })
-    if (this.#idle.size > idleMax || this.#world.isServerless === true) void this.#dropIdle(lease)
+    if (this.#idle.size > maxIdle || this.#world.isServerless === true) void this.#dropIdle(lease)
     else this.#idleTimer ??= this.#world.timers.after(idleMs, () => this.#sweepIdle())
   }
 

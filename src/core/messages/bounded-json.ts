@@ -13,26 +13,26 @@ const bytesMaxDefault = 512 * 1024
 export function boundedJson(
   field: string,
   value: unknown,
-  bytesMax = bytesMaxDefault,
+  maxBytes = bytesMaxDefault,
   dialect?: ValueDialect,
 ): Uint8Array {
-  return bounded(field, dataText(value, field, dialect), bytesMax)
+  return bounded(field, dataText(value, field, dialect), maxBytes)
 }
 
 /** The same for what a handler has returned. */
 export function boundedResult(
   field: string,
   value: unknown,
-  bytesMax = bytesMaxDefault,
+  maxBytes = bytesMaxDefault,
   dialect?: ValueDialect,
 ): Uint8Array {
-  return bounded(field, resultJson(field, value, dialect), bytesMax)
+  return bounded(field, resultJson(field, value, dialect), maxBytes)
 }
 
 /** Throws `too-large`. */
-export function bounded(field: string, text: string, bytesMax: number): Uint8Array {
+export function bounded(field: string, text: string, maxBytes: number): Uint8Array {
   const bytes = bytesFromText(text)
-  if (bytes.length <= bytesMax) return bytes
-  const message = `${field} has ${bytes.length} bytes as JSON, but may have at most ${bytesMax}; store it elsewhere and pass its name`
-  throw refusal('too-large', message, { field, limit: bytesMax })
+  if (bytes.length <= maxBytes) return bytes
+  const message = `${field} has ${bytes.length} bytes as JSON, but may have at most ${maxBytes}; store it elsewhere and pass its name`
+  throw refusal('too-large', message, { field, limit: maxBytes })
 }

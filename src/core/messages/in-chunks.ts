@@ -2,13 +2,13 @@
 export function* inChunks<Item>(
   items: readonly Item[],
   bytesOf: (item: Item) => number,
-  { countMax = Infinity, bytesMax }: { readonly countMax?: number; readonly bytesMax: number },
+  { maxCount = Infinity, bytesMax }: { readonly maxCount?: number; readonly bytesMax: number },
 ): Generator<Item[]> {
   let chunk: Item[] = []
   let bytes = 0
   for (const item of items) {
     const size = bytesOf(item)
-    if (chunk.length === countMax || (chunk.length > 0 && bytes + size > bytesMax)) {
+    if (chunk.length === maxCount || (chunk.length > 0 && bytes + size > bytesMax)) {
       yield chunk
       chunk = []
       bytes = 0

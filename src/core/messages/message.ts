@@ -67,9 +67,9 @@ export const sendOptionNames = [
   ...['contentType', 'headers', 'signal', 'timeoutMs'],
 ]
 
-const textCharsMax = 256
-export const priorityMax = 1_000_000_000
-const headersMax = 64
+const maxTextChars = 256
+export const maxPriority = 1_000_000_000
+const maxHeaders = 64
 
 /** Of the operation that sends the message; where nobody traces, of the request on whose behalf it is sent. */
 export function currentTraceparent(): string | undefined {
@@ -84,22 +84,22 @@ export function messageHeader(options: MessageOptions, atMs: number): MessageHea
   const { contentType, headers } = options
   return {
     atMs,
-    subject: shortText('subject', subject, textCharsMax),
-    type: shortText('type', type, textCharsMax),
-    version: version === undefined ? undefined : wholeNumber('version', version, 1, priorityMax),
-    source: shortText('source', source, textCharsMax),
-    correlationId: shortText('correlationId', correlationId, textCharsMax),
+    subject: shortText('subject', subject, maxTextChars),
+    type: shortText('type', type, maxTextChars),
+    version: version === undefined ? undefined : wholeNumber('version', version, 1, maxPriority),
+    source: shortText('source', source, maxTextChars),
+    correlationId: shortText('correlationId', correlationId, maxTextChars),
     priority: checkedPriority(priority),
     ttlMs: ttl === undefined ? undefined : durationArgument('ttl', ttl),
-    traceparent: shortText('traceparent', traceparent, textCharsMax),
-    contentType: shortText('contentType', contentType, textCharsMax),
+    traceparent: shortText('traceparent', traceparent, maxTextChars),
+    contentType: shortText('contentType', contentType, maxTextChars),
     headers: headers === undefined ? undefined : checkedHeaders('headers', headers),
   }
 }
 
 /** Throws `invalid-argument`. */
 export function checkedPriority(priority: number | undefined): number | undefined {
-  return priority === undefined ? undefined : wholeNumber('priority', priority, -priorityMax, priorityMax)
+  return priority === undefined ? undefined : wholeNumber('priority', priority, -maxPriority, maxPriority)
 }
 
 /** Throws `invalid-argument`. */
@@ -107,8 +107,8 @@ export function checkedHeaders(field: string, headers: Headers): Headers {
   const values: readonly unknown[] | undefined =
     typeof headers === 'object' && headers !== null ? Object.values(headers) : undefined
   const isRight = values?.every((value) => ['string', 'number', 'boolean'].includes(typeof value)) === true
-  if (isRight && values !== undefined && values.length <= headersMax) return headers
-  const allowed = `an object of at most ${headersMax} strings, numbers and booleans`
+  if (isRight && values !== undefined && values.length <= maxHeaders) return headers
+  const allowed = `an object of at most ${maxHeaders} strings, numbers and booleans`
   throw invalidArgument(field, headers, allowed)
 }
 

@@ -4,11 +4,11 @@ import { failureText } from '../base/failure-text.ts'
 import { maskedByName, maskedText } from '../base/masking.ts'
 import type { AttributeValue } from '../contracts/tracing.ts'
 
-const textMax = 4_096
+const maxText = 4_096
 
 /** Masked, and short enough to export. */
 export function bounded(text: string): string {
-  return maskedText(text.slice(0, textMax))
+  return maskedText(text.slice(0, maxText))
 }
 
 /** What is no text, number or truth value becomes text. */

@@ -41,8 +41,8 @@ const compareOps: readonly CompareOp[] = ['=', '!=', '<', '>']
 const operationTypes = ['range', 'put', 'delete'] as const
 
 /** The least bytes that an element of a list takes: what a hostile count is measured by. */
-const compareBytesMin = 4
-const operationBytesMin = 3
+const minCompareBytes = 4
+const minOperationBytes = 3
 
 const rangeFlags = { descending: 1, keysOnly: 2, countOnly: 4, limit: 8, revision: 16 } as const
 const putFlags = { previous: 1, keepLease: 2 } as const
@@ -138,13 +138,13 @@ function readNumbering(reader: BinaryReader): Numbering {
 }
 
 /** Without a copy of the stamp: nearly every command is one of these. */
-function readTxn(reader: BinaryReader, entriesMax?: number): Extract<StoreCommand, { type: 'txn' }> {
+function readTxn(reader: BinaryReader, maxEntries?: number): Extract<StoreCommand, { type: 'txn' }> {
   const session = reader.uint()
   const sequence = reader.uint()
   const acknowledged = reader.uint()
-  const compare = readEntries(reader, 'compare', compareBytesMin, readCompare, entriesMax)
-  const then = readEntries(reader, 'then', operationBytesMin, readOperation, entriesMax)
-  const otherwise = readEntries(reader, 'else', operationBytesMin, readOperation, entriesMax)
+  const compare = readEntries(reader, 'compare', minCompareBytes, readCompare, maxEntries)
+  const then = readEntries(reader, 'then', minOperationBytes, readOperation, maxEntries)
+  const otherwise = readEntries(reader, 'else', minOperationBytes, readOperation, maxEntries)
   return { session, sequence, acknowledged, type: 'txn', compare, then, else: otherwise }
 }
 
@@ -273,10 +273,10 @@ function readEntries<T>(
   field: string,
   bytesEach: number,
   read: (reader: BinaryReader) => T,
-  entriesMax?: number,
+  maxEntries?: number,
 ): T[] {
   const count = reader.count(bytesEach)
-  validateCount(field, count, entriesMax)
+  validateCount(field, count, maxEntries)
   const list: T[] = []
   for (let i = 0; i < count; i++) list.push(read(reader))
   return list

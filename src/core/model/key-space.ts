@@ -160,14 +160,14 @@ export class KeySpace {
   deleteLarge(span: KeySpan, keys?: BTree<ByteString, true>): number {
     const current = this.#current
     if (!(current instanceof LayeredVersions)) return 0
-    const bytesMax = Math.max(this.largeDeleteBytes - this.#readBytes, this.largeDeleteBytes / 16)
+    const maxBytes = Math.max(this.largeDeleteBytes - this.#readBytes, this.largeDeleteBytes / 16)
     let [count, bytes] = [0, 0]
     for (const kv of current.walk(span, false, keys)) {
       bytes += versionBytes(kv)
       this.#readBytes += versionBytes(kv)
       // The number of a lease's keys is known, so a sample tells whether they are too many.
       const expectedBytes = ++count === sampledKeys ? (keys?.size ?? 0) * (bytes / count + seekBytes) : 0
-      if (count === 1 || Math.max(bytes, expectedBytes) <= bytesMax) continue
+      if (count === 1 || Math.max(bytes, expectedBytes) <= maxBytes) continue
       const bytesEach = Math.floor(Math.min(bytes / count, this.#sums.bytes / current.size))
       const removal = new Removal(current.clone(), span, bytesEach, keys)
       if (keys === undefined) current.clear(span)

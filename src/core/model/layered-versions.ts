@@ -59,7 +59,7 @@ const removalBytes = 64
 const largeDeleteBytes = 64 * 1024
 /** A scan lists few keys first, since most scans end early. */
 const listedFirst = 8
-const listedMax = 512
+const maxListed = 512
 
 /** Recent changes in memory, over versions that are on disk or on their way there. */
 export class LayeredVersions implements VersionMap, FixedVersions {
@@ -334,7 +334,7 @@ type KeyIndex = Pick<FixedVersions, 'keys'>
 
 export function* walkKeys(index: KeyIndex, span: KeySpan, isDescending = false): Generator<ByteString> {
   let { key: from, end } = span
-  for (let limit = listedFirst; ; limit = Math.min(4 * limit, listedMax)) {
+  for (let limit = listedFirst; ; limit = Math.min(4 * limit, maxListed)) {
     const keys = index.keys(from, end, limit, isDescending)
     yield* keys
     if (keys.length < limit) return

@@ -16,7 +16,7 @@ interface Alarm {
 }
 
 /** Alarms of leases that ended before their time: so many may stay in the heap whatever the number of leases. */
-const strayAlarmsMax = 1_024
+const maxStrayAlarms = 1_024
 
 /**
  * The time of leases, on the one node that measures it (the leader, or the only node). Pure: it is told the monotonic time. It decides nothing for good: a
@@ -73,7 +73,7 @@ export class Lessor {
   /** The log has ended the lease. */
   ended(lease: LeaseId): void {
     this.#leases.delete(lease)
-    if (this.#alarms.size > 2 * this.#leases.size + strayAlarmsMax) this.#dropStrayAlarms()
+    if (this.#alarms.size > 2 * this.#leases.size + maxStrayAlarms) this.#dropStrayAlarms()
   }
 
   /** Leases whose time is over, the longest overdue first, until `takes` says no to one. They are expiring from now on, until `ended` or `expiryFailed`. */

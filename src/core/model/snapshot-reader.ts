@@ -27,7 +27,7 @@ import type { VersionHolder, VersionMap } from './version-map.ts'
 import { refuseNewerFormat } from '../contracts/newer-format.ts'
 
 /** More than the largest record, a reply of 8 MiB, can take. */
-const recordBytesMax = 64 * 1024 * 1024
+const maxRecordBytes = 64 * 1024 * 1024
 
 /** The state in a snapshot, together with the data derived from it. */
 export interface SnapshotContent extends StoreState {
@@ -118,7 +118,7 @@ const lengthBytes = 4
 function recordEnd(bytes: Buffer, at: number): number {
   if (bytes.length - at < lengthBytes) return Number.POSITIVE_INFINITY
   const length = bytes.readUInt32LE(at)
-  if (length > recordBytesMax) throw corrupt(`has a record with an invalid length of ${length} bytes`)
+  if (length > maxRecordBytes) throw corrupt(`has a record with an invalid length of ${length} bytes`)
   return at + lengthBytes + length
 }
 

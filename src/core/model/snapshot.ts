@@ -34,7 +34,7 @@ export const snapshotFormats = { withoutQuota: 1, withQuota: 2 } as const
 export const checkpointFormat = 4
 export const recordKinds = { header: 1, lease: 2, key: 3, event: 4, session: 5, reply: 6, end: 7 } as const
 
-const chunkBytesMax = 256 * 1024
+const maxChunkBytes = 256 * 1024
 
 export function* writeSnapshot(state: StoreState): Generator<Uint8Array, void, undefined> {
   const stream = new RecordStream()
@@ -74,7 +74,7 @@ class RecordStream {
   #checksum = 0
 
   get isFull(): boolean {
-    return this.#writer.length >= chunkBytesMax
+    return this.#writer.length >= maxChunkBytes
   }
 
   /** Begins a record, whose fields go to the writer that is returned. */
@@ -99,8 +99,8 @@ class RecordStream {
   *takeWhole(): Generator<Uint8Array, void, undefined> {
     if (!this.isFull) return
     let rest = this.written()
-    for (; rest.byteLength >= chunkBytesMax; rest = rest.subarray(chunkBytesMax)) {
-      const chunk = rest.subarray(0, chunkBytesMax)
+    for (; rest.byteLength >= maxChunkBytes; rest = rest.subarray(maxChunkBytes)) {
+      const chunk = rest.subarray(0, maxChunkBytes)
       this.#checksum = crc32(chunk, this.#checksum)
       yield chunk
     }
@@ -116,7 +116,7 @@ class RecordStream {
 
 /** With room for most records that reach beyond the chunk's end. */
 function newChunkWriter(): BinaryWriter {
-  return new BinaryWriter(chunkBytesMax + 16 * 1024)
+  return new BinaryWriter(maxChunkBytes + 16 * 1024)
 }
 
 function writeHeader(writer: BinaryWriter, { keys, leases, sessions, quotaBytes }: StoreState): void {
@@ -137,7 +137,7 @@ function* keyChunks(stream: RecordStream, keys: FrozenKeySpace): Generator<Uint8
     if (kv.modRevision <= base) writeKeyValue(stream.next(recordKinds.key), kv)
     else if (keys.history.needsDisk) skippedBytes += versionBytes(kv)
     if (stream.isFull) yield* stream.takeWhole()
-    if (skippedBytes < chunkBytesMax) continue
+    if (skippedBytes < maxChunkBytes) continue
     // A long history may hold millions of the keys. An empty chunk lets the reader pause.
     skippedBytes = 0
     yield new Uint8Array(0)

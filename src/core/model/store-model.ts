@@ -45,7 +45,7 @@ import { validateMutation, validateRange, validateWrittenOnce } from './validate
 import { withNumbers } from './wide-txn.ts'
 import type { VersionHolder, VersionMap } from './version-map.ts'
 
-const ownerKeyLengthMax = 256
+const maxOwnerKeyLength = 256
 const hashedPerStep = 4_096
 
 /** A command's reply and its change. The change is `undefined` if it affects no watch or lease timer. */
@@ -328,8 +328,8 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   }
 
   #openSession(ownerKey: string): Applied {
-    if (ownerKey.length === 0 || ownerKey.length > ownerKeyLengthMax) {
-      const error = invalidArgument('ownerKey', ownerKey, `a string of 1 to ${ownerKeyLengthMax} characters`)
+    if (ownerKey.length === 0 || ownerKey.length > maxOwnerKeyLength) {
+      const error = invalidArgument('ownerKey', ownerKey, `a string of 1 to ${maxOwnerKeyLength} characters`)
       return { reply: { ok: false, error: error.toJSON() }, change: undefined }
     }
     return {

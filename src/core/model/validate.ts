@@ -40,8 +40,8 @@ export function validateRange(request: RangeRequest): void {
  * A page goes on at its last key followed by 0x00. After a key of the greatest length that is one byte too many, which a read may have. A
  * transaction may not.
  */
-export function withinLimit(bound: ByteString, keyBytesMax: number): ByteString {
-  const isAfterLongest = typeof bound === 'string' && bound.length === keyBytesMax + 1 && bound.endsWith('\0')
+export function withinLimit(bound: ByteString, maxKeyBytes: number): ByteString {
+  const isAfterLongest = typeof bound === 'string' && bound.length === maxKeyBytes + 1 && bound.endsWith('\0')
   return isAfterLongest ? bound.slice(0, -1) : bound
 }
 

@@ -6,7 +6,7 @@ import { createGateway, generateText, type LanguageModel, streamText } from 'ai'
 import { expect, test } from 'vitest'
 import { AlthingError } from '../contracts/errors.ts'
 import { failureKind } from './failure-kind.ts'
-import { judgeFailure, wishFor } from './judge-failure.ts'
+import { judgeFailure, retryHintFor } from './judge-failure.ts'
 import { revivedError, storedError } from './stored-error.ts'
 
 function modelOf(provider: string, response: () => Response): LanguageModel {
@@ -62,14 +62,14 @@ test("the delay may be in the body, or in the headers of a gateway's cause", asy
   const inBody = modelOf('other', () => Response.json({ error }, { status: 429 }))
   const headers = { 'retry-after': '7' }
   const inCause = modelOf('gateway', () => Response.json({ error }, { status: 429, headers }))
-  expect(wishFor(await thrownBy(inBody))).toEqual({ minDelayMs: 1_500 })
-  expect(wishFor(await thrownBy(inCause))).toEqual({ minDelayMs: 7_000 })
+  expect(retryHintFor(await thrownBy(inBody))).toEqual({ minDelayMs: 1_500 })
+  expect(retryHintFor(await thrownBy(inCause))).toEqual({ minDelayMs: 7_000 })
 })
 
 test('an invalid prompt, or a 400 in a body, is final', async () => {
   const invalid = await thrownBy(modelOf('other', Response.error), [])
   for (const error of [invalid, new Error('no', { cause: { error: { code: 400 } } })]) {
-    expect(wishFor(error)).toEqual({ reason: 'rejected' })
+    expect(retryHintFor(error)).toEqual({ reason: 'rejected' })
   }
 })
 
@@ -105,5 +105,5 @@ test.each([
 
 test("a delay in the body of another service's error counts", () => {
   const error = Object.assign(new Error('busy'), { status: 503, data: { retry_after: 60 } })
-  expect(wishFor(error)).toEqual({ minDelayMs: 60_000 })
+  expect(retryHintFor(error)).toEqual({ minDelayMs: 60_000 })
 })

@@ -9,7 +9,7 @@ import {
   isClientResponse,
   routeStatuses,
 } from './http-failure.ts'
-import { reject, type RetryWish, wishOf, withWish } from './retry-errors.ts'
+import { reject, type RetryHint, retryHintOf, withRetryHint } from './retry-errors.ts'
 import { causeOf, classNameOf } from './stored-error.ts'
 
 export interface Verdict extends ReportedFailure {
@@ -93,8 +93,8 @@ function isRefusedBySdk(error: Link, label: string): boolean {
 }
 
 /** What an error asks of the retry policy. The user's own `reject` or `retryAfter` wins. */
-export function wishFor(error: unknown): RetryWish {
-  const own = wishOf(error)
+export function retryHintFor(error: unknown): RetryHint {
+  const own = retryHintOf(error)
   if (Object.keys(own).length > 0) return own
   const { action, retryAfterMs } = judgeFailure(error)
   if (action === 'fail') return { reason: 'rejected' }
@@ -113,7 +113,11 @@ export function responseError(result: unknown): Error | undefined {
   const error = Object.assign(new Error(`the HTTP response has status ${http.status}`), http)
   // The code has run to its end and the server has said no, so a step has nothing to undo.
   const action = http.status < 500 ? judgeFailure(error).action : undefined
-  return action === 'fail' ? reject(error) : action === 'doubt' ? withWish(error, wishFor(error)) : error
+  return action === 'fail'
+    ? reject(error)
+    : action === 'doubt'
+      ? withRetryHint(error, retryHintFor(error))
+      : error
 }
 
 /** Returns the result of user code, or throws if it is a failed HTTP response. */

@@ -2,7 +2,7 @@
 import { isAlthingError } from '../contracts/errors.ts'
 import { retryAfterMsOf } from '../contracts/retry-after.ts'
 import type { World } from '../contracts/world.ts'
-import { type RetryWish, wishOf } from './retry-errors.ts'
+import { type RetryHint, retryHintOf } from './retry-errors.ts'
 
 /** A call that a policy did not let through. */
 export interface Refusal {
@@ -18,7 +18,7 @@ export interface RefusedWork {
 }
 
 /** A wish for `decideRetry`. */
-export interface RefusalWait extends RetryWish {
+export interface RefusalWait extends RetryHint {
   readonly delayMs: number
   readonly isUncounted: true
   /** The time of the first refusal, in Unix milliseconds. Store it with the work, until the work ends. */
@@ -33,7 +33,7 @@ const maxCauses = 3
 
 /** The refusal that `error` is or was caused by, unless the user's `reject` or `retryAfter` has decided about it. */
 export function refusalIn(error: unknown, depth = 0): Refusal | undefined {
-  if (depth > maxCauses || Object.keys(wishOf(error)).length > 0) return undefined
+  if (depth > maxCauses || Object.keys(retryHintOf(error)).length > 0) return undefined
   const isBusy = isAlthingError(error, 'overloaded') || isAlthingError(error, 'unavailable')
   // Each further attempt repeats a call, so their number must stay bounded.
   if (isBusy && error.details?.['isMidway'] === true) return undefined

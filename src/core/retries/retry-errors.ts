@@ -4,7 +4,7 @@ import { invalidArgument, isAlthingError } from '../contracts/errors.ts'
 import { type ResponseHeaders, retryAfterMsIn } from './http-failure.ts'
 
 /** What a thrown error asks of the retry policy. */
-export interface RetryWish {
+export interface RetryHint {
   /** Set if another attempt could not help. */
   readonly reason?: 'rejected' | 'expired' | undefined
   readonly delayMs?: number | undefined
@@ -20,7 +20,7 @@ export interface RetryWish {
   readonly refusedSinceMs?: number | undefined
 }
 
-const wishes = new WeakMap<object, RetryWish>()
+const wishes = new WeakMap<object, RetryHint>()
 
 /**
  * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
@@ -35,7 +35,7 @@ const wishes = new WeakMap<object, RetryWish>()
  * ```
  */
 export function reject(reason: string | Error): Error {
-  return withWish(reason, { reason: 'rejected' })
+  return withRetryHint(reason, { reason: 'rejected' })
 }
 
 /**
@@ -64,7 +64,7 @@ export function retryAfter(
 ): Error {
   if (hold !== undefined && hold !== 'queue' && hold !== 'key')
     throw invalidArgument('hold', hold, "'queue' or 'key'")
-  return withWish(reason, {
+  return withRetryHint(reason, {
     delayMs: delay === undefined ? undefined : delayMsOf(delay),
     isUncounted: !counts,
     hold,
@@ -90,12 +90,12 @@ export function finalIfRefused<Thrown>(error: Thrown): Thrown {
   return error
 }
 
-export function wishOf(error: unknown): RetryWish {
+export function retryHintOf(error: unknown): RetryHint {
   return wishes.get(error as object) ?? {}
 }
 
-export function withWish(reason: string | Error, wished: RetryWish): Error {
+export function withRetryHint(reason: string | Error, hint: RetryHint): Error {
   const error = typeof reason === 'string' ? new Error(reason) : reason
-  wishes.set(error, wished)
+  wishes.set(error, hint)
   return error
 }

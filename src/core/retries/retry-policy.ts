@@ -4,7 +4,7 @@ import type { Duration } from '../base/duration.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
-import type { RetryWish } from './retry-errors.ts'
+import type { RetryHint } from './retry-errors.ts'
 
 /** Exponential backoff: the delay between attempts doubles from `first` to `max`. */
 export interface BackoffOption {
@@ -50,20 +50,20 @@ export function backoffRange(given: BackoffOption, defaults: BackoffRange, field
 export function decideRetry(
   { attempts: maxAttempts, backoff }: RetryPolicy,
   earlier: number,
-  wish: RetryWish,
+  retryHint: RetryHint,
   { jitter, doublings = earlier }: Pacing = {},
 ): RetryDecision {
-  const isCounted = wish.isUncounted !== true
+  const isCounted = retryHint.isUncounted !== true
   const attempts = earlier + Number(isCounted)
-  if (wish.reason !== undefined || (isCounted && attempts >= maxAttempts)) return { attempts, isCounted }
+  if (retryHint.reason !== undefined || (isCounted && attempts >= maxAttempts)) return { attempts, isCounted }
   const delayMs =
-    wish.delayMs ?? (jitter ? backoffMs(jitter, backoff, doublings) : doubledMs(backoff, doublings))
-  return { attempts, isCounted, delayMs: Math.max(delayMs, wish.minDelayMs ?? 0) }
+    retryHint.delayMs ?? (jitter ? backoffMs(jitter, backoff, doublings) : doubledMs(backoff, doublings))
+  return { attempts, isCounted, delayMs: Math.max(delayMs, retryHint.minDelayMs ?? 0) }
 }
 
 /** The log level of a failure, for code that logs before {@link decideRetry} runs. */
-export function failureLevel(attempts: number, earlier: number, wish: RetryWish = {}): 'warn' | 'final' {
-  const { delayMs } = decideRetry({ attempts, backoff: { minMs: 0, maxMs: 0 } }, earlier, wish)
+export function failureLevel(attempts: number, earlier: number, retryHint: RetryHint = {}): 'warn' | 'final' {
+  const { delayMs } = decideRetry({ attempts, backoff: { minMs: 0, maxMs: 0 } }, earlier, retryHint)
   return delayMs === undefined ? 'final' : 'warn'
 }
 

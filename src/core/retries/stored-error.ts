@@ -5,10 +5,10 @@ import { reportedFailureOf } from './error-body.ts'
 /** An error as JSON: its name, message and cause, and own fields such as `code` or `status`. */
 export type StoredError = Readonly<Record<string, unknown>>
 
-const causesMax = 3
-const fieldsMax = 16
-const charsMax = 1_000
-const fieldCharsMax = 2_000
+const maxCauses = 3
+const maxFields = 16
+const maxChars = 1_000
+const maxFieldChars = 2_000
 
 /** The errors of Stripe and OpenAI all have the name `Error`. */
 export function classNameOf(error: object): unknown {
@@ -24,20 +24,20 @@ export function causeOf(error: object): unknown {
 
 /** Leaves out objects other than `details`: those of HTTP clients hold whole requests, with their credentials. */
 export function storedError(thrown: unknown, depth = 0): StoredError {
-  if (typeof thrown !== 'object' || thrown === null) return { message: String(thrown).slice(0, charsMax) }
+  if (typeof thrown !== 'object' || thrown === null) return { message: String(thrown).slice(0, maxChars) }
   const stored: Record<string, unknown> = {}
   const found = foundIn(thrown)
-  const own = Object.keys(thrown).slice(0, fieldsMax)
+  const own = Object.keys(thrown).slice(0, maxFields)
   const names = new Set(['name', 'message', 'code', 'cause', ...Object.keys(found), ...own])
-  let room = fieldCharsMax
+  let room = maxFieldChars
   for (const name of names) {
     try {
       const value: unknown = found[name] ?? Reflect.get(thrown, name)
       if (value === undefined || name === 'stack') continue
       if (name === 'cause') {
-        if (depth < causesMax) stored[name] = storedError(value, depth + 1)
+        if (depth < maxCauses) stored[name] = storedError(value, depth + 1)
       } else if (name === 'details' || ['string', 'number', 'boolean'].includes(typeof value)) {
-        const text = JSON.stringify(typeof value === 'string' ? value.slice(0, charsMax) : value)
+        const text = JSON.stringify(typeof value === 'string' ? value.slice(0, maxChars) : value)
         if (name.length + text.length > room) continue
         room -= name.length + text.length
         stored[name] = JSON.parse(text)

@@ -12,10 +12,10 @@ export type JsonSchema = Readonly<Record<string, JsonValue>>
 
 const requireHere = createRequire(import.meta.url)
 
-const schemaCharsMax = 65_536
+const maxSchemaChars = 65_536
 /** Past this product of the lengths of values and schema only the first mistake is told: each may quote a part of the schema. */
-const tellingMax = 16_000_000
-const messageCharsMax = 300
+const maxTelling = 16_000_000
+const maxMessageChars = 300
 const typeNames = ['null', 'boolean', 'object', 'array', 'number', 'integer', 'string']
 
 /** Only say that something below did not fit; what it was is said there. */
@@ -71,7 +71,7 @@ export class JsonSchemaCheck {
   issues(values: Readonly<Record<string, JsonValue>>): readonly SchemaIssue[] {
     const quick = this.#validator.validate(values)
     if (quick.valid) return []
-    const isShort = JSON.stringify(values).length * JSON.stringify(this.#schema).length <= tellingMax
+    const isShort = JSON.stringify(values).length * JSON.stringify(this.#schema).length <= maxTelling
     const { errors } = isShort ? validatorOf(this.#schema, false).validate(values) : quick
     const leaves = errors.filter(({ keyword }) => !wrappers.has(keyword))
     return (leaves.length > 0 ? leaves : errors).map(issueOf)
@@ -95,7 +95,7 @@ function issueOf({ instanceLocation, keyword, error }: OutputUnit): SchemaIssue 
     if (missing !== undefined) return { path: [...path, missing], message: 'it is required' }
   }
   if (keyword === 'false') return { path, message: 'the schema has no such key' }
-  return { path, message: error.length > messageCharsMax ? `${error.slice(0, messageCharsMax)}...` : error }
+  return { path, message: error.length > maxMessageChars ? `${error.slice(0, maxMessageChars)}...` : error }
 }
 
 /**
@@ -115,8 +115,8 @@ export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema 
       "'object': a configuration is a set of keys with values",
     )
   const { length } = JSON.stringify(root)
-  if (length > schemaCharsMax)
-    throw invalidArgument('schema', `${length} characters`, `at most ${schemaCharsMax}`)
+  if (length > maxSchemaChars)
+    throw invalidArgument('schema', `${length} characters`, `at most ${maxSchemaChars}`)
   try {
     checkParts('schema', root, root)
     new JsonSchemaCheck(root).issues({})

@@ -3,11 +3,11 @@ import { isPlainObject } from '../base/any-realm.ts'
 import type { JsonValue } from '../base/json-value.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 
-const depthMax = 32
+const maxDepth = 32
 
 /** A copy of `value`. Throws `invalid-argument`, naming `field` and the place in it, for what JSON does not keep as it is. */
 export function jsonValue(field: string, value: unknown, depth = 0): JsonValue {
-  if (depth > depthMax) throw invalidArgument(field, '...', `at most ${depthMax} levels deep`)
+  if (depth > maxDepth) throw invalidArgument(field, '...', `at most ${maxDepth} levels deep`)
   switch (typeof value) {
     case 'boolean':
       return value

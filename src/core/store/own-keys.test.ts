@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
 import { runCommand } from '../../cli/command-run.test-support.ts'
-import { DoorBed } from '../../compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../compat/endpoints/door-bed.test-support.ts'
 import { WireClient } from '../../compat/etcd/wire-client.test-support.ts'
 import { methods } from '../../engines/etcd/messages.ts'
 import { openHttpTestBed } from '../../server/http/http-test-bed.test-support.ts'
@@ -78,7 +78,7 @@ test("the HTTP API spares Althing's own keys, and answers once for each operatio
 })
 
 test("the etcd API and the commands spare Althing's own keys, unless they are meant", async () => {
-  const bed = await DoorBed.open({ nodes: 1, doors: ['etcd'] })
+  const bed = await EndpointFixture.open({ nodes: 1, doors: ['etcd'] })
   onTestFinished(() => bed.close())
   using client = new WireClient(bed.address('etcd', 0))
   await fill(bed.store)

@@ -3,7 +3,7 @@ import type { StoreSession } from '../contracts/store.ts'
 
 /** Counters are `NAME-VALUE`, the value in base 36, joined by `~`, behind the number of the form. */
 const tokenForm = /^1(?:~[\w.:]{1,40}-[0-9a-z]{1,11})*$/
-const tokenCharsMax = 16_384
+const maxTokenChars = 16_384
 
 /**
  * Tracks one user's reads and writes for session consistency. Pass it with each call, and carry its
@@ -27,7 +27,7 @@ export class Session implements StoreSession {
 
   /** Merges another session's token into this session, so that reads reflect what either has seen. */
   add(token: string): void {
-    const isToken = typeof token === 'string' && token.length <= tokenCharsMax && tokenForm.test(token)
+    const isToken = typeof token === 'string' && token.length <= maxTokenChars && tokenForm.test(token)
     const counters = (isToken ? token.split('~').slice(1) : []).map((counter) => {
       const [name = '', value = ''] = counter.split('-')
       return [name, Number.parseInt(value, 36)] as const

@@ -35,7 +35,7 @@ import { keyFrom, storedKeyFrom, textOfKey } from './keys.ts'
 import { sparingOwnKeys } from './own-keys.ts'
 import { untilClosed } from './until-closed.ts'
 
-const updateAttemptsMax = 100
+const maxUpdateAttempts = 100
 const updateTimeoutMs = 5_000
 
 const writeOptionNames = ['fence', 'session', 'quorum', 'replaces', 'signal', 'timeoutMs']
@@ -386,7 +386,7 @@ export class TypedStore<Value = unknown> {
     turn: () => Promise<void>,
     pending: PendingCall | undefined,
   ): Promise<Value | undefined> {
-    for (let attempt = 0; attempt < updateAttemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxUpdateAttempts; attempt++) {
       await turn()
       const item = await this.get(key, withoutFence(remaining()))
       pending?.answered()
@@ -404,7 +404,7 @@ export class TypedStore<Value = unknown> {
     }
     throw refusal(
       'conflict',
-      `could not update ${key}: all ${updateAttemptsMax} attempts conflicted with other writes`,
+      `could not update ${key}: all ${maxUpdateAttempts} attempts conflicted with other writes`,
     )
   }
 

@@ -52,8 +52,8 @@ export function unary<Request, Response>(
 }
 
 /** Calls, and bytes of their requests, under way at a time. Past it: `overloaded`. */
-const callsMax = 20_000
-const bytesMax = 256 * 1024 * 1024
+const maxCalls = 20_000
+const maxBytes = 256 * 1024 * 1024
 /** Starting thousands of gRPC streams blocks the event loop for seconds. Calls with their own timeout, such as renewals, do not count. */
 const maxSent = 256
 
@@ -91,7 +91,7 @@ export class EtcdCalls {
 
   make<T>(request: EtcdCall<T>): Promise<T> {
     const { bytes = 0 } = request.attempt
-    if (this.#running.size >= callsMax || this.#bytes + bytes > bytesMax) {
+    if (this.#running.size >= maxCalls || this.#bytes + bytes > maxBytes) {
       return Promise.reject(overloaded(request))
     }
     const timeoutMs = request.options.timeoutMs ?? this.timeoutMs
@@ -352,7 +352,7 @@ function withoutOutcome(error: AlthingError): AlthingError {
 function overloaded({ repetition }: EtcdCall<unknown>): AlthingError {
   return new AlthingError(
     'overloaded',
-    `more than ${callsMax} calls, or ${bytesMax} bytes of requests, are already waiting for etcd; retry later`,
-    { details: { limit: callsMax }, ...(repetition === 'read' ? {} : { outcome: 'none' as const }) },
+    `more than ${maxCalls} calls, or ${maxBytes} bytes of requests, are already waiting for etcd; retry later`,
+    { details: { limit: maxCalls }, ...(repetition === 'read' ? {} : { outcome: 'none' as const }) },
   )
 }

@@ -45,7 +45,7 @@ export interface ChannelSecurity {
 /** gRPC leaves an unanswered connection attempt to the kernel, which takes two minutes. We start another after this long. */
 const redialMs = 1_500
 /** One earlier attempt goes on for this long, in case DNS or the handshake is just slow. */
-const slowDialMsMax = 20_000
+const maxSlowDialMs = 20_000
 
 const cancelled: GrpcFailure = { code: 1, details: 'Cancelled on client' }
 
@@ -238,7 +238,7 @@ export class Endpoint {
   }
 
   #keepAsSlow(client: GrpcClient, nowMs: number): void {
-    if (nowMs - (this.#slow?.sinceMs ?? -Infinity) < slowDialMsMax) return
+    if (nowMs - (this.#slow?.sinceMs ?? -Infinity) < maxSlowDialMs) return
     const channel = client.getChannel()
     if (channel.getConnectivityState(false) !== connecting) return
     this.#slow?.client.close()

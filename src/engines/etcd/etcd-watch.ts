@@ -27,7 +27,7 @@ import {
 
 const pauses = { minMs: 20, maxMs: 1_000 }
 /** A member from which nothing was heard for this long is asked whether it is there. */
-const idleMsMax = 2_500
+const maxIdleMs = 2_500
 /** And given up after this long without an answer. */
 const answerMs = 2_000
 const callMs = 5_000
@@ -262,7 +262,7 @@ export class EtcdWatch {
     const connection = endpoint.generation
     const { progressMs } = this.#request
     const asksProgress = progressMs !== undefined && this.#trustsProgress
-    const beatMs = asksProgress ? Math.min(idleMsMax, Math.max(progressMs, 50)) : idleMsMax
+    const beatMs = asksProgress ? Math.min(maxIdleMs, Math.max(progressMs, 50)) : maxIdleMs
     let askedMs: number | undefined
     let giveUp: (() => void) | undefined
     const beat = (): void => {

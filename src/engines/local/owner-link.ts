@@ -12,7 +12,7 @@ import { encode, ownerProtocol, receiveItems, sendItems, type Target } from './o
 type Body = AsyncIterable<Uint8Array>
 
 /** More calls wait for their turn, so that a burst does not use up the owner's file descriptors. */
-const callsMax = 64
+const maxCalls = 64
 /** The owner enforces timeouts. This much later, it is taken to be stopped. */
 const graceMs = 1_000
 const retryMs = 500
@@ -45,7 +45,7 @@ export class OwnerLink {
   ): Promise<T> {
     const items = this.stream<T>(method, args, options, body)
     // Broadcasts must arrive in order, whatever their sizes.
-    const limit = this.#target === 'broadcast' ? 1 : callsMax
+    const limit = this.#target === 'broadcast' ? 1 : maxCalls
     const isCounted = waitMsOf(args) === 0
     if (isCounted && ++this.#calls > limit) await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {

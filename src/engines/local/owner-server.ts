@@ -27,7 +27,7 @@ type Items = AsyncIterable<unknown> | Iterable<unknown>
 type Handler<Contract> = (contract: Contract, call: Call) => Items | Promise<Items>
 
 /** A listener that falls further behind is disconnected. */
-const noticesMax = 1_000
+const maxNotices = 1_000
 
 /** The methods whose arguments or results are more than plain data. */
 const handlers: { readonly [Each in Target]: Readonly<Record<string, Handler<Contracts[Each]>>> } = {
@@ -124,7 +124,7 @@ async function* notices(
   listen: (hear: (notice: unknown) => void) => Promise<() => void>,
   signal: AbortSignal,
 ): AsyncGenerator<unknown> {
-  const heard = new Readable({ objectMode: true, highWaterMark: noticesMax, read: () => {}, signal }).on(
+  const heard = new Readable({ objectMode: true, highWaterMark: maxNotices, read: () => {}, signal }).on(
     'error',
     () => {},
   )
@@ -133,7 +133,7 @@ async function* notices(
       heard.destroy(
         refusal(
           'overloaded',
-          `a client of the data folder's control socket reads too slowly, and is ${noticesMax} messages behind`,
+          `a client of the data folder's control socket reads too slowly, and is ${maxNotices} messages behind`,
         ),
       )
   })

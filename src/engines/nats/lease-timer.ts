@@ -2,18 +2,18 @@ import type { LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { Lessor } from '../../core/model/lessor.ts'
 import type { StoreChange } from '../../core/model/types.ts'
-import { clockStepMsMax, type LogMachine } from './log-machine.ts'
+import { maxClockStepMs, type LogMachine } from './log-machine.ts'
 import type { LogMessage } from './shared-log.ts'
 
 /** While there are leases, the log must move: after so long without a message, or up to twice as long, a process sends a tick. */
 const tickMs = 500
 /** After a longer standstill, each lease gets its whole time anew: its holder may not have reached the log. */
-const stallMsMax = 3_000
+const maxStallMs = 3_000
 /** Each process waits a random time, up to this, before it ends a lease. So mostly one of them does. */
-const jitterMsMax = 200
+const maxJitterMs = 200
 /** Between two looks, at least. An end that the log's stamps did not agree with is proposed again. */
 const pauseMs = 50
-const expiriesPerItemMax = 500
+const maxExpiriesPerItem = 500
 const keysPerExpiry = 4
 const maxGaps = 4_096
 
@@ -69,16 +69,16 @@ export class LeaseTimer {
         secondMs = Math.max(secondMs, Math.min(longestMs, gap.skippedMs))
         longestMs = Math.max(longestMs, gap.skippedMs)
       }
-      const nowMs = machine.position.clockMs - 2 * clockStepMsMax + Math.max(0, sumMs - longestMs - secondMs)
+      const nowMs = machine.position.clockMs - 2 * maxClockStepMs + Math.max(0, sumMs - longestMs - secondMs)
       if (term.clockMs + term.ttlMs < nowMs) over.push(lease)
     }
-    return over.slice(-expiriesPerItemMax)
+    return over.slice(-maxExpiriesPerItem)
   }
 
   /** A message of the log has come. To be called before it is applied. */
   moved({ sequence, timeMs }: LogMessage): void {
     const gapMs = timeMs - this.#options.machine.position.timeMs
-    const skippedMs = gapMs < 0 ? gapMs : Math.max(0, gapMs - clockStepMsMax)
+    const skippedMs = gapMs < 0 ? gapMs : Math.max(0, gapMs - maxClockStepMs)
     if (skippedMs !== 0 && this.#gaps.push({ sequence, skippedMs }) > maxGaps) this.#gaps.shift()
     const hasStalled = this.#hasStalled()
     this.#movedMs = this.#nowMs()
@@ -119,7 +119,7 @@ export class LeaseTimer {
     const tickAtMs = this.#isTicking ? Infinity : quietSinceMs + tickMs * (1 + random.float())
     const mayExpire = !this.#isExpiring && !this.#hasStalled()
     const overAtMs = mayExpire ? (this.#lessor.nextDeadlineMs() ?? Infinity) : Infinity
-    const lookMs = Math.max(nowMs + pauseMs, Math.min(tickAtMs, overAtMs + random.float() * jitterMsMax))
+    const lookMs = Math.max(nowMs + pauseMs, Math.min(tickAtMs, overAtMs + random.float() * maxJitterMs))
     if (lookMs === Infinity || (this.#timer !== undefined && lookMs >= this.#lookMs)) return
     this.#timer?.cancel()
     this.#lookMs = lookMs
@@ -155,7 +155,7 @@ export class LeaseTimer {
   #due(nowMs: number): readonly LeaseId[] {
     let weight = 0
     return this.#lessor.due(nowMs, (lease) => {
-      if (weight >= expiriesPerItemMax) return false
+      if (weight >= maxExpiriesPerItem) return false
       weight += 1 + Math.floor(this.#options.machine.model.leaseKeyCount(lease) / keysPerExpiry)
       return true
     })
@@ -166,7 +166,7 @@ export class LeaseTimer {
   }
 
   #hasStalled(): boolean {
-    return this.#nowMs() - this.#movedMs > stallMsMax
+    return this.#nowMs() - this.#movedMs > maxStallMs
   }
 
   #nowMs(): number {

@@ -9,7 +9,7 @@ import { decodeMessage, type LogItem } from './log-message.ts'
 import type { LogMessage } from './shared-log.ts'
 
 /** From one message to the next, the clock of the leases moves by this at most. So neither a stop of the servers nor a step of their clocks ends a lease. */
-export const clockStepMsMax = 2_000
+export const maxClockStepMs = 2_000
 
 /** Since when a lease runs. */
 export interface LeaseTerm {
@@ -116,7 +116,7 @@ export class LogMachine {
 
   #advance({ sequence, timeMs, data }: LogMessage): void {
     const { clockMs, timeMs: before, snapshotSequence, bytesSinceSnapshot } = this.#position
-    const passedMs = before === 0 ? 0 : Math.min(Math.max(0, timeMs - before), clockStepMsMax)
+    const passedMs = before === 0 ? 0 : Math.min(Math.max(0, timeMs - before), maxClockStepMs)
     this.#position = {
       sequence,
       clockMs: clockMs + passedMs,

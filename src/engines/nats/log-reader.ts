@@ -7,7 +7,7 @@ import { restoreMachine } from './machine-snapshot.ts'
 import type { LogMessage, SharedLog, SnapshotManifest } from './shared-log.ts'
 
 /** After so many readings without the next message, it counts as lost. */
-const gapsMax = 3
+const maxGaps = 3
 
 export interface LogReaderObserver extends MachineObserver {
   /** A message is about to be applied: the log moves. */
@@ -205,7 +205,7 @@ export class LogReader {
   /** It was purged (then a snapshot has what it said), was lost on the way (then it comes the next time), or the log has lost it. */
   #missing(sequence: number): AlthingError {
     this.#gaps++
-    if (this.#gaps <= gapsMax)
+    if (this.#gaps <= maxGaps)
       return new AlthingError('unavailable', `message ${sequence} of the NATS stream was not delivered`)
     return corrupt(`the NATS stream has lost message ${sequence}, so later messages cannot be applied`, {
       sequence,

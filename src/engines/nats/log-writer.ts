@@ -11,12 +11,12 @@ import type { AppliedMessage, ItemResult } from './log-machine.ts'
 import { bytesOfItem, encodeMessage, type LogItem, messageOverheadBytes, writerBytes } from './log-message.ts'
 import type { SharedLog } from './shared-log.ts'
 
-const messagesInFlightMax = 8
-const itemsPerMessageMax = 512
+const maxMessagesInFlight = 8
+const maxItemsPerMessage = 512
 /** A message takes no more items past this; one larger item is a message by itself. */
 const messageBytesGoal = 256 * 1024
-const queuedItemsMax = 20_000
-const queuedBytesMax = 64 * 1024 * 1024
+const maxQueuedItems = 20_000
+const maxQueuedBytes = 64 * 1024 * 1024
 
 /** `isRepeated`: the message was sent more than once, so the log may have it twice. */
 export type WriteCallback = (error: AlthingError | undefined, result: ItemResult, isRepeated: boolean) => void
@@ -131,14 +131,14 @@ export class LogWriter {
   }
 
   #problemOf(bytes: number): AlthingError | undefined {
-    const bytesMax = this.#options.log.messageBytesMax - messageOverheadBytes
-    if (bytes > bytesMax)
+    const maxBytes = this.#options.log.messageBytesMax - messageOverheadBytes
+    if (bytes > maxBytes)
       return refusal(
         'too-large',
-        `the command has ${bytes} bytes, which exceeds the NATS message limit of ${bytesMax}`,
-        { bytes, limit: bytesMax },
+        `the command has ${bytes} bytes, which exceeds the NATS message limit of ${maxBytes}`,
+        { bytes, limit: maxBytes },
       )
-    if (this.#queue.length < queuedItemsMax && this.#queuedBytes + bytes <= queuedBytesMax) return undefined
+    if (this.#queue.length < maxQueuedItems && this.#queuedBytes + bytes <= maxQueuedBytes) return undefined
     return refusal(
       'overloaded',
       `${this.#queue.length} calls (${this.#queuedBytes} bytes) are already waiting to be written to NATS; retry later`,
@@ -157,7 +157,7 @@ export class LogWriter {
   #flush(): void {
     const { log } = this.#options
     // Without a connection what waits has surely not happened.
-    while (this.#queue.length > 0 && this.#inFlight.size < messagesInFlightMax && log.isConnected) {
+    while (this.#queue.length > 0 && this.#inFlight.size < maxMessagesInFlight && log.isConnected) {
       const waiting = this.#take()
       if (waiting.length === 0) return
       const message = { number: this.#next++, waiting, attempts: 0, mayBeInLog: false, wake: () => undefined }
@@ -174,7 +174,7 @@ export class LogWriter {
     let bytes = 0
     let count = 0
     for (const waiting of this.#queue) {
-      const isFull = bytes + waiting.bytes > goal || items.length >= itemsPerMessageMax
+      const isFull = bytes + waiting.bytes > goal || items.length >= maxItemsPerMessage
       if (!waiting.isOver) {
         if (isFull && items.length + places.length > 0) break
         bytes += waiting.bytes

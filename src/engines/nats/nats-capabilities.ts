@@ -5,7 +5,7 @@ export const protocolBytes = 1_024
 /** Of a message: the form of keys, comparisons and the message itself beside the bytes that count against the limits. */
 const formBytes = 32 * 1024
 /** A snapshot is written in chunks of up to so many bytes. */
-export const payloadBytesMin = 320 * 1024
+export const minPayloadBytes = 320 * 1024
 
 /** The stream's own settings overrule the server's `sync_interval`. */
 export function skipsSync(config: Readonly<Record<string, unknown>>): boolean {
@@ -17,10 +17,10 @@ export function skipsSync(config: Readonly<Record<string, unknown>>): boolean {
  * durability nor fencing, unless the user says that it syncs.
  */
 export function natsCapabilities(
-  messageBytesMax: number,
+  maxMessageBytes: number,
   { syncAlways, replicas }: { readonly syncAlways: boolean; readonly replicas: number },
 ): StoreCapabilities {
-  const bytesMax = messageBytesMax - formBytes
+  const maxBytes = maxMessageBytes - formBytes
   return {
     linearizable: true,
     durability: syncAlways ? (replicas >= 3 ? 'quorum-disk' : 'disk') : 'memory',
@@ -36,8 +36,8 @@ export function natsCapabilities(
     }),
     limits: {
       ...storeLimits,
-      valueBytesMax: Math.min(storeLimits.valueBytesMax, bytesMax - storeLimits.keyBytesMax),
-      txnBytesMax: Math.min(storeLimits.txnBytesMax, bytesMax),
+      valueBytesMax: Math.min(storeLimits.valueBytesMax, maxBytes - storeLimits.keyBytesMax),
+      txnBytesMax: Math.min(storeLimits.txnBytesMax, maxBytes),
     },
   }
 }

@@ -6,7 +6,7 @@ import type { LogHandler } from './shared-log.ts'
 
 const heartbeatMs = 1_000
 /** So much silence, and the consumer, or the way to it, is taken to be gone. */
-const silenceMsMax = 2_500
+const maxSilenceMs = 2_500
 const nanoseconds = 1_000_000
 
 export interface NatsConsumerOptions {
@@ -123,7 +123,7 @@ export class NatsConsumer {
     this.#timer?.cancel()
     const { timers } = this.#options.world
     // If this process was the one that stalled, the heartbeats are still in its socket.
-    const timer = timers.after(silenceMsMax, () => timers.immediate(giveUp))
+    const timer = timers.after(maxSilenceMs, () => timers.immediate(giveUp))
     this.#timer = timer
     const giveUp = (): void => {
       if (this.#isOver || this.#timer !== timer) return

@@ -2,7 +2,7 @@ import { withoutCredentials } from '../../core/base/url-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { checkHistoryBounds, type HistoryBounds } from '../../cluster/store/history-policy.ts'
 import { checkStoreBounds, type StoreBounds } from '../../cluster/store/store-admission.ts'
-import { checkWatchersMax, type WatchHubBounds } from '../../cluster/store/watch-hub.ts'
+import { maxCheckWatchers, type WatchHubBounds } from '../../cluster/store/watch-hub.ts'
 import { checkTimeout } from '../../cluster/store/deadline.ts'
 import type { NatsConnection, NatsConnectionOptions } from './nats-library.ts'
 import { type StoreStreams, streamsOf } from './nats-streams.ts'
@@ -75,7 +75,7 @@ export function checkNatsOptions(options: NatsStoreOptions): CheckedNatsOptions 
   const timeoutMs = checkTimeout(options)
   checkHistoryBounds(options)
   checkStoreBounds(options.bounds ?? {})
-  checkWatchersMax(options)
+  maxCheckWatchers(options)
   const replicas = options.replicas ?? place?.replicas ?? 1
   if (![1, 3, 5].includes(replicas)) throw invalidArgument('replicas', replicas, '1, 3 or 5')
   return {

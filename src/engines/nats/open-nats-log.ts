@@ -6,7 +6,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { addressCheck } from '../address-check.ts'
 import { type Pems, rotatedPems } from '../open/rotated-pems.ts'
 import { untilReady } from '../until-ready.ts'
-import { natsCapabilities, payloadBytesMin, skipsSync } from './nats-capabilities.ts'
+import { natsCapabilities, minPayloadBytes, skipsSync } from './nats-capabilities.ts'
 import { checkFlowControl } from './flow-control.ts'
 import { natsError } from './nats-errors.ts'
 import {
@@ -117,11 +117,11 @@ function rotating(first: Pems | undefined): NatsConnectionOptions {
 
 function assertPayload({ info }: NatsConnection): void {
   const payloadBytes = info?.max_payload ?? 0
-  if (payloadBytes >= payloadBytesMin) return
+  if (payloadBytes >= minPayloadBytes) return
   throw refusal(
     'incompatible-peer',
-    `the server takes messages of at most ${payloadBytes} bytes (max_payload), but ${payloadBytesMin} are needed`,
-    { payloadBytes, payloadBytesMin },
+    `the server takes messages of at most ${payloadBytes} bytes (max_payload), but ${minPayloadBytes} are needed`,
+    { payloadBytes, minPayloadBytes },
   )
 }
 

@@ -31,7 +31,7 @@ function queueOf(world: World, fates: Fate[], sizes = {}): BatchQueue<string, st
   }
   return new BatchQueue(new Calls(world, connection, 1_000), upperCase, {
     isMutation: true,
-    sentMax: 1,
+    maxSent: 1,
     requestsMax: 3,
     ...sizes,
   })

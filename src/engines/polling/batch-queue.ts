@@ -12,7 +12,7 @@ export interface BatchQueueOptions {
   /** Failures tell their `outcome`. */
   readonly isMutation: boolean
   /** Batches on their way at the same time. */
-  readonly sentMax: number
+  readonly maxSent: number
   /** Requests of one batch (default 256). */
   readonly requestsMax?: number
   /**
@@ -28,10 +28,10 @@ export interface BatchQueueOptions {
 }
 
 /** Of one batch. A single request may be larger. */
-const batchBytesMax = 4 * 1024 * 1024
+const maxBatchBytes = 4 * 1024 * 1024
 /** Requests, and bytes of them, that may wait. Past it: `overloaded`. */
-const waitingMax = 20_000
-const waitingBytesMax = 256 * 1024 * 1024
+const maxWaiting = 20_000
+const maxWaitingBytes = 256 * 1024 * 1024
 
 interface Waiting<Request, Reply> {
   readonly request: Request
@@ -79,10 +79,10 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     this.#bursts = new BurstTracker(calls.world)
     const { requestsMax = 256, halvesAbove = requestsMax } = options
     this.#waiting = new Batcher({
-      lanes: options.sentMax,
-      bytesMax: batchBytesMax,
+      lanes: options.maxSent,
+      bytesMax: maxBatchBytes,
       bytesOf: ({ bytes }) => bytes,
-      countMax: ({ length }) => Math.min(requestsMax, Math.max(halvesAbove, Math.ceil(length / 2))),
+      maxCount: ({ length }) => Math.min(requestsMax, Math.max(halvesAbove, Math.ceil(length / 2))),
       defer: (start) => queueMicrotask(start),
       run: (entries) => this.#sendNew(entries),
     })
@@ -91,7 +91,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   submit(request: Request, options: CallOptions): Promise<Reply> {
     if (this.#isClosed) return Promise.reject(closedError(this.#outcomeOf(undefined)))
     const bytes = this.#batches.bytesOf(request)
-    if (this.#waiting.length >= waitingMax || this.#waiting.bytes + bytes > waitingBytesMax) {
+    if (this.#waiting.length >= maxWaiting || this.#waiting.bytes + bytes > maxWaitingBytes) {
       return Promise.reject(this.#overloaded())
     }
     let entry: Waiting<Request, Reply> | undefined
@@ -218,8 +218,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   #overloaded(): AlthingError {
     return new AlthingError(
       'overloaded',
-      `more than ${waitingMax} requests, or ${waitingBytesMax} bytes of requests, are already waiting for the server; retry later`,
-      { details: { limit: waitingMax }, ...(this.#options.isMutation ? { outcome: 'none' as const } : {}) },
+      `more than ${maxWaiting} requests, or ${maxWaitingBytes} bytes of requests, are already waiting for the server; retry later`,
+      { details: { limit: maxWaiting }, ...(this.#options.isMutation ? { outcome: 'none' as const } : {}) },
     )
   }
 }

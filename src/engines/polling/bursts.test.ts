@@ -31,7 +31,7 @@ function slowServer(world: World, livesMs = Infinity) {
   const calls = new Calls(world, connection, 1_000)
   const same = (all: Numbers): Numbers => all
   const batches = { bytesOf: () => 1, callOf: same, repliesOf: same }
-  const queue = new BatchQueue(calls, batches, { isMutation: true, sentMax: 1, requestsMax: 10 })
+  const queue = new BatchQueue(calls, batches, { isMutation: true, maxSent: 1, requestsMax: 10 })
   return {
     batched: (i: number, options: CallOptions = {}) => queue.submit(i, options),
     single: (i: number, options: CallOptions = {}) =>

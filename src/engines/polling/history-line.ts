@@ -1,5 +1,5 @@
 /** Gaps remembered: of one that is older nobody asks any more. */
-const gapsMax = 64
+const maxGaps = 64
 
 interface Gap {
   /** The revisions after `after` up to `to` were told here, and then lost by the server. */
@@ -35,7 +35,7 @@ export class HistoryLine {
     this.#epoch = epoch
     if (lostAfter === undefined || this.#seen <= lostAfter) return false
     this.#gaps.push({ after: lostAfter, to: this.#seen })
-    if (this.#gaps.length > gapsMax) this.#gaps.shift()
+    if (this.#gaps.length > maxGaps) this.#gaps.shift()
     this.#seen = lostAfter
     return true
   }

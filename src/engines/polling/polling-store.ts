@@ -101,8 +101,8 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.#commands = commands
     this.#line = new HistoryLine(epoch)
     // Writes would wait for each other in the server, and the number of the last batch is the only one that it remembers.
-    this.#writes = new BatchQueue(calls, commands.writes, { isMutation: true, sentMax: 1 })
-    this.#gets = new BatchQueue(calls, commands.gets, { isMutation: false, sentMax: 2 })
+    this.#writes = new BatchQueue(calls, commands.writes, { isMutation: true, maxSent: 1 })
+    this.#gets = new BatchQueue(calls, commands.gets, { isMutation: false, maxSent: 2 })
     this.#leases = options.leases ?? new LeaseCalls(calls, commands)
     this.#feed = new WatchFeed({ calls, connection, commands, notices: options.notices, line: this.#line })
     const { broadcasts } = commands

@@ -22,7 +22,7 @@ export interface ServerBroadcastParts<Call, Answer> {
 /** The first byte of what is sent. */
 const kinds = { message: 0, echo: 1 } as const
 const echoEveryMs = 10_000
-const echoMsMax = 2_500
+const maxEchoMs = 2_500
 
 /**
  * Messages that the server passes on to all clients that listen, or to one. A client that listens hears an echo of its own first, and again every 10 s: nothing else tells a dead connection from a quiet one, or a pooler that gives
@@ -48,7 +48,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
     this.scope = parts.scope
     this.address = randomId(calls.world, 16)
     this.#echo = framed(kinds.echo, Buffer.from(this.address, 'hex'))
-    this.#waiting = new BatchQueue(calls, sentOnce(broadcasts), { isMutation: true, sentMax: 1 })
+    this.#waiting = new BatchQueue(calls, sentOnce(broadcasts), { isMutation: true, maxSent: 1 })
     this.#listener = new ServerListener(
       calls.world,
       (events) => connection.listen('broadcasts', events, this.address),
@@ -129,11 +129,11 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   #askForEcho(): void {
     let isHeldUp = this.#parts.connection.isFull === true
     this.#waiting
-      .submit({ bytes: this.#echo, to: this.address }, { timeoutMs: echoMsMax })
+      .submit({ bytes: this.#echo, to: this.address }, { timeoutMs: maxEchoMs })
       .then(() => (isHeldUp = false))
       .catch(() => undefined)
     this.#echoTimer?.cancel()
-    this.#echoTimer = this.#parts.calls.world.timers.after(echoMsMax, () => {
+    this.#echoTimer = this.#parts.calls.world.timers.after(maxEchoMs, () => {
       // An echo that could not leave says nothing about the listener.
       if (isHeldUp) return this.#askForEcho()
       this.#lastError = new AlthingError(

@@ -70,8 +70,8 @@ export interface ServerCommands<Call, Answer, Command, Reply> {
   /** The lease that was granted, or the revision at which one was revoked. Throws what the server refuses. */
   numberOf(reply: Reply): number
   readTxn(txn: TxnMutation, attempt: Attempt): Promise<TxnReply>
-  /** `bytesMax`: of the reply. Default: `storeLimits.rangeReplyBytesMax`. */
-  range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply>
+  /** `maxBytes`: of the reply. Default: `storeLimits.rangeReplyBytesMax`. */
+  range(request: RangeRequest, attempt: Attempt, maxBytes?: number): Promise<RangeReply>
   /** Resolves with the time that each lease has, 0 where there is no such lease. */
   keepAlive(leases: readonly LeaseId[], attempt: Attempt): Promise<readonly number[]>
   leases(attempt: Attempt, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]>

@@ -9,8 +9,8 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 
 /** No client waits longer than this before it looks for leases that are over. */
-export const sweepMsMax = 500
-const sweepMsMin = 5
+export const maxSweepMs = 500
+const minSweepMs = 5
 const historyMs = 30_000
 const purgePauseMs = 50
 const attemptMs = 5_000
@@ -58,14 +58,14 @@ export class Upkeep {
   /** It may be wanted again. */
   resume(): void {
     const nowMs = this.#world.clock.monotonicMs()
-    this.#sweep.within(Math.max(0, this.#sweptAtMs + sweepMsMax - nowMs))
+    this.#sweep.within(Math.max(0, this.#sweptAtMs + maxSweepMs - nowMs))
     this.#history.within(Math.max(0, this.#shortenedAtMs + historyMs - nowMs))
   }
 
   /** No other client may have been awake, so a call could find the keys of expired leases. Never rejects. */
   catchUp(options: CallOptions): Promise<unknown> | undefined {
     const { clock } = this.#world
-    if (this.#isWanted === undefined || clock.monotonicMs() - this.#sweptAtMs < 2 * sweepMsMax)
+    if (this.#isWanted === undefined || clock.monotonicMs() - this.#sweptAtMs < 2 * maxSweepMs)
       return undefined
     const sweep = () =>
       this.#calls.repeat({ timeoutMs: catchUpMs }, (attempt) => this.#commands.endLeases(attempt))
@@ -81,7 +81,7 @@ export class Upkeep {
 
   /** A lease that ends in `ms` was granted: there may be no other client that looks so soon. */
   endsIn(ms: number): void {
-    if (ms < sweepMsMax) this.#sweep.within(ms)
+    if (ms < maxSweepMs) this.#sweep.within(ms)
   }
 
   /** The history has something to clear. */
@@ -100,8 +100,8 @@ export class Upkeep {
     const next = await this.#tried((attempt) => this.#commands.endLeases(attempt))
     this.#sweptAtMs = this.#world.clock.monotonicMs()
     // Half of the longest wait at least: clients that began together must not go on together.
-    const longest = sweepMsMax * (0.5 + this.#world.random.float() / 2)
-    this.#sweep.within(next === undefined ? longest : Math.min(longest, Math.max(sweepMsMin, next)))
+    const longest = maxSweepMs * (0.5 + this.#world.random.float() / 2)
+    this.#sweep.within(next === undefined ? longest : Math.min(longest, Math.max(minSweepMs, next)))
   }
 
   async #shortenHistory(): Promise<void> {

@@ -16,14 +16,14 @@ import { ServerListener } from './server-listener.ts'
 const pollMs = 1_000
 /** Of one reading. */
 const attemptMs = 2_500
-const watchesMax = 10_000
+const maxWatches = 10_000
 /** Watches that catch up in one reading. */
 const groupSize = 256
-const untoldMax = 3
+const maxUntold = 3
 /** How long a reading waits for the server to learn of new ranges. */
 const followMs = 100
 /** Each notice on the common channel prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
-const idle = { readings: 8, restFactor: 10, restMsMax: 20 }
+const idle = { readings: 8, restFactor: 10, maxRestMs: 20 }
 /** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each longest rest, without them. */
 const flood = { readings: 4, revisions: 2 }
 
@@ -102,7 +102,7 @@ export class WatchFeed {
     })
     const refusal = this.#isClosed
       ? closedError()
-      : (problemOfWatch(request) ?? problem ?? (this.#watches.size < watchesMax ? undefined : tooMany()))
+      : (problemOfWatch(request) ?? problem ?? (this.#watches.size < maxWatches ? undefined : tooMany()))
     if (refusal !== undefined) {
       watch.stream.fail(refusal)
       return watch.stream
@@ -197,7 +197,7 @@ export class WatchFeed {
 
   #rest(readingMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#world.timers.after(Math.min(idle.restMsMax, idle.restFactor * readingMs), resolve)
+      const timer = this.#world.timers.after(Math.min(idle.maxRestMs, idle.restFactor * readingMs), resolve)
       this.#endRest = () => {
         timer.cancel()
         resolve()
@@ -327,7 +327,7 @@ export class WatchFeed {
   /** A reading may be a little earlier than the message; it is not so again and again. */
   #judgeListener(hasFound: boolean, wasTold: boolean): void {
     if (wasTold) this.#untold = 0
-    else if (hasFound && ++this.#untold >= untoldMax) {
+    else if (hasFound && ++this.#untold >= maxUntold) {
       this.#untold = 0
       this.#listener.distrust()
     }
@@ -396,7 +396,7 @@ function isBehind(watch: PolledWatch): boolean {
 }
 
 function tooMany(): AlthingError {
-  return new AlthingError('overloaded', `there are ${watchesMax} watches, the most allowed for a client`, {
-    details: { limit: watchesMax },
+  return new AlthingError('overloaded', `there are ${maxWatches} watches, the most allowed for a client`, {
+    details: { limit: maxWatches },
   })
 }

@@ -46,7 +46,7 @@ export class AbandonedStatements {
   readonly #closing = new AbortController()
   #isWatching = false
   #hasMadeRoom = false
-  #unknownMsMax = firstUnknownMs
+  #maxUnknownMs = firstUnknownMs
   #unknownAtMs = -Infinity
 
   constructor(world: World, pool: PostgresPool, discard: (client: PostgresClient) => void) {
@@ -128,10 +128,10 @@ export class AbandonedStatements {
   }
 
   #giveUpUnknown(nowMs: number): void {
-    if (nowMs - this.#unknownAtMs > firstUnknownMs) this.#unknownMsMax = firstUnknownMs
+    if (nowMs - this.#unknownAtMs > firstUnknownMs) this.#maxUnknownMs = firstUnknownMs
     this.#unknownAtMs = nowMs
-    if ([...this.#held.values()].every(({ seenMs }) => nowMs - seenMs < this.#unknownMsMax)) return
-    this.#unknownMsMax *= 4
+    if ([...this.#held.values()].every(({ seenMs }) => nowMs - seenMs < this.#maxUnknownMs)) return
+    this.#maxUnknownMs *= 4
     for (const client of this.#held.keys()) this.end(client)
   }
 }

@@ -23,10 +23,10 @@ interface HistoryOptions {
 }
 
 /** Events, and bytes of them, read with one statement. A revision is never cut: a single one may be larger. */
-const eventsMax = 1_000
-const bytesMax = 4 * 1024 * 1024
+const maxEvents = 1_000
+const maxBytes = 4 * 1024 * 1024
 /** Spans that are named to the server; of more, it is told the one that holds them all. */
-const spansMax = 1_024
+const maxSpans = 1_024
 /** Each poll names its spans, so from this many on, their common prefix is sent only once. */
 const minSpansForPrefix = 8
 
@@ -39,7 +39,7 @@ export function spansOf(ranges: readonly KeyRange[]): readonly Span[] {
     if (last === undefined || from > last.end) spans.push({ from, end })
     else if (end > last.end) last.end = end
   }
-  return spans.length <= spansMax
+  return spans.length <= maxSpans
     ? spans
     : [{ from: (spans[0] as Span).from, end: (spans.at(-1) as Span).end }]
 }
@@ -55,7 +55,7 @@ export function historyStatement(
   const concerned = isInSpans('h.key', array)
   // Without an upper bound the planner may expect a third of the table, and scan all of it.
   const which = only === undefined ? 'h.revision > $1 and h.revision <= m.revision' : 'h.revision = $1'
-  const bounds = only === undefined ? [eventsMax + 1, bytesMax] : [null, Number.MAX_SAFE_INTEGER]
+  const bounds = only === undefined ? [maxEvents + 1, maxBytes] : [null, Number.MAX_SAFE_INTEGER]
   const before = previous
     ? `left join lateral (
   select o.value as old_value, o.create_revision as old_create, o.revision as old_mod, o.version as old_version, o.lease as old_lease
@@ -94,7 +94,7 @@ from ${metaRow(schema, true)}, ${schema}.newest_revision() n) m`
   return {
     name: `althing_log${shared.length}${isFlushed ? '+' : '-'}${schema}`,
     text: `select ${momentColumns(schema)}, e.* from ${moment}
-left join ${schema}.read_history($1, ${array}, ${eventsMax + 1}, ${bytesMax}, $3) e on e.revision <= m.revision order by e.revision, e.key`,
+left join ${schema}.read_history($1, ${array}, ${maxEvents + 1}, ${maxBytes}, $3) e on e.revision <= m.revision order by e.revision, e.key`,
     values: [after, edges, previous, ...shared],
   }
 }
@@ -127,7 +127,7 @@ export function historyPageOf(
   const moment = momentOf(first)
   const found = rows.filter((row) => Buffer.isBuffer(row.key))
   const available = found.length === 0 ? 0 : Number(first.available ?? rows.length)
-  const isCut = found.length > eventsMax || found.length < available
+  const isCut = found.length > maxEvents || found.length < available
   if (!isCut) return { page: { ...moment, upTo: moment.newest, events: found.map(eventOf) } }
   const cutRevision = Number(found.at(-1)?.revision)
   const whole = found.filter((row) => Number(row.revision) < cutRevision)

@@ -18,7 +18,7 @@ export interface Unanswered {
  */
 export type BackendState = 'running' | 'stalled' | 'gone' | 'unknown'
 
-const inspectMsMax = 2_500
+const maxInspectMs = 2_500
 const markerClass = 0x616c7468
 
 /** An expression that is true. Until its first commit, it shows which backend runs a statement behind a pooler. */
@@ -71,7 +71,7 @@ export async function inspectBackends(
   const inspecting = inspect().catch((error: unknown) => {
     states = all(postgresError(error).code === 'unavailable' ? 'gone' : 'unknown')
   })
-  await settledWithin(world, inspecting, inspectMsMax)
+  await settledWithin(world, inspecting, maxInspectMs)
   signal.removeEventListener('abort', hangUp)
   hangUp()
   return states

@@ -4,9 +4,9 @@ import type { ListenerEvents } from '../polling/server.ts'
 import { noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, processIdOf } from './library.ts'
 
-const answerMsMax = 2_500
+const maxAnswerMs = 2_500
 /** For an application's pool without a timeout of its own. */
-const connectMsMax = 10_000
+const maxConnectMs = 10_000
 
 interface Subscriber extends Omit<ListenerEvents, 'heard'> {
   readonly channel: string
@@ -101,7 +101,7 @@ export class ListeningConnection {
   }
 
   async #connect(pool: PostgresPool): Promise<void> {
-    const limitMs = Math.max(connectMsMax, pool.options?.connectionTimeoutMillis ?? 0)
+    const limitMs = Math.max(maxConnectMs, pool.options?.connectionTimeoutMillis ?? 0)
     this.#connecting = this.#world.timers.after(limitMs, () =>
       this.#end(new Error(noConnection(pool, limitMs))),
     )
@@ -122,7 +122,7 @@ export class ListeningConnection {
   #send(text: string, done?: () => void): void {
     const send = async (): Promise<void> => {
       if (this.isOver) return
-      const timer = this.#world.timers.after(answerMsMax, this.#end)
+      const timer = this.#world.timers.after(maxAnswerMs, this.#end)
       await this.#client?.query({ text }).finally(() => timer.cancel())
       done?.()
     }

@@ -4,7 +4,7 @@ import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
 
 /** The server takes notifications of less than 8,000 bytes: of a part this much, as base64, and its head. */
-const partBytesMax = 5_900
+const maxPartBytes = 5_900
 
 /**
  * Broadcasts as notifications, of which a long message takes several. Those of one transaction come together and in order. Equal ones would be made one: each begins with the number of its message in the batch, and its own.
@@ -40,9 +40,9 @@ export function channelOf(address: string): string {
 
 function partsOf(message: Uint8Array, number: number): readonly string[] {
   const bytes = Buffer.from(message.buffer, message.byteOffset, message.length)
-  const count = Math.max(1, Math.ceil(bytes.length / partBytesMax))
+  const count = Math.max(1, Math.ceil(bytes.length / maxPartBytes))
   return Array.from({ length: count }, (_, i) => {
-    const part = bytes.toString('base64', i * partBytesMax, (i + 1) * partBytesMax)
+    const part = bytes.toString('base64', i * maxPartBytes, (i + 1) * maxPartBytes)
     return `${number}.${i}${i === count - 1 ? '!' : ' '}${part}`
   })
 }

@@ -44,7 +44,7 @@ export type { PostgresStoreOptions }
 /** A store in PostgreSQL; see `docs/engines/postgres.md`. */
 export type PostgresStore = RenewingStore
 
-const endMsMax = 500
+const maxEndMs = 500
 const firstSweepMs = 1_000
 const minSilenceMs = 10_000
 /** An application's pool is often busy while it starts, so opening waits longer than a call. */
@@ -297,7 +297,7 @@ async function poolOf(
   const pool = await openPool(source)
   outliveBrokenConnections(pool, noted)
   // A connection that is being made to a silent server ends by itself, later. Nobody needs to wait for that.
-  return { pool, release: () => settledWithin(world, pool.end(), endMsMax) }
+  return { pool, release: () => settledWithin(world, pool.end(), maxEndMs) }
 }
 
 type Placed = Awaited<ReturnType<typeof poolOf>> & { readonly checked: CheckedOptions }

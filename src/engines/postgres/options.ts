@@ -73,7 +73,7 @@ const optionNames = Object.keys({
   keepMs: true,
 } satisfies Record<keyof PostgresStoreOptions, true>)
 
-const connectionsMin = 3
+const minConnections = 3
 const defaultConnections = 4
 
 /** Throws `invalid-argument`. `isPooled`: a pooler is before the server, which takes no settings with a connection, and gives each statement another session. */
@@ -86,7 +86,7 @@ export function checkOptions(options: PostgresStoreOptions, isPooled = false): C
   const polling = checkPollingOptions(options)
   const hasBudget = options.pool === undefined
   const maxConnections = options.maxConnections ?? url?.maxConnections ?? defaultConnections
-  if (hasBudget) wholeNumber('maxConnections', maxConnections, connectionsMin, 100)
+  if (hasBudget) wholeNumber('maxConnections', maxConnections, minConnections, 100)
   return {
     ...polling,
     place: placeOf(options.schema ?? url?.schema ?? defaultSchema),
@@ -116,8 +116,8 @@ function sourceOf(
 ): CheckedOptions['source'] {
   if (pool !== undefined) {
     const size = pool.options?.max
-    if (size !== undefined && size < connectionsMin)
-      throw invalidArgument('pool', `a pool of ${size}`, `a pool of at least ${connectionsMin} connections`)
+    if (size !== undefined && size < minConnections)
+      throw invalidArgument('pool', `a pool of ${size}`, `a pool of at least ${minConnections} connections`)
     return { pool }
   }
   const settings = {

@@ -42,7 +42,7 @@ const purgedPerStep = 250
 const graceMs = 10_000
 const leasesPerPage = 1_000
 /** Of one lease; more are told by `moreKeys`. */
-const keysShownMax = 10_000
+const maxKeysShown = 10_000
 
 /** As the functions in the server say it. */
 interface Refusal {
@@ -115,10 +115,10 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
   }
 
   /** One statement, one snapshot of the primary. */
-  async range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply> {
+  async range(request: RangeRequest, attempt: Attempt, maxBytes?: number): Promise<RangeReply> {
     if (request.end === undefined && jobKeyPattern.test(request.key))
       return rangesOf(await this.readTxn(readingOf([request]), attempt))[0] as RangeReply
-    const rows = await this.#run(attempt, rangeStatement(this.#place, request, this.#features, bytesMax))
+    const rows = await this.#run(attempt, rangeStatement(this.#place, request, this.#features, maxBytes))
     return rangeReplyOf(rows, request)
   }
 
@@ -241,7 +241,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
 from (select * from ${schema}.leases where id > $1 and ($4::bigint[] is null or id = any($4)) order by id limit $2) l
 left join lateral (select key from ${schema}.keys where lease = l.id and lease <> 0 order by key limit $3) k on true
 order by l.id, k.key`,
-      values: [after, leasesPerPage, keysShownMax + 1, ids ?? null],
+      values: [after, leasesPerPage, maxKeysShown + 1, ids ?? null],
     }
   }
 }
@@ -260,7 +260,7 @@ function statusesOf(rows: readonly Row[]): LeaseStatus[] {
       statuses.push(status)
     }
     if (row.key === null) continue
-    if (status.keys.length === keysShownMax) status.moreKeys = true
+    if (status.keys.length === maxKeysShown) status.moreKeys = true
     else status.keys.push(byteStringFromBytes(row.key as Buffer))
   }
   return statuses

@@ -13,19 +13,19 @@ import { metaRow } from './sql/tables.ts'
 const head = 'm.revision as newest, m.compact_revision as compacted'
 const columns = 'key, value, create_revision, mod_revision, version, lease'
 
-/** One statement for the keys of a range, their number and the revision they were read at. `bytesMax` bounds the keys and values of the reply. */
+/** One statement for the keys of a range, their number and the revision they were read at. `maxBytes` bounds the keys and values of the reply. */
 export function rangeStatement(
   { schema }: Place,
   request: RangeRequest,
   { sharesSyncs: isFlushed = false, hasReadPage = false }: SchemaFeatures,
-  bytesMax: number = storeLimits.rangeReplyBytesMax,
+  maxBytes: number = storeLimits.rangeReplyBytesMax,
 ): Statement {
   const { from, end } = boundsOf(request)
   const bounds = [bufferOf(from), bufferOf(end)]
   const at = request.revision
   const limit = request.limit === 0 ? null : (request.limit ?? null)
   const isDescending = request.order === 'descending'
-  const page = [...bounds, request.countOnly === true ? 0 : limit, bytesMax, request.keysOnly === true]
+  const page = [...bounds, request.countOnly === true ? 0 : limit, maxBytes, request.keysOnly === true]
   if (isFlushed && hasReadPage)
     return {
       name: `read_page${schema}`,
@@ -47,7 +47,7 @@ export function rangeStatement(
     request.countOnly === true
       ? `select ${head}, c.count from ${meta} cross join lateral (select count(*) from (${source}) s) c`
       : shownKeys(meta, source, request, values.length)
-  return request.countOnly === true ? { text, values } : { text, values: [...values, limit, bytesMax] }
+  return request.countOnly === true ? { text, values } : { text, values: [...values, limit, maxBytes] }
 }
 
 function currentKeys(schema: string): string {

@@ -1,6 +1,6 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type StoreCapabilities, storeLimits } from '../../core/contracts/store.ts'
-import { sweepMsMax } from '../polling/upkeep.ts'
+import { maxSweepMs } from '../polling/upkeep.ts'
 import type { Row } from './library.ts'
 
 const oldestVersion = 13
@@ -58,7 +58,7 @@ export function capabilitiesOf(settings: Row | undefined): StoreCapabilities {
     durability: durabilityOf(settings),
     leaseSurvivesFailover: !isLossy,
     timeAuthority: 'server',
-    leaseExpiryResolutionMs: 2 * sweepMsMax,
+    leaseExpiryResolutionMs: 2 * maxSweepMs,
     // A server that loses what it has acknowledged gives revisions a second time.
     fencing: durabilityOf(settings) !== 'memory',
     watchResume: true,

@@ -10,8 +10,8 @@ import { scripts } from './script.ts'
 import { spanArgs } from './spans.ts'
 
 /** Events, and bytes of them, of one script. */
-const eventsMax = 1_000
-const bytesMax = 1024 * 1024
+const maxEvents = 1_000
+const maxBytes = 1024 * 1024
 
 interface RawPage {
   readonly page: HistoryPage
@@ -90,8 +90,8 @@ export class ChangesReader {
       epoch,
       String(from.after),
       String(from.position),
-      String(eventsMax),
-      String(bytesMax),
+      String(maxEvents),
+      String(maxBytes),
       from.withValues ? '1' : '0',
       previous ? '1' : '0',
       ...spanArgs(ranges),

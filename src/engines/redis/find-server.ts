@@ -82,9 +82,9 @@ async function probe(world: World, config: RedisOptions, connectMs: number) {
 async function settingsOf(
   world: World,
   factory: ClientFactory,
-  silentMsMax: number,
+  maxSilentMs: number,
 ): Promise<ServerSettings> {
-  const link = new Link(world, factory(), silentMsMax)
+  const link = new Link(world, factory(), maxSilentMs)
   try {
     await link.connect()
     return await readSettings(link)

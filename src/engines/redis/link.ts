@@ -10,7 +10,7 @@ import type { Script } from './script.ts'
 export class Link {
   readonly #world: World
   readonly #client: RedisClient
-  readonly #silentMsMax: number
+  readonly #maxSilentMs: number
   readonly #waiting = new Set<(error: Error) => void>()
   #heardMs = 0
   #bytesRead = 0
@@ -19,10 +19,10 @@ export class Link {
   #isOver = false
   #isPrimary = false
 
-  constructor(world: World, client: RedisClient, silentMsMax: number) {
+  constructor(world: World, client: RedisClient, maxSilentMs: number) {
     this.#world = world
     this.#client = client
-    this.#silentMsMax = silentMsMax
+    this.#maxSilentMs = maxSilentMs
     client.on('error', (error) => {
       // Of a cluster the library says that none of its nodes will do, and why beside it.
       this.#problem = (error as { readonly lastNodeError?: Error | null }).lastNodeError ?? (error as Error)
@@ -120,14 +120,14 @@ export class Link {
 
   #watch(): void {
     if (this.#watchdog !== undefined) return
-    this.#watchdog = this.#world.timers.after(this.#silentMsMax / 4, () => {
+    this.#watchdog = this.#world.timers.after(this.#maxSilentMs / 4, () => {
       this.#watchdog = undefined
       if (this.#waiting.size === 0) return
       const bytesRead = this.#client.stream?.bytesRead ?? 0
       if (bytesRead !== this.#bytesRead) this.#heard()
       this.#bytesRead = bytesRead
       const silentMs = this.#world.clock.monotonicMs() - this.#heardMs
-      if (silentMs < this.#silentMsMax) this.#watch()
+      if (silentMs < this.#maxSilentMs) this.#watch()
       else this.abandon(new Error(`no answer within ${Math.round(silentMs)} ms`))
     })
   }

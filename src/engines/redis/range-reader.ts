@@ -16,9 +16,9 @@ import type { RunScript } from './redis-commands.ts'
 import { scripts } from './script.ts'
 
 /** Of one script: others wait for it. */
-const pageKeysMax = 2_000
-const pageBytesMax = 1024 * 1024
-const versionsMax = 500
+const maxPageKeys = 2_000
+const maxPageBytes = 1024 * 1024
+const maxVersions = 500
 
 interface Page {
   readonly run: string
@@ -59,13 +59,13 @@ export class RangeReader {
   async range(
     request: RangeRequest,
     attempt: Attempt,
-    bytesMax: number = storeLimits.rangeReplyBytesMax,
+    maxBytes: number = storeLimits.rangeReplyBytesMax,
   ): Promise<RangeReply> {
     const limit = request.limit === undefined || request.limit === 0 ? Infinity : request.limit
-    const bounds = { limit, bytesMax }
+    const bounds = { limit, bytesMax: maxBytes }
     const isOlder = request.revision !== undefined
-    const keysMax = isOlder || request.countOnly === true ? 0 : Math.min(bounds.limit, pageKeysMax)
-    const first = await this.#page(attempt, request, keysMax)
+    const maxKeys = isOlder || request.countOnly === true ? 0 : Math.min(bounds.limit, maxPageKeys)
+    const first = await this.#page(attempt, request, maxKeys)
     const at = request.revision ?? first.revision
     if (at > first.revision) throw futureRevision(at, first.revision)
     if (at < first.compactRevision) throw compacted(at, first.compactRevision)
@@ -127,8 +127,8 @@ export class RangeReader {
     let newest = request.revision
     let rest: KeyRange = request
     for (let wanted = enough.limit; ; wanted *= 4) {
-      const keysMax = Math.min(wanted, pageKeysMax)
-      const page = await this.#page(attempt, { ...request, ...rest, keysOnly: true }, keysMax)
+      const maxKeys = Math.min(wanted, maxPageKeys)
+      const page = await this.#page(attempt, { ...request, ...rest, keysOnly: true }, maxKeys)
       assertSameRun(run, page.run)
       newest = Math.max(newest, page.revision)
       for (const kv of page.kvs) {
@@ -150,13 +150,13 @@ export class RangeReader {
     }
   }
 
-  async #page(attempt: Attempt, request: RangeRequest, keysMax: number): Promise<Page> {
+  async #page(attempt: Attempt, request: RangeRequest, maxKeys: number): Promise<Page> {
     const [run, revision, compactRevision, count, more, kvs] = (await this.#run(attempt, scripts.page, [
       ...boundArgs(request),
       flag(request.order === 'descending'),
       flag(request.keysOnly),
-      String(keysMax),
-      String(pageBytesMax),
+      String(maxKeys),
+      String(maxPageBytes),
     ])) as [Buffer, number, number, number, number, RawKeyValue[]]
     return {
       run: run.toString(),
@@ -164,7 +164,7 @@ export class RangeReader {
       compactRevision,
       count,
       // One key alone may be larger than a page.
-      more: more === 1 || (keysMax === 0 && count > 0),
+      more: more === 1 || (maxKeys === 0 && count > 0),
       kvs: kvs.map(keyValueOf),
     }
   }
@@ -173,17 +173,17 @@ export class RangeReader {
     attempt: Attempt,
     shown: readonly Shown[],
     request: RangeRequest & { readonly revision: number },
-    bytesMax: number,
+    maxBytes: number,
     run: string,
   ): Promise<KeyValue[]> {
     const kvs: KeyValue[] = []
     let bytes = 0
     const fits = (kv: KeyValue): boolean => {
       bytes += kv.key.length + kv.value.byteLength + 32
-      return bytes <= bytesMax
+      return bytes <= maxBytes
     }
     for (let next = 0; next < shown.length; ) {
-      const wanted = shown.slice(next, next + versionsMax)
+      const wanted = shown.slice(next, next + maxVersions)
       const heads = wanted.map(({ head }) => head).filter((head) => head !== undefined)
       if (request.keysOnly === true && heads.length === wanted.length) {
         for (const head of heads)
@@ -213,7 +213,7 @@ export class RangeReader {
   ): Promise<readonly Buffer[]> {
     const fields = wanted.map(({ key, modRevision }) => versionField(modRevision, key))
     const [nowRun, purged, ...records] = (await this.#run(attempt, scripts.versions, [
-      String(pageBytesMax),
+      String(maxPageBytes),
       ...fields,
     ])) as [Buffer, number, ...Buffer[]]
     assertSameRun(run, nowRun.toString())

@@ -132,8 +132,8 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
     return this.txnReplyOf(await this.#run(attempt, scripts.readTxn, args), txn)
   }
 
-  range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply> {
-    return this.#ranges.range(request, attempt, bytesMax)
+  range(request: RangeRequest, attempt: Attempt, maxBytes?: number): Promise<RangeReply> {
+    return this.#ranges.range(request, attempt, maxBytes)
   }
 
   async keepAlive(leases: readonly LeaseId[], attempt: Attempt): Promise<readonly number[]> {

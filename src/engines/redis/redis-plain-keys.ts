@@ -232,9 +232,9 @@ export class RedisPlainKeys implements PlainKeys {
     }
     return {
       prefix,
-      gets: new BatchQueue(this.#calls, gets, { isMutation: false, sentMax: 4, requestsMax: 32 }),
-      takes: new BatchQueue(this.#calls, takes, { isMutation: true, sentMax: 4, requestsMax: 32 }),
-      writes: new BatchQueue(this.#calls, writes, { isMutation: true, sentMax: 1 }),
+      gets: new BatchQueue(this.#calls, gets, { isMutation: false, maxSent: 4, requestsMax: 32 }),
+      takes: new BatchQueue(this.#calls, takes, { isMutation: true, maxSent: 4, requestsMax: 32 }),
+      writes: new BatchQueue(this.#calls, writes, { isMutation: true, maxSent: 1 }),
     }
   }
 }

@@ -19,12 +19,12 @@ export interface RenewalEngine {
 
 async function connectLeaseStore(world: World, engine: RenewalEngine): Promise<LeaseCalls> {
   const { config, name, timeoutMs, ...rest } = engine
-  const silentMsMax = timeoutMs / 2
-  const factory = await factoryOfOptions(config, silentMsMax)
+  const maxSilentMs = timeoutMs / 2
+  const factory = await factoryOfOptions(config, maxSilentMs)
   const place = placeOf(name)
   const calls = new Calls<ScriptCall, unknown>(
     world,
-    new RedisConnection({ world, factory, place, silentMsMax, ...rest }),
+    new RedisConnection({ world, factory, place, silentMsMax: maxSilentMs, ...rest }),
     timeoutMs,
   )
   return new LeaseCalls(calls, new RedisCommands({ calls, place }))

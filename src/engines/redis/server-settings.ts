@@ -1,6 +1,6 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
-import { sweepMsMax } from '../polling/upkeep.ts'
+import { maxSweepMs } from '../polling/upkeep.ts'
 import type { Link } from './link.ts'
 import { replyCodeOf } from './redis-errors.ts'
 import { infoProbe } from './scripts/server-info.ts'
@@ -168,7 +168,7 @@ export function capabilitiesOf(settings: ServerSettings, known: KnownSetUp): Sto
     durability: !keeps ? 'memory' : settings.service === 'MemoryDB' ? 'quorum-disk' : 'disk',
     leaseSurvivesFailover: keeps,
     timeAuthority: 'server',
-    leaseExpiryResolutionMs: 2 * sweepMsMax,
+    leaseExpiryResolutionMs: 2 * maxSweepMs,
     fencing: keeps,
     watchResume: true,
     exactlyOnce: evicted === 'none',

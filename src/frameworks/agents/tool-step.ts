@@ -9,7 +9,7 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import { responseError, wishFor } from '../../core/retries/judge-failure.ts'
+import { responseError, retryHintFor } from '../../core/retries/judge-failure.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 
 export interface ToolCall {
@@ -49,7 +49,7 @@ export function toolStep(
         if (refused !== undefined) throw refused
       } catch (error) {
         // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
-        const isFinal = call.signal?.aborted === true || wishFor(error).needsRepair === true
+        const isFinal = call.signal?.aborted === true || retryHintFor(error).needsRepair === true
         throw isFinal ? reject(error as Error) : error
       }
       return pass === undefined ? output : pass.storable(output)

@@ -5,7 +5,7 @@ import { hasEarlyReply, onEarlyReply } from '../early-reply.ts'
 import { type HonoContext, webRequestOf } from '../hono/hono-middleware.ts'
 import { lateResponseOf } from '../hono/hono-split.ts'
 import {
-  bodyBytesMax,
+  maxBodyBytes,
   cutAnswer,
   type IdempotencyOptions,
   IdempotentRequests,
@@ -85,7 +85,7 @@ function parsed(bytes: Buffer): unknown {
 }
 
 async function startOf(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array> {
-  const bytes = await readStart(body?.values({ preventCancel: true }) ?? null, bodyBytesMax + 1)
+  const bytes = await readStart(body?.values({ preventCancel: true }) ?? null, maxBodyBytes + 1)
   // Cancelling a copy settles only when the original has been read.
   body?.cancel().catch(() => {})
   return bytes

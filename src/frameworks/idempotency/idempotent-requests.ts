@@ -73,7 +73,7 @@ interface StoredAnswer extends Omit<Answer, 'body'> {
 }
 
 /** Adapters may stop collecting a body beyond this. */
-export const bodyBytesMax = 256 * 1024
+export const maxBodyBytes = 256 * 1024
 
 const safeMethods = ['GET', 'HEAD', 'OPTIONS']
 const notStored = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
@@ -264,7 +264,7 @@ function storable({ status, headers, body, isCut }: Answer): StoredAnswer {
   return {
     status,
     headers: Object.fromEntries(Object.entries(headers).filter(([name]) => !notStored.includes(name))),
-    body: body.length > bodyBytesMax ? null : Buffer.from(body).toString('base64'),
+    body: body.length > maxBodyBytes ? null : Buffer.from(body).toString('base64'),
   }
 }
 

@@ -12,7 +12,7 @@ import {
 import { onEarlyReply } from '../early-reply.ts'
 import { detach } from '../node-middleware.ts'
 import { bodyFields, type WebReply } from '../visit.ts'
-import { bodyBytesMax } from './idempotent-requests.ts'
+import { maxBodyBytes } from './idempotent-requests.ts'
 
 type Writers = Pick<ServerResponse, 'writeHead' | 'write' | 'end'>
 
@@ -36,7 +36,7 @@ export function recordResponse(
   const copy = ([chunk, encoding]: readonly unknown[]): void => {
     if (typeof chunk !== 'string' && !(chunk instanceof Uint8Array)) return
     const bytes = bytesOf(chunk, encoding)
-    if (length <= bodyBytesMax) chunks.push(Buffer.from(bytes))
+    if (length <= maxBodyBytes) chunks.push(Buffer.from(bytes))
     length += bytes.length
   }
   response.writeHead = (status: number, ...rest: unknown[]) => {

@@ -308,7 +308,7 @@ test.each(['Express', 'Fastify'])(
   'on %s, limits count the clients of a proxy that the platform trusts',
   async (platform) => {
     @Controller()
-    class Doors {
+    class Endpoints {
       @Get()
       @RateLimit({ calls: 1, every: '1h' })
       enter() {}
@@ -317,7 +317,7 @@ test.each(['Express', 'Fastify'])(
       platform === 'Express' ? new ExpressAdapter() : new FastifyAdapter({ trustProxy: '127.0.0.1' })
     if (adapter instanceof ExpressAdapter) adapter.set('trust proxy', 'loopback')
     const imports = [AlthingModule.forRoot({ althing, limit: { calls: 2, every: '1h' } })]
-    const app = await NestFactory.create(moduleOf({ imports, controllers: [Doors] }), adapter, quiet)
+    const app = await NestFactory.create(moduleOf({ imports, controllers: [Endpoints] }), adapter, quiet)
     onTestFinished(() => app.close())
     await app.listen(0, '127.0.0.1')
     const statuses = []

@@ -37,7 +37,7 @@ export interface SessionRules {
 }
 
 /** Sessions whose time this process knows. */
-const seenMax = 10_000
+const maxSeen = 10_000
 const handlePrefix = 'sha256:'
 const everyKey = '*'
 
@@ -153,8 +153,11 @@ export class SessionRecords {
   }
 
   #lifeOf({ cookie }: SessionData): SessionLife {
-    const lifeMsMax = limitsOf(this.#store.capabilities).leaseTtlMsMax
-    return sessionLife(cookie, this.#world.clock.wallMs(), { idleMs: this.#rules.idleMs, lifeMsMax })
+    const maxLifeMs = limitsOf(this.#store.capabilities).leaseTtlMsMax
+    return sessionLife(cookie, this.#world.clock.wallMs(), {
+      idleMs: this.#rules.idleMs,
+      lifeMsMax: maxLifeMs,
+    })
   }
 
   async #write(
@@ -192,7 +195,7 @@ export class SessionRecords {
 function remember<Value>(recent: Map<string, Value>, key: string, value: Value): void {
   recent.delete(key)
   recent.set(key, value)
-  if (recent.size > seenMax) recent.delete(recent.keys().next().value as string)
+  if (recent.size > maxSeen) recent.delete(recent.keys().next().value as string)
 }
 
 function hashOf(id: string): string {

@@ -15,7 +15,7 @@ interface Http2Session extends Pick<EventEmitter, 'once'> {
 /** A client may be sending on an idle connection just now. Closing it at once would fail that request. */
 const idleMs = 1_000
 const lookMs = 10
-const acceptTurnsMax = 512
+const maxAcceptTurns = 512
 
 /**
  * Ends the connections of one server without failing a request. `server.close()` cannot: it resets idle connections that a request is on its way to, goes on serving the busy
@@ -140,7 +140,7 @@ export class ServerDrain {
 
   /** Closing the listener resets the connections that wait in the kernel, and Node.js accepts one in each turn of its loop. */
   async #stopListening(): Promise<void> {
-    for (let turn = 0, quiet = 0; quiet < 2 && turn < acceptTurnsMax; turn++) {
+    for (let turn = 0, quiet = 0; quiet < 2 && turn < maxAcceptTurns; turn++) {
       const before = this.#accepted
       await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
       quiet = before === this.#accepted ? quiet + 1 : 0

@@ -8,7 +8,7 @@ export interface Announcement {
 
 const numberBytes = 8
 /** Far more than a group has, with a move under way. */
-const copiesMax = 64
+const maxCopies = 64
 
 /** Big-endian doubles: round, the route's first round, the length of the line, the line, the copies behind it. */
 export function encodeRoute({ route: { line, behind, sinceRound }, round }: Announcement): Uint8Array {
@@ -21,7 +21,7 @@ export function encodeRoute({ route: { line, behind, sinceRound }, round }: Anno
 /** `undefined` for anything that a head does not send. */
 export function decodeRoute(bytes: Uint8Array): Announcement | undefined {
   const length = bytes.byteLength / numberBytes
-  if (!Number.isInteger(length) || length > 3 + copiesMax) return undefined
+  if (!Number.isInteger(length) || length > 3 + maxCopies) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const numbers = Array.from({ length }, (_, i) => view.getFloat64(i * numberBytes))
   if (!numbers.every((number) => Number.isSafeInteger(number) && number > 0)) return undefined

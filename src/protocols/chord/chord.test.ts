@@ -48,9 +48,9 @@ describe('Chord (Stoica et al. 2003)', () => {
   ])(
     'with a share of %d failed at once, before any repair, lookups are found, in less than %d hops in the mean',
     (failedShare, hops) => {
-      const figures = lookupFigures(hash, { nodes: 1_000, successorsMax: 20, failedShare, lookups: 1_000 })
-      expect(figures.succeeded / figures.lookups).toBeGreaterThan(0.998)
-      expect(figures.hopsMean).toBeLessThan(hops)
+      const metrics = lookupFigures(hash, { nodes: 1_000, successorsMax: 20, failedShare, lookups: 1_000 })
+      expect(metrics.succeeded / metrics.lookups).toBeGreaterThan(0.998)
+      expect(metrics.hopsMean).toBeLessThan(hops)
     },
   )
 

@@ -10,13 +10,13 @@ type PutMessage = Extract<ChordMessage, { readonly type: 'put' }>
 type HandOverMessage = Extract<ChordMessage, { readonly type: 'handOver' }>
 type Settled = (isDone: boolean) => void
 
-const putTriesMax = 4
+const maxPutTries = 4
 /** Rounds in which a put reaches the holders of its copies, while they change. */
-const copyRoundsMax = 4
-const handOverItemsMax = 1_000
-const missedRefreshesMax = 3
+const maxCopyRounds = 4
+const maxHandOverItems = 1_000
+const maxMissedRefreshes = 3
 /** Copies given back to their owners in one refresh. */
-const returnedMax = 1_000
+const maxReturned = 1_000
 
 /**
  * The items of one node and what is asked of it about items: puts and gets for its user, the part of the owner, copies on the nodes after the owner, and what moves when
@@ -67,7 +67,7 @@ export class ItemKeeper {
 
   // ---- For the user of this node ----
 
-  put(request: number, key: string, value: Uint8Array, tries = putTriesMax): void {
+  put(request: number, key: string, value: Uint8Array, tries = maxPutTries): void {
     const id = this.#hash(key)
     const done: Settled = (isDone) => this.#messenger.emit({ type: 'putDone', request, isDone })
     const again = (): void => (tries > 1 ? this.put(request, key, value, tries - 1) : done(false))
@@ -164,9 +164,9 @@ export class ItemKeeper {
     const items = this.ownItems()
     for (const holder of this.#holders()) this.#handOver(holder, items)
     const { predecessor } = this.#table
-    const sinceMs = this.#messenger.nowMs - missedRefreshesMax * this.#options.refreshMs
+    const sinceMs = this.#messenger.nowMs - maxMissedRefreshes * this.#options.refreshMs
     if (predecessor === undefined) return
-    const stale = this.#items.untouched(predecessor.id, this.#messenger.self.id, sinceMs, returnedMax)
+    const stale = this.#items.untouched(predecessor.id, this.#messenger.self.id, sinceMs, maxReturned)
     for (const item of stale) this.#giveBack(item)
   }
 
@@ -207,7 +207,7 @@ export class ItemKeeper {
     const held = this.#items.get(item.key)?.version
     if (held !== undefined && isLater(held, item.version)) return done(false, held.counter)
     if (!this.#items.take(item, this.#messenger.nowMs)) return done(false, 0)
-    this.#copy(item, new Set(), copyRoundsMax, (isDone) => done(isDone, item.version.counter))
+    this.#copy(item, new Set(), maxCopyRounds, (isDone) => done(isDone, item.version.counter))
   }
 
   /** Those that are to hold it may change meanwhile; done when all that are at the end do. */
@@ -243,7 +243,7 @@ export class ItemKeeper {
 
   /** In messages of bounded size; `done` once all are answered or given up. `isRange`: also when there is nothing. */
   #handOver(to: ChordPeer, items: readonly ChordItem[], done: Settled = () => {}, isRange = false): void {
-    const count = Math.max(isRange ? 1 : 0, Math.ceil(items.length / handOverItemsMax))
+    const count = Math.max(isRange ? 1 : 0, Math.ceil(items.length / maxHandOverItems))
     let left = count
     if (left === 0) return done(true)
     let isDone = true
@@ -253,7 +253,7 @@ export class ItemKeeper {
       if (left === 0) done(isDone)
     }
     for (let part = 0; part < count; part++) {
-      const some = items.slice(part * handOverItemsMax, (part + 1) * handOverItemsMax)
+      const some = items.slice(part * maxHandOverItems, (part + 1) * maxHandOverItems)
       const body = { type: 'handOver', items: some, isRange } as const
       this.#messenger.ask(
         to,

@@ -14,10 +14,10 @@ export function isLater(a: ChordVersion, b: ChordVersion): boolean {
 /** The items of one node: those that it owns, and copies for others. */
 export class ItemStore {
   readonly #items = new Map<string, Held>()
-  readonly #itemsMax: number
+  readonly #maxItems: number
 
-  constructor(itemsMax: number) {
-    this.#itemsMax = itemsMax
+  constructor(maxItems: number) {
+    this.#maxItems = maxItems
   }
 
   get size(): number {
@@ -32,7 +32,7 @@ export class ItemStore {
   take(item: ChordItem, nowMs: number): boolean {
     const held = this.#items.get(item.key)
     if (held === undefined) {
-      if (this.#items.size >= this.#itemsMax) return false
+      if (this.#items.size >= this.#maxItems) return false
       this.#items.set(item.key, { item, touchedMs: nowMs })
       return true
     }

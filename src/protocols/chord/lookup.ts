@@ -7,7 +7,7 @@ export interface LookupResult {
   readonly timeouts: number
 }
 
-const candidatesMax = 32
+const maxCandidates = 32
 
 /**
  * One iterative search (paper, section IV-B): the asker goes from node to node itself, each nearer to the identifier. One that does not answer is
@@ -46,7 +46,7 @@ export class Lookup {
     const fresh = closer.filter(({ id }) => !this.#asked.has(id) && !known.has(id))
     this.#candidates = [...this.#candidates, ...fresh]
       .sort((a, b) => distance(a.id, this.id) - distance(b.id, this.id))
-      .slice(0, candidatesMax)
+      .slice(0, maxCandidates)
   }
 
   result(owners: readonly ChordPeer[]): LookupResult {

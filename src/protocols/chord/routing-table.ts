@@ -2,15 +2,15 @@ import { belongsTo, chordIdBits, distance, fingerStart, isBetween } from './iden
 import type { ChordId, ChordPeer, ChordPlace } from './types.ts'
 
 /** The whole list and what joined while it was used up. */
-const givenUpMax = 512
-const recallsMax = 30
+const maxGivenUp = 512
+const maxRecalls = 30
 /** Nodes that were neighbours once. */
-const rememberedMax = 64
+const maxRemembered = 64
 
 /** What a node knows of others: predecessor, successor list, fingers. */
 export class RoutingTable {
   readonly #self: ChordPeer
-  readonly #successorsMax: number
+  readonly #maxSuccessors: number
   #successors: readonly ChordPeer[] = []
   readonly #fingers: (ChordPeer | undefined)[] = Array.from({ length: chordIdBits }, () => undefined)
   #nextFinger = chordIdBits
@@ -21,9 +21,9 @@ export class RoutingTable {
   readonly #remembered = new Map<ChordId, ChordPeer>()
   predecessor: ChordPeer | undefined
 
-  constructor(self: ChordPeer, successorsMax: number, place?: ChordPlace) {
+  constructor(self: ChordPeer, maxSuccessors: number, place?: ChordPlace) {
     this.#self = self
-    this.#successorsMax = successorsMax
+    this.#maxSuccessors = maxSuccessors
     if (place === undefined) return
     this.predecessor = place.predecessor
     this.setSuccessors(place.successors)
@@ -46,7 +46,7 @@ export class RoutingTable {
     for (const peer of peers) {
       const last = kept.at(-1)
       const isInOrder = last === undefined || isBetween(last.id, peer.id, this.#self.id)
-      if (peer.id === this.#self.id || !isInOrder || kept.length === this.#successorsMax) break
+      if (peer.id === this.#self.id || !isInOrder || kept.length === this.#maxSuccessors) break
       kept.push(peer)
     }
     this.#successors = kept
@@ -57,7 +57,7 @@ export class RoutingTable {
   failed(peer: ChordPeer): void {
     if (this.#successors[0]?.id === peer.id) {
       this.#successors = this.#successors.slice(1)
-      if (this.#givenUp.size < givenUpMax) this.#givenUp.set(peer.id, peer)
+      if (this.#givenUp.size < maxGivenUp) this.#givenUp.set(peer.id, peer)
     }
     this.forgetFinger(peer)
   }
@@ -72,7 +72,7 @@ export class RoutingTable {
   remember(peer: ChordPeer): void {
     this.#remembered.delete(peer.id)
     this.#remembered.set(peer.id, peer)
-    if (this.#remembered.size <= rememberedMax) return
+    if (this.#remembered.size <= maxRemembered) return
     const [oldest] = this.#remembered.keys()
     if (oldest !== undefined) this.#remembered.delete(oldest)
   }
@@ -106,7 +106,7 @@ export class RoutingTable {
   recall(): boolean {
     this.#recalls += 1
     const known = [...this.#givenUp.values(), ...(this.predecessor === undefined ? [] : [this.predecessor])]
-    if (this.#recalls > recallsMax || known.length === 0) return false
+    if (this.#recalls > maxRecalls || known.length === 0) return false
     this.setSuccessors(known.sort((a, b) => distance(this.#self.id, a.id) - distance(this.#self.id, b.id)))
     return this.#successors.length > 0
   }

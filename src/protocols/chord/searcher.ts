@@ -12,12 +12,12 @@ type Found = (result: LookupResult) => void
 export class Searcher {
   readonly #messenger: Messenger
   readonly #table: RoutingTable
-  readonly #successorsMax: number
+  readonly #maxSuccessors: number
 
-  constructor(messenger: Messenger, table: RoutingTable, successorsMax: number) {
+  constructor(messenger: Messenger, table: RoutingTable, maxSuccessors: number) {
     this.#messenger = messenger
     this.#table = table
-    this.#successorsMax = successorsMax
+    this.#maxSuccessors = maxSuccessors
   }
 
   /** What this node knows, for one that searches. */
@@ -52,7 +52,7 @@ export class Searcher {
   }
 
   #continue(search: Lookup, found: Found, failed: () => void): void {
-    const isShort = search.owners.length * 2 < this.#successorsMax
+    const isShort = search.owners.length * 2 < this.#maxSuccessors
     const peer = isShort ? search.next() : undefined
     // What is left of a list's end may all have crashed; it is taken only where nobody nearer knows more.
     const { owners } = search

@@ -37,7 +37,7 @@ export const hybridClockDefaults = { maxSkewMs: 500 } as const
 
 const counterBits = 16n
 const counterMax = 0xffffn
-const wallMsMax = 2 ** 48 - 1
+const maxWallMs = 2 ** 48 - 1
 
 /**
  * A hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014, figure 5). Its timestamps respect
@@ -48,8 +48,8 @@ export class HybridClock {
   readonly #maxSkewMs: number
   #last: HybridTimestamp
   #lastWallMs = 0
-  #remoteAheadMsMax = 0
-  #refusedAheadMsMax = 0
+  #maxRemoteAheadMs = 0
+  #maxRefusedAheadMs = 0
   #refusedCount = 0
 
   /** Creates a clock. After a restart, pass `last` to avoid repeating timestamps. */
@@ -82,10 +82,10 @@ export class HybridClock {
     const aheadMs = hybridWallMs(remote) - checkWallMs(wallMs)
     if (aheadMs > this.#maxSkewMs) {
       this.#refusedCount += 1
-      this.#refusedAheadMsMax = Math.max(this.#refusedAheadMsMax, aheadMs)
+      this.#maxRefusedAheadMs = Math.max(this.#maxRefusedAheadMs, aheadMs)
       throw tooFarAhead(aheadMs, this.#maxSkewMs)
     }
-    this.#remoteAheadMsMax = Math.max(this.#remoteAheadMsMax, aheadMs)
+    this.#maxRemoteAheadMs = Math.max(this.#maxRemoteAheadMs, aheadMs)
     return this.#advance(remote > this.#last ? remote : this.#last, wallMs)
   }
 
@@ -93,8 +93,8 @@ export class HybridClock {
   skew(): HybridClockSkew {
     return {
       aheadMs: this.#last === 0n ? 0 : Math.max(0, hybridWallMs(this.#last) - this.#lastWallMs),
-      remoteAheadMsMax: this.#remoteAheadMsMax,
-      refusedAheadMsMax: this.#refusedAheadMsMax,
+      remoteAheadMsMax: this.#maxRemoteAheadMs,
+      refusedAheadMsMax: this.#maxRefusedAheadMs,
       refusedCount: this.#refusedCount,
     }
   }
@@ -132,8 +132,8 @@ export function parseHybrid(text: string): HybridTimestamp {
 }
 
 function checkWallMs(wallMs: number): number {
-  if (wallMs >= 0 && wallMs <= wallMsMax) return Math.floor(wallMs)
-  throw invalidArgument('wallMs', wallMs, `milliseconds since 1970, from 0 to ${wallMsMax}`)
+  if (wallMs >= 0 && wallMs <= maxWallMs) return Math.floor(wallMs)
+  throw invalidArgument('wallMs', wallMs, `milliseconds since 1970, from 0 to ${maxWallMs}`)
 }
 
 function checkTimestamp(field: string, timestamp: HybridTimestamp): HybridTimestamp {

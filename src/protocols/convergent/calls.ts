@@ -10,11 +10,11 @@ import { latest, merged, noStamps, type Stamps, stampOf, stampsPerMs } from './s
 import type { Call, Style } from './style.ts'
 import { copiesOf } from './view.ts'
 
-const callsMax = 50_000
-const unwrittenBytesMax = 64 * 1024 * 1024
+const maxCalls = 50_000
+const maxUnwrittenBytes = 64 * 1024 * 1024
 
 /** A session may carry a copy's stamps this far ahead of its wall clock, and no further: a forged one must not move them for good. */
-const aheadMsMax = 60_000
+const maxAheadMs = 60_000
 
 /** The requests under way at a copy: who is admitted, what each waits for, and its answer. */
 export class Calls {
@@ -67,7 +67,7 @@ export class Calls {
 
   #overload(): AlthingError | undefined {
     const { heldAnswers, unwrittenBytes } = this.#core.journal
-    if (this.#calls.size + heldAnswers < callsMax && unwrittenBytes < unwrittenBytesMax) return undefined
+    if (this.#calls.size + heldAnswers < maxCalls && unwrittenBytes < maxUnwrittenBytes) return undefined
     return refusal('overloaded', 'too many calls are waiting at this replica of the shard')
   }
 
@@ -95,7 +95,7 @@ export class Calls {
     const { request, startedMs } = call
     const { view, state } = this.#core
     // A write of one key need only be later than what its session has seen.
-    const mustSee = request.op !== 'write' || latest(request.floor) > this.#stampMax(request)
+    const mustSee = request.op !== 'write' || latest(request.floor) > this.#maxStamp(request)
     for (const writer of mustSee ? request.floor.keys() : []) {
       if (this.#isWriter(writer) && !this.#has(call, writer) && !this.#isFresh(writer, startedMs))
         return `writes of node ${writer} that the session has seen`
@@ -132,8 +132,8 @@ export class Calls {
     return id === this.#core.self || (this.#core.peers.get(id)?.freshMs ?? -Infinity) >= sinceMs
   }
 
-  #stampMax({ wallMs }: Request): number {
-    return Math.max(this.#core.clock, (wallMs + aheadMsMax) * stampsPerMs)
+  #maxStamp({ wallMs }: Request): number {
+    return Math.max(this.#core.clock, (wallMs + maxAheadMs) * stampsPerMs)
   }
 
   #run(call: Call): AlthingError | undefined {
@@ -150,7 +150,7 @@ export class Calls {
     }
     const before = pageBefore(core.state, request)
     const floor = latest(request.floor)
-    const written = writeOwn(core, request, before, floor > this.#stampMax(request) ? 0 : floor)
+    const written = writeOwn(core, request, before, floor > this.#maxStamp(request) ? 0 : floor)
     const last = written.at(-1)
     const stamp = last === undefined ? core.clock : newest(last[1]).stamp
     call.outcome = this.#outcome(call, before, [...before.items, ...written], stamp)

@@ -7,12 +7,12 @@ export type Cause = readonly [shard: number, writer: NodeId, stamp: number]
 export type Causes = readonly Cause[]
 
 /** In a store of more shards, writes carry no causes: they would outweigh most values. */
-export const causalShardsMax = 16
+export const maxCausalShards = 16
 
 /** Twice the most copies of a shard, as during a move. Only a forged session names more writers. */
-export const writersMax = 18
+export const maxWriters = 18
 
-export const causesMax = causalShardsMax * writersMax
+export const maxCauses = maxCausalShards * maxWriters
 
 /** The latest stamp of each writer in each shard. */
 export function mergedCauses(lists: readonly Causes[]): Causes {
@@ -24,5 +24,5 @@ export function mergedCauses(lists: readonly Causes[]): Causes {
     }
   }
   const all = [...latest.values()]
-  return all.length <= causesMax ? all : all.sort((a, b) => b[2] - a[2]).slice(0, causesMax)
+  return all.length <= maxCauses ? all : all.sort((a, b) => b[2] - a[2]).slice(0, maxCauses)
 }

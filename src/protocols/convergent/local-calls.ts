@@ -16,12 +16,12 @@ export interface Page {
 }
 
 /** A put that would leave more siblings beside itself is refused ... */
-const siblingsMax = 32
+const maxSiblings = 32
 /** ... or more bytes of them. */
-const siblingBytesMax = storeLimits.valueBytesMax
+const maxSiblingBytes = storeLimits.valueBytesMax
 
 /** One call deletes at most so many keys of a range. */
-const clearedKeysMax = 1_000
+const maxClearedKeys = 1_000
 
 export function isOneKey({ key, end }: { key: ByteString; end: ByteString | null }): boolean {
   return end === `${key}\0`
@@ -30,14 +30,14 @@ export function isOneKey({ key, end }: { key: ByteString; end: ByteString | null
 export function readPage(
   state: CopyState,
   range: Pick<ReadRequest, 'key' | 'end' | 'limit' | 'isDescending' | 'keysOnly'>,
-  bytesMax = storeLimits.rangeReplyBytesMax / 2,
+  maxBytes = storeLimits.rangeReplyBytesMax / 2,
 ): Page {
   const { key, end, limit, isDescending, keysOnly } = range
   const items: Item[] = []
   let live = 0
   let bytes = 0
   const visit = ({ entry }: Slot, at: ByteString): boolean => {
-    if (live >= limit || bytes >= bytesMax) return false
+    if (live >= limit || bytes >= maxBytes) return false
     items.push([at, entry])
     if (newest(entry).value === undefined) return true
     live += 1
@@ -54,7 +54,7 @@ export function readPage(
 export function pageBefore(state: CopyState, { key, end }: WriteRequest | ClearRequest): Page {
   return readPage(
     state,
-    { key, end, limit: clearedKeysMax, isDescending: false, keysOnly: false },
+    { key, end, limit: maxClearedKeys, isDescending: false, keysOnly: false },
     batchBytes,
   )
 }
@@ -62,19 +62,19 @@ export function pageBefore(state: CopyState, { key, end }: WriteRequest | ClearR
 export function siblingsRefusal(state: CopyState, request: WriteRequest): AlthingError | undefined {
   const versions = siblingsLeft(state.get(request.key), request)
   const bytes = versions.reduce((sum, { value }) => sum + (value?.byteLength ?? 0), 0)
-  if (versions.length <= siblingsMax && bytes <= siblingBytesMax) return undefined
+  if (versions.length <= maxSiblings && bytes <= maxSiblingBytes) return undefined
   return refusal(
     'conflict',
-    `the key has ${versions.length} siblings of ${bytes} bytes, but the limits are ${siblingsMax} siblings and ${siblingBytesMax} bytes: read its siblings, and write a value that replaces them`,
+    `the key has ${versions.length} siblings of ${bytes} bytes, but the limits are ${maxSiblings} siblings and ${maxSiblingBytes} bytes: read its siblings, and write a value that replaces them`,
   )
 }
 
-/** Makes the versions. `stampMin`: they are later than this. Returns the entries as they are now. */
+/** Makes the versions. `minStamp`: they are later than this. Returns the entries as they are now. */
 export function writeOwn(
   core: Core,
   request: WriteRequest | ClearRequest,
   before: Page,
-  stampMin: number,
+  minStamp: number,
 ): Item[] {
   const { state, self } = core
   const { keepsSiblings, after, wallMs } = request
@@ -83,7 +83,7 @@ export function writeOwn(
       ? [request.key]
       : before.items.filter(([, entry]) => newest(entry).value !== undefined).map(([key]) => key)
   return keys.map((key) => {
-    const stamp = Math.max(core.clock + 1, stampMin + 1, Math.floor(wallMs) * stampsPerMs)
+    const stamp = Math.max(core.clock + 1, minStamp + 1, Math.floor(wallMs) * stampsPerMs)
     const own = state.get(key)
     state.hearOf(self, stamp)
     state.know(raised(noStamps, self, stamp))

@@ -16,10 +16,10 @@ export interface Probe {
 export class StalenessMeter {
   #checked = 0
   #stale = 0
-  #behindMsMax = 0
+  #maxBehindMs = 0
 
   get staleness(): Staleness {
-    return { checked: this.#checked, stale: this.#stale, behindMsMax: this.#behindMsMax }
+    return { checked: this.#checked, stale: this.#stale, behindMsMax: this.#maxBehindMs }
   }
 
   probe({ state }: Core, { key, wallMs }: ReadRequest): Probe {
@@ -36,7 +36,7 @@ export class StalenessMeter {
       if (isAmong(version, probe.seen) || behindMs < 0) continue
       if (!probe.isStale) this.#stale += 1
       probe.isStale = true
-      this.#behindMsMax = Math.max(this.#behindMsMax, behindMs)
+      this.#maxBehindMs = Math.max(this.#maxBehindMs, behindMs)
     }
   }
 }

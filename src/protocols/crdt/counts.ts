@@ -4,9 +4,9 @@ import * as form from '../../core/contracts/binary-format.ts'
 export type Counts = ReadonlyMap<string, bigint>
 
 /** Bits of one replica's count on the wire: far beyond what can be counted by ones. */
-export const countBitsMax = 128
+export const maxCountBits = 128
 /** Bytes of UTF-8 aside, what a name may have. */
-const replicaCharsMax = 256
+const maxReplicaChars = 256
 
 /** Takes the greater of each entry. Returns the entries of `into` that grew. */
 export function mergeCounts(into: Map<string, bigint>, from: Counts): Map<string, bigint> {
@@ -27,9 +27,9 @@ export function sumOf(counts: Counts): bigint {
 
 export const countsFormat: form.Format<Counts> = form.checked(
   form.map(
-    form.checked(form.bigUint(countBitsMax), (count) => count > 0n, 'has an empty entry'),
+    form.checked(form.bigUint(maxCountBits), (count) => count > 0n, 'has an empty entry'),
     true,
   ),
-  (counts) => [...counts.keys()].every((replica) => replica.length <= replicaCharsMax),
+  (counts) => [...counts.keys()].every((replica) => replica.length <= maxReplicaChars),
   'has a name of a replica that is too long',
 )

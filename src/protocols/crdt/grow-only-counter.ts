@@ -3,7 +3,7 @@ import { BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { checkNodeName } from '../clocks/node-name.ts'
 import { counterAmount } from './counter-amount.ts'
-import { countBitsMax, type Counts, countsFormat, mergeCounts, sumOf } from './counts.ts'
+import { maxCountBits, type Counts, countsFormat, mergeCounts, sumOf } from './counts.ts'
 import { decode } from '../../core/contracts/binary-format.ts'
 
 /**
@@ -48,11 +48,11 @@ export class GrowOnlyCounter {
     const added = counterAmount('amount', amount)
     if (added === 0n) return
     const count = (this.#counts.get(this.replica) ?? 0n) + added
-    if (count >> BigInt(countBitsMax) !== 0n)
+    if (count >> BigInt(maxCountBits) !== 0n)
       throw invalidArgument(
         'amount',
         amount,
-        `small enough to keep this replica's count below 2^${countBitsMax}`,
+        `small enough to keep this replica's count below 2^${maxCountBits}`,
       )
     this.#counts.set(this.replica, count)
     this.#delta.set(this.replica, count)

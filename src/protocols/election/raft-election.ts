@@ -23,7 +23,7 @@ interface Durable {
   entries: readonly { readonly index: number; readonly term: number }[]
 }
 
-const entriesKeptMax = 64
+const maxEntriesKept = 64
 const entriesKept = 16
 
 /**
@@ -142,7 +142,7 @@ export class RaftElection implements ElectionMachine<Message> {
   }
 
   #cutLog(index: number): void {
-    if (this.#durable.entries.length <= entriesKeptMax) return
+    if (this.#durable.entries.length <= maxEntriesKept) return
     const term = this.#raft.term(index)
     if (term === undefined) return
     this.#durable.snapshot = { index, term }

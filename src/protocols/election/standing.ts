@@ -77,13 +77,13 @@ export class Standing<Message> {
   }
 }
 
-const membersMax = 1_000
+const maxMembers = 1_000
 
 export function checkElectionOptions(options: ElectionOptions): void {
   const { id, members, delayMsMax, heartbeatMs, term } = options
   const areNumbers = members.every((member) => Number.isSafeInteger(member) && member > 0)
-  if (!areNumbers || new Set(members).size !== members.length || members.length > membersMax)
-    throw invalidArgument('members', members, `up to ${membersMax} different whole numbers > 0`)
+  if (!areNumbers || new Set(members).size !== members.length || members.length > maxMembers)
+    throw invalidArgument('members', members, `up to ${maxMembers} different whole numbers > 0`)
   if (!members.includes(id)) throw invalidArgument('id', id, "the id of one of the election's members")
   wholeNumber('term', term, 0)
   for (const [name, value] of Object.entries({ delayMsMax, heartbeatMs }))

@@ -22,9 +22,9 @@ interface Passing {
   readonly endsMs: number
 }
 
-const triesMax = 2
+const maxTries = 2
 /** Tokens on their way from here. Past it the oldest is given up: its election is begun again when no result comes. */
-const passingsMax = 256
+const maxPassings = 256
 
 /** Keeps the ring closed: passes each token to the next node that acknowledges it, and remembers who does not. */
 export class Successors {
@@ -82,7 +82,7 @@ export class Successors {
       const { token, to, tries, sinceMs } = passing
       // It may have come up after the token was lost on it: then it must not be passed over.
       const isUp = (this.#heardMs.get(to) ?? Number.NEGATIVE_INFINITY) >= sinceMs
-      if (!this.#down.has(to) && (isUp || tries < triesMax)) {
+      if (!this.#down.has(to) && (isUp || tries < maxTries)) {
         this.#send(token, to, isUp ? 1 : tries + 1, nowMs)
         continue
       }
@@ -113,7 +113,7 @@ export class Successors {
       endsMs: nowMs + this.#options.replyMsMax,
     })
     const [oldest] = this.#passings.keys()
-    if (this.#passings.size > passingsMax && oldest !== undefined) this.#passings.delete(oldest)
+    if (this.#passings.size > maxPassings && oldest !== undefined) this.#passings.delete(oldest)
     this.#options.send({ type: 'pass', from: this.#options.id, to, sequence, token })
   }
 }

@@ -19,16 +19,16 @@ declare const WebAssembly: {
 type Pass = (bytes: number, tablesEnd: number) => void
 type Exports = { readonly memory: { readonly buffer: ArrayBuffer } } & Readonly<Record<`rows${number}`, Pass>>
 
-const inputsMax = 255
+const maxInputs = 255
 /** The rows of one pass share the work of loading each input and splitting it into nibbles. */
-const rowsMax = 3
+const maxRows = 3
 const vectorBytes = 16
 const tableBytes = 2 * vectorBytes
 /** Small enough for all slices to stay in the processor's cache. */
 export const sliceBytes = 8_192
-const outputsAt = inputsMax * rowsMax * tableBytes
-const inputsAt = outputsAt + rowsMax * sliceBytes
-const pages = Math.ceil((inputsAt + inputsMax * sliceBytes) / pageBytes)
+const outputsAt = maxInputs * maxRows * tableBytes
+const inputsAt = outputsAt + maxRows * sliceBytes
+const pages = Math.ceil((inputsAt + maxInputs * sliceBytes) / pageBytes)
 
 /** One for all codes, because each instance reserves gigabytes of addresses. Calls are synchronous, and none reads what another left. */
 let compiled: Exports | undefined
@@ -36,9 +36,9 @@ let compiled: Exports | undefined
 /** A new piece for each row: the sum of the inputs, each times its factor in that row. Takes 1 to 255 inputs of equal length. */
 export function multiply(matrix: Matrix, inputs: readonly Uint8Array[]): Uint8Array[] {
   const outputs: Uint8Array[] = []
-  for (let first = 0; first < matrix.length; first += rowsMax) {
+  for (let first = 0; first < matrix.length; first += maxRows) {
     compiled ??= compile()
-    outputs.push(...multiplyRows(compiled, matrix.slice(first, first + rowsMax), inputs))
+    outputs.push(...multiplyRows(compiled, matrix.slice(first, first + maxRows), inputs))
   }
   return outputs
 }
@@ -80,7 +80,7 @@ function writeTables(memory: Uint8Array, rows: Matrix, inputs: number): number {
 }
 
 function compile(): Exports {
-  const passes = Array.from({ length: rowsMax }, (_, i) => passOf(i + 1))
+  const passes = Array.from({ length: maxRows }, (_, i) => passOf(i + 1))
   return new WebAssembly.Instance(new WebAssembly.Module(assemble(passes, pages))).exports as Exports
 }
 

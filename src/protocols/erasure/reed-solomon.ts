@@ -11,7 +11,7 @@ import { inTermsOf, reciprocal } from './field.ts'
 import { multiply } from './kernel.ts'
 
 /** Each place needs its own element of the field. */
-const placesMax = 256
+const maxPlaces = 256
 
 /** Pieces may have any length, but all the same. Arguments are only read, and results share memory with nothing. */
 export class ReedSolomon {
@@ -20,8 +20,8 @@ export class ReedSolomon {
 
   /** At least one piece of each kind, and at most 256 together. */
   constructor(data: number, parity: number) {
-    wholeNumber('data', data, 1, placesMax - 1)
-    wholeNumber('parity', parity, 1, placesMax - data)
+    wholeNumber('data', data, 1, maxPlaces - 1)
+    wholeNumber('parity', parity, 1, maxPlaces - data)
     this.#data = data
     this.#parity = parity
   }

@@ -34,7 +34,7 @@ export class Claims {
   }
 
   take(claim: Claim): void {
-    if (claim.incarnation >= membershipLimits.incarnationMax) return
+    if (claim.incarnation >= membershipLimits.maxIncarnation) return
     if (claim.id === this.#core.options.id) {
       this.#takeOfSelf(claim)
       return

@@ -1,14 +1,14 @@
 /**
- * How far this member may trust its own findings (section IV.A of the Lifeguard paper): a score from 0 (healthy) to `scoreMax`. It rises with what a slow member
+ * How far this member may trust its own findings (section IV.A of the Lifeguard paper): a score from 0 (healthy) to `maxScore`. It rises with what a slow member
  * sees (probes that fail, helpers that are silent, suspicions of itself) and falls with each probe that succeeds.
  */
 export class LocalHealth {
-  readonly #scoreMax: number
+  readonly #maxScore: number
   #score = 0
 
-  /** `scoreMax` 0: it never changes. */
-  constructor(scoreMax: number) {
-    this.#scoreMax = scoreMax
+  /** `maxScore` 0: it never changes. */
+  constructor(maxScore: number) {
+    this.#maxScore = maxScore
   }
 
   get score(): number {
@@ -21,6 +21,6 @@ export class LocalHealth {
   }
 
   change(by: number): void {
-    this.#score = Math.min(this.#scoreMax, Math.max(0, this.#score + by))
+    this.#score = Math.min(this.#maxScore, Math.max(0, this.#score + by))
   }
 }

@@ -3,7 +3,7 @@ import type { Suspicion } from './suspicion.ts'
 import type { Claim, MemberDetails, MemberId, MemberState, MemberView } from './types.ts'
 
 /** Slow answers in a row after which a member is degraded as this one sees it: one alone may be the network's. */
-const slowAnswersMax = 2
+const maxSlowAnswers = 2
 
 /** What this member holds of another. */
 export class MemberRecord {
@@ -47,12 +47,12 @@ export class MemberRecord {
   }
 
   get isSlow(): boolean {
-    return this.#slowAnswers >= slowAnswersMax
+    return this.#slowAnswers >= maxSlowAnswers
   }
 
   answered(roundTripMs: number, slowMs: number): void {
     this.#roundTripMs = roundTripMs
-    this.#slowAnswers = roundTripMs > slowMs ? Math.min(slowAnswersMax, this.#slowAnswers + 1) : 0
+    this.#slowAnswers = roundTripMs > slowMs ? Math.min(maxSlowAnswers, this.#slowAnswers + 1) : 0
   }
 
   set score(score: number) {

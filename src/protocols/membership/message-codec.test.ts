@@ -9,24 +9,24 @@ const random = new SeededRandom('messages')
 const text = (bytes: number): string => random.pick(['a', 'é', '漢', '😀']).repeat(Math.floor(bytes / 6))
 
 function anyClaim(): Claim {
-  const { idBytesMax, addressBytesMax, tagBytesMax, degradedBytesMax, incarnationMax } = membershipLimits
+  const { maxIdBytes, maxAddressBytes, maxTagBytes, maxDegradedBytes, maxIncarnation } = membershipLimits
   const state = random.pick(claimStates)
   const tags = Object.fromEntries(
     Array.from({ length: random.integer(0, 8) }, (_, i) => [
       `${i}`,
-      text(random.integer(0, tagBytesMax / 16)),
+      text(random.integer(0, maxTagBytes / 16)),
     ]),
   )
   const details = {
-    address: text(random.integer(6, addressBytesMax)),
+    address: text(random.integer(6, maxAddressBytes)),
     tags,
-    degraded: text(random.integer(0, degradedBytesMax)),
+    degraded: text(random.integer(0, maxDegradedBytes)),
   }
   return {
-    id: text(random.integer(6, idBytesMax)),
-    incarnation: random.integer(0, incarnationMax - 1),
+    id: text(random.integer(6, maxIdBytes)),
+    incarnation: random.integer(0, maxIncarnation - 1),
     state,
-    by: text(random.integer(0, idBytesMax)),
+    by: text(random.integer(0, maxIdBytes)),
     ...(state === 'alive' || random.chance(0.5) ? { details } : {}),
   }
 }

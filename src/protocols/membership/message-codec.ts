@@ -17,13 +17,13 @@ const membershipVersion = 1
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
 
 /** Claims that one message may hold: more than fit into a datagram. */
-const claimsMax = 16_384
-const seqMax = 2 ** 32
-const scoreMax = 1_000
+const maxClaims = 16_384
+const maxSeq = 2 ** 32
+const maxScore = 1_000
 
-const seq = (value: unknown): number => whole(value, seqMax)
-const score = (value: unknown): number => whole(value, scoreMax)
-const addressOf = (value: unknown): string => textOf(value, 1, membershipLimits.addressBytesMax)
+const seq = (value: unknown): number => whole(value, maxSeq)
+const score = (value: unknown): number => whole(value, maxScore)
+const addressOf = (value: unknown): string => textOf(value, 1, membershipLimits.maxAddressBytes)
 
 /** The fields of each type, in their order on the wire, with their checks. The first type has the code 1. */
 const bodies = {
@@ -62,7 +62,7 @@ export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
     // A ping or an ack may end with the life of its sender.
     const [since, draw] = body
     if ((type === 'ping' || type === 'ack') && since !== undefined)
-      message['life'] = { since: whole(since, membershipLimits.incarnationMax), draw: whole(draw, 2 ** 32) }
+      message['life'] = { since: whole(since, membershipLimits.maxIncarnation), draw: whole(draw, 2 ** 32) }
     return message as unknown as SwimMessage
   } catch (cause) {
     throw new AlthingError('corrupt', 'malformed membership message', { cause })
@@ -85,7 +85,7 @@ function encodeDetails({ address, tags, degraded }: MemberDetails): unknown {
 
 function claimsOf(value: unknown): Claim[] {
   const items = arrayOf(value)
-  if (items.length > claimsMax) throw new Error('too many member updates in one message')
+  if (items.length > maxClaims) throw new Error('too many member updates in one message')
   return items.map(claimOf)
 }
 
@@ -97,9 +97,9 @@ function claimOf(value: unknown): Claim {
     throw new Error('a membership message reports a member as alive, but lacks its details')
   return {
     id: idOf(id),
-    incarnation: whole(incarnation, membershipLimits.incarnationMax),
+    incarnation: whole(incarnation, membershipLimits.maxIncarnation),
     state,
-    by: textOf(by, 0, membershipLimits.idBytesMax),
+    by: textOf(by, 0, membershipLimits.maxIdBytes),
     ...(details === null ? {} : { details: detailsOf(details) }),
   }
 }
@@ -109,18 +109,18 @@ function detailsOf(value: unknown): MemberDetails {
   return {
     address: addressOf(address),
     tags: tagsOf(arrayOf(tags)),
-    degraded: textOf(degraded, 0, membershipLimits.degradedBytesMax),
+    degraded: textOf(degraded, 0, membershipLimits.maxDegradedBytes),
   }
 }
 
 function tagsOf(items: readonly unknown[]): Readonly<Record<string, string>> {
-  const { tagsMax, tagBytesMax } = membershipLimits
-  if (items.length % 2 !== 0 || items.length > 2 * tagsMax)
+  const { maxTags, maxTagBytes } = membershipLimits
+  if (items.length % 2 !== 0 || items.length > 2 * maxTags)
     throw new Error('malformed member tags in a membership message')
-  const texts = items.map((item) => textOf(item, 0, tagBytesMax))
+  const texts = items.map((item) => textOf(item, 0, maxTagBytes))
   const names = texts.filter((_, i) => i % 2 === 0)
   const tags = Object.fromEntries(names.map((name, i) => [name, texts[2 * i + 1] as string]))
-  if (tagBytes(tags) > tagBytesMax) throw new Error('member tags are too long in a membership message')
+  if (tagBytes(tags) > maxTagBytes) throw new Error('member tags are too long in a membership message')
   return tags
 }
 
@@ -130,7 +130,7 @@ function arrayOf(value: unknown): readonly unknown[] {
 }
 
 function idOf(value: unknown): string {
-  return textOf(value, 1, membershipLimits.idBytesMax)
+  return textOf(value, 1, membershipLimits.maxIdBytes)
 }
 
 function textOf(value: unknown, min: number, max: number): string {

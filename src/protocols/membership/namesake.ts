@@ -2,11 +2,11 @@ import type { Core } from './core.ts'
 import type { Life, SwimMessage } from './types.ts'
 
 /** Questions without an answer after which the one at an address is taken for dead. */
-const asksMax = 2
+const maxAsks = 2
 /** Addresses that are remembered; the oldest goes. */
-const addressesMax = 16
+const maxAddresses = 16
 /** So many claims of this member's name within 60 periods are no leftover of an earlier life. */
-const claimsMax = 3
+const maxClaims = 3
 
 interface Asked {
   seq: number
@@ -48,7 +48,7 @@ export class Namesake {
     this.#ask(address)
     if (nowMs - this.#claims.sinceMs > 60 * options.probeIntervalMs)
       this.#claims = { count: 0, sinceMs: nowMs }
-    if (++this.#claims.count === claimsMax) this.#tellOf(address)
+    if (++this.#claims.count === maxClaims) this.#tellOf(address)
   }
 
   /** At most once in the time for an answer. */
@@ -61,7 +61,7 @@ export class Namesake {
     this.#asked.delete(address)
     this.#asked.set(address, { seq, atMs: nowMs, unanswered, isJunior: asked?.isJunior ?? false })
     const [oldest] = this.#asked.keys()
-    if (this.#asked.size > addressesMax && oldest !== undefined) this.#asked.delete(oldest)
+    if (this.#asked.size > maxAddresses && oldest !== undefined) this.#asked.delete(oldest)
     const question = { type: 'ping', seq, to: options.id, score: health.score, life: this.#ownLife } as const
     this.#core.sendWith(address, question, [])
   }
@@ -71,7 +71,7 @@ export class Namesake {
     const { nowMs, options } = this.#core
     const asked = this.#asked.get(address)
     if (asked?.isJunior === true) return false
-    if (asked !== undefined && asked.unanswered >= asksMax && nowMs >= asked.atMs + options.probeTimeoutMs)
+    if (asked !== undefined && asked.unanswered >= maxAsks && nowMs >= asked.atMs + options.probeTimeoutMs)
       return false
     this.#ask(address)
     return true

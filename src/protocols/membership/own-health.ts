@@ -7,9 +7,9 @@ const scoreDegraded = 4
 const scoreWell = 1
 /** Periods for which it counts that another has found this member slow. */
 const reportPeriods = 10
-const reportsMax = 16
+const maxReports = 16
 /** So many must have found it slow: one alone may be slow itself. */
-const reportersMin = 2
+const minReporters = 2
 
 /**
  * What this member says of its own health: slow is not dead. The first of these that holds: what the program says (`setHealth`), a stall of its event loop, that others find its
@@ -39,7 +39,7 @@ export class OwnHealth {
   }
 
   reportedSlow(by: MemberId): void {
-    if (this.#reports.size >= reportsMax && !this.#reports.has(by)) return
+    if (this.#reports.size >= maxReports && !this.#reports.has(by)) return
     this.#reports.set(by, this.#core.nowMs)
   }
 
@@ -58,7 +58,7 @@ export class OwnHealth {
     this.#isDoubtful = health.score >= (this.#isDoubtful ? scoreWell + 1 : scoreDegraded)
     if (this.#said !== '') return this.#said
     if (nowMs < this.#stallUntilMs) return 'event-loop'
-    if (this.#reports.size >= Math.max(1, Math.min(reportersMin, order.size))) return 'response-time'
+    if (this.#reports.size >= Math.max(1, Math.min(minReporters, order.size))) return 'response-time'
     return this.#isDoubtful ? 'local-health' : ''
   }
 }

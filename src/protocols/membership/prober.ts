@@ -16,7 +16,7 @@ interface Probe {
 }
 
 /** Probes that are over, whose answers may still come: they tell a slow member from a dead one. */
-const pastMax = 16
+const maxPast = 16
 
 /**
  * The failure detector (section 3 of the SWIM paper): in each period one member is pinged; without an answer in time others are asked to ping it; without any until
@@ -155,7 +155,7 @@ export class Prober {
     if (isAnswered) return
     this.#past.set(seq, { target, sentMs })
     for (const oldest of this.#past.keys()) {
-      if (this.#past.size <= pastMax) break
+      if (this.#past.size <= maxPast) break
       this.#past.delete(oldest)
     }
   }

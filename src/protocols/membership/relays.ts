@@ -12,7 +12,7 @@ interface Relay {
 }
 
 /** Pings for others that are under way, past which no more are taken on. */
-const relaysMax = 256
+const maxRelays = 256
 /** Of the asker's time-out: when it is told that there is no answer yet, so that it hears of it in time (section IV.A of the Lifeguard paper). */
 const nackShare = 0.8
 
@@ -34,7 +34,7 @@ export class Relays {
 
   begin({ seq, target, targetAddress }: PingRequest, replyTo: string, ownSeq: number): void {
     const core = this.#core
-    if (this.#relays.size >= relaysMax) return
+    if (this.#relays.size >= maxRelays) return
     const { probeTimeoutMs, probeIntervalMs, refinements } = core.options
     this.#relays.set(ownSeq, {
       target,

@@ -6,8 +6,8 @@ import type { Namesake } from './namesake.ts'
 import type { Claim, MemberId, Page, Sync } from './types.ts'
 
 /** Whole states given in one period; whoever asks later asks again. */
-const statesPerPeriodMax = 8
-const seedsAskedMax = 16
+const maxStatesPerPeriod = 8
+const maxSeedsAsked = 16
 
 /**
  * Hands whole states over: at the join, and again and again between two at random, for what no news has brought (a member that was cut off, news that was lost each time). Members
@@ -121,8 +121,8 @@ export class StateSync {
     const { nowMs, options } = this.#core
     this.#joinAttempts++
     this.#joinMs = nowMs + this.#jittered(options.probeIntervalMs * Math.min(8, this.#joinAttempts))
-    const from = (this.#joinAttempts - 1) * seedsAskedMax
-    const count = Math.min(seedsAskedMax, this.#seeds.length)
+    const from = (this.#joinAttempts - 1) * maxSeedsAsked
+    const count = Math.min(maxSeedsAsked, this.#seeds.length)
     for (let i = 0; i < count; i++) this.askAt(this.#seeds[(from + i) % this.#seeds.length] as string)
   }
 
@@ -173,7 +173,7 @@ export class StateSync {
       this.#givenSinceMs = nowMs
       this.#given = 0
     }
-    return this.#given++ < statesPerPeriodMax
+    return this.#given++ < maxStatesPerPeriod
   }
 
   #jittered(ms: number): number {

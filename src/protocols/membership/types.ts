@@ -32,14 +32,14 @@ export interface Claim {
 
 /** Bounds of what members may say, in bytes of UTF-8 where they are texts. */
 export const membershipLimits = {
-  idBytesMax: 128,
-  addressBytesMax: 255,
+  maxIdBytes: 128,
+  maxAddressBytes: 255,
   /** Of all names and values of the tags together. */
-  tagBytesMax: 400,
-  tagsMax: 32,
-  degradedBytesMax: 100,
+  maxTagBytes: 400,
+  maxTags: 32,
+  maxDegradedBytes: 100,
   /** A claim with a greater one is no claim: it could not be refuted. */
-  incarnationMax: 2 ** 48,
+  maxIncarnation: 2 ** 48,
 } as const
 
 /** One process among those that ever go by a name. */

@@ -3,11 +3,11 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { tagBytes, utf8Bytes } from './claim.ts'
 import { membershipLimits, type SwimOptions } from './types.ts'
 
-const { idBytesMax, addressBytesMax, tagBytesMax, tagsMax, degradedBytesMax, incarnationMax } =
+const { maxIdBytes, maxAddressBytes, maxTagBytes, maxTags, maxDegradedBytes, maxIncarnation } =
   membershipLimits
 
 /** What the longest claim and the longest head of a message take together. */
-const messageBytesMin = 1_280
+const minMessageBytes = 1_280
 
 /** Throws `invalid-argument`. */
 export function validateSwimOptions(options: SwimOptions): SwimOptions {
@@ -27,39 +27,39 @@ export function validateSwimOptions(options: SwimOptions): SwimOptions {
   within('recoveredMs', options.recoveredMs, 0, 2 ** 40)
   within('degradedHoldMs', options.degradedHoldMs, 0, 2 ** 40)
   wholeNumber('maxMembers', options.maxMembers, 2, 100_000)
-  wholeNumber('messageBytesMax', options.messageBytesMax, messageBytesMin, 65_000)
-  wholeNumber('incarnation', options.incarnation, 0, incarnationMax - 1)
+  wholeNumber('messageBytesMax', options.messageBytesMax, minMessageBytes, 65_000)
+  wholeNumber('incarnation', options.incarnation, 0, maxIncarnation - 1)
   return options
 }
 
 /** Throws `invalid-argument`. */
 function checkMemberId(id: string): void {
-  text('id', id, 1, idBytesMax)
+  text('id', id, 1, maxIdBytes)
 }
 
 /** Throws `invalid-argument`. */
 export function checkMemberAddress(field: string, address: string): void {
-  text(field, address, 1, addressBytesMax)
+  text(field, address, 1, maxAddressBytes)
 }
 
 /** Throws `invalid-argument`. */
 export function checkTags(tags: Readonly<Record<string, string>>): void {
   const names = Object.keys(tags)
   const isFit =
-    names.length <= tagsMax &&
+    names.length <= maxTags &&
     Object.values(tags).every((value) => typeof value === 'string') &&
-    tagBytes(tags) <= tagBytesMax
+    tagBytes(tags) <= maxTagBytes
   if (!isFit)
     throw invalidArgument(
       'tags',
       tags,
-      `an object of at most ${tagsMax} strings, totaling at most ${tagBytesMax} bytes`,
+      `an object of at most ${maxTags} strings, totaling at most ${maxTagBytes} bytes`,
     )
 }
 
 /** Throws `invalid-argument`. */
 export function checkDegraded(degraded: string): void {
-  text('degraded', degraded, 0, degradedBytesMax)
+  text('degraded', degraded, 0, maxDegradedBytes)
 }
 
 function text(field: string, value: string, min: number, max: number): void {

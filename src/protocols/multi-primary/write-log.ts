@@ -3,7 +3,7 @@ import { bytesOf, isAmong, type Item, newest } from '../convergent/entry.ts'
 import { covers, merged, raised, type Stamps } from '../convergent/stamps.ts'
 
 /** Beyond this, the oldest writes go. A copy that lacks them is brought up to date by hash trees. */
-export const logBytesMax = 8 * 1024 * 1024
+export const maxLogBytes = 8 * 1024 * 1024
 
 export interface Excerpt {
   readonly items: readonly Item[]
@@ -57,7 +57,7 @@ export class WriteLog {
     let count = 0
     for (const item of this.#items) {
       const version = newest(item[1])
-      if (this.#bytes <= logBytesMax && !isAmong(version, everywhere)) break
+      if (this.#bytes <= maxLogBytes && !isAmong(version, everywhere)) break
       this.#omitted = raised(this.#omitted, version.writer, version.stamp)
       this.#bytes -= sizeOf(item)
       count += 1

@@ -1,25 +1,25 @@
 import type { Message, NodeId, SnapshotMeta } from '../raft/types.ts'
 import type { Member } from './member.ts'
 import type { MessageOf, Request } from './messages.ts'
-import type { Patience } from './patience.ts'
+import type { ElectionTimer } from './patience.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 
 /** An accept that would leave a wider gap after the last slot is not taken: the disk needs an entry for each slot of a gap. */
-export const gapSlotsMax = 1_024
+export const maxGapSlots = 1_024
 
 /** A member that is further ahead of a candidate would rather lead itself than send all that in phase 1. */
-export const lagSlotsMax = 1_024
+export const maxLagSlots = 1_024
 
 /** Acceptor and learner. It answers any proposer, whatever its own configuration says: only proposers count quorums. */
 export class Acceptor {
   readonly #member: Member
-  readonly #patience: Patience
+  readonly #electionTimer: ElectionTimer
   #heard = { ballot: 0, round: 0 }
 
-  constructor(member: Member, patience: Patience) {
+  constructor(member: Member, electionTimer: ElectionTimer) {
     this.#member = member
-    this.#patience = patience
+    this.#electionTimer = electionTimer
   }
 
   /** The newest round of the promised ballot that has come; 0 for none. */
@@ -29,12 +29,12 @@ export class Acceptor {
 
   canvassed(from: NodeId, request: Request): void {
     const member = this.#member
-    if (this.#patience.isInTouchWithLeader && member.leader !== from) return
-    if (this.#patience.isPagingForAnother(from)) return
+    if (this.#electionTimer.isInTouchWithLeader && member.leader !== from) return
+    if (this.#electionTimer.isPagingForAnother(from)) return
     const isFarAhead =
-      member.configurationIndex >= request.first || member.commitIndex - request.first >= lagSlotsMax
+      member.configurationIndex >= request.first || member.commitIndex - request.first >= maxLagSlots
     if (!this.#canReport(request) || (isFarAhead && member.mayCampaign)) return
-    this.#patience.giveWay()
+    this.#electionTimer.giveWay()
     member.tell(from, { kind: 'support' })
   }
 
@@ -42,10 +42,10 @@ export class Acceptor {
   prepare(from: NodeId, ballot: number, request: Request): void {
     const member = this.#member
     if (!this.#canReport(request) || !this.#admits(from, ballot)) return
-    this.#patience.awaitBallot()
+    this.#electionTimer.awaitBallot()
     const { first } = request
     const votes = member.slots.votes(first, ballot, member.options.messageBytesMax)
-    if (first + votes.length <= member.slots.lastIndex) this.#patience.turnedPage(from)
+    if (first + votes.length <= member.slots.lastIndex) this.#electionTimer.turnedPage(from)
     member.tell(from, { kind: 'promise', first, last: member.slots.lastIndex, votes })
   }
 
@@ -54,7 +54,7 @@ export class Acceptor {
     const member = this.#member
     const { slots, durability } = member
     if (!this.#follows(from, ballot, round)) return
-    const count = first - 1 - slots.lastIndex <= gapSlotsMax ? values.length : 0
+    const count = first - 1 - slots.lastIndex <= maxGapSlots ? values.length : 0
     if (count > 0) member.accept(values)
     const through = slots.heldThrough(ballot)
     // A vote of another ballot may be for a value that was not chosen.
@@ -106,7 +106,7 @@ export class Acceptor {
     if (!this.#admits(leader, ballot)) return false
     this.#member.become('follower', leader)
     this.#heard = { ballot, round: Math.max(round, this.heardRound) }
-    this.#patience.heardFromLeader()
+    this.#electionTimer.heardFromLeader()
     return true
   }
 }

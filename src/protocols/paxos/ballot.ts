@@ -6,7 +6,7 @@ import type { NodeId } from '../raft/types.ts'
  */
 const ballotsPerAttempt = 1_000_000
 
-export const proposerIdMax = ballotsPerAttempt - 1
+export const maxProposerId = ballotsPerAttempt - 1
 
 /** 0 for a number that is nobody's ballot. */
 export function proposerOf(ballot: number): NodeId {

@@ -2,22 +2,22 @@ import type { NodeId } from '../raft/types.ts'
 import { ballotAbove } from './ballot.ts'
 import type { Member } from './member.ts'
 import type { MessageOf } from './messages.ts'
-import type { Patience } from './patience.ts'
+import type { ElectionTimer } from './patience.ts'
 import { PhaseOne, type Recovered, requestOf } from './phase-one.ts'
 
 /** A member's way to the lead: it canvasses, draws a ballot above all that it has heard of, and runs phase 1. */
 export class Campaign {
   readonly #member: Member
-  readonly #patience: Patience
+  readonly #electionTimer: ElectionTimer
   readonly #supporters = new Map<NodeId, boolean>()
   #ballotSeen = 0
   /** Absent while the candidate still canvasses. */
   #phaseOne: PhaseOne | undefined
   #repeatMs = Number.POSITIVE_INFINITY
 
-  constructor(member: Member, patience: Patience) {
+  constructor(member: Member, electionTimer: ElectionTimer) {
     this.#member = member
-    this.#patience = patience
+    this.#electionTimer = electionTimer
   }
 
   get hasBallot(): boolean {
@@ -26,13 +26,13 @@ export class Campaign {
 
   get nextDeadlineMs(): number {
     if (!this.#member.mayCampaign) return Number.POSITIVE_INFINITY
-    return Math.min(this.#patience.deadlineMs, this.#repeatMs)
+    return Math.min(this.#electionTimer.deadlineMs, this.#repeatMs)
   }
 
   tick(): void {
     const { mayCampaign, nowMs } = this.#member
     if (!mayCampaign) return
-    if (nowMs >= this.#patience.deadlineMs) this.canvass()
+    if (nowMs >= this.#electionTimer.deadlineMs) this.canvass()
     else if (nowMs >= this.#repeatMs) this.#sendPrepares()
   }
 
@@ -40,7 +40,7 @@ export class Campaign {
     const member = this.#member
     this.#end()
     member.become('candidate')
-    this.#patience.restart()
+    this.#electionTimer.restart()
     const request = requestOf(member)
     for (const voter of member.configuration.voters) {
       if (voter !== member.id) member.tell(voter, { kind: 'canvass', ...request })
@@ -60,7 +60,7 @@ export class Campaign {
     const member = this.#member
     member.promise(ballotAbove(Math.max(this.#ballotSeen, member.term), member.id))
     member.become('candidate')
-    this.#patience.awaitBallot()
+    this.#electionTimer.awaitBallot()
     this.#phaseOne = new PhaseOne(member)
     this.#sendPrepares()
   }
@@ -68,8 +68,8 @@ export class Campaign {
   promised(from: NodeId, ballot: number, page: MessageOf<'promise'>): void {
     if (this.#phaseOne?.ballot !== ballot) return
     if (!this.#phaseOne.promised(from, page)) return
-    this.#patience.awaitBallot()
-    if (page.first + page.votes.length <= page.last) this.#patience.turnedPage(this.#member.id)
+    this.#electionTimer.awaitBallot()
+    if (page.first + page.votes.length <= page.last) this.#electionTimer.turnedPage(this.#member.id)
   }
 
   /** After each event. Ends a campaign that is lost or won, and returns what a won one has found. */

@@ -12,7 +12,7 @@ import type {
   Role,
   SnapshotMeta,
 } from '../raft/types.ts'
-import { proposerIdMax, proposerOf } from './ballot.ts'
+import { maxProposerId, proposerOf } from './ballot.ts'
 import { encodeMessage, type PaxosMessage } from './messages.ts'
 import { Slots } from './slots.ts'
 import { restoredVote, storedVote, type Value } from './values.ts'
@@ -31,7 +31,7 @@ export class Member extends MemberCore {
   #quorum: Quorum
   #promised: number
   /** No vote of this member, kept or compacted, has a higher ballot. */
-  #votedBallotMax: number
+  #maxVotedBallot: number
 
   constructor(options: RaftOptions, restored: RestoredState, nowMs: number) {
     assert(options.leaseDriftMax === 0, 'Paxos has no lease reads: leaseDriftMax is 0')
@@ -48,8 +48,8 @@ export class Member extends MemberCore {
     this.slots = slots
     this.#quorum = new Quorum({ voters: this.configuration.voters })
     this.#promised = term
-    this.#votedBallotMax = snapshot === undefined ? 0 : term
-    for (const { ballot } of votes) this.#votedBallotMax = Math.max(this.#votedBallotMax, ballot)
+    this.#maxVotedBallot = snapshot === undefined ? 0 : term
+    for (const { ballot } of votes) this.#maxVotedBallot = Math.max(this.#maxVotedBallot, ballot)
     // A copy that was given up leaves its hard state behind, but no slots.
     this.learn(Math.min(hardState.vote, this.slots.lastIndex))
     this.isHardStateDirty = false
@@ -70,7 +70,7 @@ export class Member extends MemberCore {
   }
 
   protected get lastTerm(): number {
-    return Math.max(this.#votedBallotMax, this.slots.chosenTerm)
+    return Math.max(this.#maxVotedBallot, this.slots.chosenTerm)
   }
 
   get commitIndex(): number {
@@ -85,7 +85,7 @@ export class Member extends MemberCore {
   /** An outgoing voter may lead too: perhaps none of the new voters knows yet that it is one. */
   get mayCampaign(): boolean {
     // No ballot can name it, so it only accepts and learns.
-    if (this.id > proposerIdMax) return false
+    if (this.id > maxProposerId) return false
     const isWilling = this.isEligible || this.isOnlyVoter
     return isWilling && isVoterOf(this.configuration, this.id) && !this.hasLostVotes(beginning)
   }
@@ -120,7 +120,7 @@ export class Member extends MemberCore {
   accept(values: readonly Value[]): void {
     const changed = this.slots.accept(this.#promised, values)
     if (changed[0] === undefined) return
-    this.#votedBallotMax = this.#promised
+    this.#maxVotedBallot = this.#promised
     this.durability.truncated(changed[0].value.index)
     this.persist(changed.map(storedVote))
   }

@@ -122,19 +122,19 @@ function writeValue(writer: BinaryWriter, { term, kind, data }: Value): void {
   writer.bytes(data)
 }
 
-function readValue(reader: BinaryReader, index: number, ballotMax: number): Value {
+function readValue(reader: BinaryReader, index: number, maxBallot: number): Value {
   const term = reader.uint()
   const kind = valueKinds[reader.byte()]
   const data = reader.bytes()
-  if (term === 0 || term > ballotMax) throw reader.corrupt('has a value with an invalid ballot number')
+  if (term === 0 || term > maxBallot) throw reader.corrupt('has a value with an invalid ballot number')
   if (kind === undefined) throw reader.corrupt('has a value of an unknown kind')
   if (kind === 'configuration' && decodeConfiguration(data).voters.length === 0)
     throw reader.corrupt('has a configuration without voters')
   return { index, term, kind, data }
 }
 
-function readVote(reader: BinaryReader, index: number, ballotMax: number): Vote {
+function readVote(reader: BinaryReader, index: number, maxBallot: number): Vote {
   const ballot = reader.uint()
-  if (ballot > ballotMax) throw reader.corrupt('has a vote with a higher ballot than the one promised')
-  return { ballot, value: readValue(reader, index, ballotMax) }
+  if (ballot > maxBallot) throw reader.corrupt('has a vote with a higher ballot than the one promised')
+  return { ballot, value: readValue(reader, index, maxBallot) }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Message } from '../raft/types.ts'
-import { lagSlotsMax } from './acceptor.ts'
+import { maxLagSlots } from './acceptor.ts'
 import { among, ledGroup, ScriptedGroup, ScriptedMember } from './scripted-group.test-support.ts'
 
 describe('the stable leader', () => {
@@ -82,13 +82,13 @@ describe('the stable leader', () => {
   test('a candidate that lags far gets no support from a member that could lead', () => {
     const group = ledGroup()
     const [one, two, three] = group.members
-    one.propose(...Array.from({ length: lagSlotsMax + 1 }, () => 'a'))
+    one.propose(...Array.from({ length: maxLagSlots + 1 }, () => 'a'))
     group.deliver(among(1, 2))
     group.campaign(three, among(2, 3))
     expect(three.status.role).toBe('candidate')
     two.step({ type: 'setEligible', eligible: false })
     group.campaign(three, among(2, 3))
-    expect(three.status).toMatchObject({ role: 'leader', commitIndex: lagSlotsMax + 3 })
+    expect(three.status).toMatchObject({ role: 'leader', commitIndex: maxLagSlots + 3 })
   })
 })
 

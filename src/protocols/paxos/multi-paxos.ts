@@ -19,7 +19,7 @@ import { Campaign } from './campaign.ts'
 import { Leader } from './leader.ts'
 import { Member } from './member.ts'
 import { decodeMessage, type PaxosMessage } from './messages.ts'
-import { Patience } from './patience.ts'
+import { ElectionTimer } from './patience.ts'
 
 const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
 
@@ -35,7 +35,7 @@ const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
  */
 export class MultiPaxos extends LeaderMachine implements GroupMachine {
   protected readonly core: Member
-  readonly #patience: Patience
+  readonly #electionTimer: ElectionTimer
   readonly #acceptor: Acceptor
   readonly #campaign: Campaign
   protected readonly forwardedReads: ForwardedReads
@@ -44,9 +44,9 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
   constructor(options: MachineOptions, restored: RestoredState, random: Random, nowMs: number) {
     super()
     this.core = new Member(completeOptions(options), restored, nowMs)
-    this.#patience = new Patience(this.core, random)
-    this.#acceptor = new Acceptor(this.core, this.#patience)
-    this.#campaign = new Campaign(this.core, this.#patience)
+    this.#electionTimer = new ElectionTimer(this.core, random)
+    this.#acceptor = new Acceptor(this.core, this.#electionTimer)
+    this.#campaign = new Campaign(this.core, this.#electionTimer)
     this.forwardedReads = new ForwardedReads(this.core, random)
   }
 
@@ -72,7 +72,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     const { role, quorum, id } = this.core
     const follows = quorum.has(id) ? 'acceptor' : 'learner'
     const roles = { leader: 'leader', candidate: 'proposer', 'pre-candidate': 'proposer', follower: follows }
-    return { role: roles[role], hasQuorum: this.#patience.isInTouchWithLeader }
+    return { role: roles[role], hasQuorum: this.#electionTimer.isInTouchWithLeader }
   }
 
   get nextDeadlineMs(): number {
@@ -115,7 +115,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
       case 'peerUnreachable':
         return this.#peerUnreachable(event.peer, event.isGone === true)
       case 'peerReachable':
-        if (member.leader === 0 && !this.#campaign.hasBallot) this.#patience.shorten()
+        if (member.leader === 0 && !this.#campaign.hasBallot) this.#electionTimer.shorten()
         return
       case 'transferLeadership':
         return leader?.handOver.transferTo(event.to)
@@ -180,7 +180,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     this.core.promise(ballot)
     if (this.#leader === undefined) return
     this.#endBallot()
-    this.#patience.shorten()
+    this.#electionTimer.shorten()
   }
 
   /** A snapshot that was under way may end after this member has begun a ballot. That ballot started from other slots, so it ends. */
@@ -196,13 +196,13 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     this.forwardedReads.dropAll()
     if (!isGone) return
     this.core.become('follower')
-    this.#patience.leaderGone()
+    this.#electionTimer.leaderGone()
   }
 
   #setEligible(isEligible: boolean): void {
     if (isEligible === this.core.isEligible) return
     this.core.setEligible(isEligible)
-    if (isEligible) this.#patience.restart()
+    if (isEligible) this.#electionTimer.restart()
     else this.#leader?.handOver.giveWay()
   }
 
@@ -228,6 +228,6 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     if (this.core.role !== 'follower') this.core.become('follower')
     this.#leader?.end()
     this.#leader = undefined
-    this.#patience.awaitBallot()
+    this.#electionTimer.awaitBallot()
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { bytesFromText } from '../../core/base/bytes.ts'
-import { gapSlotsMax } from './acceptor.ts'
+import { maxGapSlots } from './acceptor.ts'
 import { ballotAbove, proposerOf } from './ballot.ts'
 import { among, type Filter, ledGroup, ScriptedGroup, ScriptedMember } from './scripted-group.test-support.ts'
 
@@ -216,7 +216,7 @@ describe('implementing a state machine (section 3)', () => {
 
   test('an accept far beyond the last slot is not taken', () => {
     const acceptor = new ScriptedMember(3, [1, 2, 3])
-    acceptor.hear(1, ballot1, accept(gapSlotsMax + 2, ballot1, 'far'))
+    acceptor.hear(1, ballot1, accept(maxGapSlots + 2, ballot1, 'far'))
     expect(acceptor.told('accepted')).toMatchObject([{ count: 0, missing: 1 }])
     expect(acceptor.disk.entries).toEqual([])
   })

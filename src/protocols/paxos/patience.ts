@@ -3,7 +3,7 @@ import type { NodeId } from '../raft/types.ts'
 import type { Member } from './member.ts'
 
 /** When a member stops waiting for a leader. Random timeouts elect the distinguished proposer (section 2.4); safety never depends on them. */
-export class Patience {
+export class ElectionTimer {
   readonly #member: Member
   readonly #random: Random
   #heardMs = Number.NEGATIVE_INFINITY

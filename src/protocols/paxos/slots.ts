@@ -64,23 +64,23 @@ export class Slots {
     return index
   }
 
-  /** Values from `first` on, as many as fit into `bytesMax` but at least one. Gaps appear as no-ops. */
-  values(first: number, through: number, bytesMax: number): readonly Value[] {
+  /** Values from `first` on, as many as fit into `maxBytes` but at least one. Gaps appear as no-ops. */
+  values(first: number, through: number, maxBytes: number): readonly Value[] {
     const { chosenIndex } = this
-    if (first <= chosenIndex) return this.#chosen.entries(first, Math.min(through, chosenIndex), bytesMax)
+    if (first <= chosenIndex) return this.#chosen.entries(first, Math.min(through, chosenIndex), maxBytes)
     const values: Value[] = []
     for (let index = first, bytes = 0; index <= through; index++) {
       const { value } = this.#voteAt(index) as Vote
       bytes += entryBytes(value)
-      if (bytes > bytesMax && index > first) break
+      if (bytes > maxBytes && index > first) break
       values.push(value)
     }
     return values
   }
 
   /** One page for the promise of `ballot`. A chosen value is reported with that very ballot, so it beats every vote. */
-  votes(first: number, ballot: number, bytesMax: number): Vote[] {
-    const values = this.values(first, this.lastIndex, bytesMax)
+  votes(first: number, ballot: number, maxBytes: number): Vote[] {
+    const values = this.values(first, this.lastIndex, maxBytes)
     return values.map((value) => this.#voteAt(value.index) ?? { ballot, value })
   }
 

@@ -10,10 +10,10 @@ type Prepare = MessageOf<'prepare'>
 type Commit = MessageOf<'commit'>
 
 /** The primary has at most so many batches under way (TOCS section 6.1). Later commands wait, and share the next batch's signatures. */
-export const batchesMax = 4
+export const maxBatches = 4
 
 /** Of each replica's prepares the newest so many are kept, and so many pre-prepares that came early. */
-const keptMax = 4 * batchesMax
+const maxKept = 4 * maxBatches
 
 /**
  * The three phases (OSDI section 4.2). A digest stands for the whole log before it, so each prepare and commit counts for all earlier slots too. Only a replica's
@@ -52,7 +52,7 @@ export class Agreement {
     for (const message of this.#early) {
       if (message.view !== replica.view) continue
       if (replica.isActive && startOf(message) <= replica.log.last.index) this.#accept(message)
-      else if (bytes < replica.options.inflightBytesMax && waiting.length < keptMax) {
+      else if (bytes < replica.options.inflightBytesMax && waiting.length < maxKept) {
         waiting.push(message)
         for (const { data } of message.operations) bytes += data.byteLength
       }
@@ -75,7 +75,7 @@ export class Agreement {
     const { claim } = message
     if (compareClaims(claim, { view: this.#replica.view, index: this.#replica.preparedIndex }) <= 0) return
     const others = (this.#prepares.get(from) ?? []).filter((each) => compareClaims(each.claim, claim) !== 0)
-    this.#prepares.set(from, [...others.slice(1 - keptMax), message])
+    this.#prepares.set(from, [...others.slice(1 - maxKept), message])
     this.#certify(claim)
   }
 

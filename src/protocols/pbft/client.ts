@@ -20,7 +20,7 @@ interface Call extends Pick<Operation, 'kind' | 'data'> {
   readonly sinceMs: number
 }
 
-const callsMax = 256
+const maxCalls = 256
 /** In election timeouts: how long a call waits, and how often this replica seconds a wish for a snapshot that it does not share. */
 const patience = 10
 const noData = new Uint8Array(0)
@@ -49,7 +49,7 @@ export class Client {
     const data = command === undefined ? noData : command
     if (!(data instanceof Uint8Array) || data.byteLength > options.messageBytesMax)
       this.#answer(id, { isExecuted: false, outcome: 'none', reason: 'invalid' })
-    else if (this.#calls.length >= callsMax)
+    else if (this.#calls.length >= maxCalls)
       this.#answer(id, { isExecuted: false, outcome: 'none', reason: 'overloaded' })
     else this.#calls.push({ id, kind: command === undefined ? 'null' : 'command', data, sinceMs: nowMs })
   }
@@ -84,8 +84,9 @@ export class Client {
     while ((this.#calls[0]?.sinceMs ?? nowMs) < longAgoMs)
       this.#finish({ isExecuted: false, outcome: this.#request ? 'unknown' : 'none', reason: 'timeout' })
     if (this.#request?.view === this.#replica.view) this.#send(this.#request)
-    const { wishes, snapshotIndex } = this.#execution
-    if (wishes.size === 0 || this.#wantedAfter === snapshotIndex || this.#secondedMs > longAgoMs) return
+    const { snapshotRequests, snapshotIndex } = this.#execution
+    if (snapshotRequests.size === 0 || this.#wantedAfter === snapshotIndex || this.#secondedMs > longAgoMs)
+      return
     // One replica may need a snapshot alone. A liar gets no more of them than this allows.
     this.#secondedMs = nowMs
     this.wantSnapshot()
@@ -95,7 +96,7 @@ export class Client {
   advance(): void {
     const replica = this.#replica
     const { view, executed, id } = replica
-    this.#queueWish()
+    this.#queueRetryHint()
     const call = this.#calls[0]
     // Once a slot of this view is executed, a request of an earlier view never will be.
     if (call === undefined || this.#request?.view === view || replica.log.termAt(executed) !== view) return
@@ -111,11 +112,11 @@ export class Client {
   }
 
   get #isWishing(): boolean {
-    const { wishes, snapshotIndex } = this.#execution
-    return this.#wantedAfter === snapshotIndex && !wishes.has(this.#replica.id)
+    const { snapshotRequests, snapshotIndex } = this.#execution
+    return this.#wantedAfter === snapshotIndex && !snapshotRequests.has(this.#replica.id)
   }
 
-  #queueWish(): void {
+  #queueRetryHint(): void {
     if (this.#isWishing && !this.#calls.some(({ kind }) => kind === 'snapshot'))
       this.#calls.push({ kind: 'snapshot', data: noData, sinceMs: this.#replica.nowMs })
   }

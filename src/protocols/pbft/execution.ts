@@ -16,7 +16,7 @@ export class Execution {
   /** Of the last snapshot that was agreed on, taken here or not. */
   snapshotIndex: number
   /** Whose wishes for the next snapshot are executed. */
-  readonly wishes = new Set<NodeId>()
+  readonly snapshotRequests = new Set<NodeId>()
   readonly #replica: Replica
   readonly #served: (slot: Slot) => void
   readonly #checkpoints = new Map<NodeId, MessageOf<'checkpoint'>>()
@@ -74,12 +74,12 @@ export class Execution {
   /** A wish from before the last snapshot is spent, however often a primary orders it. */
   #completesWishes({ kind, client }: Operation): boolean {
     if (kind !== 'snapshot' || client === undefined || client.timestamp < this.snapshotIndex) return false
-    return this.wishes.add(client.id).size >= this.#replica.roster.weak
+    return this.snapshotRequests.add(client.id).size >= this.#replica.roster.weak
   }
 
   #snapshotAt(index: number): void {
     this.snapshotIndex = index
-    this.wishes.clear()
+    this.snapshotRequests.clear()
   }
 
   #takeCheckpoint(): void {

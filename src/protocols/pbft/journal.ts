@@ -11,7 +11,7 @@ import type { Configuration, Entry, RestoredState, SnapshotMeta } from '../raft/
 import { decode, encode, optional, record, uint, type ValueOf } from '../../core/contracts/binary-format.ts'
 import {
   attestationsFormat,
-  attestationsMax,
+  maxAttestations,
   certificateFormat,
   type Digest,
   nothingPrepared,
@@ -110,7 +110,7 @@ export function attest({ index, term, configuration }: SnapshotMeta, contentDige
 export function withAttestation(snapshots: readonly Position[], added: Position): Position[] {
   return [...snapshots.filter(({ index }) => index !== added.index), added]
     .sort((a, b) => a.index - b.index)
-    .slice(-attestationsMax)
+    .slice(-maxAttestations)
 }
 
 export function operationOf({ term, kind, data }: Entry): Operation {

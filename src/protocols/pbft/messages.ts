@@ -22,9 +22,9 @@ import {
 export type Digest = ByteString
 
 /** Bounds of the lists in a message. */
-export const membersMax = 256
-export const operationsMax = 4_096
-export const attestationsMax = 4
+export const maxMembers = 256
+export const maxOperations = 4_096
+export const maxAttestations = 4
 
 /** For digests and signatures: a copy, so keeping it does not keep the message. */
 export const token = checked(
@@ -44,12 +44,12 @@ export const operationFormat = record({
   client: optional(client),
 })
 export type Operation = ValueOf<typeof operationFormat>
-const operations = list(operationFormat, operationsMax)
+const operations = list(operationFormat, maxOperations)
 
 const position = record({ index: uint, digest: token })
 export type Position = ValueOf<typeof position>
 
-export const votesFormat = list(record({ signer: uint, signature: token }), membersMax)
+export const votesFormat = list(record({ signer: uint, signature: token }), maxMembers)
 export type Votes = ValueOf<typeof votesFormat>
 
 /** The log up to `index`, as the primary of `view` ordered it. */
@@ -64,7 +64,7 @@ export type Certificate = ValueOf<typeof certificateFormat>
 export const nothingPrepared: Certificate = { claim: { view: 0, index: 0, digest: '' }, votes: [] }
 
 /** Each digest covers a snapshot's description and its content. */
-export const attestationsFormat = list(position, attestationsMax)
+export const attestationsFormat = list(position, maxAttestations)
 
 /** A kind's place here is the first byte of its messages. */
 const bodies = {
@@ -79,7 +79,7 @@ const bodies = {
   /** The view-changes of a quorum, and the votes for the highest claim among them. */
   'new-view': record({
     view: uint,
-    changes: list(record({ signer: uint, claim: claimFormat, signature: token }), membersMax),
+    changes: list(record({ signer: uint, claim: claimFormat, signature: token }), maxMembers),
     selected: certificateFormat,
   }),
   /** The suspicions that ended the view before `view`. */
@@ -98,9 +98,9 @@ const bodies = {
     logStart: uint,
     snapshots: attestationsFormat,
   }),
-  'fetch-digests': record({ indexes: list(uint, membersMax) }),
+  'fetch-digests': record({ indexes: list(uint, maxMembers) }),
   /** Of those indexes that the sender has executed. */
-  digests: record({ positions: list(position, membersMax) }),
+  digests: record({ positions: list(position, maxMembers) }),
   /** Asks for the operations that end at `end`, back to `after`. */
   fetch: record({ end: position, after: uint }),
   /** The operations that follow `start`. */

@@ -1,11 +1,11 @@
 import type { NodeId, ProgressStatus } from '../raft/types.ts'
-import { type Agreement, batchesMax } from './agreement.ts'
-import { type MessageOf, type Operation, operationsMax, type Position } from './messages.ts'
+import { type Agreement, maxBatches } from './agreement.ts'
+import { type MessageOf, type Operation, maxOperations, type Position } from './messages.ts'
 import type { Peer, Replica } from './replica.ts'
 import { chain, countFitting, sizeOf, type Slot } from './slot-log.ts'
 
 /** A backup that stands still for so many heartbeats gets the pre-prepares again. */
-const idleBeatsMax = 2
+const maxIdleBeats = 2
 
 /** The primary's work in one view: it gives operations their sequence numbers, in batches. It does not outlive its process, which may have sent more than it wrote. */
 export class Primary {
@@ -96,7 +96,7 @@ export class Primary {
     while (
       this.#queue.length > 0 &&
       log.last.index < limit &&
-      this.#batches.length < Math.min(batchesMax, options.inflightMessagesMax) &&
+      this.#batches.length < Math.min(maxBatches, options.inflightMessagesMax) &&
       log.bytesAfter(executed) < options.inflightBytesMax
     ) {
       const count = countFitting((i) => this.#queue[i], limit - log.last.index, options.messageBytesMax)
@@ -119,7 +119,7 @@ export class Primary {
     this.#backups.set(id, backup)
     backup.idleBeats = index === backup.index && index < this.#last.index ? backup.idleBeats + 1 : 0
     backup.index = index
-    if (backup.idleBeats < idleBeatsMax) return
+    if (backup.idleBeats < maxIdleBeats) return
     backup.idleBeats = 0
     if (index === 0) replica.send(id, this.#newView, 'durable')
     else this.#sendAfter(id, index)
@@ -137,9 +137,9 @@ export class Primary {
   #sendAfter(to: NodeId, index: number): void {
     const { log, options } = this.#replica
     let after = index
-    for (let sent = 0; sent < Math.min(batchesMax, options.inflightMessagesMax); sent++) {
+    for (let sent = 0; sent < Math.min(maxBatches, options.inflightMessagesMax); sent++) {
       const first = after + 1
-      const count = countFitting((i) => log.at(first + i)?.operation, operationsMax, options.messageBytesMax)
+      const count = countFitting((i) => log.at(first + i)?.operation, maxOperations, options.messageBytesMax)
       if (count === 0) return
       this.#replica.send(to, this.#prePrepareOf(log.slice(after, after + count)))
       after += count

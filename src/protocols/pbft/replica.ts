@@ -8,7 +8,7 @@ import { encode } from '../../core/contracts/binary-format.ts'
 import { entriesOf, recover, withAttestation } from './journal.ts'
 import {
   type Certificate,
-  membersMax,
+  maxMembers,
   messageFormat,
   type MessageOf,
   type PbftMessage,
@@ -36,7 +36,7 @@ export interface Peer {
 /** `durable`: the message speaks for the replica's state, and leaves only when that state is on the disk. */
 export type Departure = 'now' | 'durable'
 
-const writesMax = 1_024
+const maxWrites = 1_024
 
 const noStatus: MessageOf<'status'> = {
   kind: 'status',
@@ -82,7 +82,7 @@ export class Replica {
   constructor(given: PbftOptions, voters: readonly NodeId[], restored: RestoredState, nowMs: number) {
     const { id, keyring, checkpointInterval = 4_096 } = given
     assert(keyring !== undefined, 'PBFT needs a keyring')
-    assert(voters.length <= membersMax, `PBFT runs on at most ${membersMax} members`, {
+    assert(voters.length <= maxMembers, `PBFT runs on at most ${maxMembers} members`, {
       voters: voters.length,
     })
     assert(
@@ -153,7 +153,7 @@ export class Replica {
   get isDiskBehind(): boolean {
     const { sequence, durableSequence, persistedIndex } = this.durability
     const unwrittenBytes = this.log.bytesAfter(Math.max(persistedIndex, this.log.start.index))
-    return sequence - durableSequence > writesMax || unwrittenBytes > this.options.uncommittedBytesMax
+    return sequence - durableSequence > maxWrites || unwrittenBytes > this.options.uncommittedBytesMax
   }
 
   isHeard({ heardMs, isGone }: Peer): boolean {

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { BinaryWriter } from '../../core/contracts/binary.ts'
-import { type Digest, type Operation, operationFormat, operationsMax, type Position } from './messages.ts'
+import { type Digest, type Operation, operationFormat, maxOperations, type Position } from './messages.ts'
 
 /** An operation with its sequence number. */
 export interface Slot extends Position {
@@ -36,15 +36,15 @@ export function sizeOf({ data }: Operation): number {
 /** How many of the operations from `at(0)` on go into one message. The first one always does. */
 export function countFitting(
   at: (i: number) => Operation | undefined,
-  countMax: number,
-  bytesMax: number,
+  maxCount: number,
+  maxBytes: number,
 ): number {
   let count = 0
-  for (let bytes = 0; count < Math.min(countMax, operationsMax); count++) {
+  for (let bytes = 0; count < Math.min(maxCount, maxOperations); count++) {
     const operation = at(count)
     if (operation === undefined) break
     bytes += sizeOf(operation)
-    if (count > 0 && bytes > bytesMax) break
+    if (count > 0 && bytes > maxBytes) break
   }
   return count
 }

@@ -19,7 +19,7 @@ interface Source {
 const transferTime = 30
 
 /** The shell sends a lost chunk again after two seconds. Another sender would have to begin anew. */
-const pauseMsMax = 3_000
+const maxPauseMs = 3_000
 
 /**
  * Gets a snapshot where the others' logs no longer reach back to this replica (TOCS section 6.2), and sends its own. The shell moves the bytes. It keeps a snapshot
@@ -87,7 +87,7 @@ export class StateTransfer {
       return this.#end(from, transferId, snapshot.index)
     if (!this.#attested().some(({ index }) => index === snapshot.index) && message.offset === 0)
       return this.#end(from, transferId, snapshot.index)
-    this.#source.silentMs = replica.nowMs + Math.max(pauseMsMax, 2 * replica.options.electionTimeoutMs)
+    this.#source.silentMs = replica.nowMs + Math.max(maxPauseMs, 2 * replica.options.electionTimeoutMs)
     replica.emit({ type: 'acceptSnapshot', message })
   }
 

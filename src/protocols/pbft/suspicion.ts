@@ -5,7 +5,7 @@ import type { Peer, Replica } from './replica.ts'
 import { statements } from './statements.ts'
 
 /** The patience doubles so many times at most. */
-const doublingsMax = 5
+const maxDoublings = 5
 
 /** What the rest of the replica has against the view. */
 export interface Grievances {
@@ -117,7 +117,7 @@ export class Suspicion {
   #notice(): void {
     const { view, executed, log } = this.#replica
     if (view !== this.#view) {
-      if (this.#hasTimedOut) this.#doublings = Math.min(doublingsMax, this.#doublings + 1)
+      if (this.#hasTimedOut) this.#doublings = Math.min(maxDoublings, this.#doublings + 1)
       this.#view = view
       this.#failedViews++
       this.#own = undefined

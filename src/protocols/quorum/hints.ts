@@ -5,7 +5,7 @@ import { bytesOf, type Item } from '../convergent/entry.ts'
 import type { NodeId } from '../raft/types.ts'
 
 /** For each peer. Anti-entropy brings it the keys beyond these. */
-const hintsMax = 10_000
+const maxHints = 10_000
 
 interface Parcel {
   readonly id: number
@@ -33,7 +33,7 @@ export class Hints {
   add(home: NodeId, items: readonly Item[]): void {
     const keys = this.#keys.get(home) ?? new Set()
     this.#keys.set(home, keys)
-    for (const [key] of items) if (keys.size < hintsMax) keys.add(key)
+    for (const [key] of items) if (keys.size < maxHints) keys.add(key)
   }
 
   /** One parcel at a time. */

@@ -35,7 +35,7 @@ interface LateRound {
   readonly probe: Probe | undefined
 }
 
-const lateRoundsMax = 10_000
+const maxLateRounds = 10_000
 
 /**
  * Leaderless replication (DeCandia and others, *Dynamo*, 2007). Any holder coordinates a call: it merges what R copies have into its own, answers from that, and has a write
@@ -107,7 +107,7 @@ export class QuorumStyle implements Style {
     const isWeak = request.op === 'read' && request.r + request.w <= request.n && isOneKey(request)
     const probe = isWeak && outcome !== undefined ? this.#parts.meter.probe(this.#core, request) : undefined
     const isAwaited = [...round.asked].some((id) => !round.answered.has(id) && this.#core.isHeard(id))
-    if (isAwaited && this.#late.size < lateRoundsMax) this.#late.set(round.id, { round, read, probe })
+    if (isAwaited && this.#late.size < maxLateRounds) this.#late.set(round.id, { round, read, probe })
     else this.#giveUp(round)
   }
 

@@ -2,17 +2,17 @@ import { assert } from '../../core/base/assert.ts'
 
 /** The messages with entries under way to one follower: a ring of their last indexes and sizes, bounded by count and by bytes. */
 export class Inflights {
-  readonly #bytesMax: number
+  readonly #maxBytes: number
   readonly #lastIndexes: Float64Array
   readonly #sizes: Float64Array
   #start = 0
   #count = 0
   #bytes = 0
 
-  constructor(messagesMax: number, bytesMax: number) {
-    this.#bytesMax = bytesMax
-    this.#lastIndexes = new Float64Array(messagesMax)
-    this.#sizes = new Float64Array(messagesMax)
+  constructor(maxMessages: number, maxBytes: number) {
+    this.#maxBytes = maxBytes
+    this.#lastIndexes = new Float64Array(maxMessages)
+    this.#sizes = new Float64Array(maxMessages)
   }
 
   get count(): number {
@@ -21,7 +21,7 @@ export class Inflights {
 
   /** The byte bound may be passed by the one message that reaches it. */
   get isFull(): boolean {
-    return this.#count === this.#sizes.length || this.#bytes >= this.#bytesMax
+    return this.#count === this.#sizes.length || this.#bytes >= this.#maxBytes
   }
 
   /** A message whose last entry is `lastIndex` has been sent. */

@@ -4,11 +4,11 @@ interface SentRound {
 }
 
 /** Rounds under way that may begin a lease. More are not noted: an answer to a later one then counts for the one before it. */
-const roundsMax = 16
+const maxRounds = 16
 
 /**
  * Until when a leader may serve reads without asking (thesis section 6.4.1). A follower that has answered a round votes for nobody, unless this leader asks for
- * it, until an election timeout after it heard the round; it cannot have heard it before it was sent. So, where clocks keep to the same rate within `driftMax`, nobody
+ * it, until an election timeout after it heard the round; it cannot have heard it before it was sent. So, where clocks keep to the same rate within `maxDrift`, nobody
  * else leads for an election timeout, less that share, from the **sending** of the newest round that a quorum has answered.
  */
 export class LeaderLease {
@@ -17,8 +17,8 @@ export class LeaderLease {
   #endMs = Number.NEGATIVE_INFINITY
   #isForfeited = false
 
-  constructor(electionTimeoutMs: number, driftMax: number) {
-    this.#lengthMs = electionTimeoutMs * (1 - driftMax)
+  constructor(electionTimeoutMs: number, maxDrift: number) {
+    this.#lengthMs = electionTimeoutMs * (1 - maxDrift)
   }
 
   isHeld(nowMs: number): boolean {
@@ -30,7 +30,7 @@ export class LeaderLease {
     while (this.#rounds.length > 0 && (this.#rounds[0] as SentRound).sentMs + this.#lengthMs <= nowMs) {
       this.#rounds.shift()
     }
-    if (this.#rounds.length < roundsMax) this.#rounds.push({ round, sentMs: nowMs })
+    if (this.#rounds.length < maxRounds) this.#rounds.push({ round, sentMs: nowMs })
   }
 
   /** A quorum has answered `round`. */

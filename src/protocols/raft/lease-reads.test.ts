@@ -111,8 +111,8 @@ describe('lease reads (thesis section 6.4.1)', () => {
   })
 
   test('need a share of drift below 1', () => {
-    for (const leaseDriftMax of [-0.1, 1]) {
-      expect(() => new Driver({ options: { leaseDriftMax } })).toThrow(
+    for (const maxLeaseDrift of [-0.1, 1]) {
+      expect(() => new Driver({ options: { leaseDriftMax: maxLeaseDrift } })).toThrow(
         'leaseDriftMax is 0 or more, and below 1',
       )
     }

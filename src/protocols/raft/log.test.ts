@@ -10,7 +10,7 @@ const entriesOf = (from: number, terms: readonly number[]) => terms.map((term, a
 describe('log', () => {
   test('gives as many entries as fit, but at least one', () => {
     const log = new RaftLog(0, 0, entriesOf(1, [1, 1, 1, 1]))
-    const indexes = (bytesMax: number) => log.entries(2, 4, bytesMax).map(({ index }) => index)
+    const indexes = (maxBytes: number) => log.entries(2, 4, maxBytes).map(({ index }) => index)
     expect(indexes(1)).toEqual([2])
     expect(indexes(64)).toEqual([2, 3])
     expect(indexes(1_000)).toEqual([2, 3, 4])

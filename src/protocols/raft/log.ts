@@ -101,12 +101,12 @@ export class RaftLog {
   }
 
   /**
-   * Entries `from..through`, both included, as many as fit into `bytesMax` but at least one. The array is shared and never changes.
+   * Entries `from..through`, both included, as many as fit into `maxBytes` but at least one. The array is shared and never changes.
    */
-  entries(from: number, through: number, bytesMax: number): readonly Entry[] {
+  entries(from: number, through: number, maxBytes: number): readonly Entry[] {
     assert(from > this.#baseIndex && through <= this.lastIndex, 'reads what is held', { from, through })
     if (from > through) return noEntries
-    const count = this.#countWithin(from, through, bytesMax)
+    const count = this.#countWithin(from, through, maxBytes)
     const memo = this.#memo
     if (memo.length === count && memo[0]?.index === from) return memo
     const start = this.#dead + from - this.#baseIndex - 1
@@ -159,11 +159,11 @@ export class RaftLog {
     this.#memo = noEntries
   }
 
-  #countWithin(from: number, through: number, bytesMax: number): number {
+  #countWithin(from: number, through: number, maxBytes: number): number {
     let bytes = 0
     for (let at = from; at <= through; at++) {
       bytes += entryBytes(this.#slot(at))
-      if (bytes > bytesMax && at > from) return at - from
+      if (bytes > maxBytes && at > from) return at - from
     }
     return through - from + 1
   }

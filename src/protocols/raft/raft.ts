@@ -95,9 +95,9 @@ export class Raft extends LeaderMachine implements GroupMachine {
     return Math.min(electionMs, this.forwardedReads.deadlineMs)
   }
 
-  /** Entries `from..through`, both included and held, as many as fit into `bytesMax` but at least one. The array is never changed. */
-  entries(from: number, through: number, bytesMax: number): readonly Entry[] {
-    return this.core.log.entries(from, through, bytesMax)
+  /** Entries `from..through`, both included and held, as many as fit into `maxBytes` but at least one. The array is never changed. */
+  entries(from: number, through: number, maxBytes: number): readonly Entry[] {
+    return this.core.log.entries(from, through, maxBytes)
   }
 
   protected get reader(): Leadership | undefined {

@@ -15,7 +15,7 @@ export interface HashRingOptions {
 export const hashRingDefaults = { virtualNodes: 2_000, loadFactor: 1.25 } as const
 
 /** 2^20: a point packs its hash (32 bits) and its member's index (20 bits) into one double's 52 exact bits. */
-const ringMembersMax = 2 ** 20
+const maxRingMembers = 2 ** 20
 
 /**
  * The ring is looked at from 2^18 places, so a table of their owners answers a lookup: small enough for a processor's cache. The same for every ring: a number that
@@ -84,8 +84,8 @@ export class HashRing {
   add(member: string, weight = 1): void {
     if (!(weight >= 0.01 && weight <= 100)) throw invalidArgument('weight', weight, 'a number in 0.01..100')
     if (this.#weights.get(member) === weight) return
-    if (!this.#weights.has(member) && this.size >= ringMembersMax)
-      throw invalidArgument('members', this.size + 1, `at most ${ringMembersMax}`)
+    if (!this.#weights.has(member) && this.size >= maxRingMembers)
+      throw invalidArgument('members', this.size + 1, `at most ${maxRingMembers}`)
     this.#weights.set(member, weight)
     this.#points.set(member, this.#pointsOf(member, weight))
     this.#ring = undefined
@@ -173,15 +173,15 @@ function buildRing(points: ReadonlyMap<string, Uint32Array>): Ring {
   const packed = new Float64Array(total)
   let next = 0
   members.forEach((member, index) => {
-    for (const hash of points.get(member) as Uint32Array) packed[next++] = hash * ringMembersMax + index
+    for (const hash of points.get(member) as Uint32Array) packed[next++] = hash * maxRingMembers + index
   })
   packed.sort()
   const hashes = new Uint32Array(total)
   const owners = new Uint32Array(total)
   packed.forEach((point, i) => {
-    const hash = Math.floor(point / ringMembersMax)
+    const hash = Math.floor(point / maxRingMembers)
     hashes[i] = hash
-    owners[i] = point - hash * ringMembersMax
+    owners[i] = point - hash * maxRingMembers
   })
   return { members, hashes, owners, placeOwners: placeOwners(hashes, owners, members.length) }
 }

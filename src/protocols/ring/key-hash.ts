@@ -12,7 +12,7 @@ const prime4 = 0x27d4eb2f | 0
 const prime5 = 0x165667b1 | 0
 
 /** Longer texts are hashed faster in WebAssembly, in spite of the way there. */
-const shortCharsMax = 96
+const maxShortChars = 96
 
 /**
  * Loads the WebAssembly hash function for rings: XXH32 with seed 0, over UTF-8. The function is synchronous.
@@ -21,7 +21,7 @@ export async function createKeyHash(): Promise<KeyHash> {
   const { h32 } = await lateModule(async () => (await import('xxhash-wasm')).default())
   return (key) => {
     const text = keyText(key)
-    if (text.length > shortCharsMax) return h32(text)
+    if (text.length > maxShortChars) return h32(text)
     const hash = shortHash(text)
     return hash < 0 ? h32(text) : hash
   }

@@ -39,7 +39,7 @@ export interface IdWindow {
 export class SnowflakeSequence {
   readonly #options: SequenceOptions
   readonly #node: { readonly datacentre: number; worker: number }
-  readonly #sequenceMax: number
+  readonly #maxSequence: number
   readonly #timeEnd: number
   /** Time and sequence of the last id given; `#sequence` is at its maximum where none was given in `#time`. */
   #time = -1
@@ -47,15 +47,15 @@ export class SnowflakeSequence {
   #id = -1n
   #until = 0
   /** The greatest time the clock has shown. */
-  #clockMax = Number.NEGATIVE_INFINITY
+  #maxClock = Number.NEGATIVE_INFINITY
   #refusal: Refusal = { kind: 'window', time: 0 }
 
   constructor(options: SequenceOptions, datacentre: number) {
     this.#options = options
     this.#node = { datacentre, worker: 0 }
-    this.#sequenceMax = 2 ** options.layout.sequenceBits - 1
+    this.#maxSequence = 2 ** options.layout.sequenceBits - 1
     this.#timeEnd = 2 ** options.layout.timeBits
-    this.#sequence = this.#sequenceMax
+    this.#sequence = this.#maxSequence
   }
 
   /** Id time of the last id; -1 before the first. */
@@ -76,7 +76,7 @@ export class SnowflakeSequence {
   enter(worker: number, window: IdWindow): void {
     this.#node.worker = worker
     this.#time = Math.max(this.#time, window.from - 1)
-    this.#sequence = this.#sequenceMax
+    this.#sequence = this.#maxSequence
     this.#until = window.until
   }
 
@@ -93,8 +93,8 @@ export class SnowflakeSequence {
   /** The next id, or `undefined`: {@link refusal} says why. `now` is what the clock shows, in milliseconds since the epoch. */
   next(now: number): bigint | undefined {
     if (now > this.#time) return this.#enterTime(now, now)
-    if (now < this.#clockMax && !this.#mayBorrowOver(now)) return undefined
-    if (this.#sequence < this.#sequenceMax)
+    if (now < this.#maxClock && !this.#mayBorrowOver(now)) return undefined
+    if (this.#sequence < this.#maxSequence)
       return this.nextInTime() ?? this.#refuse({ kind: 'window', time: this.#time })
     const waitMs = this.#time + 1 - now - this.#options.maxAheadMs
     if (waitMs > 0) return this.#refuse({ kind: 'ahead', waitMs })
@@ -103,7 +103,7 @@ export class SnowflakeSequence {
 
   /** Another id of the millisecond of the last one, while there are any: for a caller that knows the time to be the same. */
   nextInTime(): bigint | undefined {
-    if (this.#sequence >= this.#sequenceMax || this.#time >= this.#until) return undefined
+    if (this.#sequence >= this.#maxSequence || this.#time >= this.#until) return undefined
     this.#sequence++
     this.#id += 1n
     return this.#id
@@ -111,7 +111,7 @@ export class SnowflakeSequence {
 
   #enterTime(time: number, now: number): bigint | undefined {
     if (time < 0 || time >= this.#timeEnd) return this.#refuse({ kind: 'out-of-range', time })
-    if (now > this.#clockMax) this.#clockMax = now
+    if (now > this.#maxClock) this.#maxClock = now
     if (time >= this.#until) return this.#refuse({ kind: 'window', time })
     this.#time = time
     this.#sequence = 0
@@ -122,7 +122,7 @@ export class SnowflakeSequence {
   #mayBorrowOver(now: number): boolean {
     const { onClockBack, maxAheadMs } = this.#options
     if (onClockBack === 'borrow' && this.#time - now <= maxAheadMs) return true
-    this.#refuse({ kind: 'clock-back', backMs: this.#clockMax - now })
+    this.#refuse({ kind: 'clock-back', backMs: this.#maxClock - now })
     return false
   }
 

@@ -12,7 +12,7 @@ interface Ballot extends Candidate {
 }
 
 /** Members whose ballots are kept. More are ignored until some have expired. */
-const ballotsMax = 1024
+const maxBallots = 1024
 
 /**
  * Phase 0, after ZooKeeper's fast leader election: members without a leader tell each other their votes, and move them to the best candidate by epoch, zxid and id.
@@ -59,7 +59,7 @@ export class Election {
   receive(from: NodeId, { state, vote, currentEpoch, lastZxid }: Notification): void {
     this.#expire()
     const before = this.#ballots.get(from)
-    if (before === undefined && this.#ballots.size >= ballotsMax) return
+    if (before === undefined && this.#ballots.size >= maxBallots) return
     const isLooking = state === 'looking'
     this.#ballots.set(from, { id: from, currentEpoch, lastZxid, vote, isLooking, heardMs: this.#core.nowMs })
     const hasChanged = this.#reconsider()

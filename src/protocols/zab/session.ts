@@ -3,7 +3,7 @@ import type { Packet, Sequenced } from './packets.ts'
 import type { ZabCore } from './zab-core.ts'
 
 /** Packets that may wait for an earlier one. The sender's window bounds their bytes. */
-const earlyPacketsMax = 256
+const maxEarlyPackets = 256
 
 /**
  * One end of the channel between a leader and a follower. The paper assumes such channels (section II): the receiver gets a prefix of what was sent, and nothing after a
@@ -34,7 +34,7 @@ export class Session {
   }
 
   get isBroken(): boolean {
-    return this.#core.nowMs >= this.#breaksAtMs || this.#early.size >= earlyPacketsMax
+    return this.#core.nowMs >= this.#breaksAtMs || this.#early.size >= maxEarlyPackets
   }
 
   is(epoch: number, id: number): boolean {

@@ -7,7 +7,7 @@ import {
   backupHeadBytes,
   backupMagic,
   type BackupManifest,
-  blockBytesMax,
+  maxBlockBytes,
   blockChecksum,
   blockHeadBytes,
   blockKinds,
@@ -95,7 +95,7 @@ class BackupScan {
   dataLength(head: Buffer): number {
     if (head.length < blockHeadBytes) throw this.corrupt('the backup is truncated')
     const length = head.readUInt32LE(0)
-    if (length > blockBytesMax) throw this.corrupt(`a block has an invalid length of ${length} bytes`)
+    if (length > maxBlockBytes) throw this.corrupt(`a block has an invalid length of ${length} bytes`)
     return length
   }
 

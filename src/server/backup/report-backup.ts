@@ -2,7 +2,7 @@ import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { isIncomplete } from './backup-gaps.ts'
 import type { TakenBackup } from './take-backup.ts'
 
-const partsNamedMax = 5
+const maxPartsNamed = 5
 
 /** Tells the leader of a backup of the cluster's own group, for `doctor` and the metrics. */
 export async function reportBackup(
@@ -11,7 +11,7 @@ export async function reportBackup(
 ): Promise<void> {
   const plain = { revision: groups.find(({ group }) => group === 1)?.revision, bytes }
   const parts = manifest.lacks?.map(({ part }) => part) ?? []
-  const more = parts.splice(partsNamedMax).length
+  const more = parts.splice(maxPartsNamed).length
   const lacks = parts.join(', ') + (more > 0 ? ` and ${more} more` : '')
   const isPartial = manifest.lacks?.some(({ reason }) => reason === 'asked') === true
   const gaps = { lacks, isIncomplete: isIncomplete(manifest), ...(isPartial && { isPartial }) }

@@ -35,7 +35,7 @@ export interface StoreConsole {
   close(): Promise<void>
 }
 
-const streamsMax = 256
+const maxStreams = 256
 /** Half of Prometheus's default scrape timeout. */
 const scrapeTimeoutMs = 5_000
 
@@ -62,7 +62,7 @@ export async function startConsole(opened: OpenedStore, options: StoreConsoleOpt
     operate: (name, argument) => calls.call([name, argument], itself),
   }
   const assertMayPut = () => assertGuarantees(store, keyRequirements, opened.parts)
-  const streams = new StreamSlots(streamsMax)
+  const streams = new StreamSlots(maxStreams)
   const context = { world, store, node, assertMayPut, streams, services: undefined }
   const guard = new ConsoleGuard(opened.parts, options.access)
   const monitor = new EngineMonitor(opened, context, plugins, readOnly)

@@ -15,9 +15,9 @@ import {
 import { sightFindings } from './sight-findings.ts'
 import { versionFindings } from './version-findings.ts'
 
-const lagEntriesMax = 10_000
+const maxLagEntries = 10_000
 /** More changes of the leader in an hour than restarts and drills explain. */
-const leaderChangesMax = 5
+const maxLeaderChanges = 5
 
 /** Whether the cluster serves, and what it can bear. */
 export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
@@ -146,7 +146,7 @@ function rivalFindings(members: readonly MemberAnswer[]): Finding[] {
 
 function electionFinding(known: NodeStatus | undefined): Finding[] {
   const leadership = known?.operations?.leadership
-  if (known === undefined || leadership === undefined || leadership.changesLastHour <= leaderChangesMax)
+  if (known === undefined || leadership === undefined || leadership.changesLastHour <= maxLeaderChanges)
     return []
   const message = `the leader changed ${leadership.changesLastHour} times in the last hour, according to node ${known.id}`
   const advice =
@@ -173,7 +173,7 @@ function lostDataFinding({ id, hasLostData }: MemberStatus): Finding[] {
 function lagFinding({ id, matchIndex, state }: MemberStatus, lastIndex: number): Finding[] {
   if (matchIndex === undefined) return []
   const lag = lastIndex - matchIndex
-  if (lag <= lagEntriesMax && state !== 'snapshot') return []
+  if (lag <= maxLagEntries && state !== 'snapshot') return []
   const sent = state === 'snapshot' ? ' and is being sent a snapshot' : ''
   const message = `node ${id} is ${lag} entries behind${sent}`
   return [warning('lag', message, 'wait. If the lag grows, check its disk and network', { node: id })]

@@ -4,7 +4,7 @@ import { type Finding, ok, warning } from './finding.ts'
 /** A learner that answered nothing for so long is not catching up. */
 const silentMs = 10_000
 /** An empty node is sent a snapshot first; that takes its time. */
-const catchUpMsMax = 5 * 60_000
+const maxCatchUpMs = 5 * 60_000
 
 /** How far a member without a vote is. */
 export function learnerFindings(learner: MemberStatus, lastIndex: number): Finding[] {
@@ -24,7 +24,7 @@ export function learnerFindings(learner: MemberStatus, lastIndex: number): Findi
     ]
   }
   const doing = `node ${id} is catching up, ${behind}${sent}`
-  if (learnerForMs <= catchUpMsMax)
+  if (learnerForMs <= maxCatchUpMs)
     return [ok('learner', `${doing}; it becomes a voter once it has caught up`, about)]
   const advice =
     'the node is too slow for this load, or has a bad connection to the leader. Check its disk and network'

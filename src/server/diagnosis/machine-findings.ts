@@ -4,7 +4,7 @@ import { type Examination, type Finding, ok, problem, shownMs, warning } from '.
 import type { MemberAnswer } from './member-answer.ts'
 
 /** Clocks further apart than this make the times in locks, logs and traces misleading. No decision of Althing rests on them. */
-const clockSkewMsMax = 500
+const maxClockSkewMs = 500
 const loopDelayMsWarning = 50
 const loopDelayMsProblem = 500
 const diskSyncMsWarning = 10
@@ -43,7 +43,7 @@ function clockFindings(members: readonly MemberAnswer[]): Finding[] {
   // Each clock was read somewhere between the question and its answer.
   const boundMs = slow.boundMs + fast.boundMs
   const bound = shownMs(boundMs)
-  if (skewMs - boundMs <= clockSkewMsMax)
+  if (skewMs - boundMs <= maxClockSkewMs)
     return [
       ok('clock', `the clocks agree to within ${formatDurationMs(skewMs)} (measurement accuracy: ${bound})`),
     ]

@@ -5,7 +5,7 @@ import { leaderAmong, type MemberAnswer } from './member-answer.ts'
 import { fullBackupAtMs } from '../../cluster/backup/last-backup.ts'
 
 const dayMs = 24 * 60 * 60 * 1_000
-const backupAgeMsMax = 7 * dayMs
+const maxBackupAgeMs = 7 * dayMs
 const certificateMsWarning = 30 * dayMs
 const certificateMsProblem = 3 * dayMs
 
@@ -87,9 +87,9 @@ function backupFinding(members: readonly MemberAnswer[], nowMs: number): Finding
   const ageMs = Math.max(0, nowMs - lastBackup.atMs)
   const lacks = lastBackup.lacks === undefined ? '' : `; it lacks ${lastBackup.lacks}`
   const message = `the last backup is ${formatDurationMs(ageMs)} old (revision ${lastBackup.revision}, ${shownBytes(lastBackup.bytes)})${lacks}`
-  if (ageMs > backupAgeMsMax) return [warning('backup', message, advice, about)]
+  if (ageMs > maxBackupAgeMs) return [warning('backup', message, advice, about)]
   const fullAtMs = fullBackupAtMs(lastBackup)
-  if (fullAtMs !== undefined && nowMs - fullAtMs <= backupAgeMsMax) return [ok('backup', message)]
+  if (fullAtMs !== undefined && nowMs - fullAtMs <= maxBackupAgeMs) return [ok('backup', message)]
   const full =
     fullAtMs === undefined
       ? 'There is no full backup'

@@ -1,7 +1,7 @@
 import type { Block } from '../../blocks/declaration.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { declared } from '../../blocks/declared.ts'
-import type { Desk, OpenHome } from '../../core/block/operation.ts'
+import type { OperationContext, OpenHome } from '../../core/block/operation.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { EngineAdapters } from '../../engines/engine-adapters.ts'
@@ -15,7 +15,7 @@ export interface Home {
   isIn(store: Store): Promise<boolean>
 }
 
-export type HomeAccess = Pick<Desk, 'store' | 'world' | 'openHome'>
+export type HomeAccess = Pick<OperationContext, 'store' | 'world' | 'openHome'>
 
 /** What a block declares as `homeTools`. */
 export interface HomesPlugin {
@@ -45,6 +45,6 @@ const withoutHomes: HomesPlugin = {
 }
 
 export async function loadHomesPlugin(): Promise<HomesPlugin> {
-  const desk: Block['desk'] = declared('desk')
-  return ((await desk.homeTools?.())?.plugin ?? withoutHomes) as HomesPlugin
+  const context: Block['operationContext'] = declared('operationContext')
+  return ((await context.homeTools?.())?.plugin ?? withoutHomes) as HomesPlugin
 }

@@ -4,7 +4,7 @@ import type { Describes, Sent } from '../../core/block/operation.ts'
 import { whole } from '../../core/block/operation-fields.ts'
 import {
   type ConsensusStatus,
-  doorNames,
+  endpointNames,
   type MemberSight,
   type NodeStatus,
 } from '../../cluster/node/node-status.ts'
@@ -161,8 +161,8 @@ const consensusStatus = z
   })
   .describe('consensus protocol of the default store') satisfies Describes<ConsensusStatus>
 
-const doorAddress = z.object({
-  name: z.enum(doorNames),
+const endpointAddress = z.object({
+  name: z.enum(endpointNames),
   address: z.string().describe('address that etcd or ZooKeeper clients connect to, as host:port'),
   hasTls: z.boolean(),
 })
@@ -176,7 +176,7 @@ export const nodeStatus = z
     zone: z.string().optional(),
     httpAddress: z.string().optional(),
     doors: z
-      .array(doorAddress.extend({ clients: whole }))
+      .array(endpointAddress.extend({ clients: whole }))
       .optional()
       .describe("the node's etcd and ZooKeeper endpoints, with their connection counts"),
     version: z.string(),
@@ -261,7 +261,7 @@ export const nodeStatus = z
           .describe('whether the member has lost log entries that it had acknowledged'),
         seen: memberSight.optional(),
         doors: z
-          .array(doorAddress)
+          .array(endpointAddress)
           .optional()
           .describe("the member's etcd and ZooKeeper endpoints, as last advertised"),
       }),

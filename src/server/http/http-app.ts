@@ -32,7 +32,7 @@ import { systemRoutes } from './cluster/system-routes.ts'
 import { txnRoutes } from './store/txn-routes.ts'
 import { watchRoutes } from './store/watch-routes.ts'
 import { declared } from '../../blocks/declared.ts'
-import type { Desk } from '../../core/block/operation.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
 import { loadHttpPlugins } from './http-plugin.ts'
 
 export interface HttpAppOptions {
@@ -66,7 +66,10 @@ export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
       () => http.access.logins,
       () => ({ user: callerName(), accessControl: http.access.control.isEnabled }),
     ),
-    ...(await blockRoutes(http, callerName, { secrets: declared('desk').secrets, openHome: http.openHome })),
+    ...(await blockRoutes(http, callerName, {
+      secrets: declared('operationContext').secrets,
+      openHome: http.openHome,
+    })),
   ]
 }
 
@@ -78,10 +81,10 @@ export function storeRoutes(http: StoreContext): readonly Route[] {
 export async function blockRoutes(
   http: StoreContext,
   callerName: () => string,
-  parts: Pick<Desk, 'secrets' | 'openLog' | 'openBlobs' | 'openHome'>,
+  parts: Pick<OperationContext, 'secrets' | 'openLog' | 'openBlobs' | 'openHome'>,
 ): Promise<readonly Route[]> {
   const [plugins, blocks] = await Promise.all([loadHttpPlugins(), declaredOperations()])
-  const desk: Desk = {
+  const operationContext: OperationContext = {
     ...parts,
     store: http.store,
     world: http.world,
@@ -93,10 +96,10 @@ export async function blockRoutes(
     },
     ask: (call, argument) => http.node.operate(call, argument as Plain),
   }
-  for (const each of plugins) Object.assign(desk, each.desk?.(http))
+  for (const each of plugins) Object.assign(operationContext, each.operationContext?.(http))
   return [
     ...plugins.flatMap((each) => each.routes?.(http) ?? []),
-    ...blocks.flatMap(([block, operations]) => operationRoutes(block, operations, desk)),
+    ...blocks.flatMap(([block, operations]) => operationRoutes(block, operations, operationContext)),
   ]
 }
 

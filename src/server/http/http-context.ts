@@ -8,7 +8,7 @@ import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import type { HealthWatch } from '../diagnosis/health-watch.ts'
 import type { HttpAccess } from './access/http-access.ts'
 import type { ControlClient } from './cluster/control-client.ts'
-import type { FiguresHistory } from './live/figures-history.ts'
+import type { MetricsHistory } from './live/figures-history.ts'
 import type { LiveFeed } from './live/live-feed.ts'
 import type { MemberClients } from './cluster/member-clients.ts'
 import type { StreamSlots } from './live/stream-slots.ts'
@@ -48,7 +48,7 @@ export interface HttpContext extends StoreContext {
   readonly openHome: OpenHome
   readonly live: LiveFeed
   readonly health: HealthWatch
-  readonly history: FiguresHistory
+  readonly history: MetricsHistory
   /** Absent unless the node runs under the supervisor of a local cluster. */
   readonly control: ControlClient | undefined
   /** See `HttpPlugin.watchMetrics`. */

@@ -1,5 +1,5 @@
 import { declared } from '../../blocks/declared.ts'
-import type { Desk } from '../../core/block/operation.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
 import type { Sample } from '../../core/metrics/metric-table.ts'
 import { loadPlugins } from '../load-plugins.ts'
@@ -26,7 +26,7 @@ export interface ConsoleHost {
   /** The store's URL, without its login and query. */
   readonly name: string
   readonly opened: OpenedStore
-  /** The calls that `Desk.ask` reaches. */
+  /** The calls that `OperationContext.ask` reaches. */
   readonly calls: OperatorCalls
   readonly metrics: Pick<MetricRegistry, 'addCollector'>
   /** Absent if this console must not evaluate alert rules. */
@@ -45,7 +45,7 @@ export interface HttpPlugin {
   /** Those that do not follow from its operations. */
   routes?(http: StoreContext): readonly Route[]
   /** Additions to the desk of operations. */
-  desk?(http: StoreContext): Partial<Desk>
+  operationContext?(http: StoreContext): Partial<OperationContext>
   /** Returns the reader of its parts of each live snapshot. */
   live?(context: LiveContext): (part: ReadPart) => Promise<Partial<LiveParts>>
   /** Parts of a snapshot that depend on those of other blocks. */

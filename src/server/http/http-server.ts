@@ -20,8 +20,8 @@ import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import { loadHomesPlugin } from '../homes/homes-plugin.ts'
 import { callersHomes } from './access/callers-home.ts'
 import { HttpAccess, type HttpReach } from './access/http-access.ts'
-import { figuresOf } from './live/figures.ts'
-import { FiguresHistory } from './live/figures-history.ts'
+import { liveMetricsOf } from './live/figures.ts'
+import { MetricsHistory } from './live/figures-history.ts'
 import type { HttpContext, ServedNode } from './http-context.ts'
 import { LiveFeed } from './live/live-feed.ts'
 import { LiveSnapshots } from './live/live-snapshot.ts'
@@ -63,7 +63,7 @@ export interface HttpServerOptions {
 const memberTimeoutMs = 800
 const blocksTimeoutMs = 900
 /** Event streams open at a time. */
-const streamsMax = 256
+const maxStreams = 256
 
 /** The HTTP face of a node, listening. */
 export class HttpServer {
@@ -138,7 +138,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     control: control === undefined ? undefined : new ControlClient(control),
   }
   const asked = { ...shared, node: servedNode(node), store: own }
-  const history = new FiguresHistory()
+  const history = new MetricsHistory()
   const health = new HealthWatch({
     world,
     ask: async () => {
@@ -146,7 +146,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
         clusterView(asked),
         merged(plugins.map((each) => each.figures?.(asked))),
       ])
-      history.add(figuresOf(cluster, ofBlocks))
+      history.add(liveMetricsOf(cluster, ofBlocks))
       return answersOf(cluster)
     },
     accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
@@ -165,7 +165,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     openHome: callersHomes(openHome, access),
     closeStores: async () => void (await Promise.all([own.close(), stores.close(), homes.close()])),
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
-    streams: new StreamSlots(streamsMax),
+    streams: new StreamSlots(maxStreams),
     metrics: async (accept) => options.metrics(await gauges(), accept),
     metricWatches: plugins.flatMap((each) => (here && each.watchMetrics?.(here, asked, options)) ?? []),
   }

@@ -1,16 +1,16 @@
 import { z } from 'zod'
-import type { BlockOperations, Desk, Fields } from '../../core/block/operation.ts'
+import type { BlockOperations, OperationContext, Fields } from '../../core/block/operation.ts'
 import { callOptions, callTimeoutMs } from './http-context.ts'
 import { placeOf } from './operation-places.ts'
 import type { Route } from './route.ts'
 
-const bodyBytesMax = 8 * 1_024
+const maxBodyBytes = 8 * 1_024
 
 /** The routes of a block, as they follow from what it declares. */
 export function operationRoutes(
   block: string,
   { tag = block, operations }: BlockOperations,
-  desk: Desk,
+  operationContext: OperationContext,
 ): readonly Route[] {
   return Object.entries(operations).map(([name, operation]) => {
     const { method, path } = placeOf(block, name, operation)
@@ -29,7 +29,7 @@ export function operationRoutes(
       description: operation.description,
       params: params === undefined ? undefined : z.object(params),
       ...(hasBody
-        ? { body: { json: z.strictObject(others), bytesMax: operation.bytesMax ?? bodyBytesMax } }
+        ? { body: { json: z.strictObject(others), bytesMax: operation.bytesMax ?? maxBodyBytes } }
         : { query: others === undefined ? undefined : z.object(others) }),
       answer: { json: operation.answer, headers },
       isRead: kind === 'read',
@@ -40,7 +40,7 @@ export function operationRoutes(
         // A change that has begun goes on when its caller leaves.
         const call = kind === 'read' ? callOptions(signal) : { timeoutMs: callTimeoutMs }
         return await operation.run(
-          desk,
+          operationContext,
           given,
           headers === undefined ? call : { ...call, setHeader: context.header },
         )

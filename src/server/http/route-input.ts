@@ -99,17 +99,17 @@ async function readBody(spec: BodySpec, context: Context): Promise<unknown> {
 }
 
 /** Stops reading at the first byte too many. */
-async function readBytes(context: Context, bytesMax: number): Promise<Uint8Array> {
+async function readBytes(context: Context, maxBytes: number): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
   const announced = context.req.header('content-length')
-  if (Number(announced ?? 0) > bytesMax) throw tooLarge(bytesMax)
+  if (Number(announced ?? 0) > maxBytes) throw tooLarge(maxBytes)
   // A web stream is costly to create and to collect. Without a length, the access check has already opened it.
   const body = announced === undefined ? context.req.raw.body : bodyStream(context)
   if (body === null) return new Uint8Array()
   for await (const chunk of body) {
     length += chunk.byteLength
-    if (length > bytesMax) throw tooLarge(bytesMax)
+    if (length > maxBytes) throw tooLarge(maxBytes)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks)
@@ -136,6 +136,6 @@ function refused(field: string, message: string): AlthingError {
   return refusal('invalid-argument', message, { field })
 }
 
-function tooLarge(bytesMax: number): AlthingError {
-  return refusal('too-large', `the body is over ${bytesMax} bytes`, { bytesMax })
+function tooLarge(maxBytes: number): AlthingError {
+  return refusal('too-large', `the body is over ${maxBytes} bytes`, { bytesMax: maxBytes })
 }

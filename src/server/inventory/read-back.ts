@@ -7,7 +7,7 @@ import { declaredData } from './declared-data.ts'
 import { familyOf } from './owners.ts'
 import { type Inventory, type InventoryRequest, takeInventory } from './take-inventory.ts'
 
-const problemsMax = 1_000
+const maxProblems = 1_000
 
 /** Reads every key, message and blob of a store, and runs each block's own check. Resolves with the first 1,000 problems. */
 export async function readBack(
@@ -17,7 +17,7 @@ export async function readBack(
 ): Promise<Inventory & { readonly problems: readonly string[] }> {
   const problems: string[] = []
   const report = (what: string) => (problem: unknown) => {
-    if (problems.length < problemsMax) problems.push(`${what}: ${errorText(problem)}`)
+    if (problems.length < maxProblems) problems.push(`${what}: ${errorText(problem)}`)
   }
   const key = (kv: KeyValue): void => {
     try {

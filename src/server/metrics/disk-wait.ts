@@ -3,7 +3,7 @@ import type { RecentQuantile } from './recent-quantile.ts'
 
 const tickMs = 3
 /** A tick that takes longer was held up by the processor. */
-const tickMsMax = 5
+const maxTickMs = 5
 /** So many slow writes are a hiccup, even if there are few others. */
 const outliers = 2
 
@@ -16,7 +16,7 @@ export async function diskWaitMs(
   let lastMs = clock.monotonicMs()
   const count = (): void => {
     const nowMs = clock.monotonicMs()
-    waitedMs += nowMs - lastMs <= tickMsMax ? nowMs - lastMs : tickMs
+    waitedMs += nowMs - lastMs <= maxTickMs ? nowMs - lastMs : tickMs
     lastMs = nowMs
   }
   const tick = (): void => {

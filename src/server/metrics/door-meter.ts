@@ -4,30 +4,30 @@ import { Histogram } from '../../core/metrics/histogram.ts'
 
 const secondsBounds = [0.00025, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5, 10] as const
 
-class MethodFigures extends Histogram {
+class MethodMetrics extends Histogram {
   readonly outcomes = new Map<string, number>()
 }
 
 /** Counts and times what the front doors of a node answer. A request costs three look-ups and allocates nothing. */
-export class DoorMeter {
-  readonly #methods = new Map<string, Map<string, MethodFigures>>()
+export class EndpointMeter {
+  readonly #methods = new Map<string, Map<string, MethodMetrics>>()
   readonly #refusals = new Map<string, number>()
 
-  answered(door: string, method: string, outcome: string, seconds: number): void {
-    const figures = this.#methods.get(door)?.get(method) ?? this.#add(door, method)
+  answered(endpoint: string, method: string, outcome: string, seconds: number): void {
+    const figures = this.#methods.get(endpoint)?.get(method) ?? this.#add(endpoint, method)
     figures.outcomes.set(outcome, (figures.outcomes.get(outcome) ?? 0) + 1)
     figures.add(seconds)
   }
 
-  refused(door: string): void {
-    this.#refusals.set(door, (this.#refusals.get(door) ?? 0) + 1)
+  refused(endpoint: string): void {
+    this.#refusals.set(endpoint, (this.#refusals.get(endpoint) ?? 0) + 1)
   }
 
   /** Adds its metrics. */
   register(registry: Registry): void {
     const all = () =>
-      [...this.#methods].flatMap(([door, methods]) =>
-        [...methods].map(([method, figures]) => ({ labels: { door, method }, figures })),
+      [...this.#methods].flatMap(([endpoint, methods]) =>
+        [...methods].map(([method, figures]) => ({ labels: { door: endpoint, method }, figures })),
       )
     registerMetric(
       registry,
@@ -48,15 +48,15 @@ export class DoorMeter {
       'althing_door_refused_total',
       'counter',
       'Connections that the etcd or ZooKeeper API refused',
-      () => [...this.#refusals].map(([door, value]) => ({ labels: { door }, value })),
+      () => [...this.#refusals].map(([endpoint, value]) => ({ labels: { door: endpoint }, value })),
     )
   }
 
-  #add(door: string, method: string): MethodFigures {
-    const figures = new MethodFigures(secondsBounds)
+  #add(endpoint: string, method: string): MethodMetrics {
+    const figures = new MethodMetrics(secondsBounds)
     this.#methods.set(
-      door,
-      (this.#methods.get(door) ?? new Map<string, MethodFigures>()).set(method, figures),
+      endpoint,
+      (this.#methods.get(endpoint) ?? new Map<string, MethodMetrics>()).set(method, figures),
     )
     return figures
   }

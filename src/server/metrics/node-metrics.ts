@@ -7,7 +7,7 @@ import {
   processMetrics,
   upkeepMetrics,
 } from './cluster-metrics.ts'
-import { DoorMeter } from './door-meter.ts'
+import { EndpointMeter } from './door-meter.ts'
 import { registerTable } from '../../core/metrics/metric-table.ts'
 import { OperationMeter } from './operation-meter.ts'
 
@@ -27,7 +27,7 @@ const secondsBuckets = [
 export class NodeMetrics extends MetricRegistry {
   /** Of this process, once it is started. */
   readonly operations = new OperationMeter()
-  readonly doors = new DoorMeter()
+  readonly doors = new EndpointMeter()
   readonly proposals = this.#counter('raft_proposals_total', 'Commands that this node proposed as leader')
   readonly reads = this.#counter(
     'raft_reads_total',

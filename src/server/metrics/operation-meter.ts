@@ -8,10 +8,10 @@ import { Histogram } from '../../core/metrics/histogram.ts'
 
 const secondsBounds = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60] as const
 /** More names are not told apart. */
-const namesMax = 500
+const maxNames = 500
 const otherName = 'althing.other.other'
 
-class OperationFigures extends Histogram {
+class OperationMetrics extends Histogram {
   readonly labels: { readonly block: string; readonly operation: string }
   readonly exemplars: (Exemplar | undefined)[] = []
   readonly failures = new Map<string, number>()
@@ -27,7 +27,7 @@ class OperationFigures extends Histogram {
 
 /** Counts and times the operations of all blocks in this process, as they are published for tracing. */
 export class OperationMeter {
-  readonly #figures = new Map<string, OperationFigures>()
+  readonly #metrics = new Map<string, OperationMetrics>()
   readonly #startedMs = new WeakMap<TracedOperation, number>()
   #clock: Clock | undefined
 
@@ -42,14 +42,14 @@ export class OperationMeter {
 
   /** Adds its metrics. */
   register(registry: Registry): void {
-    const all = this.#figures
+    const all = this.#metrics
     const name = 'althing_operation_seconds'
     registerMetric(
       registry,
       name,
       'histogram',
       'Duration of Althing calls, such as acquiring a lock, by block and operation',
-      () => [...all.values()].flatMap((figures) => histogramValues(name, figures.labels, figures)),
+      () => [...all.values()].flatMap((metrics) => histogramValues(name, metrics.labels, metrics)),
     )
     const help = 'Failed operations, by error code'
     registerMetric(registry, 'althing_operation_failures_total', 'counter', help, () =>
@@ -86,28 +86,28 @@ export class OperationMeter {
     seconds: number,
     clock: Clock,
   ): void {
-    const figures = this.#figuresOf(name)
-    const bucket = figures.add(seconds)
+    const metrics = this.#metricsOf(name)
+    const bucket = metrics.add(seconds)
     const hasFailed = outcome === 'failed'
     const bytes = attributes[bytesAttribute]
-    if (!hasFailed && typeof bytes === 'number') figures.bytes = (figures.bytes ?? 0) + bytes
+    if (!hasFailed && typeof bytes === 'number') metrics.bytes = (metrics.bytes ?? 0) + bytes
     if (hasFailed) {
       const { code } = asAlthingError(error)
-      figures.failures.set(code, (figures.failures.get(code) ?? 0) + 1)
+      metrics.failures.set(code, (metrics.failures.get(code) ?? 0) + 1)
     }
     // Those are the traces that are kept.
     if (context !== undefined && (hasFailed || (context.flags & 1) === 1)) {
       const labelSet = { trace_id: context.traceId }
-      figures.exemplars[bucket] = { labelSet, value: seconds, timestamp: clock.wallMs() / 1_000 }
+      metrics.exemplars[bucket] = { labelSet, value: seconds, timestamp: clock.wallMs() / 1_000 }
     }
   }
 
-  #figuresOf(name: string): OperationFigures {
-    const known = this.#figures.get(name)
+  #metricsOf(name: string): OperationMetrics {
+    const known = this.#metrics.get(name)
     if (known !== undefined) return known
-    if (this.#figures.size >= namesMax && name !== otherName) return this.#figuresOf(otherName)
-    const figures = new OperationFigures(name)
-    this.#figures.set(name, figures)
-    return figures
+    if (this.#metrics.size >= maxNames && name !== otherName) return this.#metricsOf(otherName)
+    const metrics = new OperationMetrics(name)
+    this.#metrics.set(name, metrics)
+    return metrics
   }
 }

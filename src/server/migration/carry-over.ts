@@ -13,7 +13,7 @@ import { covers } from './marker.ts'
 import { patiently } from './patiently.ts'
 import { isOwn } from './reconcile.ts'
 import type { MigrationTarget } from './take-over.ts'
-import { type Change, changesMax, type TargetWriter } from './target-writer.ts'
+import { type Change, maxChanges, type TargetWriter } from './target-writer.ts'
 
 export interface CarryOverParts extends MigrationTarget {
   readonly from: Store
@@ -95,7 +95,7 @@ export class CarryOver {
     const ranked: Ranked[] = []
     for await (const kv of this.#keys(prefixRange(prefix)))
       ranked.push({ key: kv.key, rank: kv[by], mayTie: mayTie?.(kv) === true })
-    for (const page of inChunks(transactionsOf(ranked), ({ length }) => length, { bytesMax: changesMax })) {
+    for (const page of inChunks(transactionsOf(ranked), ({ length }) => length, { bytesMax: maxChanges })) {
       const keys = page.flat().map(({ key }) => key)
       const kvs = await this.#read(from, keys, { revision })
       await this.#write(keys.map((key) => ({ key })))
@@ -108,7 +108,7 @@ export class CarryOver {
     let written = 0
     for await (const item of items) {
       const entry = entryOf(item)
-      if (entry !== undefined && page.push(entry) === changesMax) written += await this.#write(page.splice(0))
+      if (entry !== undefined && page.push(entry) === maxChanges) written += await this.#write(page.splice(0))
     }
     return written + (await this.#write(page))
   }
@@ -164,7 +164,7 @@ function transactionsOf(ranked: readonly Ranked[]): Ranked[][] {
     const open = txns.at(-1) ?? []
     const last = open.at(-1)
     const follows = ({ key, mayTie }: Ranked) => mayTie && last !== undefined && key > last.key
-    if (open.length + group.length <= changesMax && group.every(follows)) open.push(...group)
+    if (open.length + group.length <= maxChanges && group.every(follows)) open.push(...group)
     else txns.push(group)
   }
   return txns

@@ -147,7 +147,7 @@ export interface MigrationPlan {
 
 const everyKey: KeyRange = { key: '\u0001', end: null }
 /** Passes of {@link Migration.cutOver} that may find something to mend. */
-export const passesMax = 10
+export const maxPasses = 10
 /** Writes that raise the new store's revision, at a time. */
 const raisingAtOnce = 64
 /** A smaller gap is closed by writes, which keep the target's history. */
@@ -340,7 +340,7 @@ export class Migration {
     const { from, range } = this.#options
     const [queues, workflows] = [jobMoverOf(this.#options), runMoverOf(this.#options)]
     let topics = copiedTopics
-    for (let passes = 1; passes <= passesMax; passes++) {
+    for (let passes = 1; passes <= maxPasses; passes++) {
       const revision = await this.#newestRevision()
       const { jobs, lastToken, state } = await queues.survey()
       const { runs, ...tables } = await workflows.survey()
@@ -625,7 +625,7 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
 export function stillWritten(): AlthingError {
   return refusal(
     'conflict',
-    `the old store changed during each of ${passesMax} comparison passes: stop all writers, then retry the cut-over`,
+    `the old store changed during each of ${maxPasses} comparison passes: stop all writers, then retry the cut-over`,
   )
 }
 

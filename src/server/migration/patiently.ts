@@ -3,7 +3,7 @@ import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 
 /** How long a store may be away before a run gives up; it can be taken up again. */
-const patienceMs = 60_000
+const timeoutMs = 60_000
 const backoff = { minMs: 250, maxMs: 250 }
 
 /** Does it again while the store is away. Only for what may be done twice. */
@@ -18,5 +18,5 @@ export async function patiently<T>(
     return isAway && signal?.aborted !== true
   }
   // Many wait at the same time: too many to listen to one signal of the caller's.
-  return await retry(world, work, { timeoutMs: patienceMs, backoff, mayRepeat })
+  return await retry(world, work, { timeoutMs: timeoutMs, backoff, mayRepeat })
 }

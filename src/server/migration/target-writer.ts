@@ -9,8 +9,8 @@ import { patiently } from './patiently.ts'
 export type Change = Extract<Operation, { op: 'put' | 'delete' }>
 
 /** With the marker's own put a transaction is within the bounds of every engine. */
-export const changesMax = 100
-const bytesMax = 1024 * 1024
+export const maxChanges = 100
+const maxBytes = 1024 * 1024
 
 export interface TargetWriterOptions {
   readonly store: Store
@@ -82,14 +82,16 @@ export class TargetWriter {
 
 /** A cluster takes the largest values of etcd in a wide transaction. Other engines refuse them. */
 function commit(store: Store & { wideTxn?: Store['txn'] }, request: TxnRequest): Promise<TxnReply> {
-  const isLarge = request.then?.some((each) => each.op === 'put' && each.value.length > bytesMax) === true
+  const isLarge = request.then?.some((each) => each.op === 'put' && each.value.length > maxBytes) === true
   return isLarge && store.wideTxn !== undefined ? store.wideTxn(request) : store.txn(request)
 }
 
 /** In pieces that each fit one transaction. No changes give one empty piece. */
 export function split(changes: readonly Change[]): readonly (readonly Change[])[] {
   const bytesOf = (change: Change) => change.key.length + (change.op === 'put' ? change.value.byteLength : 0)
-  return changes.length === 0 ? [[]] : [...inChunks(changes, bytesOf, { countMax: changesMax, bytesMax })]
+  return changes.length === 0
+    ? [[]]
+    : [...inChunks(changes, bytesOf, { maxCount: maxChanges, bytesMax: maxBytes })]
 }
 
 function takenOver(value: Uint8Array | undefined): AlthingError {

@@ -76,9 +76,9 @@ export class LinearizationSearch<State, Op> {
     return this.#longest ?? { placed: [], blocked: undefined }
   }
 
-  /** Takes up to `stepsMax` steps more. */
-  run(stepsMax: number): SearchVerdict {
-    const end = this.#steps + stepsMax
+  /** Takes up to `maxSteps` steps more. */
+  run(maxSteps: number): SearchVerdict {
+    const end = this.#steps + maxSteps
     while (this.#verdict === 'running' && this.#steps < end) {
       this.#steps += 1
       if (this.#missing === 0) this.#verdict = 'ok'

@@ -13,10 +13,10 @@ export interface TimelineHtmlOptions {
   readonly lineOf?: (operation: Operation) => number | undefined
 }
 
-const rowsMax = 1000
-const textCharactersMax = 2000
+const maxRows = 1000
+const maxTextCharacters = 2000
 /** A longer text is folded, and its end stays in view: appends change the end. */
-const unfoldedCharactersMax = 70
+const maxUnfoldedCharacters = 70
 
 const style = `
 :root{color-scheme:light dark;--line:#8884;--placed:light-dark(#1b6e2d,#7bd88f);--blocked:light-dark(#b71c1c,#ff8a80);--other:light-dark(#546e7a,#b0bec5)}
@@ -43,7 +43,7 @@ export function drawTimelineHtml<State, Op>(
   subject: TimelineSubject,
   { title, message, lineOf }: TimelineHtmlOptions,
 ): string {
-  const { rows, columns, hidden } = layOutTimeline(subject, rowsMax)
+  const { rows, columns, hidden } = layOutTimeline(subject, maxRows)
   const states = statesAlong(model, subject.longest ?? [])
   const drawn = rows.map((row) =>
     drawRow(row, columns, row.place === undefined ? '' : (states[row.place] ?? ''), lineOf?.(row.operation)),
@@ -71,7 +71,7 @@ function statesAlong<State, Op>(model: SequentialModel<State, Op>, order: readon
   for (const operation of order) {
     state = model.step(state, model.decode(operation)) ?? state
     const text = model.describeState(state)
-    states.push(text.length > textCharactersMax ? `…${text.slice(-textCharactersMax)}` : text)
+    states.push(text.length > maxTextCharacters ? `…${text.slice(-maxTextCharacters)}` : text)
   }
   return states
 }
@@ -87,7 +87,7 @@ function drawRow(row: TimelineRow, columns: number, state: string, line: number 
   const percent = (span: number): string => `${((100 * span) / columns).toFixed(2)}%`
   const bar = `<div class="bar${row.to === undefined ? ' open' : ''}" style="margin-left:${percent(from)};width:${percent(to - from)}"></div>`
   const marks = isBlocked ? ' class="blocked" id="blocked"' : place === undefined ? '' : ' class="placed"'
-  const label = describeOperation(operation, textCharactersMax)
+  const label = describeOperation(operation, maxTextCharacters)
   const cells = [
     isBlocked ? 'no place' : place,
     escaped(operation.process),
@@ -100,10 +100,10 @@ function drawRow(row: TimelineRow, columns: number, state: string, line: number 
 }
 
 function folded(text: string, head = ''): string {
-  if (text.length <= unfoldedCharactersMax) return escaped(text)
+  if (text.length <= maxUnfoldedCharacters) return escaped(text)
   return `<details><summary>${escaped(head + tail(text))}</summary>${escaped(text)}</details>`
 }
 
 function tail(text: string): string {
-  return text.length <= unfoldedCharactersMax ? text : `…${text.slice(-30)}`
+  return text.length <= maxUnfoldedCharacters ? text : `…${text.slice(-30)}`
 }

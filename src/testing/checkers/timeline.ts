@@ -11,7 +11,7 @@ export interface TimelineSubject {
 }
 
 /** Operations drawn; the rest are counted. */
-export const timelineRowsMax = 200
+export const maxTimelineRows = 200
 
 const barWidth = 56
 const labelWidth = 60
@@ -36,12 +36,12 @@ export interface TimelineLayout {
 
 export function layOutTimeline(
   { operations, longest = [], blocked }: TimelineSubject,
-  rowsMax = timelineRowsMax,
+  maxRows = maxTimelineRows,
 ): TimelineLayout {
   const sorted = [...operations].sort((a, b) => a.calledAt - b.calledAt || a.index - b.index)
   // A long part is cut so that the operation without a place stays in view.
-  const start = Math.max(0, sorted.findIndex(({ index }) => index === blocked?.index) + 1 - rowsMax)
-  const shown = sorted.slice(start, start + rowsMax)
+  const start = Math.max(0, sorted.findIndex(({ index }) => index === blocked?.index) + 1 - maxRows)
+  const shown = sorted.slice(start, start + maxRows)
   const times = new Set(
     shown.flatMap(({ calledAt, returnedAt }) => [calledAt, returnedAt]).filter(Number.isFinite),
   )

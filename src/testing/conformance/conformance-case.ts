@@ -54,7 +54,7 @@ function definitionOf<On, Claim, Ability>(
 }
 
 /** A rarer report of progress is none, for a case that is not to last. */
-const progressMsMax = 5_000
+const maxProgressMs = 5_000
 
 export const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabilities) => boolean>> = {
   linearizable: (capabilities) => capabilities.linearizable,
@@ -64,7 +64,7 @@ export const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabi
   fencing: (capabilities) => capabilities.fencing,
   'watch-resume': (capabilities) => capabilities.watchResume,
   'exactly-once': (capabilities) => capabilities.exactlyOnce,
-  'watch-progress': ({ watchProgressMsMin = 0 }) => watchProgressMsMin <= progressMsMax,
+  'watch-progress': ({ watchProgressMsMin = 0 }) => watchProgressMsMin <= maxProgressMs,
 }
 
 /** Why a case that needs the ability is absent. */

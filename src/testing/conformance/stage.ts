@@ -1,10 +1,10 @@
 import { strict as check } from 'node:assert'
 import type { World } from '../../core/contracts/world.ts'
 import { type BedOf, lacksAbility } from './bed.ts'
-import { patienceMs } from './watched-batches.ts'
+import { waitTimeoutMs } from './watched-batches.ts'
 
 /** A case that takes longer has failed: what it waits for does not come. */
-const caseMsMax = 55_000
+const maxCaseMs = 55_000
 
 /** What a case of any contract has of its bed: clients, time, waits and faults. */
 export abstract class Stage<Client extends { close(): Promise<void> }> {
@@ -73,7 +73,7 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
   }
 
   /** Until `isSo` says yes, asked again and again. */
-  async eventually(what: string, isSo: () => Promise<boolean>, withinMs = patienceMs): Promise<void> {
+  async eventually(what: string, isSo: () => Promise<boolean>, withinMs = waitTimeoutMs): Promise<void> {
     const endMs = this.nowMs() + withinMs
     while (!(await isSo())) {
       check.ok(this.nowMs() < endMs, `within ${withinMs} ms: ${what}`)
@@ -97,8 +97,8 @@ export abstract class Stage<Client extends { close(): Promise<void> }> {
 
   async #inTime(body: () => Promise<void>): Promise<void> {
     await new Promise<void>((resolve, reject) => {
-      const timer = this.world.timers.after(caseMsMax, () => {
-        reject(new Error(`the conformance case did not finish within ${caseMsMax} ms`))
+      const timer = this.world.timers.after(maxCaseMs, () => {
+        reject(new Error(`the conformance case did not finish within ${maxCaseMs} ms`))
       })
       body()
         .finally(() => timer.cancel())

@@ -5,7 +5,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { eventText } from './plain.ts'
 
 /** How long a case waits for what must come. Only a failing case waits so long. */
-export const patienceMs = 20_000
+export const waitTimeoutMs = 20_000
 
 /** What a watch has brought so far, in the order of its coming. */
 export class WatchedBatches {
@@ -70,7 +70,7 @@ export class WatchedBatches {
 
   async until(what: string, isSo: () => boolean, mayEnd = false): Promise<void> {
     let isLate = false
-    const timer = this.#world.timers.after(patienceMs, () => {
+    const timer = this.#world.timers.after(waitTimeoutMs, () => {
       isLate = true
       this.#changed()
     })
@@ -79,7 +79,7 @@ export class WatchedBatches {
         const came = `; so far: ${this.#shown()}`
         if (!mayEnd)
           check.equal(this.#state, 'open', `${what}, but the watch is over (${this.#error})${came}`)
-        check.ok(!isLate, `within ${patienceMs} ms: ${what}${came}`)
+        check.ok(!isLate, `within ${waitTimeoutMs} ms: ${what}${came}`)
         await new Promise<void>((resolve) => this.#waiting.push(resolve))
       }
     } finally {

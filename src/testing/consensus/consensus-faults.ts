@@ -30,8 +30,8 @@ export type ConsensusFault = (typeof consensusFaults)[number]
 /** Begins a fault, and returns what ends it. */
 type Strike = () => (() => void) | undefined
 
-const membersMax = 12
-const votersMax = 5
+const maxMembers = 12
+const maxVoters = 5
 
 /** Breaks a group in episodes that overlap, and heals it. */
 export class ConsensusFaults {
@@ -190,7 +190,7 @@ export class ConsensusFaults {
   #targetOf({ machine, member }: MemberLife): Configuration {
     const [group, random] = [this.#group, this.#random]
     const { voters, learners = [] } = machine.configuration
-    const room = Math.min(random.pick([0, 1, 1, 2, 4]), membersMax - group.members.size)
+    const room = Math.min(random.pick([0, 1, 1, 2, 4]), maxMembers - group.members.size)
     const fresh = Array.from({ length: room }, () => group.add())
     for (const each of fresh) group.start(each)
     const staying = random.pick([0.4, 0.8, 1])
@@ -201,7 +201,7 @@ export class ConsensusFaults {
       ...learners.filter(stays),
     ]
     const coming = [...others, ...fresh.map(({ id }) => id)]
-    const next: NodeId[] = [...kept, ...coming.filter(() => random.chance(0.6))].slice(0, votersMax)
+    const next: NodeId[] = [...kept, ...coming.filter(() => random.chance(0.6))].slice(0, maxVoters)
     if (next.length === 0) next.push(member.id)
     const hasLearners = protocolCapabilities[group.shape.protocol].learners
     return { voters: next, ...(hasLearners && { learners: coming.filter((id) => !next.includes(id)) }) }

@@ -16,7 +16,7 @@ export class PbftInvariants {
   readonly #checkpointInterval: number
   /** By view and index. */
   readonly #prepared = new Map<string, string>()
-  #executedMax = 0
+  #maxExecuted = 0
 
   constructor(setting: RunSetting, checkpointInterval: number) {
     this.#setting = setting
@@ -26,16 +26,16 @@ export class PbftInvariants {
   check({ id, effects }: MachineStep): void {
     for (const effect of effects)
       if (effect.type === 'apply')
-        this.#executedMax = Math.max(this.#executedMax, effect.entries.at(-1)?.index ?? 0)
+        this.#maxExecuted = Math.max(this.#maxExecuted, effect.entries.at(-1)?.index ?? 0)
     for (const effect of effects) {
       if (effect.type === 'persist') {
         this.#expectOnePrepared(id, effect.entries)
         const { index, term } = effect.entries.at(-1) as Entry
         // Each view may add its null request beyond the high watermark.
-        if (index - 1 > this.#executedMax + 4 * this.#checkpointInterval + term)
+        if (index - 1 > this.#maxExecuted + 4 * this.#checkpointInterval + term)
           throw new InvariantViolation(
             'within-watermarks',
-            `node ${id} holds slot ${index - 1}, too far beyond the last executed slot, ${this.#executedMax}: PBFT must limit how far its log runs ahead of execution`,
+            `node ${id} holds slot ${index - 1}, too far beyond the last executed slot, ${this.#maxExecuted}: PBFT must limit how far its log runs ahead of execution`,
           )
       } else if (effect.type === 'send' && effect.after === 0 && effect.message.type === 'protocol') {
         const { data } = effect.message

@@ -28,9 +28,9 @@ export interface ConsensusSimulationOptions {
   readonly seconds?: number | undefined
 }
 
-const nodesMax = 64
+const maxNodes = 64
 /** Timeouts that back off need long to come down again. */
-const healingMsMax = 120_000
+const maxHealingMs = 120_000
 const probeEveryMs = 250
 
 /**
@@ -101,14 +101,14 @@ export function checkConsensusOptions({
   liars,
 }: Omit<ConsensusSimulationOptions, 'seed'>): void {
   const { toleratesLiars } = protocolCapabilities[protocol]
-  const nodesMin = toleratesLiars ? 4 : 1
-  if (nodes !== undefined && (nodes < nodesMin || nodes > nodesMax))
-    throw invalidArgument('nodes', nodes, `${nodesMin} to ${nodesMax}`)
+  const minNodes = toleratesLiars ? 4 : 1
+  if (nodes !== undefined && (nodes < minNodes || nodes > maxNodes))
+    throw invalidArgument('nodes', nodes, `${minNodes} to ${maxNodes}`)
   if (liars === undefined || liars === 0) return
   if (!toleratesLiars)
     throw invalidArgument('liars', liars, `0: ${protocol} does not tolerate Byzantine members`)
-  if (liars > (nodes ?? nodesMin) - 2)
-    throw invalidArgument('liars', liars, `at most ${(nodes ?? nodesMin) - 2}: two members must be honest`)
+  if (liars > (nodes ?? minNodes) - 2)
+    throw invalidArgument('liars', liars, `at most ${(nodes ?? minNodes) - 2}: two members must be honest`)
 }
 
 function tracing(
@@ -189,7 +189,7 @@ function runClients(group: ConsensusGroup, random: SeededRandom, endMs: number):
 /** A new command must reach every honest member, and then each must answer a read. */
 function expectServing(group: ConsensusGroup): void {
   const { log, network } = group
-  const endMs = network.nowMs + healingMsMax
+  const endMs = network.nowMs + maxHealingMs
   const honest = (): MemberLife[] =>
     membersOf(log.configuration).flatMap((id) => {
       const member = group.members.get(id)
@@ -244,7 +244,7 @@ function notServing(group: ConsensusGroup, what: string, left: readonly MemberLi
     const state = JSON.stringify({ role, term, leader, appliedIndex, lastIndex, configuration })
     return `node ${member.id}${member.isLiar ? ' (lies)' : ''}: ${state}`
   })
-  const problem = `nodes [${left.map(({ member }) => member.id)}] do not ${what} within ${healingMsMax / 1_000} s`
+  const problem = `nodes [${left.map(({ member }) => member.id)}] do not ${what} within ${maxHealingMs / 1_000} s`
   return new InvariantViolation('serves-after-healing', problem, lines.join('\n'))
 }
 

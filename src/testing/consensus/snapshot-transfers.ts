@@ -10,7 +10,7 @@ interface Stream extends StoredSnapshot {
 
 /** As in the real shell. */
 const resendMs = 1_000
-const roundsMax = 10
+const maxRounds = 10
 
 /** The snapshots that one member sends and receives. Each is a single chunk. */
 export class SnapshotTransfers {
@@ -50,7 +50,7 @@ export class SnapshotTransfers {
 
   #send(to: NodeId, stream: Stream, round: number): void {
     if (this.#streams.get(to) !== stream) return
-    if (round > roundsMax) return this.#end(to, false)
+    if (round > maxRounds) return this.#end(to, false)
     const { transferId, meta, data } = stream
     const message = this.#life.machine.snapshotMessage?.(to, transferId, meta, 0, data, true)
     if (message !== undefined) this.#life.send(message)

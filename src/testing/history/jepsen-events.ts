@@ -35,7 +35,7 @@ const stepVerbs: Readonly<Record<string, string>> = {
 export function jepsenEvents(
   records: Iterable<PlacedValue>,
   isIndependent: boolean,
-  eventsMax: number,
+  maxEvents: number,
 ): PlacedEvents {
   const events: HistoryEvent[] = []
   const lines: number[] = []
@@ -49,7 +49,7 @@ export function jepsenEvents(
     }
     const fields = value as Fields
     if (fields['process'] === 'nemesis') continue
-    if (events.length >= eventsMax) throw tooLarge(`line ${line}`, 'more events', eventsMax)
+    if (events.length >= maxEvents) throw tooLarge(`line ${line}`, 'more events', maxEvents)
     events.push(eventOf(isIndependent ? withKeyFromPair(fields, line) : fields, events.length, line))
     lines.push(line)
   }

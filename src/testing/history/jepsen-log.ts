@@ -10,14 +10,14 @@ export function isJepsenLog(text: string): boolean {
 }
 
 /** The clients' operations in a log of Jepsen, such as `INFO jepsen.util - 3 :ok :cas [1 2]`. Other lines are passed over. */
-export function* jepsenLogRecords(text: string, depthMax: number): Generator<PlacedValue> {
+export function* jepsenLogRecords(text: string, maxDepth: number): Generator<PlacedValue> {
   for (const [line, content] of linesOf(text)) {
     const match = operationLine.exec(content)
     if (match === null) continue
     const [head, process = '', type = '', f = null] = match
     // After a failure, the rest of the line is an error in any words.
     const rest = type === 'invoke' || type === 'ok' ? content.slice(match.index + head.length) : ''
-    const value = new DataReader(rest, { notation: 'EDN', depthMax, line }).first()
+    const value = new DataReader(rest, { notation: 'EDN', depthMax: maxDepth, line }).first()
     yield { value: { process, type, f, value }, line }
   }
 }

@@ -129,10 +129,10 @@ function time(fields: Fields, line: number): number {
 }
 
 /** Without recursion: the text may be hostile. */
-function depthOver(value: unknown, depthMax: number): boolean {
+function depthOver(value: unknown, maxDepth: number): boolean {
   let level = [value]
   for (let depth = 0; level.length > 0; depth++) {
-    if (depth > depthMax) return true
+    if (depth > maxDepth) return true
     const next: unknown[] = []
     for (const item of level) {
       if (typeof item !== 'object' || item === null) continue

@@ -1,7 +1,7 @@
 import type { FindingsResult } from '../checkers/verdict.ts'
 import { InvariantViolation } from './violation.ts'
 
-const linesMax = 20
+const maxLines = 20
 
 /** What a checker found as the violation of an invariant; `undefined` when it found nothing. */
 export function violationOf(
@@ -10,7 +10,7 @@ export function violationOf(
 ): InvariantViolation | undefined {
   const [first] = findings
   if (first === undefined) return undefined
-  const lines = findings.slice(0, linesMax).map(({ guarantee, message }) => `  ${guarantee}: ${message}`)
-  if (findingsCount > linesMax) lines.push(`  … ${findingsCount} in all`)
+  const lines = findings.slice(0, maxLines).map(({ guarantee, message }) => `  ${guarantee}: ${message}`)
+  if (findingsCount > maxLines) lines.push(`  … ${findingsCount} in all`)
   return new InvariantViolation(invariant, `${first.guarantee}: ${first.message}`, `${lines.join('\n')}\n`)
 }

@@ -10,12 +10,15 @@ import type { InvariantViolation } from './violation.ts'
 export function checkLeaseNeverEarly(
   records: readonly LeaseRecord[],
   log: CommittedLog,
-  driftRatioMax: number,
+  maxDriftRatio: number,
 ): InvariantViolation | undefined {
   const ends: LeaseRecord[] = []
   for (const { command, change, timeMs } of log.commands) {
     if (command.type !== 'expireLeases' || change === undefined) continue
     for (const lease of change.leasesEnded) ends.push({ type: 'expired', lease, at: timeMs })
   }
-  return violationOf('lease-never-early', checkLeaseLives([...records, ...ends], { driftRatioMax }))
+  return violationOf(
+    'lease-never-early',
+    checkLeaseLives([...records, ...ends], { driftRatioMax: maxDriftRatio }),
+  )
 }

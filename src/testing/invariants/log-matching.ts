@@ -7,7 +7,7 @@ interface Placed {
   readonly previousTerm: number | undefined
 }
 
-const termsMax = 2 ** 20
+const maxTerms = 2 ** 20
 
 /**
  * Logs that have an entry of the same index and term are the same up to it. Paper figure 3, "Log Matching"; `LogMatchingInv` in etcd's TLA+
@@ -31,7 +31,7 @@ export class LogMatching implements RaftInvariant {
 
   #place(entry: Entry, previousTerm: number | undefined): string | undefined {
     const { index, term } = entry
-    const key = index * termsMax + term
+    const key = index * maxTerms + term
     const known = this.#placed.get(key)
     const digest = digestEntry(entry)
     if (known === undefined || known.previousTerm === undefined) {

@@ -6,7 +6,7 @@ import type { Call } from './bed.ts'
 import type { Action, ClientOperation, LabVerdict } from './lab-run.ts'
 
 /** Bounds one search to a fraction of a second. */
-const slicesMax = 40
+const maxSlices = 40
 
 /** The clients' operations on the one register. Each has a client of its own. */
 export class LabClients {
@@ -62,7 +62,7 @@ export class LabClients {
       .map(operationOf)
     // The clock counts the slices of the search, so that the verdict is the same on any machine.
     let slices = 0
-    const options = { clock: { monotonicMs: () => slices++ }, timeLimitMs: slicesMax }
+    const options = { clock: { monotonicMs: () => slices++ }, timeLimitMs: maxSlices }
     return checkLinearizability(registerModel(), history, options)
   }
 }

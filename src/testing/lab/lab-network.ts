@@ -5,8 +5,8 @@ import type { Fields, LabMessage } from './lab-run.ts'
 export type Description = Pick<LabMessage, 'kind' | 'details' | 'isHeartbeat'>
 
 /** One way. Long enough to show as a slope in a diagram of a few seconds. */
-export const delayMsMin = 15
-export const delayMsMax = 35
+export const minDelayMs = 15
+export const maxDelayMs = 35
 
 /** The one network of all protocols. It records each message. A link keeps the order of its messages, but those sent after a heal may overtake slow ones. */
 export class LabNetwork {
@@ -60,7 +60,7 @@ export class LabNetwork {
   send(from: number, to: number, description: Description, deliver: () => void): void {
     const time = this.#time()
     const link = this.#link(from, to)
-    const delayUs = this.#random.integer(1_000 * delayMsMin, 1_000 * delayMsMax) + 1_000 * link.slowMs
+    const delayUs = this.#random.integer(1_000 * minDelayMs, 1_000 * maxDelayMs) + 1_000 * link.slowMs
     const dueUs = Math.max(time.nowUs + delayUs, link.lastUs)
     const fate = (link.isCut ? 'cut' : 'under-way') as LabMessage['fate']
     const message = { from, to, sentMs: time.nowMs, dueMs: dueUs / 1_000, fate, ...description }

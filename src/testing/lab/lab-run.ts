@@ -53,13 +53,13 @@ export interface Scenario {
 /** All numbers of a scenario are whole. */
 export const labLimits = {
   nodesMin: 3,
-  nodesMax: 9,
-  seedMax: 0xffff_ffff,
+  maxNodes: 9,
+  maxSeed: 0xffff_ffff,
   durationMsMin: 100,
   durationMsMax: 30_000,
-  actionsMax: 64,
+  maxActions: 64,
   delayMsMax: 5_000,
-  valueMax: 999,
+  maxValue: 999,
 } as const
 
 export interface ProtocolTraits {

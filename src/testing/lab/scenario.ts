@@ -21,12 +21,12 @@ const actionTypes = Object.keys(layouts) as Action['type'][]
 const ranges: Readonly<Record<string, readonly [number, number]>> = {
   atMs: [0, labLimits.durationMsMax],
   delayMs: [1, labLimits.delayMsMax],
-  value: [0, labLimits.valueMax],
-  copies: [1, labLimits.nodesMax],
+  value: [0, labLimits.maxValue],
+  copies: [1, labLimits.maxNodes],
 }
 
 const head = ['protocol', 'nodes', 'seed', 'durationMs'] as const
-const textLengthMax = 100 * labLimits.actionsMax
+const maxTextLength = 100 * labLimits.maxActions
 
 /**
  * Returns a checked copy, or throws `invalid-argument`. An action may name a node or a time beyond this scenario's size or duration: the run skips it. So a reader can
@@ -36,15 +36,15 @@ export function parseScenario(given: unknown): Scenario {
   const fields = objectOf('scenario', given)
   refuseOthers('scenario', fields, [...head, 'actions'])
   const protocol = oneOf('protocol', fields['protocol'], labProtocols)
-  const { nodesMax, seedMax, durationMsMin, durationMsMax, actionsMax } = labLimits
+  const { maxNodes, maxSeed, durationMsMin, durationMsMax, maxActions } = labLimits
   const { actions } = fields
   if (!Array.isArray(actions)) throw invalidArgument('actions', actions, 'a list')
-  if (actions.length > actionsMax)
-    throw invalidArgument('the number of actions', actions.length, `at most ${actionsMax}`)
+  if (actions.length > maxActions)
+    throw invalidArgument('the number of actions', actions.length, `at most ${maxActions}`)
   return {
     protocol,
-    nodes: whole('nodes', fields['nodes'], traitsOf(protocol).nodesMin, nodesMax),
-    seed: whole('seed', fields['seed'], 0, seedMax),
+    nodes: whole('nodes', fields['nodes'], traitsOf(protocol).nodesMin, maxNodes),
+    seed: whole('seed', fields['seed'], 0, maxSeed),
     durationMs: whole('durationMs', fields['durationMs'], durationMsMin, durationMsMax),
     actions: Array.from(actions, (action, i) => parseAction(`actions[${i}]`, action)),
   }
@@ -62,8 +62,8 @@ export function encodeScenario(given: Scenario): string {
 
 /** Throws `invalid-argument`. */
 export function decodeScenario(text: string): Scenario {
-  if (text.length > textLengthMax)
-    throw invalidArgument('the length of the link', text.length, `at most ${textLengthMax}`)
+  if (text.length > maxTextLength)
+    throw invalidArgument('the length of the link', text.length, `at most ${maxTextLength}`)
   const parts = text.trim().toLowerCase().split('_')
   const fields = Object.fromEntries(head.map((name, i) => [name, valueOf(parts[i])]))
   oneOf('protocol', fields['protocol'], labProtocols)
@@ -106,16 +106,16 @@ function parseAction(path: string, given: unknown): Action {
 }
 
 function parseField(path: string, name: string, given: unknown): unknown {
-  const { nodesMax } = labLimits
+  const { maxNodes } = labLimits
   const range = ranges[name]
   if (range !== undefined) return whole(path, given, ...range)
   if (name === 'nodes') {
-    if (!Array.isArray(given) || given.length === 0 || given.length > nodesMax)
-      throw invalidArgument(path, given, `a list of 1 to ${nodesMax} nodes`)
+    if (!Array.isArray(given) || given.length === 0 || given.length > maxNodes)
+      throw invalidArgument(path, given, `a list of 1 to ${maxNodes} nodes`)
     return Array.from(given, (each, i) => parseField(`${path}[${i}]`, 'node', each))
   }
-  if (isWholeNumber(given, 1, nodesMax) || targetRoles.some((role) => role === given)) return given
-  throw invalidArgument(path, given, `a node from 1 to ${nodesMax}, or one of ${targetRoles.join(', ')}`)
+  if (isWholeNumber(given, 1, maxNodes) || targetRoles.some((role) => role === given)) return given
+  throw invalidArgument(path, given, `a node from 1 to ${maxNodes}, or one of ${targetRoles.join(', ')}`)
 }
 
 function objectOf(path: string, given: unknown): Readonly<Record<string, unknown>> {

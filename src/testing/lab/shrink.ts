@@ -4,7 +4,7 @@ import { runLab } from './run-lab.ts'
 /** The run goes on for so long after a violation, so that a reader sees it happen. */
 const afterMs = 300
 /** When so few actions are left, all their subsets are tried. */
-const exhaustiveMax = 6
+const maxExhaustive = 6
 
 /**
  * A scenario with the same verdict, from which no single action can be left out. If up to six actions remain, no subset of them fails either. A violation also
@@ -35,7 +35,7 @@ export function shrink(scenario: Scenario): Scenario | undefined {
   }
   // Some actions can go only together, such as a kill and its revival.
   const { actions } = kept.scenario
-  if (actions.length <= exhaustiveMax && subsetsOf(actions).some((subset) => tryOut({ actions: subset })))
+  if (actions.length <= maxExhaustive && subsetsOf(actions).some((subset) => tryOut({ actions: subset })))
     endEarly()
   return kept.scenario
 }

@@ -51,10 +51,10 @@ export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffec
   }
 
   /** All at their places, as after a long time of peace. */
-  startAll(ids: readonly ChordId[], successorsMax: number): void {
+  startAll(ids: readonly ChordId[], maxSuccessors: number): void {
     const sorted = [...ids].sort((a, b) => a - b)
     for (const place of sorted.keys())
-      this.#start(sorted[place] as ChordId, idealPlace(sorted, place, successorsMax))
+      this.#start(sorted[place] as ChordId, idealPlace(sorted, place, maxSuccessors))
   }
 
   join(id: ChordId, contact: ChordId): void {
@@ -110,10 +110,10 @@ export function peer(id: ChordId): ChordPeer {
 }
 
 /** Where the node at `place` of a sorted list belongs. */
-export function idealPlace(sorted: readonly ChordId[], place: number, successorsMax: number): ChordPlace {
+export function idealPlace(sorted: readonly ChordId[], place: number, maxSuccessors: number): ChordPlace {
   const at = (index: number): ChordId =>
     sorted[((index % sorted.length) + sorted.length) % sorted.length] as ChordId
-  const count = Math.min(successorsMax, sorted.length - 1)
+  const count = Math.min(maxSuccessors, sorted.length - 1)
   const self = at(place)
   const fingers = Array.from({ length: chordIdBits }, (_, finger) => {
     const owner = ownerOf(sorted, fingerStart(self, finger))
@@ -133,11 +133,11 @@ export function ownerOf(sorted: readonly ChordId[], id: ChordId): ChordId {
 }
 
 /** Whether everyone's neighbours and list are what they should be. */
-export function isIdeal(ring: ChordRing, successorsMax: number): boolean {
+export function isIdeal(ring: ChordRing, maxSuccessors: number): boolean {
   const sorted = ring.members
   return sorted.every((id, index) => {
     const place = ring.node(id)?.place
-    const ideal = idealPlace(sorted, index, successorsMax)
+    const ideal = idealPlace(sorted, index, maxSuccessors)
     const isSameList =
       place?.successors.length === ideal.successors.length &&
       place.successors.every((each, next) => each.id === ideal.successors[next]?.id)
@@ -183,7 +183,7 @@ export function ringViolation(ring: ChordRing): string | undefined {
  * What Zave takes for granted of a crash (section 3.3): whoever follows the victim has another live successor, and r + 1 members stay that nobody's list passes over. Members that
  * join or leave count as crashed.
  */
-export function mayCrash(ring: ChordRing, victim: ChordId, successorsMax: number): boolean {
+export function mayCrash(ring: ChordRing, victim: ChordId, maxSuccessors: number): boolean {
   const left = ring.members.filter((id) => id !== victim)
   const alive = new Set(left)
   const lists = left.map((id) => [id, ...(ring.node(id)?.place.successors ?? []).map((each) => each.id)])
@@ -195,5 +195,5 @@ export function mayCrash(ring: ChordRing, victim: ChordId, successorsMax: number
           i > 0 && each !== id && belongsTo(list[i - 1] as ChordId, id, each) && list[i - 1] !== id,
       ),
     )
-  return left.filter((id) => !isPassedOver(id)).length > successorsMax
+  return left.filter((id) => !isPassedOver(id)).length > maxSuccessors
 }

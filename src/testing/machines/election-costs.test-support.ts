@@ -8,7 +8,7 @@ export interface ElectionCost {
   readonly delays: number
 }
 
-const delayMsMax = 10
+const maxDelayMs = 10
 /** So long that nobody misses a leader by itself while one election runs. */
 const heartbeatMs = 1_000_000
 
@@ -64,9 +64,9 @@ function createCluster(
     algorithm,
     random,
     members,
-    delayMsMax,
+    delayMsMax: maxDelayMs,
     heartbeatMs,
-    delayMsMin: delayMsMax / 2,
+    delayMsMin: maxDelayMs / 2,
   })
 }
 
@@ -79,7 +79,7 @@ function costOf(cluster: ElectionCluster, begin: readonly number[]): ElectionCos
   const beginMs = network.nowMs
   if (!network.runUntil(beginMs + heartbeatMs / 2, () => cluster.hasAgreed))
     throw new Error('no leader was elected in the simulated election')
-  const delays = (network.nowMs - beginMs) / delayMsMax
+  const delays = (network.nowMs - beginMs) / maxDelayMs
   // What is still under way counts too.
   network.runUntil(network.nowMs + 10_000)
   let messages = 0

@@ -22,17 +22,17 @@ export interface ChordRunReport extends MachineReport {
   readonly keys: number
 }
 
-const successorsMax = 4
+const maxSuccessors = 4
 const options = {
-  successorsMax,
+  successorsMax: maxSuccessors,
   copies: 3,
   stabiliseMs: 500,
   fixFingersMs: 500,
   timeoutMs: 250,
   refreshMs: 5_000,
 }
-const keysMax = 30
-const membersMax = 24
+const maxKeys = 30
+const maxMembers = 24
 /** Events between two looks at the whole ring. */
 const judgedEvery = 5
 /** Crashes further apart than this find the copies made anew. */
@@ -90,8 +90,8 @@ class ChordRun {
     this.#isSynchronous = faults.every((fault) => churnFaults.has(fault))
     this.#random = random
     const ids = new Set<ChordId>()
-    while (ids.size < Math.max(size, successorsMax + 2)) ids.add(random.integer(0, chordIdEnd - 1))
-    ring.startAll([...ids], successorsMax)
+    while (ids.size < Math.max(size, maxSuccessors + 2)) ids.add(random.integer(0, chordIdEnd - 1))
+    ring.startAll([...ids], maxSuccessors)
   }
 
   judge(churnMs: number): string | undefined {
@@ -107,7 +107,7 @@ class ChordRun {
     if (this.#violation !== undefined) return `${this.#violation}, ${network.nowMs} ms`
     const healMs = 30_000 + 2_000 * this.ring.members.length
     network.runUntil(churnMs + healMs)
-    if (!isIdeal(this.ring, successorsMax))
+    if (!isIdeal(this.ring, maxSuccessors))
       return `the ring has not stabilized ${healMs} ms after the end of the churn`
     return this.#missingKey()
   }
@@ -132,7 +132,7 @@ class ChordRun {
   }
 
   #join(): void {
-    if (this.ring.running.length >= membersMax) return
+    if (this.ring.running.length >= maxMembers) return
     this.joins += 1
     this.ring.join(this.#random.integer(0, chordIdEnd - 1), this.#random.pick(this.ring.members))
   }
@@ -141,7 +141,7 @@ class ChordRun {
   #end(end: (id: ChordId) => void): boolean {
     const id = this.#random.pick(this.ring.members)
     const { nowMs } = this.ring.network
-    if (nowMs - this.#lastCrashMs <= repairMs || !mayCrash(this.ring, id, successorsMax)) return false
+    if (nowMs - this.#lastCrashMs <= repairMs || !mayCrash(this.ring, id, maxSuccessors)) return false
     this.#lastCrashMs = nowMs
     end(id)
     return true
@@ -155,7 +155,7 @@ class ChordRun {
   }
 
   #put(): void {
-    const key = `key-${this.#random.integer(1, keysMax)}`
+    const key = `key-${this.#random.integer(1, maxKeys)}`
     if (this.#underWay.has(key)) return
     this.#underWay.add(key)
     this.#value += 1

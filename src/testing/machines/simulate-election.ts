@@ -17,7 +17,7 @@ export interface ElectionRunReport extends MachineReport {
   readonly doubleMs: number
 }
 
-const delayMsMax = 50
+const maxDelayMs = 50
 const heartbeatMs = 200
 
 /**
@@ -33,7 +33,7 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
     algorithm: options.algorithm,
     random: random.fork('network'),
     members,
-    delayMsMax,
+    delayMsMax: maxDelayMs,
     heartbeatMs,
   })
   for (const member of members)
@@ -41,9 +41,9 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
   injectFaults(cluster, members, options.faults, random.fork('faults'), seconds * 1_000)
   cluster.network.runUntil(seconds * 1_000)
   const faultsEndMs = cluster.network.nowMs
-  cluster.network.heal({ delayMsMin: 0, delayMsMax: delayMsMax * 0.99, lossShare: 0, doubleShare: 0 })
+  cluster.network.heal({ delayMsMin: 0, delayMsMax: maxDelayMs * 0.99, lossShare: 0, doubleShare: 0 })
   for (const member of members) cluster.start(member)
-  const limitMs = agreementMsMax(size)
+  const limitMs = maxAgreementMs(size)
   const agreed = cluster.network.runUntil(faultsEndMs + limitMs, () => cluster.hasAgreed)
   // What was late may have elected once more: the agreement must stay.
   if (agreed) cluster.network.runUntil(cluster.network.nowMs + limitMs)
@@ -67,8 +67,8 @@ export function simulateElection(options: ElectionRunOptions): ElectionRunReport
 }
 
 /** From the end of all faults: silence is noticed, then an election, and once more for what was under way. */
-export function agreementMsMax(size: number): number {
-  return 2 * (3 * heartbeatMs + (4 * size + 16) * delayMsMax) + 2 * heartbeatMs
+export function maxAgreementMs(size: number): number {
+  return 2 * (3 * heartbeatMs + (4 * size + 16) * maxDelayMs) + 2 * heartbeatMs
 }
 
 function injectFaults(
@@ -87,7 +87,7 @@ function injectFaults(
     },
     loss: () =>
       network.change({ lossShare: random.pick([0, 0.05, 0.3]), doubleShare: random.pick([0, 0.2]) }),
-    delay: () => network.change({ delayMsMax: delayMsMax * random.pick([0.99, 3, 10]) }),
+    delay: () => network.change({ delayMsMax: maxDelayMs * random.pick([0.99, 3, 10]) }),
     partition: () =>
       network.part(new Map(members.map((member) => [member, random.integer(0, random.integer(0, 2))]))),
   }

@@ -3,11 +3,11 @@ import type { LeaseId, Operation, Store } from '../../core/contracts/store.ts'
 const exclusiveKey = /^\/althing\/(locks|elections|semaphores|cron\/runs)\//
 
 /** A long lease of any other kind is the lifetime of an entry, such as a session. Outlasting it shows nothing. */
-const ttlMsMax = { exclusive: 300_000, other: 40_000 } as const
+const maxTtlMs = { exclusive: 300_000, other: 40_000 } as const
 
 /** The leases on which one process keeps its locks, leaderships, jobs and actors in a store. */
 export class HeldLeases {
-  readonly #leases = new Map<LeaseId, { readonly ttlMs: number; kind?: keyof typeof ttlMsMax }>()
+  readonly #leases = new Map<LeaseId, { readonly ttlMs: number; kind?: keyof typeof maxTtlMs }>()
 
   /** Listens to the calls of `store` from now on. */
   constructor(store: Store) {
@@ -36,7 +36,7 @@ export class HeldLeases {
   get longestMs(): number {
     let longestMs = 0
     for (const { ttlMs, kind } of this.#leases.values())
-      if (kind !== undefined && ttlMs <= ttlMsMax[kind]) longestMs = Math.max(longestMs, ttlMs)
+      if (kind !== undefined && ttlMs <= maxTtlMs[kind]) longestMs = Math.max(longestMs, ttlMs)
     return longestMs
   }
 

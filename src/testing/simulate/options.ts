@@ -55,7 +55,7 @@ export interface Plan {
   readonly replay?: { readonly points: readonly string[] | undefined }
 }
 
-const seedsMax = 10_000_000
+const maxSeeds = 10_000_000
 
 /** Throws `invalid-argument`. */
 export function planOf(options: SimulateOptions, environment: NodeJS.ProcessEnv): Plan {
@@ -78,7 +78,7 @@ export function planOf(options: SimulateOptions, environment: NodeJS.ProcessEnv)
 
 function seedsOf(field: string, seeds: number | readonly number[]): readonly number[] {
   if (typeof seeds !== 'object') {
-    wholeNumber(field, seeds, 1, seedsMax)
+    wholeNumber(field, seeds, 1, maxSeeds)
     return Array.from({ length: seeds }, (_, i) => i + 1)
   }
   if (!(seeds.length > 0)) throw invalidArgument(field, seeds, 'a count, or a list of at least one seed')

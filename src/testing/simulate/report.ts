@@ -4,10 +4,10 @@ import { errorText } from '../../core/base/error-text.ts'
 import type { Failure, Outcome } from './seed-run.ts'
 
 /** With these bounds a report has at most 30 lines. */
-const checkLinesMax = 6
-const faultsMax = 8
-const notesMax = 8
-const columnsMax = 120
+const maxCheckLines = 6
+const maxFaults = 8
+const maxNotes = 8
+const maxColumns = 120
 
 export interface Finding {
   /** The original failing run. */
@@ -62,14 +62,14 @@ function reportOf(finding: Finding): string {
     `seed ${first.seed} fails in ${name} at ${(timeMs / 1_000).toFixed(3)} s (${passedCount} passed before it)`,
     ...check
       .filter((line) => line.trim() !== '')
-      .slice(0, checkLinesMax)
-      .map((line) => cut(`  ${line}`, 2 * columnsMax)),
+      .slice(0, maxCheckLines)
+      .map((line) => cut(`  ${line}`, 2 * maxColumns)),
     '',
     faults.length === 0 ? 'Faults: none. It fails without any.' : `Faults (${faults.length}${shortened}):`,
-    ...(faults.length > faultsMax ? [`  (${faults.length - faultsMax} earlier ones are left out)`] : []),
-    ...faults.slice(-faultsMax).map(({ timeMs, text }) => cut(lineOf(timeMs, text))),
+    ...(faults.length > maxFaults ? [`  (${faults.length - maxFaults} earlier ones are left out)`] : []),
+    ...faults.slice(-maxFaults).map(({ timeMs, text }) => cut(lineOf(timeMs, text))),
     ...(notes.length === 0 ? [] : ['', 'Last notes:']),
-    ...notes.slice(-notesMax).map(({ timeMs, name, text }) => cut(lineOf(timeMs, `${name}: ${text}`))),
+    ...notes.slice(-maxNotes).map(({ timeMs, name, text }) => cut(lineOf(timeMs, `${name}: ${text}`))),
     '',
     ...(short === undefined ? [notReplayed] : []),
     `Replay: ALTHING_SEED=${replayOf(finding)} before your test command`,
@@ -80,7 +80,7 @@ const notReplayed =
   'This seed behaved differently when it ran again. Look for state that outlives a run, such as a module-level variable.'
 
 function replayOf({ first, short }: Finding): string {
-  if (short === undefined || short.faults.length > faultsMax) return String(first.seed)
+  if (short === undefined || short.faults.length > maxFaults) return String(first.seed)
   return `${first.seed}:${short.faults.map(({ point }) => point).join() || 'none'}`
 }
 
@@ -95,9 +95,9 @@ function lineOf(timeMs: number, text: string): string {
   return `${(timeMs / 1_000).toFixed(3).padStart(9)} s  ${text}`
 }
 
-function cut(text: string, lengthMax = columnsMax): string {
+function cut(text: string, maxLength = maxColumns): string {
   const line = stripVTControlCharacters(text).replace(/\s*[\r\n]\s*/g, ' ')
-  return line.length > lengthMax ? `${line.slice(0, lengthMax - 1)}…` : line
+  return line.length > maxLength ? `${line.slice(0, maxLength - 1)}…` : line
 }
 
 /** The frames of the user's own code. */

@@ -40,7 +40,7 @@ export interface Outcome {
   readonly failure: Failure | undefined
 }
 
-const notesMax = 1_000
+const maxNotes = 1_000
 const maxEvents = 1_000_000
 
 /** Runs the scenario once. `points`: only the faults at these points happen. Needs the simulated globals. */
@@ -79,7 +79,7 @@ class SeedRun implements Stage {
     if (this.#failure !== undefined) return
     // Later lines are mostly stack traces, which differ from one folder to the next.
     this.simulation.record('note', name, text.split('\n', 1)[0] as string)
-    if (this.#notes.push({ timeMs: this.simulation.nowMs, name, text }) > notesMax) this.#notes.shift()
+    if (this.#notes.push({ timeMs: this.simulation.nowMs, name, text }) > maxNotes) this.#notes.shift()
   }
 
   fail(name: string, error: unknown): void {

@@ -3,8 +3,8 @@ import { placeOf } from './report.ts'
 import type { Outcome } from './seed-run.ts'
 
 /** The search for a shorter run stops after so many runs or events. It counts no real time, so a report is the same on every machine. */
-const runsMax = 100
-const eventsMax = 150_000
+const maxRuns = 100
+const maxEvents = 150_000
 
 /** Leaves out faults as long as the same check fails. */
 export async function shorten(
@@ -15,7 +15,7 @@ export async function shorten(
   let eventCount = 0
   const shorterThan = async ({ faults }: Outcome): Promise<Outcome | undefined> => {
     for (const points of fewerThan(faults.map(({ point }) => point))) {
-      if (tried.size >= runsMax || eventCount >= eventsMax) break
+      if (tried.size >= maxRuns || eventCount >= maxEvents) break
       if (tried.has(points.join())) continue
       tried.add(points.join())
       const outcome = await runWith(points)

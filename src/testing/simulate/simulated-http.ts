@@ -37,7 +37,7 @@ interface Exchange {
   failed(code: string, afterMs?: number): void
 }
 
-const redirectsMax = 20
+const maxRedirects = 20
 /** A caller without a time limit of its own learns after so long that a partition has swallowed its request. */
 const giveUpMs = 10_000
 
@@ -61,7 +61,7 @@ export class SimulatedHttp {
     const { url, method, redirect } = given
     const body = given.body === null ? null : await given.arrayBuffer()
     let request: SentRequest = { url, method, headers: [...given.headers], body }
-    for (let count = 0; count <= redirectsMax; count++) {
+    for (let count = 0; count <= maxRedirects; count++) {
       signal?.throwIfAborted()
       sending(labelOf(request))
       const answer = await this.#exchange(life, request, signal)

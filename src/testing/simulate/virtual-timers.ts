@@ -4,7 +4,7 @@ import type { Life } from './life.ts'
 
 export type TimerKind = 'timeout' | 'interval' | 'immediate'
 
-const delayMsMax = 2 ** 31 - 1
+const maxDelayMs = 2 ** 31 - 1
 
 /** What `setTimeout`, `setInterval` and `setImmediate` return in a simulated process. */
 export class VirtualTimer {
@@ -24,7 +24,7 @@ export class VirtualTimer {
     this.#life = life
     this.#kind = kind
     // As in Node.js: a delay that is too long, too short or no number is 1 ms.
-    this.#delayMs = delayMs >= 1 && delayMs <= delayMsMax ? Math.trunc(delayMs) : 1
+    this.#delayMs = delayMs >= 1 && delayMs <= maxDelayMs ? Math.trunc(delayMs) : 1
     this.#callback = callback
     this.#id = life.nextTimerId()
     this.refresh()

@@ -17,13 +17,13 @@ export interface AdministratorOptions {
   groupCreated(id: number, name: string): void
 }
 
-const votersMax = 5
-const nodesMax = 9
-const wipeTriesMax = 20
+const maxVoters = 5
+const maxNodes = 9
+const maxWipeTries = 20
 const retryMs = 100
-const groupsMax = 4
-const groupNamesMax = 8
-const removalsMax = 5
+const maxGroups = 4
+const maxGroupNames = 8
+const maxRemovals = 5
 const callTimeoutMs = 8_000
 /** A call without an answer may still be carried out: leaders come and go, and hand on. */
 const unsettledMs = 30_000
@@ -59,9 +59,9 @@ export class Administrator {
     while (groupShapeOf(context.configuration).protocol !== undefined && !areSeen() && !context.isStopping())
       await think(context, retryMs)
     while (!context.isStopping()) {
-      if (this.#groupNames >= groupNamesMax) return
+      if (this.#groupNames >= maxGroupNames) return
       if (this.#groupNumber === 0) await this.#createGroup(context)
-      else if (this.#groupNumber < groupsMax) await this.#createAndRemoveGroup(context)
+      else if (this.#groupNumber < maxGroups) await this.#createAndRemoveGroup(context)
       await think(context, context.configuration.groupsMsMean)
     }
   }
@@ -91,13 +91,13 @@ export class Administrator {
     if (dead.length > 0 && draw < 0.7) return this.#replace(context, random.pick(dead))
     if (draw < 0.25) return this.#wipe(context)
     if (learners.length > 0 && draw < 0.5) return this.#promote(context, random.pick(learners))
-    const isLarge = configuration.voters.length >= votersMax || cluster.processes.length >= nodesMax
+    const isLarge = configuration.voters.length >= maxVoters || cluster.processes.length >= maxNodes
     if (isLarge || draw < 0.6) return this.#remove(context)
     await this.#invite(context, 'member.add', random.chance(0.4) ? { learner: true } : {})
   }
 
   async #replace(context: ClientContext, dead: NodeId): Promise<void> {
-    if (this.#options.cluster.processes.length >= nodesMax) return
+    if (this.#options.cluster.processes.length >= maxNodes) return
     if (await this.#invite(context, 'member.replace', { dead })) context.counts.replacements++
   }
 
@@ -107,7 +107,7 @@ export class Administrator {
    */
   async #wipe(context: ClientContext): Promise<void> {
     const { cluster } = this.#options
-    for (let tries = 0; tries < wipeTriesMax; tries++) {
+    for (let tries = 0; tries < maxWipeTries; tries++) {
       const id = cluster.own.configuration.voters.find((voter) => this.#mayWipe(voter))
       if (id !== undefined) {
         context.counts.wipes++
@@ -175,7 +175,7 @@ export class Administrator {
     const name = await this.#createGroup(context)
     if (name === undefined) return
     await think(context, context.configuration.groupsMsMean)
-    for (let tries = 0; tries < removalsMax; tries++) {
+    for (let tries = 0; tries < maxRemovals; tries++) {
       if ((await this.#change(context, 'group.remove', { name })) === undefined) continue
       context.counts.groupsRemoved++
       return

@@ -13,7 +13,7 @@ import { openNodeStorage } from '../../cluster/storage/node-storage.ts'
 import { sameKeyValue } from '../checkers/event-log.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
-import { type MemberKeys, membersMin } from '../../cluster/node/cluster-protocol.ts'
+import { type MemberKeys, minMembers } from '../../cluster/node/cluster-protocol.ts'
 import { atNode, attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 import type { StoreCluster } from './store-cluster.ts'
 import { simulatedKeys } from './simulated-keys.ts'
@@ -76,7 +76,7 @@ export class BackupClient {
 
   async #restore(context: ClientContext, backup: VerifiedBackup): Promise<void> {
     const { clusterProtocol: protocol = 'raft' } = context.configuration
-    const size = Math.max(membersMin(protocol), context.random.pick([1, 3]))
+    const size = Math.max(minMembers(protocol), context.random.pick([1, 3]))
     const keys = simulatedKeys(protocol, size)
     const members = Array.from({ length: size }, (_, i) => ({
       id: i + 1,

@@ -130,7 +130,7 @@ export interface SyncShape {
 }
 
 /** Two clocks, each of which may be one percent fast or slow, and as much again. */
-const leaseDriftMax = 0.04
+const maxLeaseDrift = 0.04
 
 /** Chooses random sizes, timings and faults for a run (swarm testing: Groce et al., ISSTA 2012). */
 export function drawConfiguration(random: SeededRandom, options: StoreSimulationOptions): StoreConfiguration {
@@ -170,7 +170,7 @@ export function drawConfiguration(random: SeededRandom, options: StoreSimulation
     paddingBytes: isLarge ? random.pick([20_000, 80_000]) : 0,
     callTimeoutMs: random.pick([1_000, 2_500, 5_000]),
     compactRate: random.pick([0, 0.01, 0.05]),
-    leaseDriftMax: random.pick([0, 0, leaseDriftMax]),
+    leaseDriftMax: random.pick([0, 0, maxLeaseDrift]),
     keepRevisions: random.pick([100_000, 100_000, 40]),
     replicaCheckMs: random.pick([0, 0, 3_000]),
     membersMsMean: random.pick([0, 0, 500, 1_500]),

@@ -1,10 +1,10 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
+import { minQuotaBytes } from '../../cluster/store/store-admission.ts'
 import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 
 /** Of a value of the filler: a few fill the smallest quota that there is. */
 const fillBytes = 1_000_000
-const fillKeysMax = 2 * Math.ceil(quotaBytesMin / fillBytes)
+const maxFillKeys = 2 * Math.ceil(minQuotaBytes / fillBytes)
 
 /** Fills the store until it refuses, makes room as it is told to, and must then be let in again. */
 export const runFiller: ClientProgram = async (context) => {
@@ -21,7 +21,7 @@ export const runFiller: ClientProgram = async (context) => {
 
 /** Whether the store refused for want of room. */
 async function fill(context: ClientContext): Promise<boolean> {
-  for (let i = 0; i < fillKeysMax && !context.isStopping(); i++) {
+  for (let i = 0; i < maxFillKeys && !context.isStopping(); i++) {
     const answer = await put(context, `f/${i % 24}`)
     if (answer === 'refused') return true
   }

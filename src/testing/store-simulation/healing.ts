@@ -1,7 +1,7 @@
 import type { KeyRange } from '../../core/contracts/store.ts'
 import { type EventLog, eventKey, isInRange, type RevisionEvents } from '../checkers/event-log.ts'
 import { attempt, ClientProcess, type ClientProgram } from './client-process.ts'
-import { leaseTtlMsMax } from './lease-client.ts'
+import { maxLeaseTtlMs } from './lease-client.ts'
 import { observedStore, recordedCalls } from './observed-store.ts'
 import { isSettled } from '../../cluster/groups/group-descriptor.ts'
 import { isJoint, membersOf } from '../../protocols/raft/configuration.ts'
@@ -19,7 +19,7 @@ export const healingLimits = {
   /** The time allowed for watchers to catch up. A watch takes 25 s to detect a silent node. */
   watchesMs: 60_000,
   /** The time allowed for unrenewed leases to expire. */
-  leasesMs: 4 * leaseTtlMsMax,
+  leasesMs: 4 * maxLeaseTtlMs,
   convergeMs: 30_000,
   /** The time allowed for removed nodes and groups to disappear. */
   tidyMs: 40_000,

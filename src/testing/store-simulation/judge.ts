@@ -19,7 +19,7 @@ import type { StoreRun } from './simulate-store.ts'
 import { lastRevisionOf } from './healing.ts'
 
 /** By how much a clock of the simulated world may run fast at most (see the fault `clock-drift`). */
-const driftRatioMax = 0.0101
+const maxDriftRatio = 0.0101
 const historyLimitMs = 20_000
 
 /** Judges what the clients of a run saw, of each group, once it has ended. */
@@ -46,7 +46,7 @@ function judgeGroup(
     checkRealTimeOrder(answers) ??
     checkLocalReadsMonotone(observations.looks) ??
     checkWatchDelivery(completed(group), log) ??
-    checkLeaseNeverEarly(observations.leases, log, driftRatioMax) ??
+    checkLeaseNeverEarly(observations.leases, log, maxDriftRatio) ??
     checkLockExclusive(observations.locks.tenures) ??
     checkFencedWrites(guardedKeys(configuration), log)
   if (violation !== undefined) return { violation, isUnknown: false }

@@ -3,7 +3,7 @@ import type { LeaseId } from '../../core/contracts/store.ts'
 import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 
 /** The longest ttl that is asked for. */
-export const leaseTtlMsMax = 4_000
+export const maxLeaseTtlMs = 4_000
 
 /** Takes leases, hangs keys on them, keeps them alive for a while, and then revokes or forgets them. */
 export const runLeaseClient: ClientProgram = async (context) => {
@@ -15,7 +15,7 @@ export const runLeaseClient: ClientProgram = async (context) => {
 
 async function liveOnce(context: ClientContext, number: number): Promise<void> {
   const { random, store } = context
-  const ttlMs = random.integer(300, leaseTtlMsMax)
+  const ttlMs = random.integer(300, maxLeaseTtlMs)
   const sentAt = context.nowMs()
   const grant = await attempt(context, () => store.grantLease({ ttlMs }))
   if (grant === undefined) return

@@ -4,7 +4,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { MemberKeys } from '../../cluster/node/cluster-protocol.ts'
 import { type MemberRecord, memberKeys } from '../../cluster/members/member-record.ts'
-import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
+import { minQuotaBytes } from '../../cluster/store/store-admission.ts'
 import { isConsensusProtocol } from '../../protocols/consensus.ts'
 import { isSyncProtocol } from '../../protocols/machine.ts'
 import { membersOf } from '../../protocols/raft/configuration.ts'
@@ -260,7 +260,7 @@ export class StoreCluster {
       ...(configuration.sync && { leaderStableMs: 300 }),
       store: {
         cacheBytes: configuration.cacheBytes,
-        ...(configuration.hasQuota && { bounds: { quotaBytes: quotaBytesMin } }),
+        ...(configuration.hasQuota && { bounds: { quotaBytes: minQuotaBytes } }),
       },
       ...this.#observersOf(place),
     })

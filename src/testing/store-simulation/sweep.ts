@@ -17,7 +17,7 @@ export interface SweepSummary {
   readonly reached: Readonly<Record<string, number>>
 }
 
-const failedMax = 100
+const maxFailed = 100
 
 /** Aggregates the reports of many seeds, in any order. */
 export class Sweep {
@@ -49,7 +49,7 @@ export class Sweep {
     addCounts(this.#faults, report.faults)
     addCounts(this.#reached, report.reached)
     if (report.verdict === 'unknown') this.#unknown.push(report.seed)
-    if (report.verdict === 'violation' && this.#failed.length < failedMax) this.#failed.push(report)
+    if (report.verdict === 'violation' && this.#failed.length < maxFailed) this.#failed.push(report)
   }
 
   /** Returns the combined results so far. */

@@ -60,11 +60,11 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
   readonly #places = new Map<MemberId, Place>()
 
   constructor(options: SwimGroupOptions) {
-    const { latencyMs: [delayMsMin, delayMsMax] = [0.5, 2], loss = 0, doubled = 0, drift = 0, cut } = options
+    const { latencyMs: [minDelayMs, maxDelayMs] = [0.5, 2], loss = 0, doubled = 0, drift = 0, cut } = options
     const random = new SeededRandom(`${options.seed}/network`)
     super(
       random,
-      { delayMsMin, delayMsMax, lossShare: loss, doubleShare: doubled },
+      { delayMsMin: minDelayMs, delayMsMax: maxDelayMs, lossShare: loss, doubleShare: doubled },
       ({ from, to, message }) => this.#deliver(this.#place(to), { type: 'receive', message, replyTo: from }),
     )
     this.#options = options

@@ -13,7 +13,7 @@ import { storedInput } from '../../blocks/workflows/model/stored-input.ts'
 import { withFakeableTime } from '../../world/fakeable-time.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 
-const shownMax = 10
+const maxShown = 10
 
 /**
  * Replays stored histories against a workflow function, to check that it is safe to deploy. It runs no steps, and
@@ -55,7 +55,7 @@ export async function replayWorkflow<Input>(
       )
   }
   if (problems.length === 0) return
-  const list = problems.slice(0, shownMax).join('\n')
+  const list = problems.slice(0, maxShown).join('\n')
   throw new AlthingError(
     'conflict',
     `the workflow code cannot replay ${problems.length} of ${all.length} histories:\n${list}`,

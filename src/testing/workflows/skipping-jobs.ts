@@ -52,7 +52,7 @@ export interface Crash {
 }
 
 const fencePrefix = '/althing/transactions/test-jobs/'
-const skipsMax = 10_000
+const maxSkips = 10_000
 const queuePollMs = 5
 
 /** Set while the test's own code runs. */
@@ -306,7 +306,7 @@ export class SkippingJobs implements KeyedJobs {
       // Other blocks' timers on the way to a workflow's own are no sign of an endless wait.
       if (next === undefined || jobMs <= timerMs) this.#skips += 1
       const open = records.flatMap((kv, i) => (kv ? [statusOf(paths[i] as string, headIn(kv).record)] : []))
-      const error = endlessWait(open, dueMs === Infinity || this.#skips > skipsMax)
+      const error = endlessWait(open, dueMs === Infinity || this.#skips > maxSkips)
       if (error !== undefined) return this.#callers.forEach(({ reject }) => reject(error))
     }
     await this.#during(this.#advance(Math.min(dueMs, sleeper?.dueMs ?? Infinity)))

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type DatagramSocket, datagramQueueBytesMax, maxDatagramBytes } from '../../core/contracts/world.ts'
+import { type DatagramSocket, maxDatagramQueueBytes, maxDatagramBytes } from '../../core/contracts/world.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 import { Simulation } from './simulation.ts'
 
@@ -91,7 +91,7 @@ describe('a datagram', () => {
     await simulation.runUntil(1_000)
     b.resume()
     await simulation.runUntil(2_000)
-    expect(received.length).toBe(Math.floor(datagramQueueBytesMax / 60_000))
+    expect(received.length).toBe(Math.floor(maxDatagramQueueBytes / 60_000))
   })
 
   test('over the limit is refused, an address is bound once, and a closed socket sends nothing', async () => {

@@ -2,7 +2,7 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import {
   type Datagrams,
   type DatagramSocket,
-  datagramQueueBytesMax,
+  maxDatagramQueueBytes,
   maxDatagramBytes,
 } from '../../core/contracts/world.ts'
 import { digest } from './event-log.ts'
@@ -11,7 +11,7 @@ import { drawDelayUs, type LinkConditions } from './network-links.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 import type { SimulatedNetwork } from './simulated-network.ts'
 
-const reorderUsMax = 50_000
+const maxReorderUs = 50_000
 
 /** Datagrams as one loop of a process sees them: under the conditions of the links between the machines. */
 export class DatagramPort implements Datagrams {
@@ -85,7 +85,7 @@ export class SimulatedDatagramSocket implements DatagramSocket {
     const departUs = this.#departUs(packet.byteLength, link)
     const copies = random.chance(link.duplicateRate) ? 2 : 1
     for (let copy = 0; copy < copies; copy++) {
-      const heldUs = random.chance(link.reorderRate) ? random.integer(0, reorderUsMax) : 0
+      const heldUs = random.chance(link.reorderRate) ? random.integer(0, maxReorderUs) : 0
       const isLost = random.chance(link.lossRate)
       // A copy, as from a socket: neither side sees what the other does to its bytes.
       const bytes = new Uint8Array(packet)
@@ -101,7 +101,7 @@ export class SimulatedDatagramSocket implements DatagramSocket {
   }
 
   receive(packet: Uint8Array, from: string): void {
-    if (this.#waitingBytes + packet.byteLength > datagramQueueBytesMax) {
+    if (this.#waitingBytes + packet.byteLength > maxDatagramQueueBytes) {
       this.#loop.simulation.record('lost', this.#loop.name, packet.byteLength)
       return
     }

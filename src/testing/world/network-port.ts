@@ -13,7 +13,7 @@ import type { SimulatedLoop } from './simulated-loop.ts'
 import type { SimulatedNetwork } from './simulated-network.ts'
 
 /** How many connections may wait for a process that does not accept them. */
-const backlogMax = 511
+const maxBacklog = 511
 
 /** The network as one loop of a process sees it. */
 export class NetworkPort implements Network {
@@ -103,7 +103,7 @@ class SimulatedListener implements Listener {
   }
 
   accept(connection: SimulatedConnection): boolean {
-    if (this.#waitingCount >= backlogMax) return false
+    if (this.#waitingCount >= maxBacklog) return false
     this.#waitingCount++
     for (const known of this.#accepted) if (known.isClosed) this.#accepted.delete(known)
     this.#accepted.add(connection)

@@ -10,7 +10,7 @@ import {
   type Network,
   type ProbeOptions,
   type Probes,
-  probeTextBytesMax,
+  maxProbeTextBytes,
   type World,
 } from '../../core/contracts/world.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
@@ -51,7 +51,7 @@ export class ProbePort implements Probes {
       connection.handle({
         frame: (frame) => {
           const { status, text } = JSON.parse(textFromBytes(frame)) as HttpProbeReply
-          resolve({ status, text: text.slice(0, probeTextBytesMax) })
+          resolve({ status, text: text.slice(0, maxProbeTextBytes) })
         },
         closed: (cause) =>
           reject(

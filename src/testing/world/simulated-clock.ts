@@ -4,7 +4,7 @@ import type { Clock } from '../../core/contracts/world.ts'
 export const epochMs = 1_893_456_000_000
 
 /** More often than this no program reads its clock at one moment that ever lets others have their turn. */
-const readingsMax = 1_000_000
+const maxReadings = 1_000_000
 
 /**
  * A simulated machine's clock, which can drift and jump. It keeps running while the process is paused or
@@ -70,8 +70,8 @@ export class SimulatedClock implements Clock {
     const nowUs = this.#nowUs()
     if (nowUs !== this.#readAtUs) this.#readings = 0
     this.#readAtUs = nowUs
-    if (++this.#readings <= readingsMax) return
-    const message = `the clock was read ${readingsMax} times without time advancing; look for a loop that never yields`
+    if (++this.#readings <= maxReadings) return
+    const message = `the clock was read ${maxReadings} times without time advancing; look for a loop that never yields`
     this.#stuck(message)
     throw new Error(message)
   }

@@ -10,7 +10,7 @@ export interface LogLine {
 }
 
 /** How many lines a process's book keeps; older ones are dropped. */
-export const logLinesMax = 1_000
+export const maxLogLines = 1_000
 
 /** The last lines that a process has logged, over all its restarts. */
 export class LogBook {
@@ -18,12 +18,12 @@ export class LogBook {
 
   /** The retained log lines, oldest first. */
   get lines(): readonly LogLine[] {
-    return this.#lines.slice(-logLinesMax)
+    return this.#lines.slice(-maxLogLines)
   }
 
   add(line: LogLine): void {
     this.#lines.push(line)
-    if (this.#lines.length > 2 * logLinesMax) this.#lines = this.#lines.slice(-logLinesMax)
+    if (this.#lines.length > 2 * maxLogLines) this.#lines = this.#lines.slice(-maxLogLines)
   }
 }
 

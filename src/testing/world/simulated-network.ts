@@ -115,16 +115,16 @@ export class SimulatedNetwork implements Carrier {
 
   /**
    * Breaks all connections between hosts `a` and `b`, or all of `a`'s if `b` is omitted, and returns their
-   * number. Frames in flight may be lost. Each end notices within `learnMsMax` milliseconds (default: 1,000).
+   * number. Frames in flight may be lost. Each end notices within `maxLearnMs` milliseconds (default: 1,000).
    */
-  breakConnections(a: string, b?: string, learnMsMax = 1_000): number {
+  breakConnections(a: string, b?: string, maxLearnMs = 1_000): number {
     let endCount = 0
     for (const side of [...this.#connections]) {
       if (side.isClosed || !joins(side, a, b)) continue
       endCount++
       const arrivedUs = side.peer?.sever() ?? 0
       const leastUs = Math.max(0, arrivedUs - this.#simulation.nowUs)
-      side.learnBroken(leastUs + this.random.integer(0, Math.ceil(learnMsMax * 1000)), 'broken')
+      side.learnBroken(leastUs + this.random.integer(0, Math.ceil(maxLearnMs * 1000)), 'broken')
     }
     return Math.ceil(endCount / 2)
   }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type EtcdWatchResponse, methods } from '../../../src/engines/etcd/messages.ts'
-import { DoorBed } from '../../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../../src/compat/endpoints/door-bed.test-support.ts'
 import { healthMethods } from '../../../src/compat/etcd/health-service.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { Migration } from '../../../src/server/migration/migration.ts'
@@ -11,7 +11,7 @@ let nowMs = 0
 let ticking: NodeJS.Timeout
 const clock = { monotonicMs: () => nowMs, wallMs: () => Date.now() }
 
-let bed: DoorBed
+let bed: EndpointFixture
 let follower: number
 let client: WireClient
 
@@ -24,7 +24,7 @@ async function put(key: string, bytes = 1): Promise<number> {
 
 beforeAll(async () => {
   ticking = setInterval(() => (nowMs += tickMs), tickMs)
-  bed = await DoorBed.open({ nodes: 3, doors: ['etcd'], clock })
+  bed = await EndpointFixture.open({ nodes: 3, doors: ['etcd'], clock })
   follower = ((await bed.leader()) + 1) % 3
   client = open(follower)
 })
@@ -171,8 +171,8 @@ test('a node that stops ends its streams and finishes its calls, and a chosen le
 })
 
 test('a value over 1 MiB migrates to another cluster', async () => {
-  await using from = await DoorBed.open({ doors: ['etcd'], clock })
-  await using to = await DoorBed.open({ doors: [], clock })
+  await using from = await EndpointFixture.open({ doors: ['etcd'], clock })
+  await using to = await EndpointFixture.open({ doors: [], clock })
   using writer = new WireClient(from.address('etcd'))
   await writer.call(methods.put, { key: 'large', value: new Uint8Array(1_500_000) })
   await (await Migration.begin({ from: from.store, to: to.store, world: to.server().world })).cutOver()

@@ -124,7 +124,7 @@ export class RandomRequests {
     return Buffer.from(this.random.pick(values))
   }
 
-  #some<T>(countMax: number, make: () => T): T[] {
-    return Array.from({ length: this.random.integer(0, countMax) }, make)
+  #some<T>(maxCount: number, make: () => T): T[] {
+    return Array.from({ length: this.random.integer(0, maxCount) }, make)
   }
 }

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { type EtcdEvent, type Method, methods } from '../../../src/engines/etcd/messages.ts'
-import { DoorBed } from '../../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../../src/compat/endpoints/door-bed.test-support.ts'
 import { jsonMethods } from '../../../src/compat/etcd/gateway/json-gateway.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
@@ -48,12 +48,12 @@ class Twins {
   readonly etcd: WireClient
   readonly door: WireClient
 
-  readonly #callers: readonly [etcd: Caller, door: Caller]
+  readonly #callers: readonly [etcd: Caller, endpoint: Caller]
 
-  constructor(etcd: WireClient, door: WireClient, callers: readonly [Caller, Caller] = [etcd, door]) {
+  constructor(etcd: WireClient, endpoint: WireClient, callers: readonly [Caller, Caller] = [etcd, endpoint]) {
     this.#callers = callers
     this.etcd = etcd
-    this.door = door
+    this.door = endpoint
   }
 
   async both<Request, Response>(
@@ -135,16 +135,16 @@ describe.skipIf(etcdUnavailable() !== undefined)('the etcd door and a real etcd'
     async (form) => {
       const servers = await EtcdServers.start({ members: 1, flags: quickElections })
       await using _stop = { [Symbol.asyncDispose]: () => servers.stop() }
-      await using bed = await DoorBed.open({ doors: ['etcd'] })
+      await using bed = await EndpointFixture.open({ doors: ['etcd'] })
       using etcd = new WireClient(servers.addresses[0] as string)
-      using door = new WireClient(bed.address('etcd'))
+      using endpoint = new WireClient(bed.address('etcd'))
       const gateways = [
         new JsonClient(servers.addresses[0] as string),
         new JsonClient(bed.address('etcd')),
       ] as const
-      const twins = new Twins(etcd, door, form === 'JSON' ? gateways : undefined)
+      const twins = new Twins(etcd, endpoint, form === 'JSON' ? gateways : undefined)
       const requests = new RandomRequests(new SeededRandom(seed))
-      const [theirs, ours] = [await follow(etcd), await follow(door)]
+      const [theirs, ours] = [await follow(etcd), await follow(endpoint)]
       for (let done = 0; done < steps; done++) {
         requests.revision = await twins.align()
         await step(twins, requests)

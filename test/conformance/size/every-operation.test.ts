@@ -56,14 +56,14 @@ async function readsOf(
 ): Promise<Calls> {
   const isOwn = ([name]: readonly [string, unknown]) =>
     [population.name, ...(population.aliases ?? [])].includes(name)
-  const desk = { ...openedStores.get(althing.raw)!.parts, signer: () => undefined }
+  const context = { ...openedStores.get(althing.raw)!.parts, signer: () => undefined }
   const given: Record<string, unknown> = { ...inputs, ...population.inputs }
   const calls: Calls = {
     doctor: () =>
       Promise.all([
-        examineStore(desk.store, desk.world, true),
-        processFindings(desk.store),
-        workFindings(desk),
+        examineStore(context.store, context.world, true),
+        processFindings(context.store),
+        workFindings(context),
       ]),
   }
   for (const [block, table] of operations.filter(isOwn))
@@ -74,13 +74,13 @@ async function readsOf(
           const value = given[`${name}.${field}`] ?? given[field]
           return [field, typeof value === 'function' ? value(writes()) : value]
         })
-        return operation.run(desk, z.object(operation.input).parse(Object.fromEntries(fields)), {})
+        return operation.run(context, z.object(operation.input).parse(Object.fromEntries(fields)), {})
       }
     }
   const metrics = await loadPlugins<BlockMetrics>(
     Object.fromEntries(Object.entries(declared('metrics')).filter(isOwn)),
   )
-  calls['metrics'] = () => Promise.all(metrics.map(({ read }) => read({ ...desk, timeoutMs: 60_000 })))
+  calls['metrics'] = () => Promise.all(metrics.map(({ read }) => read({ ...context, timeoutMs: 60_000 })))
   for (const [name, read] of Object.entries(population.reads ?? {})) calls[name] = () => read(althing)
   return calls
 }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { waitTimeoutMs } from '../../levels/level.ts'
 
-const logBytesMax = 16 * 1024
+const maxLogBytes = 16 * 1024
 
 /** For a server that refuses to run as root. */
 export interface RunAs {
@@ -48,7 +48,7 @@ export class ServerProcess {
     this.#child = child
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (chunk: Buffer) => {
-        this.#log = (this.#log + chunk.toString('utf8')).slice(-logBytesMax)
+        this.#log = (this.#log + chunk.toString('utf8')).slice(-maxLogBytes)
       })
     }
     child.once('error', (error) => {

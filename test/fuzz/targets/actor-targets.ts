@@ -34,7 +34,7 @@ export function actorTargets(): FuzzTarget[] {
   const summaries = [0, 255].map((byte) =>
     Buffer.from(`00000000075 ${Buffer.alloc(32, byte).toString('base64')}`),
   )
-  const like = { area: 'wire', share: 1, inputBytesMax: 400 } as const
+  const like = { area: 'wire', share: 1, maxInputBytes: 400 } as const
   return [
     { ...like, name: 'actor-frame', seeds: frames.map((frame) => Buffer.from(frame)), run: readFrame },
     { ...like, name: 'actor-receipts', seeds: [Buffer.from(record)], run: readReceipts },

@@ -77,7 +77,7 @@ function damaged(valid: Buffer): FuzzTarget {
       throw new PropertyViolation('checksum', 'a backup was accepted that nobody wrote')
     return 'accepted'
   }
-  return { name: 'backup-file', area: 'snapshot', share: 1, seeds: sampleEdits(), inputBytesMax: 512, run }
+  return { name: 'backup-file', area: 'snapshot', share: 1, seeds: sampleEdits(), maxInputBytes: 512, run }
 }
 
 /** An input is what the blocks hold: kind, length (2 bytes), data; the checksums are put in. */
@@ -91,7 +91,7 @@ function forged(valid: Buffer): FuzzTarget {
     }
   }
   const seeds = [unsealed(valid)]
-  return { name: 'backup-forged', area: 'snapshot', share: 1, seeds, inputBytesMax: 8_192, run }
+  return { name: 'backup-forged', area: 'snapshot', share: 1, seeds, maxInputBytes: 8_192, run }
 }
 
 function unsealed(backup: Buffer): Buffer {

@@ -33,7 +33,7 @@ export function blobTargets(): FuzzTarget[] {
       encode: encodeDescription,
       decode: (bytes) => decodeDescription(bytes, 'file'),
     }),
-    { ...common, name: 'blob-file', seeds: [stored], inputBytesMax: 1_024, run: readFile },
+    { ...common, name: 'blob-file', seeds: [stored], maxInputBytes: 1_024, run: readFile },
   ]
 }
 

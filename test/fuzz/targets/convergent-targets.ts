@@ -85,7 +85,7 @@ export function convergentTargets(): FuzzTarget[] {
       encode: encodeAnswer,
       decode: decodeAnswer,
     }),
-    { ...common, name: 'convergent-record', inputBytesMax: 600, seeds: [record()], run: replay },
+    { ...common, name: 'convergent-record', maxInputBytes: 600, seeds: [record()], run: replay },
   ]
 }
 

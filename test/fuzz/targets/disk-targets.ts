@@ -104,7 +104,7 @@ async function folder(
     }
   }
   const seeds = sampleEdits().map((edits, i) => Buffer.concat([Buffer.from([i]), edits]))
-  return { name, area, share, seeds, inputBytesMax: 512, run }
+  return { name, area, share, seeds, maxInputBytes: 512, run }
 }
 
 function judge(found: FolderContent, whole: FolderContent): string {
@@ -149,5 +149,5 @@ function storeSnapshot(): FuzzTarget {
       return refusal(error, ['corrupt', 'incompatible-peer'])
     }
   }
-  return { name: 'store-snapshot', area: 'snapshot', share: 4, seeds, inputBytesMax: 8_192, run }
+  return { name: 'store-snapshot', area: 'snapshot', share: 4, seeds, maxInputBytes: 8_192, run }
 }

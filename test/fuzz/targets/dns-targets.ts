@@ -53,5 +53,5 @@ export function dnsTargets(): FuzzTarget[] {
     question('nobody.service.althing', 'A'),
     question('example.org', 'TXT'),
   ]
-  return [{ name: 'dns-query', area: 'wire', share: 3, seeds, inputBytesMax: 600, run }]
+  return [{ name: 'dns-query', area: 'wire', share: 3, seeds, maxInputBytes: 600, run }]
 }

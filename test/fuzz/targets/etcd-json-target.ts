@@ -36,5 +36,5 @@ export function etcdJsonTarget(): FuzzTarget {
       throw new PropertyViolation('chunks', 'the messages depend on how the bytes arrive')
     return `${atOnce.length} ${atOnce.at(-1)}`
   }
-  return { name: 'etcd-json', area: 'wire', share: 1, seeds: [Buffer.from(seed)], inputBytesMax: 1_024, run }
+  return { name: 'etcd-json', area: 'wire', share: 1, seeds: [Buffer.from(seed)], maxInputBytes: 1_024, run }
 }

@@ -7,7 +7,7 @@ import { checkTxn } from '../../../src/compat/etcd/txn-checks.ts'
 import { type FuzzTarget, normalized, PropertyViolation, refusal } from '../fuzz-target.ts'
 import { http2Target } from './http2-target.ts'
 
-const messageBytesMax = 300
+const maxMessageBytes = 300
 const value = Buffer.from('value')
 
 function outcomeOf(error: unknown): string {
@@ -16,13 +16,13 @@ function outcomeOf(error: unknown): string {
 
 /** The messages of `input` in hexadecimal digits, then how it ends. */
 function readIn(input: Buffer, chunkBytes: number): string[] {
-  const reader = new MessageReader(messageBytesMax, 'gzip')
+  const reader = new MessageReader(maxMessageBytes, 'gzip')
   const read: string[] = []
   try {
     for (let at = 0; at < input.byteLength; at += chunkBytes) {
       reader.add(input.subarray(at, at + chunkBytes))
       for (let message = reader.next(); message !== undefined; message = reader.next()) {
-        if (message.byteLength > messageBytesMax)
+        if (message.byteLength > maxMessageBytes)
           throw new PropertyViolation('bound', 'a message is too long')
         read.push(message.toString('hex'))
       }
@@ -45,7 +45,7 @@ function framingTarget(): FuzzTarget {
     Buffer.concat([frame(value), frame(Buffer.alloc(0)), zipped(value)]),
     zipped(Buffer.alloc(1_000)),
   ]
-  return { name: 'grpc-framing', area: 'wire', share: 1, seeds, inputBytesMax: 1_024, run }
+  return { name: 'grpc-framing', area: 'wire', share: 1, seeds, maxInputBytes: 1_024, run }
 }
 
 function requestTarget<In, Out>(
@@ -63,7 +63,7 @@ function requestTarget<In, Out>(
       return outcomeOf(error)
     }
   }
-  return { name, area: 'wire', share: 1, seeds: [form.encode(seed)], inputBytesMax: 4_096, run }
+  return { name, area: 'wire', share: 1, seeds: [form.encode(seed)], maxInputBytes: 4_096, run }
 }
 
 /** What clients send to the etcd door: it is read, or refused with a status. */

@@ -40,5 +40,5 @@ export function fileTargets(): FuzzTarget[] {
         }
       })
       .join(', ')
-  return [{ name: 'file-record', area: 'wire', share: 1, inputBytesMax: 300, seeds, run }]
+  return [{ name: 'file-record', area: 'wire', share: 1, maxInputBytes: 300, seeds, run }]
 }

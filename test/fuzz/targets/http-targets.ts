@@ -51,7 +51,7 @@ const requests = [
 const methods = new Set(['GET', 'PUT', 'POST', 'DELETE', 'HEAD', 'OPTIONS', 'PATCH'])
 /** Streams never end by themselves: what they do with hostile input is tested over sockets. */
 const streams = /^\/api\/v1\/(watch|live|events|services\/[^/]*\/watch)/
-const answerMsMax = 6_000
+const maxAnswerMs = 6_000
 
 /** The API of a real node, asked without a socket in between: every request is answered, and never with a defect. */
 async function api(): Promise<FuzzTarget> {
@@ -78,7 +78,7 @@ async function api(): Promise<FuzzTarget> {
     area: 'http',
     share: 0.4,
     seeds: requests.map((text) => Buffer.from(text)),
-    inputBytesMax: 4_096,
+    maxInputBytes: 4_096,
     run: (input) => answerTo(app, input),
     close: async () => {
       await closeContext(context)
@@ -136,8 +136,8 @@ async function inTime<T>(promise: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new PropertyViolation('time', `no answer within ${answerMsMax} ms`)),
-      answerMsMax,
+      () => reject(new PropertyViolation('time', `no answer within ${maxAnswerMs} ms`)),
+      maxAnswerMs,
     )
   })
   try {
@@ -178,7 +178,7 @@ function text(name: string, seeds: readonly string[], read: (value: string) => s
     }
   }
   const bytes = seeds.map((seed) => Buffer.from(seed))
-  return { name, area: 'http', share: 3, seeds: bytes, inputBytesMax: 200, run }
+  return { name, area: 'http', share: 3, seeds: bytes, maxInputBytes: 200, run }
 }
 
 /** No URL is opened that leads anywhere: what is right goes as far as a network on which nobody answers. */
@@ -206,7 +206,7 @@ function urls(): FuzzTarget {
     area: 'http',
     share: 0.5,
     seeds: seeds.map((seed) => Buffer.from(seed)),
-    inputBytesMax: 200,
+    maxInputBytes: 200,
     run,
   }
 }

@@ -32,7 +32,7 @@ function converse(input: Buffer, chunkBytes: number): { requests: string; client
     }
     stream.respond(ok)
   }
-  const client = new RawClient({ serve, streamsMax: 1_000 }).send(opening)
+  const client = new RawClient({ serve, maxStreams: 1_000 }).send(opening)
   for (let at = 0; at < input.length; at += chunkBytes) client.send(input.subarray(at, at + chunkBytes))
   client.connection.destroy()
   if (client.logged.length > 0) throw new PropertyViolation('internal', JSON.stringify(client.logged))
@@ -84,5 +84,5 @@ export function http2Target(): FuzzTarget {
       frameOf(frameTypes.goAway, 0, 0, words(0, 0)),
     ],
   ].map((frames) => Buffer.concat(frames))
-  return { name: 'http2-frames', area: 'wire', share: 1, seeds, inputBytesMax: 1_024, run }
+  return { name: 'http2-frames', area: 'wire', share: 1, seeds, maxInputBytes: 1_024, run }
 }

@@ -30,7 +30,7 @@ export async function kafkaTarget(): Promise<FuzzTarget> {
   const seeds = answers()
   for (const seed of seeds)
     if (read(seed).records.length === 0) throw new PropertyViolation('seed', 'it shows no record')
-  return { name: 'kafka-fetch', area: 'wire', share: 0.5, inputBytesMax: 800, seeds, run }
+  return { name: 'kafka-fetch', area: 'wire', share: 0.5, maxInputBytes: 800, seeds, run }
 }
 
 function wasWritten({ key, value, headers }: LogRecord): boolean {

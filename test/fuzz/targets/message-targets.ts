@@ -4,7 +4,7 @@ import {
   encodeReplicaFrame,
 } from '../../../src/blocks/cache/replicated/replica-message.ts'
 import * as nats from '../../../src/engines/nats/log-message.ts'
-import { decodeFigures, decodeLogs, decodeSpans } from '../../../src/blocks/telemetry/otlp/otlp-codec.ts'
+import { decodeCounters, decodeLogs, decodeSpans } from '../../../src/blocks/telemetry/otlp/otlp-codec.ts'
 import { toOtlpLogs } from '../../../src/blocks/telemetry/otlp/otlp-logs.ts'
 import { logs, metrics, traces } from '../../../src/blocks/telemetry/otlp/otlp-messages.ts'
 import { toOtlpSpans } from '../../../src/blocks/telemetry/otlp/otlp-spans.ts'
@@ -125,7 +125,7 @@ function otlpTargets(): FuzzTarget[] {
       decodeLogs(input, format(input)),
     ),
     target('otlp-sums', [metrics.encode(sums), JSON.stringify(sums)], (input) =>
-      decodeFigures(input, format(input)),
+      decodeCounters(input, format(input)),
     ),
   ]
 }

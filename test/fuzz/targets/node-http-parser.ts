@@ -2,7 +2,7 @@ import { createRequire } from 'node:module'
 
 type Callbacks = Record<number, (...values: never[]) => unknown>
 export type NodeParser = Callbacks & {
-  initialize(type: number, resource: object, headBytesMax: number, lenientFlags: number): void
+  initialize(type: number, resource: object, maxHeadBytes: number, lenientFlags: number): void
   execute(bytes: Buffer): number | Error
   close(): void
 }

@@ -27,7 +27,7 @@ const appends = [
 
 /** What a partition reads of its clients, and they of it. */
 export function partitionTargets(): FuzzTarget[] {
-  const like = { area: 'wire', share: 2, inputBytesMax: 600 } as const
+  const like = { area: 'wire', share: 2, maxInputBytes: 600 } as const
   const commands = [
     ...appends,
     encodeMarker({ producer: 'p', transaction: 3, outcome: 'abort' }),

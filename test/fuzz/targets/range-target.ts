@@ -22,7 +22,7 @@ export function rangeTarget(): FuzzTarget {
     name: 'http-range',
     area: 'http',
     share: 0.2,
-    inputBytesMax: 200,
+    maxInputBytes: 200,
     seeds: seeds.map((text) => Buffer.from(text)),
     run,
   }

@@ -7,7 +7,7 @@ import {
 import { type FuzzTarget, normalized, PropertyViolation } from '../fuzz-target.ts'
 import { HTTPParser } from './node-http-parser.ts'
 
-const headBytesMax = 16 * 1024
+const maxHeadBytes = 16 * 1024
 
 /** One reply as a parser has read it. */
 interface Reading {
@@ -37,7 +37,7 @@ export function replyTarget(): FuzzTarget {
     share: 1,
     // The first byte chooses the method, and how the bytes are cut.
     seeds: replySeeds.flatMap((text) => ['\0', '\x07'].map((first) => Buffer.from(first + text, 'latin1'))),
-    inputBytesMax: 2_048,
+    maxInputBytes: 2_048,
     run: (input) => compareReadings(input.subarray(1), input[0] ?? 0),
   }
 }
@@ -59,7 +59,7 @@ export function compareReadings(input: Buffer, variant: number): string {
 }
 
 function readByOurs(bytes: Buffer, method: string, partBytes: number): Reading | ReplyError | undefined {
-  const parser = new ReplyParser(headBytesMax)
+  const parser = new ReplyParser(maxHeadBytes)
   let head: ReplyHead | undefined
   let body = ''
   let trailers: readonly string[] = []
@@ -134,7 +134,7 @@ function readByNode(bytes: Buffer, method: string): Reading | undefined {
     }
     early = []
   })
-  parser.initialize(HTTPParser['RESPONSE'] as number, {}, headBytesMax, 0)
+  parser.initialize(HTTPParser['RESPONSE'] as number, {}, maxHeadBytes, 0)
   const result = parser.execute(bytes)
   parser.close()
   if (reading === undefined || (result instanceof Error && !isOver)) return undefined

@@ -4,7 +4,7 @@ import { readSimpleRequest } from '../../../src/blocks/gateway/adapters/simple-r
 import { type FuzzTarget, PropertyViolation } from '../fuzz-target.ts'
 import { HTTPParser, methods } from './node-http-parser.ts'
 
-const headBytesMax = 16 * 1024
+const maxHeadBytes = 16 * 1024
 const bounds = { maxRequestBodyBytes: 1_000, maxReplayBytes: 1_000 }
 
 interface Reading {
@@ -30,7 +30,7 @@ export function requestTarget(): FuzzTarget {
     area: 'http',
     share: 1,
     seeds: requestSeeds.map((text) => Buffer.from(text, 'latin1')),
-    inputBytesMax: 2_048,
+    maxInputBytes: 2_048,
     run: compareRequest,
   }
 }
@@ -100,7 +100,7 @@ function readByNode(bytes: Buffer): Reading | undefined {
   on('kOnMessageComplete', () => {
     whole += 1
   })
-  parser.initialize(HTTPParser['REQUEST'] as number, {}, headBytesMax, 0)
+  parser.initialize(HTTPParser['REQUEST'] as number, {}, maxHeadBytes, 0)
   const used = parser.execute(bytes)
   parser.close()
   return used === bytes.length && begun.length === 1 && whole === 1 && goesOn ? begun[0] : undefined

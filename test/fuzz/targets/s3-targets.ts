@@ -53,7 +53,7 @@ export function s3Targets(): FuzzTarget[] {
     `/b/k?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=${credential}&X-Amz-Date=20260131T120000Z&X-Amz-Expires=60&X-Amz-SignedHeaders=host&x-amz-meta-a=b&X-Amz-Signature=00\nhost: h`,
   ]
   const body = '1;chunk-signature=00\r\nn\r\n2\r\new\r\n0\r\nx-amz-checksum-crc32:a+NERQ==\r\n\r\n'
-  const common = { area: 'wire', share: 1, inputBytesMax: 600 } as const
+  const common = { area: 'wire', share: 1, maxInputBytes: 600 } as const
   return [
     { ...common, name: 's3-head', seeds: heads.map((each) => Buffer.from(each)), run: head },
     { ...common, name: 's3-chunks', seeds: [Buffer.from(body)], run: chunks },

@@ -41,7 +41,7 @@ const requests: readonly ShardRequest[] = [
 
 /** What an ordered shard reads of its clients, and a client of its users. */
 export function shardTargets(): FuzzTarget[] {
-  const like = { area: 'wire', share: 2, inputBytesMax: 400 } as const
+  const like = { area: 'wire', share: 2, maxInputBytes: 400 } as const
   const seeds = requests.map((request) => Buffer.from(shardPackr.pack(encodeShardRequest(request))))
   return [
     { ...like, name: 'shard-request', seeds, run: applyRequest },

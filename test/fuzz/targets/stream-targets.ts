@@ -24,5 +24,5 @@ export function streamTargets(): FuzzTarget[] {
       return refusal(error, ['corrupt'])
     }
   }
-  return [{ name: 'stream-record', area: 'wire', share: 1, inputBytesMax: 600, seeds, run }]
+  return [{ name: 'stream-record', area: 'wire', share: 1, maxInputBytes: 600, seeds, run }]
 }

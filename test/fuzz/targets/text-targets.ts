@@ -104,6 +104,6 @@ function fenceTarget(): FuzzTarget {
     return `accepted ${verdict.stamp.kind}`
   }
   const seeds = ['token=51', 'token=7;kind=shared', 'token=60;kind=member;as-of=70;live=60,61']
-  const like = { area: 'text', share: 0.2, inputBytesMax: 200 } as const
+  const like = { area: 'text', share: 0.2, maxInputBytes: 200 } as const
   return { ...like, name: 'fence-header', seeds: seeds.map((seed) => Buffer.from(seed)), run }
 }

@@ -134,7 +134,7 @@ function routeTarget(): FuzzTarget {
     area: 'wire',
     share: 1,
     seeds: [encodeRoute({ route, round: 9 })],
-    inputBytesMax: 1_024,
+    maxInputBytes: 1_024,
     run,
   }
 }
@@ -214,7 +214,7 @@ function errorTarget(): FuzzTarget {
     return `accepted ${error.code}`
   }
   const seeds = errors.map((error) => Buffer.from(String(encodeError(error))))
-  return { name: 'error', area: 'wire', share: 4, seeds, inputBytesMax: 2_048, run }
+  return { name: 'error', area: 'wire', share: 4, seeds, maxInputBytes: 2_048, run }
 }
 
 function operatorTarget(): FuzzTarget {
@@ -235,7 +235,7 @@ function operatorTarget(): FuzzTarget {
     area: 'wire',
     share: 2,
     seeds: bodies.map((body) => packr.pack(body)),
-    inputBytesMax: 2_048,
+    maxInputBytes: 2_048,
     run,
   }
 }
@@ -378,7 +378,7 @@ function framing(): FuzzTarget {
     Buffer.concat([preface, checksummed(Buffer.alloc(300, 7))]),
     Buffer.from(preface),
   ]
-  return { name: 'framing', area: 'wire', share: 6, seeds, inputBytesMax: 2_048, run }
+  return { name: 'framing', area: 'wire', share: 6, seeds, maxInputBytes: 2_048, run }
 }
 
 function decodeInPieces(

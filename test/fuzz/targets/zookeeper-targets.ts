@@ -78,7 +78,7 @@ function frameTarget(): FuzzTarget {
     area: 'wire',
     share: 1,
     seeds: [Buffer.concat(frames)],
-    inputBytesMax: 1_024,
+    maxInputBytes: 1_024,
     run,
   }
 }

@@ -3,7 +3,7 @@ import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { killAllChildren } from '../support/child.ts'
 import { NodeCluster } from '../support/node-cluster.ts'
 
-export interface DoorCluster {
+export interface EndpointCluster {
   readonly cluster: NodeCluster
   /** `host:port` of each node's endpoint. */
   readonly doors: readonly string[]
@@ -12,13 +12,13 @@ export interface DoorCluster {
 }
 
 /** Three node processes, for one test. */
-export async function startDoorCluster(door?: 'etcd' | 'zookeeper'): Promise<DoorCluster> {
+export async function startEndpointCluster(endpoint?: 'etcd' | 'zookeeper'): Promise<EndpointCluster> {
   onTestFinished(killAllChildren)
   const ports = await reservePorts(9)
-  const doors = ports.slice(6).map((port) => `127.0.0.1:${port}`)
+  const endpoints = ports.slice(6).map((port) => `127.0.0.1:${port}`)
   const cluster = await NodeCluster.create(3, { ports })
   for (const [index, member] of cluster.members.entries()) {
-    member.args = door === undefined ? [] : [`--${door}`, doors[index] as string]
+    member.args = endpoint === undefined ? [] : [`--${endpoint}`, endpoints[index] as string]
     member.servesHttp = false
     member.start()
   }
@@ -27,7 +27,7 @@ export async function startDoorCluster(door?: 'etcd' | 'zookeeper'): Promise<Doo
     await (await cluster.leader()).kill()
     await cluster.leader()
   }
-  return { cluster, doors, killLeader }
+  return { cluster, doors: endpoints, killLeader }
 }
 
 /** For a program under test: it finds no proxy, credentials or settings of this machine. */

@@ -14,7 +14,7 @@ import { ServerProcess } from '../../engines/servers/server-process.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { packageFolder } from '../support/package-folder.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
-import { bareEnvironment, startDoorCluster } from './door-cluster.ts'
+import { bareEnvironment, startEndpointCluster } from './door-cluster.ts'
 
 const cached = join(packageFolder, '.cache/kubernetes-server/bin/kube-apiserver')
 const command = isOnPath('kube-apiserver') ? 'kube-apiserver' : existsSync(cached) ? cached : undefined
@@ -34,7 +34,7 @@ async function startApiServer(program: string, doors: readonly string[]) {
   writeFileSync(join(folder, 'accounts.key'), privateKey.export({ type: 'pkcs1', format: 'pem' }))
   writeFileSync(join(folder, 'tokens.csv'), 'of-the-test,admin,admin,system:masters\n')
   const flags = {
-    'etcd-servers': doors.map((door) => `http://${door}`).join(','),
+    'etcd-servers': doors.map((endpoint) => `http://${endpoint}`).join(','),
     'bind-address': '127.0.0.1',
     'advertise-address': '127.0.0.1',
     'endpoint-reconciler-type': 'none',
@@ -70,7 +70,7 @@ async function startApiServer(program: string, doors: readonly string[]) {
 
 test('kube-apiserver creates, lists, pages and watches while our leader is killed', async ({ skip }) => {
   if (command === undefined) return skip('kube-apiserver is not installed')
-  const { doors, killLeader } = await startDoorCluster('etcd')
+  const { doors, killLeader } = await startEndpointCluster('etcd')
   const { send, ready } = await startApiServer(command, doors)
   const call = async (method: string, path: string, body?: object) => {
     const response = await send(method, `/api/v1/namespaces${path}`, body)

@@ -15,7 +15,7 @@ import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { ServerProcess } from '../../engines/servers/server-process.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
-import { bareEnvironment, startDoorCluster } from './door-cluster.ts'
+import { bareEnvironment, startEndpointCluster } from './door-cluster.ts'
 
 /** Patroni needs all of PostgreSQL's programs, and PATH may link to only a few. */
 function binaries(): string {
@@ -111,12 +111,12 @@ test.for([
   ['zookeeper', 'zookeeper'],
 ] as const)(
   'Patroni on %s keeps its primary when our leader is killed, and fails over when the primary is',
-  async ([api, door], { skip }) => {
+  async ([api, endpoint], { skip }) => {
     skip(
       !isOnPath('patroni') || postgresUnavailable() !== undefined,
       'Patroni or PostgreSQL is not installed',
     )
-    const { doors, killLeader } = await startDoorCluster(door)
+    const { doors, killLeader } = await startEndpointCluster(endpoint)
     const first = await Patroni.start('first', { [api]: { hosts: doors } })
     await first.becomes('primary')
     await first.query('create table orders as select 1 as id')

@@ -11,12 +11,12 @@ import { Child } from '../support/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { timeout } from '../support/node-cluster.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
-import { bareEnvironment, startDoorCluster } from './door-cluster.ts'
+import { bareEnvironment, startEndpointCluster } from './door-cluster.ts'
 
 const secret = 'a-secret-of-the-tests'
 
 async function startBed() {
-  const { cluster, killLeader } = await startDoorCluster()
+  const { cluster, killLeader } = await startEndpointCluster()
   const home = scratchFolder('s3-tools')
   writeFileSync(join(home, 'keys'), `app ${secret}\n`, { mode: 0o600 })
   const endpoint = Child.command([

@@ -7,7 +7,7 @@ export interface Acknowledged {
   readonly to: number
 }
 
-const problemsMax = 20
+const maxProblems = 20
 
 /** Every acknowledged order is stored, none twice, each producer's in order; each has one invoice, in the same order, and was counted once. */
 export async function auditTopics(
@@ -41,5 +41,5 @@ export async function auditTopics(
         `partition ${partition} has ${wanted.length} orders, ${invoices} invoices and a count of ${counted}`,
       )
   }
-  return { stored: found.size, problems: problems.slice(0, problemsMax) }
+  return { stored: found.size, problems: problems.slice(0, maxProblems) }
 }

@@ -14,7 +14,7 @@ export const agoraScript = (name: string): string => built(`apps/agora/src/${nam
 export const fixture = (name: string): string => built(`test/processes/fixtures/${name}.js`)
 
 /** Of each output so much is kept. */
-const keptBytesMax = 4 * 1024 * 1024
+const maxKeptBytes = 4 * 1024 * 1024
 
 export interface Ending {
   readonly code: number | null
@@ -60,7 +60,7 @@ export class Child {
     child.stdin.on('error', () => {})
     createInterface({ input: child.stdout }).on('line', (line) => this.#lines.push(line))
     child.stderr.on('data', (chunk: Buffer) => {
-      this.#errors = (this.#errors + chunk.toString('utf8')).slice(-keptBytesMax)
+      this.#errors = (this.#errors + chunk.toString('utf8')).slice(-maxKeptBytes)
     })
     this.ended = new Promise((resolve, reject) => {
       child.once('error', reject)

@@ -44,8 +44,8 @@ export async function inSimulatedRegions<T>(
   const worlds = new Map<Region, World>()
   for (const from of regions) {
     for (const to of regions) {
-      const delayMsMin = roundTrips.roundTripMs(from, to) / 2
-      simulation.network.impair({ from: isIn(from), to: isIn(to), conditions: { delayMsMin } })
+      const minDelayMs = roundTrips.roundTripMs(from, to) / 2
+      simulation.network.impair({ from: isIn(from), to: isIn(to), conditions: { delayMsMin: minDelayMs } })
     }
     simulation.process(from, (own) => {
       worlds.set(from, own)

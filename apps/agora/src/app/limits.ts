@@ -5,7 +5,7 @@ export const limits = {
   bioLengthMax: 280,
   postLengthMax: 500,
   tokenLengthMin: 16,
-  tokenLengthMax: 128,
+  maxTokenLength: 128,
   retryKeyLengthMax: 64,
   /** The number of agents that one can follow. */
   followsMax: 100,
@@ -13,20 +13,20 @@ export const limits = {
   postsPerAuthorMax: 20,
   timelineMax: 100,
   /** Tags whose posts a relay keeps; the one used least recently is forgotten. */
-  tagsMax: 500,
+  maxTags: 500,
   tagsShown: 10,
   /** An agent with more posts in 30 s, or more of one text, is muted. */
   postsPerWindowMax: 60,
   samePostsPerWindowMax: 5,
   /** Requests of one agent a second, at one worker. It may save them up for 10 s. */
   agentRequestsPerSecond: 200,
-  requestBytesMax: 16 * 1024,
+  maxRequestBytes: 16 * 1024,
   pictureBytesMax: 4 * 1024 * 1024,
   socketMessageBytesMax: 4 * 1024,
   /** Bytes that wait for a slow reader of a socket; past it the socket is closed. */
   socketQueueBytesMax: 1024 * 1024,
   socketsMax: 20_000,
-  linksMax: 256,
+  maxLinks: 256,
   linkFrameBytesMax: 4 * 1024 * 1024,
   linkQueueBytesMax: 32 * 1024 * 1024,
   /** Requests in flight on all links of a worker. As many more may wait. */
@@ -37,5 +37,5 @@ export const limits = {
   onlineMax: 200_000,
   knownTokensMax: 50_000,
   /** Posts that a returning agent may name as received. */
-  seenMax: 100,
+  maxSeen: 100,
 } as const

@@ -257,13 +257,13 @@ describe('many posts', () => {
 
   test('leave a bounded number of posts and tags behind, those used last', () => {
     const timeline = new PublicTimeline()
-    for (let number = 1; number <= 2 * limits.tagsMax; number++) timeline.add(post(number))
+    for (let number = 1; number <= 2 * limits.maxTags; number++) timeline.add(post(number))
     expect(timeline.newest()).toHaveLength(limits.timelineMax)
     expect(timeline.newest('all')).toHaveLength(limits.timelineMax)
     expect(timeline.newest('t1')).toEqual([])
-    expect(timeline.newest(`t${2 * limits.tagsMax}`)).toHaveLength(1)
-    expect(timeline.tagCounts(1)).toEqual([['all', 2 * limits.tagsMax]])
-    expect(timeline.tagCounts(limits.tagsMax * 2)).toHaveLength(limits.tagsMax)
+    expect(timeline.newest(`t${2 * limits.maxTags}`)).toHaveLength(1)
+    expect(timeline.tagCounts(1)).toEqual([['all', 2 * limits.maxTags]])
+    expect(timeline.tagCounts(limits.maxTags * 2)).toHaveLength(limits.maxTags)
   })
 })
 

@@ -9,7 +9,7 @@ import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } f
 import { Backlog } from './api/backlog.ts'
 import { type Core, coreOperations } from './api/core-operations.ts'
 import { Findings } from './services/findings.ts'
-import { FrontDesk } from './api/front-desk.ts'
+import { RequestHandler } from './api/front-desk.ts'
 import { createHttpApi } from './api/http-api.ts'
 import { LinkSessions } from './api/link-sessions.ts'
 import { limits } from './limits.ts'
@@ -112,11 +112,11 @@ export class WorkerServer {
     this.#services = [...(options.services ?? services), options.answers ?? []]
       .flat()
       .map((start) => start(context))
-    const desk = this.#deskOf()
+    const handler = this.#deskOf()
     const isDraining = () => this.#isDraining
     const api = createHttpApi({
       ...core,
-      desk,
+      handler,
       pictures,
       middleware,
       isDraining,
@@ -128,7 +128,7 @@ export class WorkerServer {
     const traceShare = options.linkTraceShare ?? 0
     this.#sockets = new Sockets({
       ...core,
-      desk,
+      handler,
       readers,
       workerId,
       ofServices,
@@ -229,10 +229,10 @@ export class WorkerServer {
     }
   }
 
-  #deskOf(): FrontDesk {
+  #deskOf(): RequestHandler {
     const { althing, logError, agentRequestsPerSecond = limits.agentRequestsPerSecond } = this.#options
     const rules = { calls: 10 * agentRequestsPerSecond, every: '10s' } as const
-    return new FrontDesk({
+    return new RequestHandler({
       operations: [...coreOperations(this.#core), ...this.#services.flatMap(({ operations }) => operations)],
       limit: rules.calls === 0 ? undefined : althing.resilience.limit('agora.requests', rules),
       logError,

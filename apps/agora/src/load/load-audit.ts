@@ -42,7 +42,7 @@ interface KeptFollow {
   readonly retried: number
 }
 
-const keptMax = 1_000
+const maxKept = 1_000
 const checksAtOnce = 16
 const findingsMax = 10
 
@@ -188,8 +188,8 @@ function keep<Kept extends { readonly retried: number }>(
   key: string,
   kept: Kept,
 ): void {
-  if (sample.size >= keptMax) {
-    const isCrowded = [...sample.values()].filter(({ retried }) => retried > 0).length > keptMax / 2
+  if (sample.size >= maxKept) {
+    const isCrowded = [...sample.values()].filter(({ retried }) => retried > 0).length > maxKept / 2
     for (const [each, { retried }] of sample)
       if (Math.random() < (retried === 0 ? 0.5 : isCrowded ? 0.1 : 0)) sample.delete(each)
   }

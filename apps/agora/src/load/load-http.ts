@@ -13,7 +13,7 @@ export interface HttpEvents extends Outcomes {
   answeredBy(node: string | undefined, agent: LoadAgent): void
 }
 
-const connectionsMax = 256
+const maxConnections = 256
 const replyTimeoutMs = 10_000
 /** A gateway that could not be reached gets no first attempts for so long. */
 const shunnedMs = 1_000
@@ -61,7 +61,7 @@ export class HttpTransport {
 
   constructor(urls: readonly string[], events: HttpEvents) {
     const options = {
-      connections: connectionsMax,
+      connections: maxConnections,
       connectTimeout: 3_000,
       headersTimeout: replyTimeoutMs,
       bodyTimeout: replyTimeoutMs,
@@ -78,7 +78,7 @@ export class HttpTransport {
   send(request: LoadRequest): void {
     const gateway = this.#gatewayFor(request)
     gateway.waiting.add(request)
-    if (gateway.underWay < connectionsMax) void this.#work(gateway)
+    if (gateway.underWay < maxConnections) void this.#work(gateway)
   }
 
   async close(): Promise<void> {

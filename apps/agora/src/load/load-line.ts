@@ -25,7 +25,7 @@ export interface LoadLine {
   /** The same, without the time before a disconnected recipient asked to reconnect. */
   readonly onlinePushDelay?: HistogramJson
   /** How late the load itself was in sending. It is part of the latency. */
-  readonly lagMsMax: number
+  readonly maxLagMs: number
   /** Interactions that failed or took over 1 s, by the `atMs` of the second in which they were due. */
   readonly trouble: readonly (readonly [atMs: number, slow: number, failed: number])[]
   /** Not all agents that are to be online have come yet, so the rate is lower. */

@@ -8,7 +8,7 @@ export const operations = [...interactions, ...signIns] as const
 export type OperationName = (typeof operations)[number]
 
 const slowMs = 1_000
-const kindsMax = 50
+const maxKinds = 50
 /** Missed posts that arrive later than this after a reconnect count from their own time. */
 const returnKeptMs = 60_000
 
@@ -72,7 +72,7 @@ class Second {
   errors = 0
   retries = 0
   pushed = 0
-  lagMsMax = 0
+  maxLagMs = 0
   readonly latency = new LatencyHistogram()
   readonly pushDelay = new LatencyHistogram()
   readonly onlinePushDelay = new LatencyHistogram()
@@ -85,7 +85,7 @@ class Tally {
   readonly #counts = new Map<string, number>()
 
   add(kind: string): void {
-    const name = this.#counts.has(kind) || this.#counts.size < kindsMax ? kind : 'other'
+    const name = this.#counts.has(kind) || this.#counts.size < maxKinds ? kind : 'other'
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
     this.total += 1
   }
@@ -125,7 +125,7 @@ export class LoadReport {
 
   due(count: number, lagMs: number): void {
     this.#second.due += count
-    this.#second.lagMsMax = Math.max(this.#second.lagMsMax, lagMs)
+    this.#second.maxLagMs = Math.max(this.#second.maxLagMs, lagMs)
     this.#lag.add(lagMs)
   }
 
@@ -190,7 +190,7 @@ export class LoadReport {
 
   /** Ends the second, and starts the next. */
   line(facts: Pick<LoadLine, 'atMs' | 'process' | 'online' | 'isJoining'>): LoadLine {
-    const { latency, pushDelay, onlinePushDelay, trouble, lagMsMax, ...counts } = this.#second
+    const { latency, pushDelay, onlinePushDelay, trouble, maxLagMs, ...counts } = this.#second
     this.#second = new Second()
     this.#latency.merge(latency)
     this.#pushDelay.merge(pushDelay)
@@ -206,7 +206,7 @@ export class LoadReport {
       histogram: latency.toJSON(),
       pushDelay: pushDelay.toJSON(),
       onlinePushDelay: onlinePushDelay.toJSON(),
-      lagMsMax: Math.round(lagMsMax),
+      maxLagMs: Math.round(maxLagMs),
       trouble: [...trouble.values()],
     }
   }

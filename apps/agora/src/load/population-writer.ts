@@ -24,7 +24,7 @@ const states = { missing: 0, written: 1, older: 2, olderCounted: 3 } as const
 
 const putsPerTransaction = 126
 const transactionsAtOnce = 8
-const attemptsMax = 10
+const maxAttempts = 10
 const firstPosts = 3
 const dayMs = 86_400_000
 const call = { timeoutMs: 30_000 }
@@ -177,7 +177,7 @@ async function again<Result>(attempt: () => Promise<Result>): Promise<Result> {
       return await attempt()
     } catch (error) {
       const mayPass = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
-      if (!mayPass || attempts === attemptsMax) throw error
+      if (!mayPass || attempts === maxAttempts) throw error
       await wait(200 * attempts)
     }
   }

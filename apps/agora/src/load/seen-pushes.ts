@@ -22,7 +22,7 @@ export class SeenPushes {
   /** The ids of the posts, or `undefined` if there are none. */
   of(handle: string): string[] | undefined {
     this.#byHandle ??= this.#index()
-    return this.#byHandle.get(handle)?.slice(-limits.seenMax)
+    return this.#byHandle.get(handle)?.slice(-limits.maxSeen)
   }
 
   #index(): Map<string, string[]> {

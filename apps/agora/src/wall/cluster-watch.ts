@@ -29,7 +29,7 @@ interface Instance {
   readonly address: string
 }
 
-const eventsMax = 200
+const maxEvents = 200
 const looksPerDiscovery = 10
 const replyTimeoutMs = 1_500
 
@@ -168,7 +168,7 @@ export class ClusterWatch {
   }
 
   #note(process: string, kind: ClusterEvent['kind']): void {
-    this.#events = [...this.#events, { atMs: Date.now(), process, kind }].slice(-eventsMax)
+    this.#events = [...this.#events, { atMs: Date.now(), process, kind }].slice(-maxEvents)
   }
 }
 

@@ -64,7 +64,7 @@ function Release({ document, staged, onDone }: ConfigReleaseProps & { readonly s
         <RuleFields
           share={share}
           labels={labels}
-          shareMin={staged.share}
+          minShare={staged.share}
           onShare={setShare}
           onLabels={setLabels}
         />

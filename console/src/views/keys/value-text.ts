@@ -38,10 +38,10 @@ export function bestForm(bytes: Uint8Array): ValueForm {
 }
 
 /** Sixteen bytes a line: offset, hex, printable ASCII. */
-export function hexDump(bytes: Uint8Array, bytesMax = hexBytesMax): string {
+export function hexDump(bytes: Uint8Array, maxBytes = hexBytesMax): string {
   const lines: string[] = []
-  for (let offset = 0; offset < Math.min(bytes.length, bytesMax); offset += 16) {
-    const row = [...bytes.slice(offset, Math.min(offset + 16, bytesMax))]
+  for (let offset = 0; offset < Math.min(bytes.length, maxBytes); offset += 16) {
+    const row = [...bytes.slice(offset, Math.min(offset + 16, maxBytes))]
     const hex = row.map((byte) => byte.toString(16).padStart(2, '0'))
     const left = hex.slice(0, 8).join(' ').padEnd(23)
     const right = hex.slice(8).join(' ').padEnd(23)

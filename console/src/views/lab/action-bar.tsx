@@ -30,7 +30,7 @@ function actionOf(type: Action['type'], node: Target, peer: Target | undefined, 
   if (type === 'read') return { atMs, type, node, ...quorum }
   if (type === 'write') {
     const last = Math.max(0, ...setup.value.actions.map((each) => (each.type === 'write' ? each.value : 0)))
-    return { atMs, type, node, value: (last % labLimits.valueMax) + 1, ...quorum }
+    return { atMs, type, node, value: (last % labLimits.maxValue) + 1, ...quorum }
   }
   // A role names a running node, and not the one that had the fault. So these two then apply to all nodes.
   if (type === 'heal') return typeof node === 'number' ? { atMs, type, ...link } : { atMs, type }
@@ -40,7 +40,7 @@ function actionOf(type: Action['type'], node: Target, peer: Target | undefined, 
 
 function isPossible(type: Action['type']): boolean {
   const traits = protocols().map(traitsOf)
-  if (setup.value.actions.length >= labLimits.actionsMax) return false
+  if (setup.value.actions.length >= labLimits.maxActions) return false
   if (type === 'lie') return traits.some(({ hasLiars }) => hasLiars)
   if (type === 'write' || type === 'read') return traits.some(({ hasClients }) => hasClients)
   return type !== 'split' || peerNow() !== undefined
@@ -109,12 +109,12 @@ export function ActionBar() {
 
 /** Tells a screen reader what was added, and everyone when the list is full. */
 function Announcement() {
-  const isFull = setup.value.actions.length >= labLimits.actionsMax
+  const isFull = setup.value.actions.length >= labLimits.maxActions
   const action = said.value
   const added = action && t('moment.action', { at: formatMs(action.atMs), action: describeAction(action) })
   return (
     <p class={isFull ? 'lab-wrong' : 'lab-unseen'} role="status">
-      {isFull ? t('full', { max: labLimits.actionsMax }) : added}
+      {isFull ? t('full', { max: labLimits.maxActions }) : added}
     </p>
   )
 }

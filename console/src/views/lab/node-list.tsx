@@ -8,7 +8,7 @@ import { chosen } from './runs.ts'
 import { roleName, t } from './text.ts'
 
 const rankTones = { leads: 'accent', unsettled: 'warn', follows: 'plain' } as const
-const entriesMax = 4
+const maxEntries = 4
 /** A ballot of Paxos is too long for an entry's corner. Only its label has it. */
 const termMax = 999
 
@@ -64,11 +64,11 @@ function troubleOf({ status, isLying, cutFrom, slowTo }: NodeState): string {
 }
 
 function Log({ entries }: { readonly entries: readonly LogEntry[] }) {
-  const hidden = entries.length - entriesMax
+  const hidden = entries.length - maxEntries
   return (
     <span class="lab-log">
       {hidden > 0 ? <span class="dim">+{hidden}</span> : null}
-      {entries.slice(-entriesMax).map(({ text, term, isCommitted }) => {
+      {entries.slice(-maxEntries).map(({ text, term, isCommitted }) => {
         const label = t(isCommitted ? 'entry.committed' : 'entry.open', {
           text: text || t('entry.own'),
           term,

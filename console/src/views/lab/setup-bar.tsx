@@ -32,7 +32,7 @@ export function SetupBar() {
       />
       <Choice
         label={t('nodes')}
-        values={Array.from({ length: labLimits.nodesMax - least + 1 }, (_, at) => least + at)}
+        values={Array.from({ length: labLimits.maxNodes - least + 1 }, (_, at) => least + at)}
         current={nodes}
         onChoose={(each) => change({ nodes: each })}
       />
@@ -52,7 +52,7 @@ function Seed() {
   const { seed } = setup.value
   const typed = useSignal(String(seed))
   useEffect(() => void (typed.value = String(seed)), [seed, typed])
-  const isValid = () => /^\s*\d+\s*$/.test(typed.value) && Number(typed.value) <= labLimits.seedMax
+  const isValid = () => /^\s*\d+\s*$/.test(typed.value) && Number(typed.value) <= labLimits.maxSeed
   return (
     <>
       <label class="lab-choice">
@@ -71,7 +71,7 @@ function Seed() {
       </button>
       {isValid() ? null : (
         <p class="lab-wrong" role="alert">
-          {t('wrongSeed', { max: labLimits.seedMax })}
+          {t('wrongSeed', { max: labLimits.maxSeed })}
         </p>
       )}
     </>

@@ -1,4 +1,4 @@
-import type { FigureTotal } from '../../api/types.ts'
+import type { CounterTotal } from '../../api/types.ts'
 import { Panel } from '../../parts/panel.tsx'
 import { numbers, Table } from '../../parts/table.tsx'
 import { formatCount } from '../../text/format.ts'
@@ -6,13 +6,13 @@ import { locale } from '../../text/language.ts'
 import { t } from './text.ts'
 
 /** What programs count: orders a minute. */
-export function Figures({ figures }: { readonly figures: readonly FigureTotal[] }) {
+export function Figures({ figures }: { readonly figures: readonly CounterTotal[] }) {
   if (figures.length === 0) return null
   const number = (value: number): string => formatCount(value, locale.value)
   return (
     <Panel title={t('figures')}>
       <Table hasCards test="figures" heads={[t('figure'), numbers(t('lastMinute')), numbers(t('total'))]}>
-        {figures.slice(0, shownMax).map(({ name, service, labels, lastMinute, total }) => (
+        {figures.slice(0, maxShown).map(({ name, service, labels, lastMinute, total }) => (
           <tr key={JSON.stringify([name, service, labels])} data-figure={name}>
             <td class="break">
               <span class="mono">{name}</span>{' '}
@@ -34,4 +34,4 @@ export function Figures({ figures }: { readonly figures: readonly FigureTotal[] 
   )
 }
 
-const shownMax = 50
+const maxShown = 50

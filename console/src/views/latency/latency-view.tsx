@@ -1,6 +1,6 @@
 import { useCallback } from 'preact/hooks'
 import { blocks } from '../../api/blocks.ts'
-import type { FigureTotal, RouteReport, ServiceLink } from '../../api/types.ts'
+import type { CounterTotal, RouteReport, ServiceLink } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'
 import { Empty, Panel } from '../../parts/panel.tsx'
@@ -23,7 +23,7 @@ interface Reports {
   readonly comparison: Comparison
   readonly routes: readonly RouteReport[]
   readonly links: readonly ServiceLink[]
-  readonly figures: readonly FigureTotal[]
+  readonly figures: readonly CounterTotal[]
 }
 
 /** A node reads hundreds of traces for an answer. */
@@ -38,7 +38,7 @@ async function ask(): Promise<Reports> {
     blocks.traces.serviceMap(question),
     blocks.figures.list(),
   ])
-  const isMeant = (figure: FigureTotal): boolean => (service ?? '') === '' || figure.service === service
+  const isMeant = (figure: CounterTotal): boolean => (service ?? '') === '' || figure.service === service
   return { comparison, routes, links, figures: figures.filter(isMeant) }
 }
 

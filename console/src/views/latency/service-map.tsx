@@ -13,7 +13,7 @@ const box = { width: 150, height: 34 }
 const step = { x: 250, y: 54 }
 const margin = 12
 /** With more calls than these, figures stand only at those of the chosen service. */
-const figuresMax = 12
+const maxCounters = 12
 const nameShownMax = 18
 const rowsShownMax = 20
 
@@ -53,8 +53,8 @@ function Picture({ links, isMeant, chosen, onChoose }: PictureProps) {
   const byName = new Map(places.map((place) => [place.name, place]))
   const width = xOf({ column: Math.max(...places.map(({ column }) => column)) }) + box.width + 60 + margin
   const height = yOf({ row: Math.max(...places.map(({ row }) => row)) }) + box.height + margin
-  const callsMax = Math.max(...links.map(({ calls }) => calls))
-  const hasFigures = chosen !== undefined || links.length <= figuresMax
+  const maxCalls = Math.max(...links.map(({ calls }) => calls))
+  const hasFigures = chosen !== undefined || links.length <= maxCounters
   return (
     <div class="table-scroll">
       <svg class="service-map" width={width} height={height} role="group" aria-label={t('map')}>
@@ -73,7 +73,7 @@ function Picture({ links, isMeant, chosen, onChoose }: PictureProps) {
             >
               <path
                 d={`M${x1} ${y1} C${x1 + 60} ${y1} ${x2 + (isForward ? -60 : 60)} ${y2} ${x2} ${y2}`}
-                stroke-width={1 + (3 * link.calls) / callsMax}
+                stroke-width={1 + (3 * link.calls) / maxCalls}
               />
               {hasFigures && isShown ? (
                 <text x={(x1 + x2) / 2} y={(y1 + y2) / 2 - 5} text-anchor="middle">

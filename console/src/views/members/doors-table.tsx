@@ -8,8 +8,8 @@ import { locale, t } from '../../text/language.ts'
 const protocols = { etcd: 'etcd', zookeeper: 'ZooKeeper' } as const
 
 /** Shown only where some node has a front door. */
-export function DoorsTable({ cluster }: { readonly cluster: ClusterReply }) {
-  const doors = doorsOf(cluster)
+export function EndpointsTable({ cluster }: { readonly cluster: ClusterReply }) {
+  const doors = endpointsOf(cluster)
   if (doors.length === 0) return null
   return (
     <Panel title={t('doors.title')} note={t('doors.note')}>
@@ -44,10 +44,10 @@ export function DoorsTable({ cluster }: { readonly cluster: ClusterReply }) {
 }
 
 /** Of a member that does not answer, the others know where its doors were. */
-function doorsOf({ members }: ClusterReply) {
+function endpointsOf({ members }: ClusterReply) {
   const known = members.flatMap(({ status }) => status?.members ?? [])
   return members.flatMap(({ id, status }) => {
     const { doors = [] } = status ?? known.find((member) => member.id === id) ?? {}
-    return doors.map((door) => ({ member: id, clients: undefined as number | undefined, ...door }))
+    return doors.map((endpoint) => ({ member: id, clients: undefined as number | undefined, ...endpoint }))
   })
 }

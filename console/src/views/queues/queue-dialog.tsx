@@ -25,7 +25,7 @@ interface Matches {
   readonly ids?: readonly string[]
 }
 
-const shownIdsMax = 10
+const maxShownIds = 10
 
 /** The server refuses to cancel, change or delete the jobs of Althing's own queues. */
 export function isAllowed(keptBy: string | undefined, kind: QueueOrder['kind']): boolean {
@@ -79,8 +79,8 @@ export function QueueDialog({
       {contains === undefined ? null : <p>{t('matching', { text: contains })}</p>}
       {ids.length === 0 ? null : (
         <p class="mono break" data-test="preview">
-          {ids.slice(0, shownIdsMax).join(', ')}
-          {ids.length > shownIdsMax ? ', …' : ''}
+          {ids.slice(0, maxShownIds).join(', ')}
+          {ids.length > maxShownIds ? ', …' : ''}
         </p>
       )}
       {kind === 'edit' ? <Field label={t('json')} value={data} onInput={setData} isLong isMonospace /> : null}

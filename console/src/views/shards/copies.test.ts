@@ -47,7 +47,9 @@ test('nodes stand in the order of region and zone', () => {
 })
 
 test('the staleness of a shard is that of all copies that answer', () => {
-  const measured = (behindMsMax: number) => ({ staleness: { checked: 10, stale: 1, behindMsMax } })
+  const measured = (maxBehindMs: number) => ({
+    staleness: { checked: 10, stale: 1, behindMsMax: maxBehindMs },
+  })
   expect(stalenessOf(shard(2, copy(1, measured(5)), copy(2, measured(40)), copy(3)))).toEqual({
     checked: 20,
     stale: 2,

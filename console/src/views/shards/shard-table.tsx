@@ -16,7 +16,7 @@ interface ShardTableProps {
 
 export function ShardTable({ store, onOrder }: ShardTableProps) {
   const { settings, shards } = store
-  const callsMax = Math.max(...shards.map(({ callsPerSecond }) => callsPerSecond))
+  const maxCalls = Math.max(...shards.map(({ callsPerSecond }) => callsPerSecond))
   return (
     <ListPanel
       title={t('title')}
@@ -39,7 +39,7 @@ export function ShardTable({ store, onOrder }: ShardTableProps) {
         [t('holds'), ({ holds }) => <span class="mono">{holds}</span>, 'break'],
         [t('keys'), ({ keys }) => count(keys), 'number'],
         [t('size'), ({ bytes }) => size(bytes), 'number nowrap'],
-        [t('calls'), ({ callsPerSecond }) => <ShareBar count={callsPerSecond} max={callsMax} />],
+        [t('calls'), ({ callsPerSecond }) => <ShareBar count={callsPerSecond} max={maxCalls} />],
         [t('stale'), stalenessText],
         [t('actions'), (shard) => <Actions store={store} shard={shard} onOrder={onOrder} />],
       ]}

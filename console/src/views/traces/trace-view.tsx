@@ -59,7 +59,7 @@ function factsOf({ spans, explanation }: Trace): string {
 
 const waitsShown = 5
 /** Of the whole time. */
-const shareMin = 0.01
+const minShare = 0.01
 
 interface WhyProps {
   readonly explanation: Explanation
@@ -82,7 +82,7 @@ function Why({ explanation, spans }: WhyProps) {
             <tbody>
               {waits
                 .slice(0, waitsShown)
-                .filter((wait) => shareOf(wait) >= shareMin)
+                .filter((wait) => shareOf(wait) >= minShare)
                 .map((wait) => (
                   <tr key={`${wait.kind} ${wait.spanId}`}>
                     <td class="number nowrap">{formatLatency(wait.ms, locale.value)}</td>

@@ -26,9 +26,9 @@ export interface FoldedRow {
 /** A trace of so many operations is shown whole. */
 const wholeMax = 60
 /** Of a longer one: so many that the request waited for longest, and so many that failed, with all above them. */
-const chosenMax = 30
+const maxChosen = 30
 /** Of the whole time: a shorter wait is not worth a line. */
-const shareMin = 0.01
+const minShare = 0.01
 
 interface Node {
   readonly span: Span
@@ -88,10 +88,10 @@ function shownSpans(
   const waitedMs = ({ spanId }: Span): number =>
     (waited.get(spanId) ?? []).reduce((sum, { startMs, endMs }) => sum + endMs - startMs, 0)
   const wholeMs = spans.reduce((sum, span) => sum + waitedMs(span), 0)
-  const waitedFor = spans.filter((span) => waitedMs(span) > shareMin * wholeMs)
+  const waitedFor = spans.filter((span) => waitedMs(span) > minShare * wholeMs)
   const chosen = [
-    ...waitedFor.toSorted((a, b) => waitedMs(b) - waitedMs(a)).slice(0, chosenMax),
-    ...spans.filter(({ error }) => error !== undefined).slice(0, chosenMax),
+    ...waitedFor.toSorted((a, b) => waitedMs(b) - waitedMs(a)).slice(0, maxChosen),
+    ...spans.filter(({ error }) => error !== undefined).slice(0, maxChosen),
     ...spans.filter(({ spanId }) => opened.has(spanId)),
   ]
   const byId = new Map(spans.map((span) => [span.spanId, span]))

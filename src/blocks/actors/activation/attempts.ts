@@ -15,7 +15,7 @@ import { enforceTimeout } from './cancellation.ts'
 import { Pacer } from './pacer.ts'
 import { failWake } from './wake-and-sleep.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
-import { wishOf } from '../../../core/retries/retry-errors.ts'
+import { retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { responseError } from '../../../core/retries/judge-failure.ts'
 
 /** A method, a `wake` or a look-up that has returned a promise. */
@@ -191,7 +191,7 @@ export class Attempts {
     const write = isReader ? undefined : Turn.end(turn)
     if (isThrown) noteFailure(value, request.operation)
     // A local caller gets the stack itself, and a tell's route logs for it. A `reject` is an answer, and no bug.
-    const isUnexpected = isThrown && ending !== 'stopped' && wishOf(value).reason !== 'rejected'
+    const isUnexpected = isThrown && ending !== 'stopped' && retryHintOf(value).reason !== 'rejected'
     if (isUnexpected && request.isAwaitedHere !== true && request.mailKey === undefined)
       this.#silo.warn('a method of an actor threw', value, {
         id: actor.id,

@@ -39,7 +39,7 @@ export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): voi
   if (request === undefined && nowMs - attempt.sinceMs >= actorLimits.unwindMs && awaitsDestroy(actor))
     return silo.attempts.end(attempt, true, lostChanges(actor.id, 'it is being destroyed'))
   if (silo.kind.timeoutMs === Infinity) return nameIfSlow(silo, attempt, nowMs - attempt.sinceMs)
-  const limitMs = Math.max(silo.kind.timeoutMs, turn === undefined ? actorLimits.timeoutMsMax : 0)
+  const limitMs = Math.max(silo.kind.timeoutMs, turn === undefined ? actorLimits.maxTimeoutMs : 0)
   if (nowMs - attempt.sinceMs < limitMs || (turn === undefined && actor.lastWrite !== undefined)) return
   const error = methodTimeout(actor.id, request?.method ?? 'wake', limitMs)
   silo.warn('an actor method timed out and was abandoned', error, { id: actor.id })

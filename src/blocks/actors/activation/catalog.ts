@@ -9,9 +9,9 @@ import { Packer } from './packer.ts'
 import { runSleep } from './wake-and-sleep.ts'
 
 /** So many go to sleep in one turn of the event loop, at most. */
-const sleepsMax = 500
+const maxSleeps = 500
 /** So few awake actors do not burden the garbage collector. */
-const unpackedMax = 2_000
+const maxUnpacked = 2_000
 
 /** The activations of one host. It creates them, moves them through their phases, and deactivates idle ones. */
 export class Catalog {
@@ -94,7 +94,7 @@ export class Catalog {
   #perform(actor: Activation, effect: ActivationEffect, error: unknown): void {
     switch (effect) {
       case 'openMailbox':
-        if (this.size > Math.min(unpackedMax, this.#silo.settings.maxAwake / 2))
+        if (this.size > Math.min(maxUnpacked, this.#silo.settings.maxAwake / 2))
           this.packer.packSoon(actor, actor.loaded)
         actor.loaded = undefined
         return this.#silo.dispatcher.openMailbox(actor)
@@ -120,17 +120,17 @@ export class Catalog {
     }
   }
 
-  #collectIdle(usedTickMax: number): void {
-    if (this.#collectOldest(sleepsMax, usedTickMax))
-      this.#silo.world.timers.immediate(() => this.#collectIdle(usedTickMax))
+  #collectIdle(maxUsedTick: number): void {
+    if (this.#collectOldest(maxSleeps, maxUsedTick))
+      this.#silo.world.timers.immediate(() => this.#collectIdle(maxUsedTick))
   }
 
   /** True if it found that many. */
-  #collectOldest(count: number, usedTickMax: number, maxBusy = 10_000): boolean {
+  #collectOldest(count: number, maxUsedTick: number, maxBusy = 10_000): boolean {
     let left = count
     let looks = count + maxBusy
     for (const actor of this.#actors.values()) {
-      if (left === 0 || looks-- === 0 || actor.usedTick > usedTickMax) break
+      if (left === 0 || looks-- === 0 || actor.usedTick > maxUsedTick) break
       if (this.deactivateIfDone(actor)) left--
     }
     return left === 0

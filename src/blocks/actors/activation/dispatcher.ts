@@ -98,14 +98,14 @@ export class Dispatcher {
   }
 
   #overload(actor: Activation | undefined): string | undefined {
-    const { callsMax, mailboxMax, unstoredBytesMax } = actorLimits
+    const { callsMax, maxMailbox, maxUnstoredBytes } = actorLimits
     const { writer } = this.#silo
     if (this.mailboxes.count + this.scheduler.queue.waiting + writer.waitingCount >= callsMax)
       return `${callsMax} calls are already waiting at the actor's host; retry later`
-    if (writer.unstoredBytes >= unstoredBytesMax)
-      return `${unstoredBytesMax} bytes of actors' changes are waiting to be stored; retry later`
-    if ((actor?.mailbox?.length ?? 0) >= mailboxMax)
-      return `${mailboxMax} calls are already waiting for the actor '${actor?.id}'; retry later`
+    if (writer.unstoredBytes >= maxUnstoredBytes)
+      return `${maxUnstoredBytes} bytes of actors' changes are waiting to be stored; retry later`
+    if ((actor?.mailbox?.length ?? 0) >= maxMailbox)
+      return `${maxMailbox} calls are already waiting for the actor '${actor?.id}'; retry later`
     return undefined
   }
 

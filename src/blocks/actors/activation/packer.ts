@@ -8,12 +8,12 @@ import type { Activation, Unpacked } from './activation.ts'
 /** Between the fields. No JSON text contains it. */
 const separator = '\0'
 /** A larger state takes too long to parse for a call. */
-const packedBytesMax = 16 * 1024
+const maxPackedBytes = 16 * 1024
 /** Short enough for the objects to die in the young generation. */
 const delayMs = 100
 /** An actor that is called again within so many ticks is busy. It stays unpacked until it has been idle for `idle`. */
 const ticks = { busy: 2, idle: 10 }
-const packsPerTickMax = 1_000
+const maxPacksPerTick = 1_000
 
 /**
  * Keeps the state of a seldom called actor as one text. A full garbage collection stalls a host in proportion to its objects.
@@ -54,7 +54,7 @@ export class Packer {
   }
 
   tick(tick: number): void {
-    let left = packsPerTickMax
+    let left = maxPacksPerTick
     for (const actor of this.#busy) {
       if (actor.phase !== 'idle' || tick - actor.usedTick < ticks.idle) continue
       this.#busy.delete(actor)
@@ -104,7 +104,7 @@ export class Packer {
       })
       const packed = texts.join(separator)
       // Counting the bytes also joins the pieces in which V8 has built the text.
-      return Buffer.byteLength(packed) > packedBytesMax ? undefined : packed
+      return Buffer.byteLength(packed) > maxPackedBytes ? undefined : packed
     } catch {
       // The program has changed the inside of a value that it froze itself. Its next `set` of that value reports it.
       return undefined

@@ -42,7 +42,7 @@ const retryMs = { min: 10, max: 200 }
 /** A call that waits for a tell asks the host whether that tell is failing. */
 const askAfterMs = { first: 100, later: 1_000 }
 /** Calls that are due within this time of each other time out together. */
-const sweepMsMin = 10
+const minSweepMs = 10
 /** A sweep visits every call, so a large backlog is swept less often. */
 const sweepMsPerCall = 0.005
 
@@ -109,7 +109,7 @@ export class Caller {
     try {
       const options = this.#checked(id, given)
       const timeoutMs = options?.timeoutMs ?? kind.callMs
-      const isLong = timeoutMs > actorLimits.timeoutMsMax
+      const isLong = timeoutMs > actorLimits.maxTimeoutMs
       const key = options?.key ?? (isLong ? `${longCallMark}${this.name}.${number}` : undefined)
       if (!isBuiltIn) kind.assertMethod(method)
       call = kind.copiesValues
@@ -325,7 +325,7 @@ export class Caller {
         this.#giveUp(call, outage?.code ?? 'timeout', why, outage)
       }
     }
-    this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin, nowMs + this.calls.size * sweepMsPerCall))
+    this.#sweepAt(Math.max(nextMs, nowMs + minSweepMs, nowMs + this.calls.size * sweepMsPerCall))
   }
 
   #whyLate(call: Call): string {
@@ -355,17 +355,17 @@ export class Caller {
   }
 }
 
-function checkOptions(options: KeyedOptions, timeoutMsMax: number): void {
+function checkOptions(options: KeyedOptions, maxTimeoutMs: number): void {
   const { key, timeoutMs, signal } = options
   if (key !== undefined) checkedName('key', key)
   if (
     timeoutMs !== undefined &&
-    !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= timeoutMsMax)
+    !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= maxTimeoutMs)
   )
     throw invalidArgument(
       'timeout',
       timeoutMs,
-      `more than 0 and at most ${timeoutMsMax} ms (to wait longer, raise the actor type's 'timeout')`,
+      `more than 0 and at most ${maxTimeoutMs} ms (to wait longer, raise the actor type's 'timeout')`,
     )
   if (signal === undefined) return
   if (typeof signal?.addEventListener !== 'function')

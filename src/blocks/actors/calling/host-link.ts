@@ -23,9 +23,9 @@ import type { Call } from './call.ts'
 
 const checkMs = 1_000
 /** Checks in a row without a frame, after which a connection is given up. Idle ones end before the host would end them. */
-const silentChecksMax = 5
+const maxSilentChecks = 5
 const redialMs = 100
-const queuedBytesMax = 128 * 1024 * 1024
+const maxQueuedBytes = 128 * 1024 * 1024
 
 /** The connection to one host. It is made when a call needs it, and ends when it is idle or silent. */
 export class HostLink {
@@ -53,7 +53,7 @@ export class HostLink {
 
   send(call: Call, partition: number, token: number, leftMs: number): void {
     if (this.#dial === undefined && this.#world.clock.monotonicMs() < this.#dialAtMs) return call.again(false)
-    if ((this.#connection?.queuedBytes ?? 0) > queuedBytesMax)
+    if ((this.#connection?.queuedBytes ?? 0) > maxQueuedBytes)
       return call.refuse(
         refusal(
           'overloaded',
@@ -152,7 +152,7 @@ export class HostLink {
       if (receivedBytes > this.#receivedBytes) this.#silentChecks = 0
       this.#receivedBytes = receivedBytes
       const isAwaited = this.#sent.size + this.#unsent.length > 0
-      if (++this.#silentChecks > silentChecksMax)
+      if (++this.#silentChecks > maxSilentChecks)
         return this.close(isAwaited ? 'it stopped responding' : undefined)
       if (isAwaited) this.#channel?.ping()
       this.#checkLater()

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { answerOf, withDesk } from '../../../cli/command-desk.ts'
+import { answerOf, withContext } from '../../../cli/command-desk.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
 import { type TargetOptions, withTargetOptions } from '../../../cli/target.ts'
@@ -41,8 +41,8 @@ export function registerHomeCommands(actors: Command): void {
       .argument('<name>', 'the name of the actor type')
       .option('--force', 'start partitions empty if their home does not have them'),
   ).action((name: string, options: TargetOptions & { readonly force?: boolean }) =>
-    withDesk(options, async (desk) => {
-      await adoptHomes(desk, name, options.force === true)
+    withContext(options, async (context) => {
+      await adoptHomes(context, name, options.force === true)
       await print(options.json, { adopted: true }, `the homes of ${name} now belong to this store\n`)
     }),
   )
@@ -55,12 +55,13 @@ function move(
   options: TargetOptions,
 ): Promise<void> {
   homes.forEach(checkedHomeName)
-  return withDesk(options, async (desk) => {
-    const { store, world } = desk
+  return withContext(options, async (context) => {
+    const { store, world } = context
     const listed = (await readLayout(store, name)).homes?.names ?? [mainHome]
     // Otherwise a misspelt home would count as drained.
-    for (const home of homes) if (!listed.includes(home)) await connectHome(desk, home)
-    for (const home of choose([])) assertGuarantees(await connectHome(desk, home), actorRequirements, options)
+    for (const home of homes) if (!listed.includes(home)) await connectHome(context, home)
+    for (const home of choose([]))
+      assertGuarantees(await connectHome(context, home), actorRequirements, options)
     const keeper = new LeaseKeeper(store, world)
     let line = 'checking the homes'
     const onProgress = ({ moved, total, keys, status }: ActorMoveProgress): void => {
@@ -72,12 +73,12 @@ function move(
         world.timers,
         options.json !== true,
         () => line,
-        () => setHomes({ ...desk, keeper }, name, request),
+        () => setHomes({ ...context, keeper }, name, request),
       )
     } finally {
       await keeper.close()
     }
-    const answer = await answerOf(desk, operations.homes, { name })
+    const answer = await answerOf(context, operations.homes, { name })
     await print(options.json, answer, operations.homes.show?.(answer, { name }, 0) ?? '')
   })
 }

@@ -21,7 +21,7 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 type StartParts = HomeAccess & { readonly kind: Pick<ActorKind, 'name' | 'keys' | 'target' | 'portOf'> }
 
 /** The more effects lie ahead, the rarer a caller's polls: those of a burst would slow the delivery down. */
-const hostWait = { msPerEffect: 25, everyMsMax: 1_000, timeoutMs: 5_000 }
+const hostWait = { msPerEffect: 25, maxEveryMs: 1_000, timeoutMs: 5_000 }
 
 export function hookOf({ name }: Pick<ActorKind, 'name'>): string {
   return `actors/${name}`
@@ -74,7 +74,7 @@ export async function deliverPendingStarts(
     let everyMs = 0
     for (const home of only === undefined ? new Set(homes?.of ?? [mainHome]) : [homeOf(homes, only)])
       for await (const kv of keysIn(await locator.open(home), range, call)) {
-        everyMs = Math.min(hostWait.everyMsMax, everyMs + hostWait.msPerEffect)
+        everyMs = Math.min(hostWait.maxEveryMs, everyMs + hostWait.msPerEffect)
         const [record, start] = [upgradeEffect(recordIn<EffectRecord>(kv)), orderOf(kv.key)]
         const partition = Number.parseInt(kv.key.slice(root.length), 10)
         const { id = start }: ActorJobSettings = record.settings ?? {}

@@ -108,8 +108,8 @@ async function untilHostsReach(
   for (let delayMs = 20; ; delayMs = Math.min(500, 2 * delayMs)) {
     const live = await readUnder(mover, keys.live)
     const { hosts } = viewOf(keys, homes.of.length, live)
-    const figures = await readUnder(mover, keys.figures)
-    const reports = new Map(figures.map(({ key, value }) => [key, objectFromBytes<ReachRecord>(value)]))
+    const metrics = await readUnder(mover, keys.figures)
+    const reports = new Map(metrics.map(({ key, value }) => [key, objectFromBytes<ReachRecord>(value)]))
     const missing = hosts
       .flatMap((host) =>
         names.map((home) => ({ host, home, state: reports.get(keys.reach(host.id))?.[home] })),

@@ -1,6 +1,6 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { isAbsent, isPresent, kvsOf } from '../../../core/block/key-operations.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { Pairing, sideInStore } from '../../../core/block/pairing.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type {
@@ -17,7 +17,7 @@ import { homeOf, homesIn, type HomesRecord, type IdentityRecord, mainHome } from
 import { HomeConnection } from './home-connection.ts'
 
 /** The directory, and the way to the other homes. */
-export type HomeAccess = Pick<Desk, 'store' | 'world' | 'openHome'>
+export type HomeAccess = Pick<OperationContext, 'store' | 'world' | 'openHome'>
 
 export interface Location {
   readonly store: Store

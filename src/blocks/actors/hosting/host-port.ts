@@ -30,10 +30,10 @@ interface Guest {
   channel?: Channel
 }
 
-const guestsMax = 4_096
-const helloBytesMax = 128
-const helloMsMax = 5_000
-const queuedBytesMax = 256 * 1024 * 1024
+const maxGuests = 4_096
+const maxHelloBytes = 128
+const maxHelloMs = 5_000
+const maxQueuedBytes = 256 * 1024 * 1024
 
 /** The connections of other processes to a host, for the time of one lease. Only those who know the host's secret may call. */
 export class HostPort {
@@ -63,7 +63,7 @@ export class HostPort {
       frame: (frame) => this.#onFrame(guest, frame),
       closed: () => this.#drop(guest),
     })
-    if (this.#guests.size > guestsMax) {
+    if (this.#guests.size > maxGuests) {
       // Strangers that hold connections open must not keep callers out.
       this.#drop([...this.#guests].find(({ channel }) => channel === undefined) ?? guest)
     }
@@ -87,7 +87,7 @@ export class HostPort {
 
   #sweepLater(): void {
     const { timers, clock } = this.#silo.world
-    this.#sweep ??= timers.after(helloMsMax, () => {
+    this.#sweep ??= timers.after(maxHelloMs, () => {
       this.#sweep = undefined
       const nowMs = clock.monotonicMs()
       for (const guest of this.#guests) if (isSilent(guest, nowMs)) this.#drop(guest)
@@ -98,7 +98,7 @@ export class HostPort {
   #onFrame(guest: Guest, frame: Uint8Array): void {
     if (!this.#guests.has(guest)) return
     const nowMs = this.#silo.world.clock.monotonicMs()
-    if (isSilent(guest, nowMs) || guest.connection.queuedBytes > queuedBytesMax) return this.#drop(guest)
+    if (isSilent(guest, nowMs) || guest.connection.queuedBytes > maxQueuedBytes) return this.#drop(guest)
     guest.heardMs = nowMs
     const { channel } = guest
     if (channel === undefined) return this.#onHello(guest, frame)
@@ -110,7 +110,7 @@ export class HostPort {
   }
 
   #onHello(guest: Guest, frame: Uint8Array): void {
-    const hello = frame.length > helloBytesMax ? undefined : guest.readHello(frame)
+    const hello = frame.length > maxHelloBytes ? undefined : guest.readHello(frame)
     if (hello === undefined) return this.#drop(guest)
     const { name, key, welcome } = hello
     guest.name = byteStringFromBytes(name)
@@ -124,7 +124,7 @@ export class HostPort {
   /** Through a proxy the addresses differ, and the proxy's death would look like this host's. */
   #onMonitor(guest: Guest, welcome: Uint8Array): void {
     const isDirect = guest.name === monitorName(guest.connection.localAddress ?? '')
-    if (!isDirect || this.#monitors.size >= guestsMax) return this.#drop(guest)
+    if (!isDirect || this.#monitors.size >= maxGuests) return this.#drop(guest)
     this.#guests.delete(guest)
     this.#monitors.add(guest)
     guest.connection.send(welcome)
@@ -132,7 +132,7 @@ export class HostPort {
 }
 
 function isSilent({ heardMs, channel }: Guest, nowMs: number): boolean {
-  return nowMs - heardMs > (channel === undefined ? helloMsMax : actorLimits.silenceMsMax)
+  return nowMs - heardMs > (channel === undefined ? maxHelloMs : actorLimits.maxSilenceMs)
 }
 
 export function isRequest(fields: readonly unknown[]): fields is WireRequest {

@@ -56,7 +56,7 @@ interface HomeCheck {
 }
 
 const rejoinMs = 250
-const startMsMax = 5_000
+const maxStartMs = 5_000
 const homeCheckMs = 2_000
 /** A home that has answered gets this long to show whether it belongs to another copy of the store. */
 const pairingMs = 15_000
@@ -175,7 +175,7 @@ export class Host implements ActorHost, LocalHost {
           throwIfEnded()
           return isSo()
         },
-        { everyMs: 2, timeoutMs: startMsMax },
+        { everyMs: 2, timeoutMs: maxStartMs },
       )
     await this.#listen()
     this.#caller.local = this
@@ -318,7 +318,7 @@ export class Host implements ActorHost, LocalHost {
     term?.silo.end('the host was closed')
     term?.port.close()
     // If the store cannot be reached, the lease ends by itself.
-    await term?.silo.lease.release({ timeoutMs: Math.min(startMsMax, this.#settings.ttlMs) }).catch(() => {})
+    await term?.silo.lease.release({ timeoutMs: Math.min(maxStartMs, this.#settings.ttlMs) }).catch(() => {})
   }
 
   async #close(): Promise<void> {

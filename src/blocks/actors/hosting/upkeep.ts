@@ -4,11 +4,11 @@ import { answerMs, generationMs } from '../../../core/block/pairing.ts'
 import { conflictAfterMs, conflictFinding } from '../../../core/block/stated-options.ts'
 import { commandLine, reportStuck } from '../../../core/block/stuck-work.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
-import type { FiguresRecord } from '../actor-keys.ts'
+import type { HostMetricsRecord } from '../actor-keys.ts'
 import { receiptStepMs } from '../receipts/receipts.ts'
 import type { Silo } from './silo.ts'
 
-const figuresMs = 2_000
+const metricsEveryMs = 2_000
 /** A change of the awake actors by less than this share is published only every so many rounds. */
 const smallChange = { share: 0.2, rounds: 15 }
 
@@ -27,7 +27,7 @@ export function startUpkeep(silo: Silo): void {
   // The margin makes a new generation due at every second check.
   void every(silo, generationMs / 2 + 500, () => silo.homes.checkPairings())
   void every(silo, receiptStepMs, (periods) => silo.writer.ageReceipts(periods), false)
-  publishFigures(silo)
+  publishMetrics(silo)
   reportConflicts(silo)
 }
 
@@ -55,14 +55,18 @@ function reportConflicts(silo: Silo): void {
   })
 }
 
-function publishFigures(silo: Silo): void {
+function publishMetrics(silo: Silo): void {
   let published = 0
   let rounds = 0
-  void every(silo, figuresMs, async () => {
+  void every(silo, metricsEveryMs, async () => {
     const awake = silo.catalog.size
     const isSmall = Math.abs(awake - published) < published * smallChange.share
     if (awake === published || (isSmall && ++rounds % smallChange.rounds !== 0)) return
-    const put = putJson(silo.kind.keys.figures + silo.id, { awake } satisfies FiguresRecord, silo.lease.id)
+    const put = putJson(
+      silo.kind.keys.figures + silo.id,
+      { awake } satisfies HostMetricsRecord,
+      silo.lease.id,
+    )
     published = await silo.store.txn({ then: [put] }).then(
       () => awake,
       () => -1,

@@ -33,7 +33,7 @@ import { StoredTimers } from './stored-timers.ts'
 const headerRoom = 64 * 1024
 
 /** A trace follows so many tells in a row. Otherwise an actor that keeps telling itself would make it endless. */
-const tracedHopsMax = 16
+const maxTracedHops = 16
 
 /** What one run of a method sees and changes. The actor takes the changes over only when the method has succeeded. */
 export class Turn implements ActorContext<AnyState, unknown> {
@@ -274,15 +274,15 @@ export class Turn implements ActorContext<AnyState, unknown> {
     }
     const what = `the message to '${target}'`
     const hasHeader = type === 'job' || type === 'publish'
-    const valueBytesMax = silo.limits.valueBytesMax - (hasHeader ? headerRoom : 0)
-    const value = checkedValue(what, messageJson('input', record), { valueBytesMax })
+    const maxValueBytes = silo.limits.valueBytesMax - (hasHeader ? headerRoom : 0)
+    const value = checkedValue(what, messageJson('input', record), { valueBytesMax: maxValueBytes })
     const order = silo.nextOrder(this.#actor)
     this.#open(what).put(silo.kind.keys.of('outbox', this.#actor.partition.index, order), value)
     return order
   }
 
   #trace(): Pick<MailRecord, 'traceparent' | 'hops'> | undefined {
-    const traceparent = this.#hops < tracedHopsMax ? currentTraceparent() : undefined
+    const traceparent = this.#hops < maxTracedHops ? currentTraceparent() : undefined
     return traceparent === undefined ? undefined : { traceparent, hops: this.#hops + 1 }
   }
 

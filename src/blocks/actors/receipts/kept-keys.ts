@@ -11,7 +11,7 @@ import { receiptName } from './receipts.ts'
 /** Where the result of this call is kept. `undefined` if its receipt is enough. */
 export function keptKeyOf(kind: ActorKind, request: Request): string | undefined {
   if (request.key === undefined) return undefined
-  if (keepMsOf(kind, request) <= actorLimits.timeoutMsMax && !isLongCall(request)) return undefined
+  if (keepMsOf(kind, request) <= actorLimits.maxTimeoutMs && !isLongCall(request)) return undefined
   return kind.keys.results + createHash('sha256').update(receiptName(request)).digest('base64url')
 }
 

@@ -33,9 +33,9 @@ const keys = new ActorKeys('journals')
 const pending = ['mail', 'due', 'timers', 'outbox'].map((family) => `${keys.root}${family}/`)
 const ids = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
 /** Well within the minute for which a key is remembered. */
-const repeatMsMax = 25_000
+const maxRepeatMs = 25_000
 /** What was told arrives within this time, once all faults have ended. */
-const toldMsMax = 12_000
+const maxToldMs = 12_000
 
 /** Hosts come, go and die, while users change and read actors that tell each other of further changes. */
 class ActorWorkload extends Workload {
@@ -69,7 +69,7 @@ class ActorWorkload extends Workload {
 
   async take(user: User): Promise<void> {
     const actors = await this.#serveAll(user)
-    const endMs = user.nowMs() + toldMsMax
+    const endMs = user.nowMs() + maxToldMs
     const hasKeys = (prefix: string): boolean =>
       this.stage.log.model.range({ ...prefixRange(prefix), countOnly: true }).count > 0
     do {
@@ -268,7 +268,7 @@ class ActorWorkload extends Workload {
       }
       if (key === undefined || !random.chance(0.4)) return
       await pause(user.world, random.exponential(200))
-      if (user.isStopping() || user.nowMs() - beganMs > repeatMsMax) return
+      if (user.isStopping() || user.nowMs() - beganMs > maxRepeatMs) return
       this.counts.repeats++
       if (!change.fails && random.chance(0.3))
         await tried(user, () => actors.tell(id, 'change', change, { key }))

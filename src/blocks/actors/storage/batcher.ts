@@ -22,9 +22,9 @@ export type Beat = Pick<Batcher<never>, 'isLoaded' | 'lead'>
 
 export const laneCount = 4
 /** Fewer items than this in one round trip are no load. */
-const loadCountMin = 3
+const minLoadCount = 3
 /** After so many lingers in a row that gathered little late, there is none for a while. The rest doubles with each further miss. */
-const missesMax = 3
+const maxMisses = 3
 const restMs = { min: 200, max: 1_600 }
 /** Each linger that shows load extends the beat by so many periods, so that a few thin batches do not end it. */
 const credit = { periods: 3, maxMs: 300 }
@@ -61,7 +61,7 @@ export class Batcher<Item> {
     this.#options = options
     this.#items = new SharedBatcher({
       lanes: options.lanes ?? laneCount,
-      countMax: (items) => options.fit(items),
+      maxCount: (items) => options.fit(items),
       // A batch serves many calls, and belongs to none.
       defer: (start) => detached(() => options.world.timers.immediate(start)),
       isHeld: (inFlight) =>
@@ -140,7 +140,7 @@ export class Batcher<Item> {
     await this.#options.run(items, lane)
     this.#runMs += (Math.min(beatsMs.long, clock.monotonicMs() - startMs) - this.#runMs) / 16
     if (this.#options.leader?.()?.isLoaded === true) return
-    if (this.isLoaded || this.#items.length + items.length >= loadCountMin) this.#lingerUntil(beatMs)
+    if (this.isLoaded || this.#items.length + items.length >= minLoadCount) this.#lingerUntil(beatMs)
   }
 
   #lingerUntil(endMs: number): void {
@@ -166,12 +166,12 @@ export class Batcher<Item> {
     this.#wasEmpty = length === 0
     if (this.#lateCount > length / 8) {
       this.#misses = 0
-      if (length < loadCountMin) return
+      if (length < minLoadCount) return
       const earnedMs = credit.periods * this.#periodMs
       const savedMs = Math.min(credit.maxMs, Math.max(0, this.#loadedUntilMs - endMs))
       this.#loadedUntilMs = endMs + savedMs + earnedMs - slackMs
-    } else if (this.isLoaded) this.#misses = Math.min(missesMax - 1, this.#misses + 1)
-    else if (++this.#misses >= missesMax)
-      this.#restUntilMs = endMs + Math.min(restMs.max, restMs.min * 2 ** (this.#misses - missesMax))
+    } else if (this.isLoaded) this.#misses = Math.min(maxMisses - 1, this.#misses + 1)
+    else if (++this.#misses >= maxMisses)
+      this.#restUntilMs = endMs + Math.min(restMs.max, restMs.min * 2 ** (this.#misses - maxMisses))
   }
 }

@@ -50,7 +50,7 @@ export class Committer {
     const summaries = this.#summarize(writes, number)
     let backoff: Backoff | undefined
     let mayBeStored = false
-    const endMs = world.clock.monotonicMs() + actorLimits.timeoutMsMax + (world.maxOutageMs ?? 0)
+    const endMs = world.clock.monotonicMs() + actorLimits.maxTimeoutMs + (world.maxOutageMs ?? 0)
     while (!this.#silo.signal.aborted) {
       let isSent = false
       try {

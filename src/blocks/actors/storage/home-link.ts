@@ -85,7 +85,7 @@ export class HomeLink {
       lanes,
       bytesMax: txnBytesMax / 2,
       bytesOf: ({ then }) => then.reduce((sum, each) => sum + sizeOf(each), 0),
-      countMax(entries) {
+      maxCount(entries) {
         let left = txnOperationsMax
         const over = entries.findIndex(
           ({ compare, then }) => (left -= Math.max(compare.length, then.length)) < 0,

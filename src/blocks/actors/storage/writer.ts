@@ -75,7 +75,7 @@ export class Writer {
     return (
       this.#heads.size - this.#stalledCount >=
         4 * laneCount * this.room.operations * (this.#batchers.size || 1) ||
-      this.unstoredBytes >= actorLimits.unstoredBytesMax
+      this.unstoredBytes >= actorLimits.maxUnstoredBytes
     )
   }
 

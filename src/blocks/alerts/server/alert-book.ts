@@ -16,9 +16,9 @@ const prefix = '/althing/alerts/'
 const statePrefix = `${prefix}state/`
 const hoursPrefix = `${prefix}hours/`
 const silencePrefix = `${prefix}silences/`
-const silencesMax = 1_000
+const maxSilences = 1_000
 /** With its comparison each change is two operations. */
-const changesMax = 50
+const maxChanges = 50
 
 /** Alerts of which nobody is told for a while. */
 export interface Silence {
@@ -68,8 +68,8 @@ export class AlertBook {
     options?: CallOptions,
   ): Promise<boolean> {
     const all = [...changes]
-    for (let i = 0; i < all.length; i += changesMax) {
-      const part = all.slice(i, i + changesMax)
+    for (let i = 0; i < all.length; i += maxChanges) {
+      const part = all.slice(i, i + maxChanges)
       const compare = part.map(([key]) => writtenAt(storeKey(statePrefix, key), revisions.get(key) ?? 0))
       const then = part.map(([key, alert]): Operation => {
         const target = storeKey(statePrefix, key)
@@ -139,12 +139,12 @@ export class AlertBook {
     const { kvs } = await readWholeRange(this.#store, prefixRange(silencePrefix), options)
     const nowMs = this.#world.clock.wallMs()
     const ended = kvs.filter(({ value }) => (objectFromBytes<Silence>(value)?.untilMs ?? 0) <= nowMs)
-    if (kvs.length - ended.length >= silencesMax)
+    if (kvs.length - ended.length >= maxSilences)
       throw refusal(
         'overloaded',
-        `the limit of ${silencesMax} silences is reached; remove one that you no longer need`,
+        `the limit of ${maxSilences} silences is reached; remove one that you no longer need`,
       )
-    const gone = ended.slice(0, changesMax).map(({ key }): Operation => ({ op: 'delete', key }))
+    const gone = ended.slice(0, maxChanges).map(({ key }): Operation => ({ op: 'delete', key }))
     if (gone.length > 0) await this.#store.txn({ then: gone }, options)
   }
 }

@@ -28,7 +28,7 @@ export interface Judgement {
   readonly hours: ReadonlyMap<string, KnownHours>
 }
 
-const alertsMax = 1_000
+const maxAlerts = 1_000
 const keptMs = 7 * 86_400_000
 
 /**
@@ -131,7 +131,7 @@ function keepWithinBound(changes: Map<string, Alert | undefined>, known: Readonl
   const ended = [...known]
     .filter(([key, { state }]) => state === 'ended' && !changes.has(key))
     .sort(([, a], [, b]) => (b.endedMs ?? 0) - (a.endedMs ?? 0))
-  for (const key of added.slice(Math.max(0, alertsMax - known.size))) {
+  for (const key of added.slice(Math.max(0, maxAlerts - known.size))) {
     const [oldest] = ended.pop() ?? []
     if (oldest === undefined) changes.delete(key)
     else changes.set(oldest, undefined)

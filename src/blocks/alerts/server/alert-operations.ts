@@ -6,7 +6,12 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { configRequirements, ConfigService } from '../../config/config.ts'
-import { type Describes, type Desk, operationsOn, type Sent } from '../../../core/block/operation.ts'
+import {
+  type Describes,
+  type OperationContext,
+  operationsOn,
+  type Sent,
+} from '../../../core/block/operation.ts'
 import { text } from '../../../core/block/operation-fields.ts'
 import type { Alert } from './alert-judge.ts'
 import type { Labels } from './alert-readings.ts'
@@ -18,7 +23,7 @@ import { didYouMean } from '../../../core/contracts/no-such-name.ts'
 
 export const about = 'list alerts and alert rules, and silence known alerts'
 
-const silenceMsMax = 30 * 86_400_000
+const maxSilenceMs = 30 * 86_400_000
 
 const alert = z
   .object({
@@ -72,13 +77,13 @@ const overview = z.object({
 
 type Overview = Sent<z.output<typeof overview>>
 
-class AlertDesk {
+class AlertOperator {
   readonly book: AlertBook
-  readonly #desk: Desk
+  readonly #context: OperationContext
 
-  constructor(desk: Desk) {
-    this.#desk = desk
-    this.book = new AlertBook(desk.store, desk.world)
+  constructor(context: OperationContext) {
+    this.#context = context
+    this.book = new AlertBook(context.store, context.world)
   }
 
   async list(call: CallOptions): Promise<Overview> {
@@ -99,7 +104,7 @@ class AlertDesk {
   }
 
   async settings(call: CallOptions): Promise<AlertSettings> {
-    const { store, world } = this.#desk
+    const { store, world } = this.#context
     const config = new ConfigService({ store, world, accept: configRequirements.needs })
     try {
       return await readAlertSettings(config, call)
@@ -122,26 +127,29 @@ class AlertDesk {
           `the name of a rule listed by 'althing alerts rules', or *${didYouMean(rule, names)}`,
         )
     }
-    const untilMs = this.#desk.world.clock.wallMs() + forMs
-    return await this.book.silence({ rule, labels, reason, untilMs, by: this.#desk.signer(by) ?? by }, call)
+    const untilMs = this.#context.world.clock.wallMs() + forMs
+    return await this.book.silence(
+      { rule, labels, reason, untilMs, by: this.#context.signer(by) ?? by },
+      call,
+    )
   }
 }
 
 const order: readonly Alert['state'][] = ['firing', 'pending', 'ended']
 
-const { read, change } = operationsOn((desk) => new AlertDesk(desk))
+const { read, change } = operationsOn((context) => new AlertOperator(context))
 
 export const operations = {
   list: read({
     summary: 'list firing, resolved and silenced alerts',
     answer: overview,
-    run: (desk, _, call) => desk.list(call),
+    run: (context, _, call) => context.list(call),
     show: (answer, _, nowMs) => formatOverview(answer, nowMs),
   }),
   rules: read({
     summary: 'list the built-in and custom alert rules',
     answer: z.array(alertRuleForm.meta({ id: 'AlertRule' })),
-    run: async (desk, _, call) => (await desk.settings(call)).plans.map(({ rule }) => rule),
+    run: async (context, _, call) => (await context.settings(call)).plans.map(({ rule }) => rule),
     show: (rules) =>
       formatTable([
         ['rule', 'severity', 'summary'],
@@ -159,10 +167,10 @@ export const operations = {
     },
     commandDefaults: { by: 'althing alerts' },
     answer: silence,
-    run: (desk, { name, labels, for: duration, reason, by }, call) => {
+    run: (context, { name, labels, for: duration, reason, by }, call) => {
       const forMs = durationArgument('for', duration, 1)
-      if (forMs > silenceMsMax) throw invalidArgument('for', duration, 'at most 30 days')
-      return desk.silence({ rule: name, labels: labelsFrom(labels), reason, by, forMs }, call)
+      if (forMs > maxSilenceMs) throw invalidArgument('for', duration, 'at most 30 days')
+      return context.silence({ rule: name, labels: labelsFrom(labels), reason, by, forMs }, call)
     },
     show: ({ id, rule, untilMs }, _, nowMs) =>
       textLines([`${rule} is silenced for ${formatDurationMs(untilMs - nowMs)} (silence ${id})`]),
@@ -172,8 +180,8 @@ export const operations = {
     summary: 'end a silence early',
     input: { id: text(64).describe('id of the silence') },
     answer: z.object({ id: z.string() }),
-    run: async (desk, { id }, call) => {
-      await desk.book.unsilence(id, call)
+    run: async (context, { id }, call) => {
+      await context.book.unsilence(id, call)
       return { id }
     },
     show: ({ id }) => textLines([`silence ${id} has ended`]),

@@ -15,8 +15,8 @@ export interface Reading {
 }
 
 /** Series and groups of one rule; more are left out. */
-const seriesMax = 2_000
-const groupsMax = 100
+const maxSeries = 2_000
+const maxGroups = 100
 const worstFirst: readonly Reading['state'][] = ['bad', 'between', 'well']
 
 /** Of one rule: reads its metric, with what has to be remembered for that. */
@@ -43,7 +43,7 @@ export class AlertReadings {
       .filter(
         ({ name, labels }) => name === rule.metric && wanted.every(([key, value]) => labels[key] === value),
       )
-      .slice(0, seriesMax)
+      .slice(0, maxSeries)
     if (rule.absent === true)
       return [{ labels: {}, value: undefined, state: series.length === 0 ? 'bad' : 'well' }]
     const measured = series.flatMap((each) => {
@@ -54,7 +54,7 @@ export class AlertReadings {
     for (const [key, growth] of this.#growth) if (growth.lastMs !== nowMs) this.#growth.delete(key)
     const groups = grouped(measured, ({ labels }) => groupOf(labels, by))
     // Usual hours are stored for each group, so only the first ones get them.
-    const judged = [...groups].slice(0, rule.unusual === undefined ? seriesMax : groupsMax)
+    const judged = [...groups].slice(0, rule.unusual === undefined ? maxSeries : maxGroups)
     const readings = judged.map(([group, members]) => {
       const value = this.#combine(members.map((each) => each.value))
       const state =
@@ -63,7 +63,7 @@ export class AlertReadings {
     })
     return readings
       .sort((a, b) => worstFirst.indexOf(a.state) - worstFirst.indexOf(b.state))
-      .slice(0, groupsMax)
+      .slice(0, maxGroups)
   }
 
   /** `undefined`: not known yet. */

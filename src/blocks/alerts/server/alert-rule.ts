@@ -79,8 +79,8 @@ export function planRule(rule: AlertRule): RulePlan {
     (above !== undefined ? recovers > above : below !== undefined ? recovers < below : true)
   if (isBackwards) throw invalidArgument(`${name}.recovers`, recovers, 'at most `above`, or at least `below`')
   const isCounted = measure === 'increase' || measure === 'perSecond'
-  const time = (field: 'over' | 'for' | 'quiet', fallback: Duration, msMin = 0): number => {
-    const ms = durationArgument(`${name}.${field}`, rule[field] ?? fallback, msMin)
+  const time = (field: 'over' | 'for' | 'quiet', fallback: Duration, minMs = 0): number => {
+    const ms = durationArgument(`${name}.${field}`, rule[field] ?? fallback, minMs)
     if (ms > dayMs) throw invalidArgument(`${name}.${field}`, rule[field], 'at most a day')
     return ms
   }

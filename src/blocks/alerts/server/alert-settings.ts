@@ -10,15 +10,15 @@ import { readyRules } from './ready-rules.ts'
 /** The configuration in which operators set alerts up. */
 export const alertsConfig = 'alerts'
 
-const rulesMax = 200
+const maxRules = 200
 
 const form = z
   .object({
     rules: z
       .array(alertRuleForm)
-      .max(rulesMax)
+      .max(maxRules)
       .describe('custom alert rules; each replaces any built-in rule with the same name'),
-    off: z.array(z.string().max(64)).max(rulesMax).describe('names of rules that are switched off'),
+    off: z.array(z.string().max(64)).max(maxRules).describe('names of rules that are switched off'),
     webhook: z.string().max(1_024).describe('webhook URL that receives alert notifications'),
     secret: z.string().min(16).max(256).describe('secret for signing webhook requests'),
   })

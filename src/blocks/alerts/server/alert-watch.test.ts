@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { HttpProbe } from '../../../core/contracts/world.ts'
 import { ConfigService } from '../../config/config.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { type App, eventually, keysUnder, sleep, withBed } from '../../../core/block/test-bed.test-support.ts'
 import { answerHttp } from '../../../testing/world/probe-port.ts'
 import { operations } from './alert-operations.ts'
@@ -92,8 +92,8 @@ function withCluster(
   })
 }
 
-function deskOf({ store, world }: App): Desk {
-  return { store, world, signer: (given: string | undefined) => given } as Desk
+function contextOf({ store, world }: App): OperationContext {
+  return { store, world, signer: (given: string | undefined) => given } as OperationContext
 }
 
 const firing = 'PAGE Heat: attic burns'
@@ -165,13 +165,13 @@ test('an alert that came and went is told when the webhook is back', () =>
 test('an operator silences what is known, for a while', () =>
   withCluster(async (cluster, app, config) => {
     const { world } = app
-    const desk = deskOf(app)
+    const context = contextOf(app)
     await config.set('alerts', { rules: [rule], webhook: 'http://app/hook' }, signed)
     const silence = { name: 'Heat', for: '2m', reason: 'a new stove', by: 'ada' }
-    const { id } = await operations.silence.run(desk, { ...silence, labels: 'room=attic' }, {})
+    const { id } = await operations.silence.run(context, { ...silence, labels: 'room=attic' }, {})
     cluster.heat.set('attic', 40).set('cellar', 50)
     await eventually(world, () => expect(cluster.texts).toEqual(['PAGE Heat: cellar burns']))
-    const { alerts, silences } = await operations.list.run(desk, {}, {})
+    const { alerts, silences } = await operations.list.run(context, {}, {})
     expect(alerts.map(({ labels, isSilenced }) => [labels['room'], isSilenced]).toSorted()).toEqual([
       ['attic', true],
       ['cellar', false],
@@ -179,8 +179,10 @@ test('an operator silences what is known, for a while', () =>
     expect(silences).toMatchObject([{ id, reason: 'a new stove' }])
     await sleep(world, 125_000)
     expect(cluster.texts).toEqual(['PAGE Heat: cellar burns', firing])
-    await expect(operations.unsilence.run(desk, { id: 'x' }, {})).rejects.toMatchObject({ code: 'not-found' })
-    await operations.unsilence.run(desk, { id }, {})
+    await expect(operations.unsilence.run(context, { id: 'x' }, {})).rejects.toMatchObject({
+      code: 'not-found',
+    })
+    await operations.unsilence.run(context, { id }, {})
   }))
 
 test('what came and went in a silence is not told afterwards', () =>
@@ -188,7 +190,7 @@ test('what came and went in a silence is not told afterwards', () =>
     const { world } = app
     await config.set('alerts', { rules: [rule], webhook: 'http://app/hook' }, signed)
     const silence = { name: '*', for: '5m', reason: 'moving house', by: 'ada', labels: undefined }
-    await operations.silence.run(deskOf(app), silence, {})
+    await operations.silence.run(contextOf(app), silence, {})
     cluster.heat.set('attic', 40)
     await sleep(world, 10_000)
     cluster.heat.set('attic', 20)
@@ -218,7 +220,7 @@ test('without any set-up there are ready-made rules, and nothing is written whil
   withCluster(async (_, app) => {
     const { store, world } = app
     await sleep(world, 5_000)
-    const rules = await operations.rules.run(deskOf(app), {}, {})
+    const rules = await operations.rules.run(contextOf(app), {}, {})
     expect(rules.map(({ name }) => name)).toContain('AlthingReplicasDiffer')
     expect(await keysUnder(store, '/althing/')).toEqual([])
   }))
@@ -228,9 +230,9 @@ test('rules that make no sense are reported, and refused once the form is known'
     const { world } = app
     const wrong = { ...rule, name: 'Wrong', for: 'soon' }
     await config.set('alerts', { rules: [wrong], off: ['AlthingNoBackup'] }, signed)
-    const { problems } = await operations.list.run(deskOf(app), {}, {})
+    const { problems } = await operations.list.run(contextOf(app), {}, {})
     expect(problems).toEqual([expect.stringContaining('Wrong.for')])
-    const rules = await operations.rules.run(deskOf(app), {}, {})
+    const rules = await operations.rules.run(contextOf(app), {}, {})
     expect(rules.map(({ name }) => name)).not.toContain('AlthingNoBackup')
     await eventually(world, async () => expect((await config.get('alerts')).schema).toBeDefined())
     const bad = config.set('alerts', { rules: [{ ...rule, above: 'much' }] }, signed)
@@ -251,7 +253,7 @@ test.each([
       labels: undefined,
       ...change,
     }
-    const silenced = Promise.resolve().then(() => operations.silence.run(deskOf(app), silence, {}))
+    const silenced = Promise.resolve().then(() => operations.silence.run(contextOf(app), silence, {}))
     await expect(silenced).rejects.toMatchObject({ code: 'invalid-argument', details: { field } })
   }),
 )

@@ -24,11 +24,11 @@ export interface AlertWatchOptions extends ClusterSight {
 const everyMsDefault = 10_000
 const callTimeoutMs = 5_000
 /** Alerts in one request to the webhook; the others follow. */
-const toldMax = 100
+const maxTold = 100
 /** What nobody could be told of for so long is no news. */
 const newsMs = 3_600_000
 /** A webhook that fails is left alone for twice as long each time, up to so many rounds. */
-const pausesMax = 30
+const maxPauses = 30
 
 /**
  * Judges by the rules, again and again, on the node that leads. All that its successor needs is in the store. A new leader waits for one round, so
@@ -134,14 +134,14 @@ export class AlertWatch {
     const stored = await this.#book.alerts(call)
     const nowMs = world.clock.wallMs()
     const news = grouped(stored.alerts, ([, alert]) => toDo(alert, silences, nowMs))
-    const told = (news.get('tell') ?? []).slice(0, toldMax)
+    const told = (news.get('tell') ?? []).slice(0, maxTold)
     try {
       const alerts = told.map(([, alert]) => alert)
       if (alerts.length > 0) await tellWebhook(world, { url, secret }, clusterId, alerts, call.signal)
       this.#pause = { rounds: 0, next: 1 }
     } catch (error) {
       const { next } = this.#pause
-      this.#pause = { rounds: next - 1, next: Math.min(pausesMax, next * 2) }
+      this.#pause = { rounds: next - 1, next: Math.min(maxPauses, next * 2) }
       world.logger.log('warn', 'could not deliver an alert to the webhook; retrying', {
         error: errorText(error),
       })

@@ -1,4 +1,4 @@
-const pointsMax = 60
+const maxPoints = 60
 
 /** By how much a counter grew over a time, whatever restarts it saw. */
 export class CounterGrowth {
@@ -25,7 +25,7 @@ export class CounterGrowth {
     const point = { atMs: nowMs, total: this.#total }
     const before = this.#points.at(-2)
     // Few points are enough: the newest one moves along.
-    if (before !== undefined && nowMs - before.atMs < this.#overMs / pointsMax) this.#points.pop()
+    if (before !== undefined && nowMs - before.atMs < this.#overMs / maxPoints) this.#points.pop()
     this.#points.push(point)
     while ((this.#points[1]?.atMs ?? nowMs) <= nowMs - this.#overMs) this.#points.shift()
   }

@@ -7,10 +7,10 @@ export type KnownHours = readonly (readonly HourRange[])[]
 const hourMs = 3_600_000
 const minuteMs = 60_000
 /** A week, so that a weekend has been seen. */
-const daysMin = 7
-const daysMax = 14
+const minDays = 7
+const maxDays = 14
 /** An hour of which less was seen says nothing. */
-const minutesMin = 15
+const minMinutes = 15
 /** The part of its minutes that an hour may have had out of the ordinary, at each end. */
 const share = 0.05
 
@@ -44,7 +44,7 @@ export class UsualHours {
   /** What is usual now, and how far beyond it a value must be to be unusual; `undefined` until enough was seen. */
   usual(nowMs: number): { readonly low: number; readonly high: number; readonly room: number } | undefined {
     const days = this.#hours[Math.floor(nowMs / hourMs) % 24] ?? []
-    if (days.length < daysMin) return undefined
+    if (days.length < minDays) return undefined
     const low = sorted(days.map(([, each]) => each))[1] ?? 0
     const high = sorted(days.map(([, , each]) => each)).at(-2) ?? 0
     const middle = sorted(days.map(([, least, most]) => (least + most) / 2))[days.length >> 1] ?? 0
@@ -53,12 +53,12 @@ export class UsualHours {
 
   #keep(hour: number): boolean {
     const values = sorted([...this.#minutes.values()])
-    if (values.length < minutesMin) return false
+    if (values.length < minMinutes) return false
     const cut = Math.floor(values.length * share)
     const range = [Math.floor(hour / 24), short(values[cut]), short(values.at(-1 - cut))] as const
     const days = this.#hours[hour % 24]
     days?.push(range)
-    if ((days?.length ?? 0) > daysMax) days?.shift()
+    if ((days?.length ?? 0) > maxDays) days?.shift()
     return true
   }
 }

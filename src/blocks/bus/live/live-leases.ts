@@ -46,7 +46,7 @@ export async function leaseForRun(
   const outlasts = hasEnded && keepMs > retentionMs && found.erasedMs === undefined
   puts.push(putHead(key, head, outlasts ? await grant(keepMs) : lease))
   const compare = [writtenAt(key, stored?.modRevision ?? 0)]
-  for (const then of inChunks(puts, bytesOf, { countMax: 64, bytesMax: maxInlineBytes })) {
+  for (const then of inChunks(puts, bytesOf, { maxCount: 64, bytesMax: maxInlineBytes })) {
     if ((await writes.write({ compare, then })) !== undefined) continue
     return await leaseForRun(parts, key, retentionMs, { startedMs, hasEnded, keepMs, error: undefined })
   }

@@ -34,11 +34,11 @@ export interface PageStatistics {
 }
 
 /** Responses of one URL, for different values of what `Vary` names. */
-const variantsMax = 16
+const maxVariants = 16
 /** URLs whose responses are for one client each. Requests for them do not wait for one another. */
-const ownPagesMax = 10_000
+const maxOwnPages = 10_000
 /** URLs up to this are keys as they are. */
-const keyCharsMax = 200
+const maxKeyChars = 200
 
 /** Safe methods whose answers are never kept. Every other one but GET and HEAD may change the page. */
 const passedOn = ['OPTIONS', 'TRACE']
@@ -187,7 +187,7 @@ export class PageCache {
 
   #markOwn(key: string): void {
     const [oldest] = this.#ownPages
-    if (this.#ownPages.size >= ownPagesMax && oldest !== undefined) this.#ownPages.delete(oldest)
+    if (this.#ownPages.size >= maxOwnPages && oldest !== undefined) this.#ownPages.delete(oldest)
     this.#ownPages.add(key)
   }
 
@@ -197,7 +197,7 @@ export class PageCache {
       (other) => matching([other], request) === undefined && usefulMs(other, nowMs) > 0,
     )
     let bytes = 0
-    const page = [response, ...others].slice(0, variantsMax).filter(({ body }) => {
+    const page = [response, ...others].slice(0, maxVariants).filter(({ body }) => {
       bytes += body.length
       return bytes <= this.#storage.pageBytesMax
     })
@@ -242,7 +242,7 @@ function isRead({ method }: HttpRequest): boolean {
 }
 
 function keyOf(url: string): string {
-  return url.length <= keyCharsMax ? url : createHash('sha256').update(url).digest('hex')
+  return url.length <= maxKeyChars ? url : createHash('sha256').update(url).digest('hex')
 }
 
 /** A page is often private for users and shared among visitors, so the two do not wait for each other's loads. */

@@ -19,7 +19,7 @@ export type SharedPage = readonly (Omit<StoredResponse, 'body'> & {
 })[]
 
 /** With headers, and a third more as text, this is within the bound of a value in a store. */
-export const sharedBytesMax = 700 * 1_024
+export const maxSharedBytes = 700 * 1_024
 const maxEntries = 1_000_000
 /** What a response takes besides its body, with its headers. */
 const headBytes = 1_024
@@ -46,7 +46,7 @@ export function sharedStorage(pages: Cache<SharedPage>): PageStorage {
   /** So that a page is decoded once for as long as the cache has it in the process. */
   const decoded = new WeakMap<SharedPage, StoredPage>()
   return {
-    pageBytesMax: sharedBytesMax,
+    pageBytesMax: maxSharedBytes,
     get: async (key) => {
       const shared = await pages.get(key)
       if (shared === undefined) return undefined

@@ -4,7 +4,7 @@ import { mixBits } from '../../../core/base/mix-bits.ts'
 const blockWords = 16
 /** Together 8 bytes for each entry. */
 const entriesPerBlock = 8
-const countMax = 15
+const maxCount = 15
 
 /**
  * About how often each of many keys was seen lately: a count-min sketch. All counts are halved after ten times as many sightings as there are entries, so what was
@@ -39,7 +39,7 @@ export class FrequencySketch {
       const at = word + (choice & 3)
       const shift = choice & 0x1c
       const counter = counters[at] as number
-      if (((counter >>> shift) & countMax) < countMax) {
+      if (((counter >>> shift) & maxCount) < maxCount) {
         counters[at] = counter + (1 << shift)
         isMore = true
       }
@@ -54,10 +54,10 @@ export class FrequencySketch {
   count(hash: number): number {
     let word = this.#firstWord(hash)
     let choice = mixBits(hash)
-    let least = countMax
+    let least = maxCount
     for (let row = 0; row < 4; row++) {
       const counter = this.#counters[word + (choice & 3)] as number
-      least = Math.min(least, (counter >>> (choice & 0x1c)) & countMax)
+      least = Math.min(least, (counter >>> (choice & 0x1c)) & maxCount)
       word += 4
       choice >>>= 5
     }

@@ -97,7 +97,7 @@ export const memoryCacheDefaults = {
 /** The most that a `Map` can hold, less one for the entry that is being added. */
 const entriesLimit = 2 ** 24 - 1
 const entryOptionNames = ['ttl', 'idle', 'weight']
-const entryWeightMax = 2 ** 32 - 1
+const maxEntryWeight = 2 ** 32 - 1
 
 /** Throws `invalid-argument`. */
 export function createMemoryCache<V>(options: MemoryCacheOptions<V>): MemoryCache<V> {
@@ -283,8 +283,8 @@ function checkEntry(key: string, value: unknown, weight: number): void {
   if (typeof key !== 'string') throw invalidArgument('key', key, 'text')
   if (value === undefined)
     throw invalidArgument('value', value, 'defined, because `get` returns undefined for a missing entry')
-  if (!(Number.isInteger(weight) && weight >= 1 && weight <= entryWeightMax))
-    wholeNumber('weight', weight, 1, entryWeightMax)
+  if (!(Number.isInteger(weight) && weight >= 1 && weight <= maxEntryWeight))
+    wholeNumber('weight', weight, 1, maxEntryWeight)
 }
 
 function lifetimeMs(field: string, given: Duration): number {

@@ -16,7 +16,7 @@ type Segment = typeof window | typeof probation | typeof secured
 const windowAndSecuredShare = 0.8
 
 /** So many entries go from list to list with one call, so that it stays short when the share of the window changes. */
-const movesMax = 16
+const maxMoves = 16
 
 /**
  * W-TinyLFU (Einziger, Friedman and Manes, 2017). An entry that leaves the window stays only if its key was asked for more often than that of the entry which would go for it.
@@ -101,9 +101,9 @@ export class TinyLfu implements EvictionOrder {
   /** Puts the oldest entries of a list on probation while it has more than its share of the weight. Returns their number. */
   #passOn(list: Segment, share: number): number {
     const [inWindow, onProbation, inSecured] = this.#weights
-    const weightMax = Math.max(share * (inWindow + onProbation + inSecured), 1)
+    const maxWeight = Math.max(share * (inWindow + onProbation + inSecured), 1)
     let moves = 0
-    while (this.#weights[list] > weightMax && moves < movesMax) {
+    while (this.#weights[list] > maxWeight && moves < maxMoves) {
       const slot = this.#lists.last(list)
       this.removed(slot)
       this.#put(probation, slot)

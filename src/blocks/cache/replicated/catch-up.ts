@@ -15,7 +15,7 @@ export interface CatchUpOptions {
 }
 
 const batchBytes = 1024 * 1024
-const answerMsMax = 5_000
+const maxAnswerMs = 5_000
 
 /** Any release answers it, after all that it was sent before. */
 export function ping(asks: number): ReplicaMessage {
@@ -67,7 +67,7 @@ export class CatchUp {
     const answered = createDeferred<void>()
     this.#waiting = { asks, resolve: () => answered.resolve() }
     this.#options.send([...batch, ping(asks)])
-    await settledWithin(world, answered.promise, Math.min(leftMs, answerMsMax))
+    await settledWithin(world, answered.promise, Math.min(leftMs, maxAnswerMs))
     return this.#waiting === undefined
   }
 }

@@ -24,9 +24,9 @@ interface Link {
 export const addressOptions = "'listen' or 'advertise' in openReplicatedCache()"
 
 /** Bytes that wait for a slow member, past which it gets no more: what it misses, it gets in a comparison later. */
-const queuedBytesMax = 8 * 1024 * 1024
-const connectMsMax = 2_000
-const silentChecksMax = 5
+const maxQueuedBytes = 8 * 1024 * 1024
+const maxConnectMs = 2_000
+const maxSilentChecks = 5
 /** Membership usually notices a dead member sooner, and that needs no warning. */
 const reportAfterMs = 15_000
 
@@ -89,7 +89,7 @@ export class MemberLinks {
       if (connection === undefined) continue
       if (connection.receivedBytes !== link.receivedBytes) link.silentChecks = 0
       link.receivedBytes = connection.receivedBytes
-      if (++link.silentChecks > silentChecksMax) this.#drop(address, link)
+      if (++link.silentChecks > maxSilentChecks) this.#drop(address, link)
       else if (link.silentChecks > 1) post(connection, ping())
     }
   }
@@ -139,7 +139,7 @@ export class MemberLinks {
 
   async #connect(address: string, hasTls: boolean, signal: AbortSignal): Promise<Connection> {
     const { world, peerKeys } = this.#options
-    const options = { timeoutMs: connectMsMax, signal, peerKey: hasTls ? peerKeys[0] : undefined }
+    const options = { timeoutMs: maxConnectMs, signal, peerKey: hasTls ? peerKeys[0] : undefined }
     try {
       return await world.network.connect(address, { ...options, as: 'node' })
     } catch (error) {
@@ -176,7 +176,7 @@ export class MemberLinks {
 
 /** Sends unless the connection is congested. */
 export function post(connection: Connection | undefined, frame: Uint8Array): boolean {
-  if (connection === undefined || connection.queuedBytes > queuedBytesMax || frame.byteLength > maxFrameBytes)
+  if (connection === undefined || connection.queuedBytes > maxQueuedBytes || frame.byteLength > maxFrameBytes)
     return false
   connection.send(frame)
   return true

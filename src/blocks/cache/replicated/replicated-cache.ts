@@ -105,7 +105,7 @@ const optionNames = [
   ...['name', 'resolve', 'ttl', 'maxEntries', 'maxBytes', 'compareEvery', 'onConflict'],
   ...['listen', 'advertise', 'secret', 'isInsecure'],
 ]
-const catchUpMsMax = { open: 30_000, close: 5_000 }
+const maxCatchUpMs = { open: 30_000, close: 5_000 }
 const checkMs = 1_000
 
 /**
@@ -215,7 +215,7 @@ export class ReplicatedCache<V, Read = V> {
       listen ?? (await defaultPeerAddress(this.#world, hosts, addressOptions)),
     )
     this.#address = advertise ?? address
-    const loading = this.#load(this.#world.clock.monotonicMs() + catchUpMsMax.open)
+    const loading = this.#load(this.#world.clock.monotonicMs() + maxCatchUpMs.open)
     void this.#followMembers()
     if (!(await loading))
       this.#world.logger.log(
@@ -327,7 +327,7 @@ export class ReplicatedCache<V, Read = V> {
 
   async #handOver(): Promise<void> {
     const { clock, timers } = this.#world
-    const deadlineMs = clock.monotonicMs() + catchUpMsMax.close
+    const deadlineMs = clock.monotonicMs() + maxCatchUpMs.close
     // A member that has just connected is accepted in the next turn of the event loop.
     if (this.#members.live().length > 1)
       await new Promise<void>((resolve) => timers.immediate(() => timers.immediate(resolve)))

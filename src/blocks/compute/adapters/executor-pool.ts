@@ -5,7 +5,7 @@ import { Executor, type ExecutorOptions } from './executor.ts'
 import type { Warden } from './warden.ts'
 
 const idleMs = 30_000
-const idleMax = 32
+const maxIdle = 32
 
 /** Uses processes and threads again, since starting one costs more than many tasks do. */
 export class ExecutorPool {
@@ -35,7 +35,7 @@ export class ExecutorPool {
     this.#wake(executor)
     this.#unpromised -= needs.memory
     for (const other of this.#idle.keys())
-      if (this.idleMemory > this.#unpromised || this.#idle.size >= idleMax) void this.#retire(other)
+      if (this.idleMemory > this.#unpromised || this.#idle.size >= maxIdle) void this.#retire(other)
     const { group } = executor
     const work = withinGrace(this.#world, executor.run(call, services, signal), signal)
     const outcome = await (group === undefined ? work : this.#warden.watch(group, call, signal, work))

@@ -22,7 +22,7 @@ export class LostData extends Error {
 }
 
 /** In UTF-8 this still fits a frame. */
-const chunkCharsMax = 4 * 1024 * 1024
+const maxChunkChars = 4 * 1024 * 1024
 
 /** Writes segments to one file, one after the other. */
 export class ChunkWriter {
@@ -71,11 +71,11 @@ export class ChunkWriter {
       const end = Math.min(keys.length, at + Math.floor(1.5 * this.#pairsPerChunk))
       const draft = draftChunk({ keys: keys.slice(at, end), values: values.slice(at, end) }, this.#style)
       this.#pairsPerChunk = Math.max(1, Math.floor(((end - at) * this.#chunkChars) / draft.chars))
-      if (draft.chars > chunkCharsMax) {
+      if (draft.chars > maxChunkChars) {
         if (end - at > 1) continue
         throw refusal(
           'too-large',
-          `a value has ${draft.chars} characters as JSON, but may have at most ${chunkCharsMax}`,
+          `a value has ${draft.chars} characters as JSON, but may have at most ${maxChunkChars}`,
         )
       }
       const chunk = draft.bytes()

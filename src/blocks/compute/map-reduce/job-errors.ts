@@ -2,7 +2,7 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
 
-const shownCharsMax = 200
+const maxShownChars = 200
 
 /** What a job's function threw, with the record or key that it was given. The stack stays that of the user's code. */
 export function thrownAt(place: string, thrown: unknown): Error {
@@ -14,7 +14,7 @@ export function thrownAt(place: string, thrown: unknown): Error {
 export function shown(value: unknown): string {
   try {
     const text = exactJson(value, 'store')
-    return text.length > shownCharsMax ? `${text.slice(0, shownCharsMax)}...` : text
+    return text.length > maxShownChars ? `${text.slice(0, maxShownChars)}...` : text
   } catch (error) {
     // The function may have changed it.
     return `(${errorText(error)})`

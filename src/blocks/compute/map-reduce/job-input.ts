@@ -20,11 +20,11 @@ export type JobInput =
   | AsyncIterable<unknown>
 
 const mebibyte = 1024 ** 2
-const splitBytesMax = 64 * mebibyte
+const maxSplitBytes = 64 * mebibyte
 /** Enough tasks that a lost one costs little. */
 const splitsWanted = 16
 /** A reduce task's input lists a segment of each. */
-const splitsMax = 2_000
+const maxSplits = 2_000
 
 export function checkInput(input: JobInput): void {
   const isObject = typeof input === 'object' && input !== null
@@ -66,18 +66,18 @@ export async function storedSplits(
 
 /** Throws `invalid-argument`. */
 export function checkSplitCount(count: number, splitSize: unknown): void {
-  if (count > splitsMax)
+  if (count > maxSplits)
     throw invalidArgument(
       'splitSize',
       splitSize,
-      `larger: this size creates ${count} map tasks, but at most ${splitsMax} are allowed`,
+      `larger: this size creates ${count} map tasks, but at most ${maxSplits} are allowed`,
     )
 }
 
 function splitBytesFor(total: number, given: number | undefined, inputs = 1): number {
   // The inputs of a join share them.
   const wanted = Math.max(splitsWanted / 2, Math.ceil(splitsWanted / inputs))
-  const bytes = given ?? Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / wanted)))
+  const bytes = given ?? Math.min(maxSplitBytes, Math.max(mebibyte, Math.ceil(total / wanted)))
   // Before the splits are made: they could fill the memory.
   checkSplitCount(Math.ceil(total / bytes), given)
   return bytes
@@ -100,7 +100,7 @@ export async function valueSplits(
     writer.add(0, snapshot(value))
     if (!writer.isFull) continue
     await writer.flush()
-    if (writer.chars >= (splitBytes ?? Math.min(splitBytesMax, mebibyte * (1 + splits.length)))) await cut()
+    if (writer.chars >= (splitBytes ?? Math.min(maxSplitBytes, mebibyte * (1 + splits.length)))) await cut()
   }
   await cut()
   await writer.stored()

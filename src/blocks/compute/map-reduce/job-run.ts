@@ -17,7 +17,7 @@ import { copyItems, lengthOf } from './column.ts'
 import { checkedFormat } from './file-format.ts'
 import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
 import { JobPresence, type PresenceParts } from './job-presence.ts'
-import { lossesMax, Part, unreachable } from './lineage.ts'
+import { maxLosses, Part, unreachable } from './lineage.ts'
 import { merge } from './merge.ts'
 import { Shelf } from './shelf.ts'
 import { bytesOf, reducePieces } from './skew.ts'
@@ -58,8 +58,8 @@ export interface JobRunParts extends PresenceParts {
   readonly held: Map<object, () => unknown>
 }
 
-const partitionsMax = 256
-const paramsBytesMax = 64 * 1024
+const maxPartitions = 256
+const maxParamsBytes = 64 * 1024
 const ownOptions = [
   'input',
   'inputs',
@@ -104,10 +104,10 @@ export class JobRun {
 
   constructor(parts: JobRunParts, name: string, options: MapReduceOptions, machine: Machine) {
     const { memory = '512MiB', speculate = true, partitions = 1, params, address } = options
-    wholeNumber('partitions', partitions, 1, partitionsMax)
+    wholeNumber('partitions', partitions, 1, maxPartitions)
     this.#parts = parts
     // A copy: a lost part must be computed with the same parameters, whatever the caller has done to them since.
-    const text = textFromBytes(bounded('params', taskJson('params', params), paramsBytesMax))
+    const text = textFromBytes(bounded('params', taskJson('params', params), maxParamsBytes))
     this.#params = { params: jsonIn(jsonBytes(params)), markedParams: text.includes('\t') ? text : undefined }
     this.#options = { ...options, input: undefined, inputs: undefined, params: undefined }
     this.#spec = {
@@ -115,7 +115,7 @@ export class JobRun {
       isMemoryUnset: (options.memory ?? options.maxMemory) === undefined || undefined,
     }
     this.#machine = machine
-    this.#shelf = new Shelf({ ...parts, machine, address, keptBytesMax: 0 })
+    this.#shelf = new Shelf({ ...parts, machine, address, maxKeptBytes: 0 })
     this.#atMs = parts.world.clock.wallMs()
     parts.held.set(this, () => this.close())
   }
@@ -268,7 +268,7 @@ export class JobRun {
         return
       } catch (error) {
         if (!(error instanceof LostData)) throw error
-        if (losses === lossesMax) throw unreachable(error.address)
+        if (losses === maxLosses) throw unreachable(error.address)
         part.lose(output, error.address)
       }
     }

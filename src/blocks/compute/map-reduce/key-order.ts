@@ -1,12 +1,12 @@
 import { compareKeys, type Key } from './job-definition.ts'
 
 /** Fewer keys than this are compared. */
-const radixMin = 48
+const minRadix = 48
 const digitBits = 11
-const leadMax = 2 ** 32
+const maxLead = 2 ** 32
 /** Characters behind the common prefix that are looked at in one round. */
 const leadChars = 12
-const depthMax = 8
+const maxDepth = 8
 
 /**
  * The indexes of the keys in sorted order. Equal keys keep theirs.
@@ -14,7 +14,7 @@ const depthMax = 8
  * Comparing keys is slow. So the start of each is packed into 32 bits, and these are sorted by their digits. Ties are then sorted by what follows.
  */
 export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
-  const packed = keys.length < radixMin || depth === depthMax ? undefined : pack(keys)
+  const packed = keys.length < minRadix || depth === maxDepth ? undefined : pack(keys)
   if (packed === undefined) {
     const indexes = keys.map((_, i) => i)
     return Uint32Array.from(indexes.sort((a, b) => compareKeys(keys[a] as Key, keys[b] as Key)))
@@ -53,8 +53,8 @@ function pack(keys: readonly Key[]): Packed | undefined {
 function packNumbers(keys: readonly number[]): Packed | undefined {
   let [low, high] = [Infinity, -Infinity]
   for (const key of keys) [low, high] = [Math.min(low, key), Math.max(high, key)]
-  const isWhole = high - low < leadMax && keys.every((key) => Number.isSafeInteger(key))
-  const scale = isWhole ? 1 : (leadMax - 2) / (high - low)
+  const isWhole = high - low < maxLead && keys.every((key) => Number.isSafeInteger(key))
+  const scale = isWhole ? 1 : (maxLead - 2) / (high - low)
   if (!(scale > 0 && scale < Infinity)) return undefined
   const leads = new Uint32Array(keys.length)
   for (let at = 0; at < keys.length; at++) leads[at] = ((keys[at] as number) - low) * scale

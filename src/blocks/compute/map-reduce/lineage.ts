@@ -3,7 +3,7 @@ import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { addressOption } from './shelf-link.ts'
 import type { StepOutput, StepResult } from './step.ts'
 
-export const lossesMax = 10
+export const maxLosses = 10
 
 type Compute = (inputs: readonly StepOutput[]) => Promise<StepResult>
 
@@ -48,7 +48,7 @@ export class Part {
         this.onMade?.()
         return result
       }
-      if (losses === lossesMax) throw unreachable(result.lost)
+      if (losses === maxLosses) throw unreachable(result.lost)
       for (const [i, source] of this.#sources.entries()) source.lose(inputs[i], result.lost)
     }
   }
@@ -58,6 +58,6 @@ export function unreachable(address: string): AlthingError {
   const advice = unreachableAdvice(address, addressOption)
   return new AlthingError(
     'unavailable',
-    `intermediate map-reduce data could not be fetched ${lossesMax} times, last from ${address}; ${advice}`,
+    `intermediate map-reduce data could not be fetched ${maxLosses} times, last from ${address}; ${advice}`,
   )
 }

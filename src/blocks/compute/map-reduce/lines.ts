@@ -18,8 +18,8 @@ export class BadLine extends Error {
   }
 }
 
-export const lineCharsMax = 16 * 1024 * 1024
-export const rangesMax = 500
+export const maxLineChars = 16 * 1024 * 1024
+export const maxRanges = 500
 
 /** Divides files into splits of about this size. Small files share a split. */
 export function splitFiles(
@@ -31,7 +31,7 @@ export function splitFiles(
   let room = 0
   for (const { path, bytes } of files) {
     for (let from = 0; from < bytes; ) {
-      if (room <= 0 || splits.at(-1)?.length === rangesMax) {
+      if (room <= 0 || splits.at(-1)?.length === maxRanges) {
         splits.push([])
         room = splitBytes
       }
@@ -59,8 +59,8 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<st
       rest = lines.pop() as string
       if (lines.length > 0) yield lines
       count += lines.length
-      if (rest.length > lineCharsMax)
-        throw new BadLine(count, `the line has more than ${lineCharsMax} characters`)
+      if (rest.length > maxLineChars)
+        throw new BadLine(count, `the line has more than ${maxLineChars} characters`)
     }
   } catch (error) {
     throw error instanceof Undecodable ? new BadLine(count, error.message) : error

@@ -5,7 +5,7 @@ interface Entry {
   users: number
 }
 
-const openMax = 64
+const maxOpen = 64
 
 /** Keeps the files that were used last open. Opening one costs more than reading a chunk. */
 export class OpenFiles {
@@ -23,7 +23,7 @@ export class OpenFiles {
     this.#entries.set(name, entry)
     entry.users++
     try {
-      if (this.#entries.size > openMax) void this.close(this.#entries.keys().next().value as string)
+      if (this.#entries.size > maxOpen) void this.close(this.#entries.keys().next().value as string)
       return await work(await entry.file)
     } catch (error) {
       if (this.#entries.get(name) === entry) this.#entries.delete(name)

@@ -9,9 +9,9 @@ export const addressOption = '`address` in work() or mapReduce()'
 const checkMs = 1_000
 /** Checks in a row without a byte, after which a request is repeated on a new connection, and after which it fails. */
 const silentChecks = { hedge: 2, max: 15 }
-const idleMax = 64
-const requestBytesMax = 64
-const queuedBytesMax = 1024 * 1024
+const maxIdle = 64
+const maxRequestBytes = 64
+const maxQueuedBytes = 1024 * 1024
 
 /** Answers one request at a time. A caller that does not wait for its answer is cut off. */
 export function serveChunks(
@@ -21,7 +21,7 @@ export function serveChunks(
   let isBusy = false
   connection.handle({
     frame: (frame) => {
-      if (isBusy || frame.length > requestBytesMax || connection.queuedBytes > queuedBytesMax)
+      if (isBusy || frame.length > maxRequestBytes || connection.queuedBytes > maxQueuedBytes)
         return connection.close()
       isBusy = true
       void read(Buffer.from(frame).toString()).then((chunk) => {
@@ -116,7 +116,7 @@ export class ChunkClient {
     const reply = await answered.promise
     timer?.cancel()
     link.waiting = undefined
-    if (reply === undefined || this.#isClosed || this.#links.size > idleMax) this.#drop(link)
+    if (reply === undefined || this.#isClosed || this.#links.size > maxIdle) this.#drop(link)
     return reply
   }
 }

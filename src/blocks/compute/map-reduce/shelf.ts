@@ -18,7 +18,7 @@ import { addressOption, ChunkClient, serveChunks } from './shelf-link.ts'
 export interface ShelfOptions extends StoreParts {
   readonly machine: Pick<Machine, 'disk' | 'network'>
   readonly address: string | undefined
-  readonly keptBytesMax: number
+  readonly maxKeptBytes: number
 }
 
 interface Stored {
@@ -85,7 +85,7 @@ export class Shelf {
         chunk,
         nothing,
       )
-      if (isKept && this.#keptBytes + sealed.length <= this.#options.keptBytesMax) {
+      if (isKept && this.#keptBytes + sealed.length <= this.#options.maxKeptBytes) {
         this.#keptBytes += sealed.length
         stored.chunks.push(sealed)
       } else {

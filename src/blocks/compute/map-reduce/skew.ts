@@ -2,7 +2,7 @@ import type { Segment } from './chunks.ts'
 
 /** A partition is skewed if it is so many times the median, and not tiny. */
 const skewFactor = 4
-const bytesMin = 64 * 1024
+const minBytes = 64 * 1024
 
 export interface MapOutput {
   readonly partitions: readonly (readonly Pick<Segment, 'bytes'>[])[]
@@ -35,7 +35,7 @@ export function reducePieces(outputs: readonly MapOutput[], count: number): Piec
   return shares.flatMap((all, partition) => {
     const whole = all.filter(({ isDivisible }) => !isDivisible)
     // A piece should not consist mostly of what all pieces read.
-    const aim = bytesOf(all) > skewFactor * median ? Math.max(median, bytesMin, bytesOf(whole)) : Infinity
+    const aim = bytesOf(all) > skewFactor * median ? Math.max(median, minBytes, bytesOf(whole)) : Infinity
     const groups: (typeof all)[] = all.length === 0 ? [] : [[]]
     for (const share of all.filter(({ isDivisible }) => isDivisible)) {
       if (bytesOf(groups.at(-1)) >= aim) groups.push([])

@@ -11,7 +11,7 @@ import { snapshot } from '../../../core/base/snapshot.ts'
 const overheadBytes = 40
 const samples = 16
 /** So many pairs are still in the processor's cache when they are dealt out. */
-const freshMax = 8_192
+const maxFresh = 8_192
 
 /** What `map` has emitted and is not written yet. */
 export class SortBuffer {
@@ -55,7 +55,7 @@ export class SortBuffer {
     const { keys, values } = this.#fresh
     this.#estimated = keys.length
     const freshBytes = bytesOf(keys) + bytesOf(values)
-    if (this.#job.combine !== undefined || keys.length < freshMax) return this.#dealtBytes + freshBytes
+    if (this.#job.combine !== undefined || keys.length < maxFresh) return this.#dealtBytes + freshBytes
     this.#deal(true)
     return this.#dealtBytes
   }

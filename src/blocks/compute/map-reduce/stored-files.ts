@@ -5,9 +5,9 @@ import type { FileService } from '../../files/file-service.ts'
 import type { FileInfo } from '../../files/file-types.ts'
 import { eachAtOnce } from '../../files/tree-walk.ts'
 import type { TaskSpec } from '../records.ts'
-import { placesMax } from '../task-options.ts'
+import { maxPlaces } from '../task-options.ts'
 import type { InputFiles, TaskServices } from '../workers/machine.ts'
-import { type FileRange, rangesMax } from './lines.ts'
+import { type FileRange, maxRanges } from './lines.ts'
 
 /** Of one version of a file. */
 export interface StoredRange extends FileRange {
@@ -26,7 +26,7 @@ export interface StoredSplit {
 }
 
 const pieceBytes = 64 * 1024
-const readBytesMax = 4 * 1024 ** 2
+const maxReadBytes = 4 * 1024 ** 2
 
 /** Of these files, and of all below these directories but the hidden ones. */
 export async function storedBlocks(
@@ -74,7 +74,7 @@ export function splitBlocks(blocks: readonly StoredBlock[], splitBytes: number):
     const step = Math.ceil((block.to - block.from) / Math.ceil((block.to - block.from) / splitBytes))
     for (let { from } = block; from < block.to; from += step) {
       const to = Math.min(block.to, from + step)
-      if (to - from > room || splits.at(-1)?.length === rangesMax) {
+      if (to - from > room || splits.at(-1)?.length === maxRanges) {
         splits.push([])
         room = splitBytes
       }
@@ -99,7 +99,7 @@ function holdingMost(parts: readonly StoredBlock[], kind: 'hosts' | 'zones'): st
   return held
     .flatMap(({ name, bytes }) => (bytes === most ? [name] : []))
     .sort()
-    .slice(0, placesMax)
+    .slice(0, maxPlaces)
 }
 
 function joined(parts: readonly StoredBlock[]): StoredRange[] {
@@ -122,7 +122,7 @@ export function storedReader(
       const isWithin = (offset: number): boolean => offset >= from - 1 && offset < to && offset > 0
       const ask = (offset: number) => {
         const wanted = isWithin(offset) ? to - offset : Math.max(pieceBytes, offset - to)
-        const length = Math.min(wanted, readBytesMax)
+        const length = Math.min(wanted, maxReadBytes)
         const reading = services.read(path, { ifMatch: etag, offset, length })
         // It is awaited in its turn, unless the task leaves first.
         reading.catch(() => {})
@@ -131,7 +131,7 @@ export function storedReader(
       for (let next = ask(start); ; ) {
         const { reading, length, end } = next
         const bytes = await reading
-        const ahead = bytes.length === readBytesMax && isWithin(end) ? ask(end) : undefined
+        const ahead = bytes.length === maxReadBytes && isWithin(end) ? ask(end) : undefined
         for (let at = 0; at < bytes.length; at += pieceBytes) yield bytes.subarray(at, at + pieceBytes)
         if (bytes.length < length) return
         next = ahead ?? ask(end)

@@ -1,6 +1,6 @@
 // Rows of CSV and TSV: finds the delimiter and the header, and refuses rows that do not fit them.
 import { type FileFormat, spansLines } from './file-format.ts'
-import { BadLine, lineCharsMax } from './lines.ts'
+import { BadLine, maxLineChars } from './lines.ts'
 import { type Dialect, RowSplitter, splitRows } from './row-splitter.ts'
 
 /** Items for `map`, and the line on which each begins. */
@@ -73,7 +73,7 @@ export class Table {
       if (row === 'open') {
         this.#open.push(text)
         this.#openChars += text.length + 1
-        if (!spansLines(this.#format) || this.#openChars > lineCharsMax) throw this.#unclosed(line)
+        if (!spansLines(this.#format) || this.#openChars > maxLineChars) throw this.#unclosed(line)
         continue
       }
       const cells = this.#widened(row, text)

@@ -11,8 +11,8 @@ export type Mismatch = (typeof mismatches)[number]
 /** Above these shares of real use a worker raises an alarm. */
 export const alarmLevels: Resources = { cpu: 0.9, memory: 0.85, disk: 0.8, network: 0.8 }
 
-const loopDelayMsMax = 1_000
-const heapMax = 0.9
+const maxLoopDelayMs = 1_000
+const maxHeap = 0.9
 
 export function alarmsOf({ capacity, measured }: WorkerRecord): (ResourceName | 'event-loop' | 'heap')[] {
   const strain = strainOf(measured)
@@ -21,8 +21,8 @@ export function alarmsOf({ capacity, measured }: WorkerRecord): (ResourceName | 
 }
 
 function strainOf({ loopDelayMs, heap }: WorkerRecord['measured']): 'event-loop' | 'heap' | undefined {
-  if (loopDelayMs > loopDelayMsMax) return 'event-loop'
-  return heap > heapMax ? 'heap' : undefined
+  if (loopDelayMs > maxLoopDelayMs) return 'event-loop'
+  return heap > maxHeap ? 'heap' : undefined
 }
 
 /** One worker during one round of planning. */

@@ -1,9 +1,9 @@
 import { isActive, type Pool, type Run, type Task } from './pool.ts'
 
 const samples = { min: 3, max: 50 }
-const kindsMax = 1_000
+const maxKinds = 1_000
 const slowFactor = 2
-const runMsMin = 1_000
+const minRunMs = 1_000
 
 /** Finds attempts that take far longer than others of their kind (Dean and Ghemawat, OSDI 2004, section 3.6). */
 export class Stragglers {
@@ -28,12 +28,12 @@ export class Stragglers {
     const known = this.#tookMs.get(kind) ?? []
     this.#tookMs.delete(kind)
     this.#tookMs.set(kind, [...known, tookMs].slice(-samples.max))
-    if (this.#tookMs.size > kindsMax) this.#tookMs.delete(this.#tookMs.keys().next().value as string)
+    if (this.#tookMs.size > maxKinds) this.#tookMs.delete(this.#tookMs.keys().next().value as string)
   }
 
   #isSlow(task: Task, runMs: number): boolean {
     const known = this.#tookMs.get(kindOf(task)) ?? []
-    if (runMs < runMsMin || known.length < samples.min) return false
+    if (runMs < minRunMs || known.length < samples.min) return false
     return known.filter((tookMs) => runMs > slowFactor * tookMs).length > known.length / 2
   }
 }

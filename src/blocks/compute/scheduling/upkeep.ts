@@ -1,7 +1,7 @@
 // What follows from failed, lost and needless attempts. Pure: it looks at the pool and returns writes, so a new scheduler needs no memory of the last.
 import { decideRetry } from '../../../core/retries/retry-policy.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
-import type { RetryWish } from '../../../core/retries/retry-errors.ts'
+import type { RetryHint } from '../../../core/retries/retry-errors.ts'
 import { deleteKey, putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { QueueWrite } from '../../../core/block/shared-writes.ts'
 import { ending, keys, membersOf, removal } from '../compute-keys.ts'
@@ -109,7 +109,7 @@ function recordOf(task: Task): TaskRecord {
   return record
 }
 
-function afterLosses({ isAttemptsUnset }: Task, losses: number | undefined): RetryWish | undefined {
+function afterLosses({ isAttemptsUnset }: Task, losses: number | undefined): RetryHint | undefined {
   if (losses === undefined || isAttemptsUnset !== true) return undefined
   return losses < maxCrashes ? { isUncounted: true } : { reason: 'rejected' }
 }

@@ -11,7 +11,7 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 
 const effects = '/effects/'
 const cores = 4
-const backlogMax = 40
+const maxBacklog = 40
 
 /** What both workloads of the block share: a task passes to another worker when its own dies. */
 export abstract class PoolWorkload extends Workload {
@@ -63,7 +63,7 @@ class ComputeWorkload extends PoolWorkload {
       ttl: user.configuration.ttlMs,
     })
     while (!user.isStopping()) {
-      if (((await tried(user, () => countOf(user, keys.tasks))) ?? Infinity) < backlogMax)
+      if (((await tried(user, () => countOf(user, keys.tasks))) ?? Infinity) < maxBacklog)
         await this.#submit(user, compute)
       await rest(user)
     }

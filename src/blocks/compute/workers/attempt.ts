@@ -218,8 +218,8 @@ export class Attempt {
       refusals.waits('a task', { ...subject, error: outcome.failure.message })
       return wait
     }
-    const wish = heeded(task, outcome.wish)
-    const level = failureLevel(maxAttempts, failures - uncounted, wish)
+    const retryHint = heeded(task, outcome.wish)
+    const level = failureLevel(maxAttempts, failures - uncounted, retryHint)
     logUserError(
       world,
       level,
@@ -227,14 +227,16 @@ export class Attempt {
       outcome.failure,
       subject,
     )
-    return wish
+    return retryHint
   }
 
   /** The scheduler removes a failed run. A run that it has stopped meanwhile keeps that mark, so the failure does not count. */
-  async #fail(failure: TaskFailure, wish?: RunRecord['wish']): Promise<boolean> {
+  async #fail(failure: TaskFailure, retryHint?: RunRecord['wish']): Promise<boolean> {
     const { store, world, gone } = this.#parts
     const { key, token } = this.fence
-    if (await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure, wish })]))
+    if (
+      await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure, wish: retryHint })])
+    )
       return true
     // The first try may have got through, though its reply was lost.
     const [now] = await insist(world, gone, () => readKeys(store, [key], { signal: gone }))
@@ -248,6 +250,6 @@ export class Attempt {
 }
 
 /** A task without `backoff`, such as a step of a map-reduce job, ignores `retryAfter`. */
-function heeded({ backoff }: TaskRecord, wish: RunRecord['wish']): RunRecord['wish'] {
-  return backoff !== undefined || wish?.reason !== undefined ? wish : undefined
+function heeded({ backoff }: TaskRecord, retryHint: RunRecord['wish']): RunRecord['wish'] {
+  return backoff !== undefined || retryHint?.reason !== undefined ? retryHint : undefined
 }

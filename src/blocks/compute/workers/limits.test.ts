@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { noResources } from '../resources.ts'
 import { type Account, Limits, type Verdict } from './limits.ts'
 
-const account = (cpu: number, memory = 0, memoryMax = 100): Account => ({
-  task: { needs: { ...noResources, cpu, memory: 40 }, memoryMax },
+const account = (cpu: number, memory = 0, maxMemory = 100): Account => ({
+  task: { needs: { ...noResources, cpu, memory: 40 }, memoryMax: maxMemory },
   memory,
   usedMs: 0,
   creditMs: 0,

@@ -1,5 +1,5 @@
 // What a worker needs of the machine that it runs on. The real one is in `src/blocks/compute/adapters`; `world-machine.ts` serves in the simulator.
-import type { RetryWish } from '../../../core/retries/retry-errors.ts'
+import type { RetryHint } from '../../../core/retries/retry-errors.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
 import type { Disk, Network } from '../../../core/contracts/world.ts'
 import type { ReadFileOptions } from '../../files/file-types.ts'
@@ -77,7 +77,7 @@ export type TaskOutcome =
       readonly writes: readonly Operation[]
       readonly compare?: readonly Compare[]
     }
-  | { readonly failure: TaskFailure; readonly wish?: RetryWish; readonly refusal?: Refusal }
+  | { readonly failure: TaskFailure; readonly wish?: RetryHint; readonly refusal?: Refusal }
 
 /** The location of the intermediate data that one attempt wrote. */
 export interface ShelfFile {

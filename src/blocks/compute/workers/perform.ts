@@ -16,7 +16,7 @@ import { performStep, type StepInput } from '../map-reduce/step.ts'
 import { graceMs, type InputFiles, type TaskCall, type TaskOutcome, type TaskServices } from './machine.ts'
 import { refusalIn } from '../../../core/retries/refusal-wait.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
-import { unlessFailedResponse, wishFor } from '../../../core/retries/judge-failure.ts'
+import { unlessFailedResponse, retryHintFor } from '../../../core/retries/judge-failure.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 
 /** The second argument of a task's function. */
@@ -50,12 +50,12 @@ export function namesIn(exports: object): string[] {
 }
 
 export function failed(error: unknown, place: Partial<Performer & TaskCall> = {}): TaskOutcome {
-  const wish = wishFor(error)
+  const retryHint = retryHintFor(error)
   const message = failureText(error).slice(0, 2_000)
   const refusal = refusalIn(error)
   return {
     ...(refusal && { refusal }),
-    ...(Object.keys(wish).length > 0 && { wish }),
+    ...(Object.keys(retryHint).length > 0 && { wish: retryHint }),
     failure: { reason: 'failed', message, stack: stackOf(error, place), cause: storedError(error) },
   }
 }

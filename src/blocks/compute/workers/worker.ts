@@ -101,7 +101,7 @@ export class ComputeWorker {
     this.#shelf = new Shelf({
       ...parts,
       address: options.address,
-      keptBytesMax: machine.capacity.memory * keptShare,
+      maxKeptBytes: machine.capacity.memory * keptShare,
     })
     this.#facts = factsOf(parts, options)
     const { signal } = this.#closing

@@ -7,7 +7,7 @@ import type { ConfigDocument, ShownValue } from '../config-types.ts'
 import { newMasterKey } from '../secret-box.ts'
 import { NodeRandom } from '../../../world/random.ts'
 import { entriesIn, numberIn, requireOnce, wholeNumber } from '../../../cli/arguments.ts'
-import { type DeskOptions, runOperation } from '../../../cli/command-desk.ts'
+import { type ContextOptions, runOperation } from '../../../cli/command-desk.ts'
 import { type ConfigValue, configValue } from './config-value.ts'
 import { formatDifferences, formatDocument } from '../format-config.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
@@ -38,7 +38,7 @@ const written = { ...released, '--instance <id>': 'set values for this instance 
 type ReadOptions = TargetOptions & { readonly keys?: string | undefined }
 type WriteOptions = Typed<typeof signed> & Partial<Typed<typeof released>>
 
-const schemaBytesMax = 1024 * 1024
+const maxSchemaBytes = 1024 * 1024
 const valueHelp = `
 JSON values (5, true, null, {"a":1}, "text") are stored as JSON, all others as text. To store text that looks like JSON or begins with @, use --text:
 
@@ -61,7 +61,7 @@ function registerReads(config: Command): void {
     onlyReads: true,
     about: 'show every configuration',
     takes: read,
-    run: (options) => runOperation(operations.list, {}, deskOf(options)),
+    run: (options) => runOperation(operations.list, {}, contextOf(options)),
   })
   addCommand(config, 'get', {
     onlyReads: true,
@@ -81,7 +81,7 @@ function registerReads(config: Command): void {
     about: 'show who made each version, when and why',
     takes: { ...scope, ...read, '--limit <number>': ['versions', '20'] },
     run: ({ scope, limit, ...options }) =>
-      runOperation(operations.history, { scope, limit: wholeNumber('--limit', limit) }, deskOf(options)),
+      runOperation(operations.history, { scope, limit: wholeNumber('--limit', limit) }, contextOf(options)),
   })
   addCommand(config, 'diff', {
     onlyReads: true,
@@ -102,16 +102,16 @@ function registerReads(config: Command): void {
     onlyReads: true,
     about: 'show which version each instance runs',
     takes: { ...scope, ...read },
-    run: ({ scope, ...options }) => runOperation(operations.instances, { scope }, deskOf(options)),
+    run: ({ scope, ...options }) => runOperation(operations.instances, { scope }, contextOf(options)),
   })
 }
 
 /** The first value creates a configuration, so a mistyped name cannot be refused. */
 const changeWithNotice: typeof operations.change = {
   ...operations.change,
-  async run(desk, input, call) {
-    const suggestion = await scopeSuggestion(desk, input.scope)
-    const written = await operations.change.run(desk, input, call)
+  async run(context, input, call) {
+    const suggestion = await scopeSuggestion(context, input.scope)
+    const written = await operations.change.run(context, input, call)
     if (suggestion !== '')
       process.stderr.write(`althing: created the configuration ${input.scope}${suggestion}\n`)
     return written
@@ -141,7 +141,7 @@ function registerWrites(config: Command): void {
       await runOperation(
         options.json === true ? operations.change : changeWithNotice,
         { scope, set, instance, secret: secret?.slice(), ...writeOf(options) },
-        deskOf(options),
+        contextOf(options),
       )
       for (const { notice } of values) if (notice !== undefined) process.stderr.write(`althing: ${notice}\n`)
     },
@@ -153,7 +153,7 @@ function registerWrites(config: Command): void {
       runOperation(
         operations.change,
         { scope, unset: [...unset], instance, ...writeOf(options) },
-        deskOf(options),
+        contextOf(options),
       ),
   })
 }
@@ -175,7 +175,7 @@ function registerRollbackAndSchema(config: Command): void {
           'absent: a rollback restores the values of all instances',
         )
       const to = wholeNumber('version', version)
-      return runOperation(operations.rollback, { scope, to, ...writeOf(options) }, deskOf(options))
+      return runOperation(operations.rollback, { scope, to, ...writeOf(options) }, contextOf(options))
     },
   })
   addCommand(config, 'schema', {
@@ -186,10 +186,10 @@ function registerRollbackAndSchema(config: Command): void {
       ...signed,
     },
     run: async ({ scope, schema: given, ...options }) => {
-      const schema = given === 'none' ? undefined : await readJsonInput('schema', given, schemaBytesMax)
+      const schema = given === 'none' ? undefined : await readJsonInput('schema', given, maxSchemaBytes)
       if (schema === null) throw invalidArgument('schema', schema, 'a JSON Schema of an object')
       const input = { scope, schema: schema as never, ...writeOf(options) }
-      await runOperation(operations.schema, input, deskOf(options))
+      await runOperation(operations.schema, input, contextOf(options))
     },
   })
 }
@@ -206,20 +206,20 @@ function registerReleases(config: Command): void {
       if (instance !== undefined)
         throw invalidArgument('--instance', instance, 'absent: choose instances with --share or --match')
       const { release, ...signature } = writeOf(options)
-      return runOperation(operations.release, { scope, ...release, ...signature }, deskOf(options))
+      return runOperation(operations.release, { scope, ...release, ...signature }, contextOf(options))
     },
   })
   addCommand(config, 'promote', {
     about: 'finish a staged rollout: release the staged version to all instances',
     takes: { ...scope, ...signed },
     run: ({ scope, ...options }) =>
-      runOperation(operations.promote, { scope, ...writeOf(options) }, deskOf(options)),
+      runOperation(operations.promote, { scope, ...writeOf(options) }, contextOf(options)),
   })
   addCommand(config, 'abort', {
     about: 'cancel a staged rollout, and return all instances to the stable version',
     takes: { ...scope, ...signed },
     run: ({ scope, ...options }) =>
-      runOperation(operations.abort, { scope, ...writeOf(options) }, deskOf(options)),
+      runOperation(operations.abort, { scope, ...writeOf(options) }, contextOf(options)),
   })
 }
 
@@ -265,7 +265,7 @@ function writeOf({ author, message, expect, share, match }: WriteOptions) {
   }
 }
 
-function deskOf(options: ReadOptions): DeskOptions {
+function contextOf(options: ReadOptions): ContextOptions {
   return { ...options, configKeys: options.keys }
 }
 

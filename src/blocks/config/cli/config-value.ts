@@ -17,7 +17,7 @@ export interface ConfigValueOptions {
   readonly secret: readonly string[]
 }
 
-const valueBytesMax = 1024 * 1024
+const maxValueBytes = 1024 * 1024
 
 /**
  * `KEY=JSON`, or `KEY=TEXT` for all that is not JSON; `KEY=@FILE` and `KEY=@-` take either from a file or standard input. Rejects with `invalid-argument`, `too-large` or
@@ -30,7 +30,7 @@ export async function configValue(given: string, options: ConfigValueOptions): P
   const typed = given.slice(sign + 1)
   if (options.isText) return { key, value: typed }
   const isFile = typed.startsWith('@')
-  const text = isFile ? await readTextInput(typed, valueBytesMax) : typed
+  const text = isFile ? await readTextInput(typed, maxValueBytes) : typed
   const isSecret = options.secret.includes(key)
   let value: JsonValue
   try {

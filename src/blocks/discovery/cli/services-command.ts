@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { answerOf, withDesk } from '../../../cli/command-desk.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import { answerOf, withContext } from '../../../cli/command-desk.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { Discovery } from '../discovery.ts'
 import { guarantees } from '../../../core/block/guarantees.ts'
@@ -21,20 +21,20 @@ type ServicesOptions = Typed<typeof takes>
 export function registerServicesCommand(program: Command): void {
   const about = 'show the instances of services, with their addresses and health'
   const run = (typed: ServicesOptions) =>
-    withDesk(typed, (desk) => (typed.watch === true ? watch : list)(desk, typed))
+    withContext(typed, (context) => (typed.watch === true ? watch : list)(context, typed))
   addCommand(program, 'services', { onlyReads: true, about, takes, run })
 }
 
-async function list(desk: Desk, { name, json }: ServicesOptions): Promise<void> {
+async function list(context: OperationContext, { name, json }: ServicesOptions): Promise<void> {
   const services =
     name === undefined
-      ? await answerOf(desk, operations.list, {}, { setHeader: noteStale })
-      : [noteIfStale(await answerOf(desk, operations.get, { name, health: 'any' }))]
+      ? await answerOf(context, operations.list, {}, { setHeader: noteStale })
+      : [noteIfStale(await answerOf(context, operations.get, { name, health: 'any' }))]
   const found = services.flatMap(({ instances }) => instances)
-  await print(json, found, formatServices(found, desk.world.clock.wallMs()))
+  await print(json, found, formatServices(found, context.world.clock.wallMs()))
 }
 
-async function watch({ store, world }: Desk, { name, json }: ServicesOptions): Promise<void> {
+async function watch({ store, world }: OperationContext, { name, json }: ServicesOptions): Promise<void> {
   if (name === undefined) throw invalidArgument('NAME', name, 'given with --watch')
   const stopping = new AbortController()
   process.once('SIGINT', () => stopping.abort())

@@ -16,7 +16,7 @@ declare module '../../../server/http/live/live-snapshot.ts' {
 
 export const plugin: HttpPlugin = {
   routes: (http) => [watchRoute(http)],
-  desk: (http) => ({
+  operationContext: (http) => ({
     allowsScripts: nodeServicesOf(http)?.allowsScripts,
     lookUpServices: (range, options) => lookUp(http, range, options),
   }),

@@ -25,10 +25,10 @@ interface Addressed {
   readonly to: number
 }
 
-const queuedBytesMax = 256 * 1024
-const waitingMax = 32
+const maxQueuedBytes = 256 * 1024
+const maxWaiting = 32
 /** Nothing comes back on a connection, so one that a firewall has dropped looks healthy. Each is replaced at this age. */
-const connectionMsMax = 5_000
+const maxConnectionMs = 5_000
 
 /**
  * Carries messages between the nodes of one election, each at most once and in any order. One that cannot leave is dropped: the machines are built for that. Where
@@ -83,14 +83,14 @@ export class ElectionTransport<Message extends Addressed> {
     const frame = bytesFromText(JSON.stringify({ election: this.#election, message }, withBytes))
     const connection = this.#open.get(to)
     if (connection !== undefined) {
-      if (connection.queuedBytes < queuedBytesMax) connection.send(frame)
+      if (connection.queuedBytes < maxQueuedBytes) connection.send(frame)
       const ageMs = this.#world.clock.monotonicMs() - (this.#dialledMs.get(to) ?? 0)
-      if (ageMs > connectionMsMax && !this.#waiting.has(to)) this.#dial(to, [])
+      if (ageMs > maxConnectionMs && !this.#waiting.has(to)) this.#dial(to, [])
       return
     }
     const waiting = this.#waiting.get(to)
     if (waiting === undefined) this.#dial(to, [frame])
-    else if (waiting.length < waitingMax) waiting.push(frame)
+    else if (waiting.length < maxWaiting) waiting.push(frame)
   }
 
   async close(): Promise<void> {

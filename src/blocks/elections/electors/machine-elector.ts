@@ -34,7 +34,7 @@ export interface MachineElectorParts<Message extends Addressed> {
   readonly algorithm: Exclude<ElectorAlgorithm, 'lock'>
   readonly id: number
   /** A leader that has been silent for so long may have a successor. */
-  readonly silenceMsMax: number
+  readonly maxSilenceMs: number
   readonly heartbeatMs: number
   readonly machine: ElectionMachine<Message>
   readonly savedState: SavedState | undefined
@@ -199,13 +199,13 @@ export class MachineElector<Message extends Addressed> implements Elector {
       return
     const { machine } = this.#parts
     if (machine.state.role !== 'leader' || machine.state.term !== term) return
-    const { world, heartbeatMs, silenceMsMax } = this.#parts
+    const { world, heartbeatMs, maxSilenceMs } = this.#parts
     this.#waiting = undefined
     const campaign = this.#campaigns
     this.#held = new MachineTerm({
       node: this.node,
       term,
-      isCurrent: () => world.clock.monotonicMs() < machine.nextDeadlineMs - heartbeatMs + silenceMsMax,
+      isCurrent: () => world.clock.monotonicMs() < machine.nextDeadlineMs - heartbeatMs + maxSilenceMs,
       // A node that has lost its term is still a candidate. A later campaign is not this term's to end.
       resign: () => {
         if (campaign === this.#campaigns) this.#withdraw()

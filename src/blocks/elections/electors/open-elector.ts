@@ -113,8 +113,8 @@ async function openMachine(
   const heartbeatMs = durationArgument('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
   // The machines differ in their messages only, which each sends to its like.
   const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
-  const silenceMsMax = heartbeatsMissedMax * heartbeatMs
-  const elector = new MachineElector({ world, algorithm, id, heartbeatMs, silenceMsMax, machine, savedState })
+  const maxSilenceMs = heartbeatsMissedMax * heartbeatMs
+  const elector = new MachineElector({ world, algorithm, id, heartbeatMs, maxSilenceMs, machine, savedState })
   const transport = new ElectionTransport<{ from: number; to: number }>(
     world,
     { election: `${algorithm} ${election}`, self: id, members, peerKeys },
@@ -144,8 +144,8 @@ function createMachine(
       nowMs,
     )
   }
-  const delayMsMax = durationArgument('maxDelay', maxDelay ?? electionMachineDefaults.delayMsMax)
+  const maxDelayMs = durationArgument('maxDelay', maxDelay ?? electionMachineDefaults.delayMsMax)
   const term = state === undefined ? 0 : Standing.termIn(state)
-  const machineOptions = { id, members: ids, heartbeatMs, delayMsMax, term, eligible: false }
+  const machineOptions = { id, members: ids, heartbeatMs, delayMsMax: maxDelayMs, term, eligible: false }
   return algorithm === 'bully' ? new Bully(machineOptions, nowMs) : new RingElection(machineOptions, nowMs)
 }

@@ -44,7 +44,7 @@ export type Choice = (
   parts: Parts,
 ) => { readonly chosen: readonly StoredObject[]; readonly attributes: Attributes }
 
-const attemptsMax = 20
+const maxAttempts = 20
 
 export class Uploads {
   readonly #buckets: Buckets
@@ -103,7 +103,7 @@ export class Uploads {
   /** One transaction makes the object and ends the upload. */
   async complete(name: UploadName, choose: Choice, check: Precondition): Promise<StoredObject> {
     const buckets = this.#buckets
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const { directory, touched } = await buckets.look((draft) => stateOf(draft, name))
       const parts = await this.#partsIn(name, directory)
       const target = targetOf(name)

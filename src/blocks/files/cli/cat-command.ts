@@ -3,7 +3,7 @@ import { visibleLines } from '../../../core/base/visible-text.ts'
 import type { ReadFileOptions } from '../file-types.ts'
 import { withFiles } from '../operating/file-desk.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
-import { type DeskOptions, withDesk } from '../../../cli/command-desk.ts'
+import { type ContextOptions, withContext } from '../../../cli/command-desk.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { write } from '../../../cli/output.ts'
 import { storePath } from './store-place.ts'
@@ -28,11 +28,11 @@ export function registerCatCommand(parent: Command): void {
 
 export function printFiles(
   paths: readonly string[],
-  options: DeskOptions,
+  options: ContextOptions,
   span: ReadFileOptions = {},
 ): Promise<void> {
-  return withDesk(options, (desk) =>
-    withFiles(desk, async (files) => {
+  return withContext(options, (context) =>
+    withFiles(context, async (files) => {
       for (const path of paths) {
         const { body } = await files.stream(path, span)
         for await (const chunk of process.stdout.isTTY ? visible(body) : body) await write(chunk)

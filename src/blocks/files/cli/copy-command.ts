@@ -10,7 +10,7 @@ import type { FileService } from '../file-service.ts'
 import { withFiles } from '../operating/file-desk.ts'
 import { expandHome } from '../../../world/home-folder.ts'
 import { requireOnce } from '../../../cli/arguments.ts'
-import { withDesk } from '../../../cli/command-desk.ts'
+import { withContext } from '../../../cli/command-desk.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
@@ -37,7 +37,7 @@ If the target is a directory or ends with /, the sources are copied into it. DIR
 Inside a tree, symbolic links and special files are skipped and reported. Modes, owners and times are not copied.`
 
 /** Entries that are left out are all counted, and so many are listed in JSON. */
-const listedMax = 1_000
+const maxListed = 1_000
 
 interface Pair {
   readonly found: Found
@@ -61,12 +61,12 @@ async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<vo
   const leftOut: { how: string; path: string; reason: string }[] = []
   const onLeftOut = (how: string, path: string, reason: string): void => {
     if (options.json !== true) process.stderr.write(textLines([`althing: ${how} ${path}: ${reason}`]))
-    else if (leftOut.length < listedMax) leftOut.push({ how, path, reason })
+    else if (leftOut.length < maxListed) leftOut.push({ how, path, reason })
   }
-  await withDesk({ ...options, onlyReads: !isInStore(target) }, (desk) =>
-    withFiles(desk, (files) =>
+  await withContext({ ...options, onlyReads: !isInStore(target) }, (context) =>
+    withFiles(context, (files) =>
       withPartFiles(async (parts) => {
-        const { world } = desk
+        const { world } = context
         const copy = new TreeCopy({ world, skipExisting: options.skipExisting === true, onLeftOut })
         const placeAt = (typed: string) => placeOf(files, parts, typed)
         const isStream = sources[0] === '-'

@@ -30,4 +30,4 @@ export interface CopyPlace {
 export type Content = Uint8Array | AsyncIterable<Uint8Array>
 
 /** Files of up to this size are read in one piece. The store packs them. */
-export const smallBytesMax = 256 * 1_024
+export const maxSmallBytes = 256 * 1_024

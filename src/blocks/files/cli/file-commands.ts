@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { invalidArgument, isAlthingError, refusal, ifError } from '../../../core/contracts/errors.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { operations } from '../file-operations.ts'
 import type { FileService } from '../file-service.ts'
 import { adoptBlobs, existingEntry, withFiles } from '../operating/file-desk.ts'
 import { formatCheck, formatStorage, formatUsage } from '../operating/format-files.ts'
-import { type DeskOptions, withDesk } from '../../../cli/command-desk.ts'
+import { type ContextOptions, withContext } from '../../../cli/command-desk.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { registerOperation } from '../../../cli/operation-commands.ts'
 import { print } from '../../../cli/output.ts'
@@ -29,8 +29,8 @@ export function registerFileCommands(parent: Command): void {
     about: 'after a restore, let this store collect garbage in its blob storage, and no other copy',
     takes: {},
     run: (options) =>
-      withDesk(options, async (desk) => {
-        await adoptBlobs(desk)
+      withContext(options, async (context) => {
+        await adoptBlobs(context)
         await print(options.json, { adopted: true }, 'the blobs now belong to this store\n')
       }),
   })
@@ -93,14 +93,14 @@ function registerChanges(parent: Command): void {
 /** Checks all paths first. Stops at the first failure, and tells what was done until then. */
 async function changeEach(
   typed: readonly string[],
-  options: DeskOptions,
+  options: ContextOptions,
   change: (files: FileService, path: string) => Promise<readonly [json: object, line: string]>,
 ): Promise<void> {
   const paths = typed.map(storePath)
   const done: (readonly [json: object, line: string])[] = []
   try {
-    await withDesk(options, (desk) =>
-      withFiles(desk, async (files) => {
+    await withContext(options, (context) =>
+      withFiles(context, async (files) => {
         for (const path of paths) done.push(await change(files, path))
       }),
     )
@@ -127,10 +127,10 @@ function registerReports(parent: Command): void {
     takes: directory,
     run: async ({ path: typed, ...options }) => {
       const path = storePath(typed)
-      await withDesk(options, async (desk) => {
-        const storage = await storageAt(desk)
-        const usage = await withSlowProgress(desk.world.timers, 'Counting', options.json !== true, () =>
-          operations.usage.run(desk, { path, limit: undefined }, {}),
+      await withContext(options, async (context) => {
+        const storage = await storageAt(context)
+        const usage = await withSlowProgress(context.world.timers, 'Counting', options.json !== true, () =>
+          operations.usage.run(context, { path, limit: undefined }, {}),
         )
         await print(options.json, { usage, ...storage }, formatUsage(path, usage) + formatStorage(storage))
       })
@@ -146,11 +146,11 @@ function registerReports(parent: Command): void {
     },
     run: async ({ path: typed, deep = false, ...options }) => {
       const path = storePath(typed)
-      await withDesk(options, async (desk) => {
-        const check = await withSlowProgress(desk.world.timers, 'Checking', options.json !== true, () =>
-          operations.check.run(desk, { path, deep }, {}),
+      await withContext(options, async (context) => {
+        const check = await withSlowProgress(context.world.timers, 'Checking', options.json !== true, () =>
+          operations.check.run(context, { path, deep }, {}),
         )
-        const cluster = (await storageAt(desk))?.cluster
+        const cluster = (await storageAt(context))?.cluster
         await print(options.json, { ...check, cluster }, formatCheck(check, cluster))
         if (check.problems.length > 0) process.exitCode = 1
       })
@@ -159,6 +159,6 @@ function registerReports(parent: Command): void {
 }
 
 /** `undefined` for a caller who is no operator. */
-function storageAt(desk: Desk) {
-  return operations.storage.run(desk, {}, {}).catch(ifError('permission-denied'))
+function storageAt(context: OperationContext) {
+  return operations.storage.run(context, {}, {}).catch(ifError('permission-denied'))
 }

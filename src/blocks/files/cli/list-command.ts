@@ -6,7 +6,7 @@ import { formatBytes } from '../../../core/contracts/byte-size.ts'
 import type { FileService } from '../file-service.ts'
 import type { EntryInfo } from '../file-types.ts'
 import { existingEntry, withFiles } from '../operating/file-desk.ts'
-import { withDesk } from '../../../cli/command-desk.ts'
+import { withContext } from '../../../cli/command-desk.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { write } from '../../../cli/output.ts'
 import { entriesOf, storePath } from './store-place.ts'
@@ -19,8 +19,8 @@ export function registerListCommand(parent: Command): void {
     takes: { '[path]': ['directory or file to list', '/'], '-r, --recursive': 'list subdirectories too' },
     run: async ({ path: typed, recursive = false, ...options }) => {
       const path = storePath(typed)
-      await withDesk(options, (desk) =>
-        withFiles(desk, async (files) => {
+      await withContext(options, (context) =>
+        withFiles(context, async (files) => {
           const entry = await existingEntry(files, path)
           const pages = entry.kind === 'file' ? [[entry]] : pagesBelow(files, path, recursive)
           let before = '['

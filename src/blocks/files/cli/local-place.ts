@@ -5,7 +5,7 @@ import fs from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { promisify } from 'node:util'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import { type Child, type Content, type CopyPlace, type Found, smallBytesMax } from './copy-place.ts'
+import { type Child, type Content, type CopyPlace, type Found, maxSmallBytes } from './copy-place.ts'
 
 const readAt = promisify(fs.read)
 const chunkBytes = 1_024 * 1_024
@@ -80,7 +80,7 @@ export class LocalPlace implements CopyPlace {
   }
 
   async read(size: number): Promise<Content> {
-    return size <= smallBytesMax ? await readSmall(this.shown, size) : chunksOf(this.shown)
+    return size <= maxSmallBytes ? await readSmall(this.shown, size) : chunksOf(this.shown)
   }
 
   async write(content: Content, signal: AbortSignal): Promise<void> {

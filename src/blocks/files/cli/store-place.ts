@@ -1,7 +1,7 @@
 import { parsePath } from '../file-path.ts'
 import type { FileService } from '../file-service.ts'
 import type { EntryInfo } from '../file-types.ts'
-import { type Child, type Content, type CopyPlace, smallBytesMax } from './copy-place.ts'
+import { type Child, type Content, type CopyPlace, maxSmallBytes } from './copy-place.ts'
 
 /** Marks a path of the store's files, where a local one could stand too. */
 export const storeMark = 'fs:'
@@ -66,7 +66,7 @@ export class StorePlace implements CopyPlace {
 
   async read(size: number, signal: AbortSignal): Promise<Content> {
     // Calls without a signal are cheaper, and small files end soon.
-    if (size <= smallBytesMax) return await this.#files.read(this.path)
+    if (size <= maxSmallBytes) return await this.#files.read(this.path)
     return (await this.#files.stream(this.path, { signal })).body
   }
 

@@ -4,7 +4,7 @@ import { type ErrorCode, isAlthingError } from '../../../core/contracts/errors.t
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { fileReason } from '../../../world/system-errors.ts'
-import { type Content, type CopyPlace, type Found, smallBytesMax } from './copy-place.ts'
+import { type Content, type CopyPlace, type Found, maxSmallBytes } from './copy-place.ts'
 import { WorkBudget } from './work-budget.ts'
 
 export interface CopyTotals {
@@ -30,7 +30,7 @@ const mebibyte = 1_024 * 1_024
 const budgetBytes = 160 * mebibyte
 const directoriesAtOnce = 32
 /** About half a minute in all: enough for a cluster to get over the loss of a node. */
-const attemptsMax = 8
+const maxAttempts = 8
 const backoff = { minMs: 250, maxMs: 10_000 }
 /** These concern one entry. After any other failure, such as a full disk, the rest would fail too. */
 const entryCodes: readonly ErrorCode[] = ['invalid-argument', 'not-found', 'conflict', 'corrupt', 'too-large']
@@ -64,7 +64,7 @@ export class TreeCopy {
       this.#options.onLeftOut('skipped', from.shown, `it is ${found.what}`)
     } else if (found.kind === 'file') {
       const { size } = found
-      const cost = size <= smallBytesMax ? smallBytesMax : Math.min(size, 64 * mebibyte) + 4 * mebibyte
+      const cost = size <= maxSmallBytes ? maxSmallBytes : Math.min(size, 64 * mebibyte) + 4 * mebibyte
       await this.#files.start(cost, () => this.#guarded(from.shown, () => this.#file(size, from, to)))
     } else {
       const work = () => this.#guarded(from.shown, () => this.#directory(from, to))
@@ -134,7 +134,7 @@ export class TreeCopy {
       try {
         return await step()
       } catch (error) {
-        if (!isAlthingError(error) || !error.retryable || attempt + 1 === attemptsMax) throw error
+        if (!isAlthingError(error) || !error.retryable || attempt + 1 === maxAttempts) throw error
         await pause(world, backoffMs(world.random, backoff, attempt), this.#stop.signal, true)
         if (this.#stop.signal.aborted) throw error
       }

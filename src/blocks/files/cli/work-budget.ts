@@ -4,8 +4,8 @@ export class WorkBudget {
   readonly #running = new Set<Promise<void>>()
   #left: number
 
-  constructor(costMax: number) {
-    this.#left = costMax
+  constructor(maxCost: number) {
+    this.#left = maxCost
   }
 
   hasRoom(cost: number): boolean {

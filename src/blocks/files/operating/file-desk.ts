@@ -3,7 +3,7 @@ import type { Blobs } from '../../../core/contracts/blobs.ts'
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { BlockAdmin } from '../../../core/contracts/block-admin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { blobPairing } from '../blob-pairing.ts'
 import { type Bucket, bucketOf } from '../blob-space.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
@@ -11,17 +11,20 @@ import { fileKeys } from '../file-keys.ts'
 import { FileService } from '../file-service.ts'
 import type { EntryInfo, FileCallOptions } from '../file-types.ts'
 
-type BlobDesk = Pick<Desk, 'store' | 'world' | 'openBlobs'>
+type BlobContext = Pick<OperationContext, 'store' | 'world' | 'openBlobs'>
 
 /** A desk whose place keeps a service for each caller. Only a service that lives on packs the writes of several calls, and gives space back. */
-export interface FileDesk extends Desk {
+export interface FileContext extends OperationContext {
   readonly accept?: readonly Guarantee[] | undefined
   files?(): FileService
 }
 
-export async function withFiles<T>(desk: FileDesk, work: (files: FileService) => Promise<T>): Promise<T> {
-  if (desk.files !== undefined) return await work(desk.files())
-  const { store, world, openBlobs, accept } = desk
+export async function withFiles<T>(
+  context: FileContext,
+  work: (files: FileService) => Promise<T>,
+): Promise<T> {
+  if (context.files !== undefined) return await work(context.files())
+  const { store, world, openBlobs, accept } = context
   const files = new FileService({ store, world, openBlobs, accept })
   try {
     return await work(files)
@@ -32,7 +35,7 @@ export async function withFiles<T>(desk: FileDesk, work: (files: FileService) =>
 
 /** `work` gets `undefined` where the store keeps no blobs, and no other place was named. */
 export async function withBlobs<T>(
-  { store, openBlobs }: BlobDesk,
+  { store, openBlobs }: BlobContext,
   work: (blobs: Blobs | undefined) => Promise<T>,
 ): Promise<T> {
   const blobs = await (openBlobs?.() ?? store.openBlobs?.())
@@ -45,35 +48,38 @@ export async function withBlobs<T>(
 
 /** Skips `work` if the store has never had files. */
 export function withBucket(
-  desk: BlobDesk,
+  context: BlobContext,
   work: (bucket: Bucket) => Promise<unknown> | undefined,
 ): Promise<void> {
-  return withBlobs(desk, async (blobs) => {
-    const [identity] = (await desk.store.range({ key: fileKeys.identity })).kvs
-    if (blobs !== undefined && identity !== undefined) await work(bucketOf(desk, blobs, identity.value))
+  return withBlobs(context, async (blobs) => {
+    const [identity] = (await context.store.range({ key: fileKeys.identity })).kvs
+    if (blobs !== undefined && identity !== undefined) await work(bucketOf(context, blobs, identity.value))
   })
 }
 
 /** Unlike `adoptBlobs`, it takes nothing from another store. */
-export async function claimBlobs(desk: BlobDesk): Promise<void> {
-  await withBucket(desk, ({ pairing }) => pairing?.renew()).catch((error: unknown) =>
-    reportFailure(desk.world, 'could not confirm that the blobs belong to this store', error),
+export async function claimBlobs(context: BlobContext): Promise<void> {
+  await withBucket(context, ({ pairing }) => pairing?.renew()).catch((error: unknown) =>
+    reportFailure(context.world, 'could not confirm that the blobs belong to this store', error),
   )
 }
 
-export function adoptBlobs(desk: Desk): Promise<void> {
-  return withBlobs(desk, async (blobs) => {
-    const [identity] = (await desk.store.range({ key: fileKeys.identity })).kvs
+export function adoptBlobs(context: OperationContext): Promise<void> {
+  return withBlobs(context, async (blobs) => {
+    const [identity] = (await context.store.range({ key: fileKeys.identity })).kvs
     if (identity === undefined) throw refusal('not-found', 'this store has no files')
-    const pairing = blobs && blobPairing(desk.store, desk.world, blobs, textFromBytes(identity.value))
+    const pairing = blobs && blobPairing(context.store, context.world, blobs, textFromBytes(identity.value))
     if (pairing === undefined)
       throw refusal('invalid-argument', 'name the blob storage with --blobs or ALTHING_BLOBS_URL')
     await pairing.adopt()
   })
 }
 
-export function withBlockAdmin<T>(desk: Desk, work: (admin: BlockAdmin) => Promise<T>): Promise<T> {
-  return withBlobs(desk, async (blobs) => {
+export function withBlockAdmin<T>(
+  context: OperationContext,
+  work: (admin: BlockAdmin) => Promise<T>,
+): Promise<T> {
+  return withBlobs(context, async (blobs) => {
     if (blobs?.admin !== undefined) return await work(blobs.admin)
     const message =
       "block settings and scrubbing apply only to files stored on a cluster's nodes; to verify these files, run althing fs fsck --deep"

@@ -8,8 +8,8 @@ import { blobKeys, contentIdForm, type OpenRecord } from './block-record.ts'
 const hourMs = 3_600_000
 /** A write that has not shown life for so long is ended; it does so with each block, and every ten minutes. */
 export const abandonedAfterMs = hourMs
-const uploadAgeMsMax = 7 * 24 * hourMs
-const fenceAgeMsMax = 24 * hourMs
+const maxUploadAgeMs = 7 * 24 * hourMs
+const maxFenceAgeMs = 24 * hourMs
 
 /** What ends a write or an upload that has made no blob. */
 export function endOfWrite(content: string): Operation[] {
@@ -41,9 +41,9 @@ export class AbandonedWrites {
       this.#sinceMs.set(`${modRevision} ${key}`, sinceMs)
       const content = key.slice(blobKeys.open('').length)
       const isWrite = key === blobKeys.open(content) && contentIdForm.test(content)
-      if (nowMs - sinceMs < (key.startsWith(blobKeys.fence('')) ? fenceAgeMsMax : abandonedAfterMs)) continue
+      if (nowMs - sinceMs < (key.startsWith(blobKeys.fence('')) ? maxFenceAgeMs : abandonedAfterMs)) continue
       const { isUpload = false, startedMs = 0 } = (jsonOf(kv) ?? {}) as Partial<OpenRecord>
-      if (isUpload && this.#clock.wallMs() - startedMs < uploadAgeMsMax) continue
+      if (isUpload && this.#clock.wallMs() - startedMs < maxUploadAgeMs) continue
       const unchanged = { target: 'modRevision', key, op: '=', value: modRevision } as const
       await system.transact([unchanged], isWrite ? endOfWrite(content) : [{ op: 'delete', key }])
     }

@@ -16,7 +16,7 @@ interface ReadCall {
   readonly timeoutMs: number
 }
 
-const recordsMax = 1_024
+const maxRecords = 1_024
 const windowsAhead = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
 
@@ -119,7 +119,7 @@ export class BlobReads {
     })
     this.#records.delete(id)
     this.#records.set(id, fetching)
-    if (this.#records.size > recordsMax) this.#records.delete(this.#records.keys().next().value as string)
+    if (this.#records.size > maxRecords) this.#records.delete(this.#records.keys().next().value as string)
     return fetching
   }
 }

@@ -60,8 +60,8 @@ const planEveryMs = 3_000
 /** Planning stops the loop, so with many blocks it is done less often: for a hundredth of the time at most. */
 const planMsPerBlock = 0.5
 /** With more blocks, the status is that of the last plan: a console that polls must not keep the leader planning. */
-const freshBlocksMax = 10_000
-const tasksMax = 4
+const maxFreshBlocks = 10_000
+const maxTasks = 4
 const fetchTimeoutMs = 300_000
 /** A block whose task has failed waits so long, and others go first. */
 const restMs = 5_000
@@ -128,7 +128,7 @@ export class BlockKeeper {
   async status(): Promise<BlocksStatus> {
     await this.#askNodes()
     const last = this.#survey
-    return this.#statusOf(last !== undefined && last.entries.length > freshBlocksMax ? last : this.#plan())
+    return this.#statusOf(last !== undefined && last.entries.length > maxFreshBlocks ? last : this.#plan())
   }
 
   /** As of the last plan, so it waits for no node. Absent where this node does not lead, or there has been no blob. */
@@ -253,7 +253,7 @@ export class BlockKeeper {
     const { world, catalog, isLeading } = this.#options
     while (
       isLeading() &&
-      this.#running.size < tasksMax &&
+      this.#running.size < maxTasks &&
       this.#bucket.waitMs(world.clock.monotonicMs(), 0) === 0
     ) {
       const next = this.#waiting.findIndex(({ entry }) => !this.#failed.has(entry.record.id))

@@ -49,7 +49,7 @@ export interface BlockCaller {
 
 type RequestOf<Verb> = Extract<BlockRequest, { verb: Verb }>
 
-const blockChunksMax = 1_024
+const maxBlockChunks = 1_024
 
 /** What a request needs, before anything of it is believed. */
 export function rightFor(body: unknown): 'read' | 'write' | 'admin' {
@@ -104,7 +104,7 @@ export class BlockServer {
   async #write(request: RequestOf<'write'>): Promise<null> {
     const { files, link } = this.#options
     const { block, generation, first, framed, size, next, fence } = request
-    const isFit = blockIdForm.test(block) && isWhole(generation) && isWhole(first) && first <= blockChunksMax
+    const isFit = blockIdForm.test(block) && isWhole(generation) && isWhole(first) && first <= maxBlockChunks
     if (!isFit || !(framed instanceof Uint8Array) || !Array.isArray(next) || next.length >= allPieces)
       throw malformed('block')
     const name = fileName(block, { index: whole, generation })

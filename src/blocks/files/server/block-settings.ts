@@ -17,15 +17,15 @@ export const blockDefaults: BlockSettings = {
   tidyEveryMs: 30_000,
 }
 
-const anyMax = Number.MAX_SAFE_INTEGER
+const maxAny = Number.MAX_SAFE_INTEGER
 const bounds: Readonly<Record<keyof BlockSettings, readonly [min: number, max: number]>> = {
   replicas: [1, 9],
   blockBytes: [chunkBytes, 64 * mebibyte],
-  deadAfterMs: [1_000, anyMax],
-  repairBytesPerSecond: [1_024, anyMax],
-  coldAfterMs: [0, anyMax],
-  scrubEveryMs: [1_000, anyMax],
-  scrubBytesPerSecond: [1_024, anyMax],
+  deadAfterMs: [1_000, maxAny],
+  repairBytesPerSecond: [1_024, maxAny],
+  coldAfterMs: [0, maxAny],
+  scrubEveryMs: [1_000, maxAny],
+  scrubBytesPerSecond: [1_024, maxAny],
   tidyEveryMs: [1_000, dayMs],
 }
 

@@ -3,8 +3,8 @@ import type { DiskFile, World } from '../../../core/contracts/world.ts'
 import { checkedChunks, framedBytes, framedChunkBytes } from '../adapters/checked-chunks.ts'
 
 /** A piece that nobody has written to for so long is given up. */
-const idleMsMax = 120_000
-const incomingMax = 1_024
+const maxIdleMs = 120_000
+const maxIncoming = 1_024
 
 interface Incoming {
   readonly path: string
@@ -104,7 +104,7 @@ export class PieceFiles {
   giveUpIdle(): void {
     const nowMs = this.#world.clock.monotonicMs()
     for (const [name, { writtenAtMs }] of this.#incoming)
-      if (nowMs - writtenAtMs > idleMsMax) void this.giveUp(name)
+      if (nowMs - writtenAtMs > maxIdleMs) void this.giveUp(name)
   }
 
   async close(): Promise<void> {
@@ -114,10 +114,10 @@ export class PieceFiles {
 
   #begin(name: string): Incoming {
     if (this.#isClosed) throw refusal('unavailable', 'the node is shutting down; retry on another node')
-    if (this.#incoming.size >= incomingMax)
+    if (this.#incoming.size >= maxIncoming)
       throw refusal(
         'overloaded',
-        `this node is at its limit of ${incomingMax} concurrent block writes; try again later`,
+        `this node is at its limit of ${maxIncoming} concurrent block writes; try again later`,
       )
     const { disk, random } = this.#world
     const path = `${this.#directory}/${Buffer.from(random.bytes(8)).toString('hex')}.tmp`

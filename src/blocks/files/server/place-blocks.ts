@@ -30,9 +30,9 @@ export interface BlockTask {
 }
 
 /** Smaller blocks would gain little from coding: their pieces are filled up to whole chunks. */
-const codedBytesMin = 4 * 1024 * 1024
+const minCodedBytes = 4 * 1024 * 1024
 /** Nodes may differ by this share of the fuller one. */
-const imbalanceMax = 0.1
+const maxImbalance = 0.1
 
 function zoneOf({ region = '', zone = '' }: NodeLocation = {}): string {
   return `${region}/${zone}`
@@ -141,7 +141,7 @@ export class BlockPlanner {
     const isCold =
       coldAfterMs > 0 &&
       this.#wallMs - writtenMs >= coldAfterMs &&
-      size >= Math.min(codedBytesMin, blockBytes)
+      size >= Math.min(minCodedBytes, blockBytes)
     if (!isCoded(record) && isCold && this.#up.length >= allPieces) {
       const add: Pick<Piece, 'node' | 'index'>[] = []
       for (let index = 0; index < allPieces; index++)
@@ -171,7 +171,7 @@ export class BlockPlanner {
     const gain = this.#risk(pieces) - this.#risk([...others, moved])
     if (gain > 0) return { reason: 'spread', urgency: 10, add: [moved], drop: [piece] }
     const used = this.#usedAt(piece)
-    const isUneven = used - to.usedBytes > Math.max(1.5 * pieceBytes(size, piece.index), imbalanceMax * used)
+    const isUneven = used - to.usedBytes > Math.max(1.5 * pieceBytes(size, piece.index), maxImbalance * used)
     return gain === 0 && isUneven
       ? { reason: 'balance', urgency: 12, add: [moved], drop: [piece] }
       : undefined

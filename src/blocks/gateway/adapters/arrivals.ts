@@ -1,5 +1,5 @@
 /** Requests wait for so many connections at most. */
-const connectionsMax = 100
+const maxConnections = 100
 
 /**
  * Lets connections in before requests are worked on. Node.js accepts one connection in each turn of its event loop, however many wait. Under load a turn is long: clients with a
@@ -27,7 +27,7 @@ export class Arrivals {
   }
 
   readonly #turned = (): void => {
-    if (this.#hasCome && this.#connections < connectionsMax) {
+    if (this.#hasCome && this.#connections < maxConnections) {
       this.#hasCome = false
       setImmediate(this.#turned)
       return

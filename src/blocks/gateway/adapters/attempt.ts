@@ -4,7 +4,7 @@ import type { Timers } from '../../../core/contracts/world.ts'
 import { headText, UnfitHeadError } from './http-message-head.ts'
 import type { ConnectionUser, InstanceConnection } from './connection.ts'
 import type { ConnectionWaiter, Instance } from './instances.ts'
-import { Patience } from './patience.ts'
+import { WaitTimer } from './patience.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 export interface AttemptBounds {
@@ -77,7 +77,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   readonly #instance: Instance
   readonly #head: AttemptHead
   readonly #bounds: AttemptBounds
-  readonly #patience: Patience
+  readonly #waitTimer: WaitTimer
   readonly #events: AttemptEvents
   #connection: InstanceConnection | undefined
   /** What waits for a connection. The head goes out with the beginning of the body. */
@@ -102,7 +102,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#head = head
     this.#bounds = bounds
     this.#events = events
-    this.#patience = new Patience(timers)
+    this.#waitTimer = new WaitTimer(timers)
     const connection = canSwitch ? instance.open() : instance.take(this)
     if (connection === undefined) this.#await('free connection', bounds.replyTimeoutMs)
     else this.#use(connection)
@@ -150,7 +150,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 
   /** It is the client's turn. */
   awaitClient(): void {
-    if (this.wasSent) this.#patience.stop()
+    if (this.wasSent) this.#waitTimer.stop()
   }
 
   /** It times out when the signal fires before its reply. */
@@ -166,7 +166,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   }
 
   assigned(connection: InstanceConnection): void {
-    this.#patience.stop()
+    this.#waitTimer.stop()
     this.#use(connection)
     this.#flush()
     if (this.#isWhole) this.awaitInstance()
@@ -175,7 +175,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 
   connected(): void {
     this.wasSent = true
-    this.#patience.stop()
+    this.#waitTimer.stop()
     if (this.#isWhole || this.needsDrain) this.awaitInstance()
   }
 
@@ -199,7 +199,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 
   replied(reply: ReplyHead): void {
     this.#isOver = true
-    this.#patience.stop()
+    this.#waitTimer.stop()
     this.#events.replied(reply)
   }
 
@@ -232,7 +232,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   }
 
   #await(what: string, ms: number): void {
-    this.#patience.start(ms, () => this.#timeOut(`no ${what} within ${ms} ms`))
+    this.#waitTimer.start(ms, () => this.#timeOut(`no ${what} within ${ms} ms`))
   }
 
   #flush(): void {
@@ -249,7 +249,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#isOver = true
     // It may serve another request from now on.
     this.#connection = undefined
-    this.#patience.stop()
+    this.#waitTimer.stop()
     const { source } = this
     this.source = undefined
     source?.closed()

@@ -2,7 +2,7 @@ import type { Timers } from '../../../core/contracts/world.ts'
 import type { Attempt } from './attempt.ts'
 import type { IncomingRequest } from './client.ts'
 import { type Overrides, trailersOf } from './headers.ts'
-import { Patience } from './patience.ts'
+import { WaitTimer } from './patience.ts'
 
 export class BodyTooLargeError extends Error {
   override readonly name = 'BodyTooLargeError'
@@ -25,7 +25,7 @@ export interface RequestBodyBounds {
 export class RequestBody {
   readonly #request: IncomingRequest
   readonly #bounds: RequestBodyBounds
-  readonly #patience: Patience
+  readonly #waitTimer: WaitTimer
   readonly #chunks: Buffer[] = []
   #bytes = 0
   #isWhole = false
@@ -34,7 +34,7 @@ export class RequestBody {
   constructor(request: IncomingRequest, bounds: RequestBodyBounds, timers: Timers) {
     this.#request = request
     this.#bounds = bounds
-    this.#patience = new Patience(timers)
+    this.#waitTimer = new WaitTimer(timers)
     if (request.whole === undefined) return
     this.#chunks.push(request.whole)
     this.#bytes = request.whole.length
@@ -76,7 +76,7 @@ export class RequestBody {
     const request = this.#request
     return new Promise((resolve, reject) => {
       const stop = (): void => {
-        this.#patience.stop()
+        this.#waitTimer.stop()
         request.pause()
         request.off('data', onData).off('end', onEnd).off('close', onClose)
       }
@@ -113,7 +113,7 @@ export class RequestBody {
   sendTo(attempt: Attempt, overrides: Overrides, onFailed: (error: Error) => void): void {
     const request = this.#request
     const end = (rest?: Buffer): void => {
-      this.#patience.stop()
+      this.#waitTimer.stop()
       attempt.end(rest, this.isChunked ? trailersOf(request.rawTrailers, overrides) : [])
     }
     if (this.#isWhole) {
@@ -131,7 +131,7 @@ export class RequestBody {
         return
       }
       request.pause()
-      this.#patience.stop()
+      this.#waitTimer.stop()
       attempt.awaitInstance()
     }
     const onData = (chunk: Buffer): void => {
@@ -149,7 +149,7 @@ export class RequestBody {
         request.resume()
       },
       closed: () => {
-        this.#patience.stop()
+        this.#waitTimer.stop()
         request.off('data', onData).off('end', onEnd)
         // What is left must be read, or the connection could not be used for the next request.
         request.resume()
@@ -164,7 +164,7 @@ export class RequestBody {
 
   #awaitClient(onSilent: (error: Error) => void): void {
     const { requestTimeoutMs } = this.#bounds
-    this.#patience.start(requestTimeoutMs, () =>
+    this.#waitTimer.start(requestTimeoutMs, () =>
       onSilent(new ClientSilentError(`the client sent no request body data for ${requestTimeoutMs} ms`)),
     )
   }

@@ -39,12 +39,12 @@ export class InstanceConnection {
   /** `canSwitch`: for a request that may turn the connection into one of another protocol. */
   constructor(
     target: { readonly host: string; readonly port: number },
-    headBytesMax: number,
+    maxHeadBytes: number,
     owner: ConnectionOwner,
     canSwitch: boolean,
   ) {
     this.#owner = owner
-    this.#parser = new ReplyParser(headBytesMax)
+    this.#parser = new ReplyParser(maxHeadBytes)
     const { host, port } = target
     const callback = (length: number, buffer: Uint8Array): boolean => {
       this.#read((buffer as Buffer).subarray(0, length))
@@ -67,8 +67,8 @@ export class InstanceConnection {
   }
 
   /** As the instance says; after a reply. */
-  get idleMsMax(): number {
-    return this.#parser.idleMsMax
+  get maxIdleMs(): number {
+    return this.#parser.maxIdleMs
   }
 
   use(user: ConnectionUser, method: string): void {

@@ -36,7 +36,7 @@ export const httpProxyDefaults = {
 
 type Bounds = ReturnType<typeof boundsOf>
 
-const replyHeadBytesMax = 256 * 1024
+const maxReplyHeadBytes = 256 * 1024
 /** For a request that is on its way on a kept connection while the server drains. */
 const momentMs = 1_000
 
@@ -97,9 +97,9 @@ class NodeHttpProxyServer implements HttpProxyServer {
     certificates: ServerCertificates | undefined,
   ) {
     const context = {
-      bounds: { ...bounds, replyHeadBytesMax },
+      bounds: { ...bounds, maxReplyHeadBytes },
       timers,
-      instances: new InstanceConnections(bounds.maxInstanceConnections, replyHeadBytesMax),
+      instances: new InstanceConnections(bounds.maxInstanceConnections, maxReplyHeadBytes),
       isDraining: () => this.#isDraining,
     }
     this.#exchanges = new Exchanges(context, handler)

@@ -50,9 +50,9 @@ describe('a reply', () => {
     ['Connection: Close', false, Number.POSITIVE_INFINITY],
     ['Connection: x, close ', false, Number.POSITIVE_INFINITY],
     ['X: 1', true, Number.POSITIVE_INFINITY],
-  ])('with %s keeps its connection: %s', (field, persists, idleMsMax) => {
+  ])('with %s keeps its connection: %s', (field, persists, maxIdleMs) => {
     const { parser } = readingOf([`HTTP/1.1 200 OK\r\nContent-Length: 0\r\n${field}\r\n\r\n`])
-    expect([parser.persists, parser.idleMsMax]).toEqual([persists, idleMsMax])
+    expect([parser.persists, parser.maxIdleMs]).toEqual([persists, maxIdleMs])
   })
 })
 

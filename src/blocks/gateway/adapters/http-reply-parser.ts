@@ -42,7 +42,7 @@ const forbiddenPattern = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]|\r(?!\n)|(?<!\r)\n/
 const chunkSizePattern =
   /^([\da-f]{1,12})(?:;[!#$%&'*+\-.^_`|~\w]+(?:=(?:[!#$%&'*+\-.^_`|~\w]+|"[\t !#-[\]-~\x80-\xff]*"))?)*$/i
 const framingPattern = /^(content-length|transfer-encoding)$/i
-const chunkLineBytesMax = 16 * 1024
+const maxChunkLineBytes = 16 * 1024
 const noFields: readonly string[] = []
 
 /**
@@ -50,7 +50,7 @@ const noFields: readonly string[] = []
  * one client would read the reply of another (RFC 9112, 11.1). Does no I/O.
  */
 export class ReplyParser {
-  readonly #headBytesMax: number
+  readonly #maxHeadBytes: number
   #listener: ReplyListener | undefined
   #method = ''
   #state: State = 'over'
@@ -61,11 +61,11 @@ export class ReplyParser {
   #trailers: string[] = []
   #trailerBytes = 0
   #persists = false
-  #idleMsMax = Number.POSITIVE_INFINITY
+  #maxIdleMs = Number.POSITIVE_INFINITY
   #hasSwitched = false
 
-  constructor(headBytesMax: number) {
-    this.#headBytesMax = headBytesMax
+  constructor(maxHeadBytes: number) {
+    this.#maxHeadBytes = maxHeadBytes
   }
 
   /** The whole reply has been read, or nothing is asked. */
@@ -79,8 +79,8 @@ export class ReplyParser {
   }
 
   /** After a reply: how long the instance says that it keeps an idle connection. */
-  get idleMsMax(): number {
-    return this.#idleMsMax
+  get maxIdleMs(): number {
+    return this.#maxIdleMs
   }
 
   /** What follows on the connection is no HTTP. */
@@ -145,7 +145,7 @@ export class ReplyParser {
   /** The head came in parts. */
   #readHeadOn(bytes: Buffer, at: number): number {
     const before = this.#begun
-    const text = before + bytes.toString('latin1', at, Math.min(bytes.length, at + this.#headBytesMax + 4))
+    const text = before + bytes.toString('latin1', at, Math.min(bytes.length, at + this.#maxHeadBytes + 4))
     const end = text.indexOf('\r\n\r\n', Math.max(0, before.length - 3))
     if (end < 0) {
       this.#hold(text)
@@ -158,7 +158,7 @@ export class ReplyParser {
 
   /** What can no longer become a head is refused now: its sender may wait for us. */
   #hold(text: string): void {
-    if (text.length > this.#headBytesMax) throw this.#overflow()
+    if (text.length > this.#maxHeadBytes) throw this.#overflow()
     const start = 'HTTP/'
     if (!text.startsWith(start.slice(0, text.length)))
       throw new ReplyError('HPE_INVALID_CONSTANT', 'the response is not HTTP')
@@ -169,11 +169,11 @@ export class ReplyParser {
   }
 
   #overflow(): ReplyError {
-    return new ReplyError('HPE_HEADER_OVERFLOW', `the response headers exceed ${this.#headBytesMax} bytes`)
+    return new ReplyError('HPE_HEADER_OVERFLOW', `the response headers exceed ${this.#maxHeadBytes} bytes`)
   }
 
   #takeHead(text: string): void {
-    if (text.length > this.#headBytesMax) throw this.#overflow()
+    if (text.length > this.#maxHeadBytes) throw this.#overflow()
     if (forbiddenPattern.test(text))
       throw new ReplyError('HPE_INVALID_HEADER_TOKEN', 'the response headers contain a control character')
     const lineEnd = text.indexOf('\r\n')
@@ -216,7 +216,7 @@ export class ReplyParser {
       return
     }
     this.#persists = persists
-    this.#idleMsMax = framing.idleMsMax
+    this.#maxIdleMs = framing.maxIdleMs
     const hasNoBody = this.#method === 'HEAD' || statusCode === 204 || statusCode === 304
     if (hasNoBody || length === 0) this.#left = 0
     else if (isChunked) this.#state = 'chunk-size'
@@ -245,7 +245,7 @@ export class ReplyParser {
   #readLine(bytes: Buffer, at: number): number {
     const newline = bytes.indexOf(0x0a, at)
     const end = newline < 0 ? bytes.length : newline + 1
-    const max = this.#state === 'trailers' ? this.#headBytesMax - this.#trailerBytes : chunkLineBytesMax
+    const max = this.#state === 'trailers' ? this.#maxHeadBytes - this.#trailerBytes : maxChunkLineBytes
     const line = this.#begun + bytes.toString('latin1', at, Math.min(end, at + max + 1))
     if (line.length > max)
       throw new ReplyError(
@@ -345,7 +345,7 @@ interface Framing {
   closes: boolean
   keeps: boolean
   upgrades: boolean
-  idleMsMax: number
+  maxIdleMs: number
 }
 
 function framingOf(fields: readonly string[]): Framing {
@@ -355,7 +355,7 @@ function framingOf(fields: readonly string[]): Framing {
     closes: false,
     keeps: false,
     upgrades: false,
-    idleMsMax: Number.POSITIVE_INFINITY,
+    maxIdleMs: Number.POSITIVE_INFINITY,
   }
   let offersUpgrade = false
   for (let i = 0; i < fields.length; i += 2) {
@@ -389,7 +389,7 @@ function framingOf(fields: readonly string[]): Framing {
 function readConnection(name: string, value: string, framing: Framing): void {
   if (name === 'keep-alive') {
     const seconds = /(?:^|[\s,])timeout=(\d{1,9})/i.exec(value)?.[1]
-    if (seconds !== undefined) framing.idleMsMax = Number(seconds) * 1_000
+    if (seconds !== undefined) framing.maxIdleMs = Number(seconds) * 1_000
     return
   }
   if (name !== 'connection') return

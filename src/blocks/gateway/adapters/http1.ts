@@ -13,7 +13,7 @@ import { SimpleClient, type SimpleClientOwner } from './simple-client.ts'
 import { ConnectionClient } from './tunnel-client.ts'
 import { secureVersions, type ServerCertificates } from './server-certificates.ts'
 
-export const requestHeadBytesMax = 16 * 1024
+export const maxRequestHeadBytes = 16 * 1024
 const keepAliveMs = 60_000
 
 export interface ClientBounds {
@@ -52,7 +52,7 @@ export class Http1Clients implements SimpleClientOwner {
   ) {
     this.exchanges = exchanges
     const options: Http1Options = {
-      maxHeaderSize: requestHeadBytesMax,
+      maxHeaderSize: maxRequestHeadBytes,
       IncomingMessage: ClientRequestMessage,
       ServerResponse: PlainReply,
       // A body may take its time, but not fall silent: see RequestBody.
@@ -194,7 +194,7 @@ export class Http1Clients implements SimpleClientOwner {
     })
     if (code === 'HPE_HEADER_OVERFLOW') return { status: 431, error: headTooLarge() }
     if (code === 'HPE_CHUNK_EXTENSIONS_OVERFLOW')
-      return refuse(413, 'too-large', `the request's chunk extensions are over ${requestHeadBytesMax} bytes`)
+      return refuse(413, 'too-large', `the request's chunk extensions are over ${maxRequestHeadBytes} bytes`)
     if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
       return refuse(
         408,
@@ -207,7 +207,7 @@ export class Http1Clients implements SimpleClientOwner {
 }
 
 export function headTooLarge(): AlthingError {
-  return refusal('too-large', `the request headers are over ${requestHeadBytesMax} bytes`)
+  return refusal('too-large', `the request headers are over ${maxRequestHeadBytes} bytes`)
 }
 
 export function noForwardProxy(): AlthingError {
@@ -230,7 +230,7 @@ function secureServer(options: Http1Options, certificates: ServerCertificates): 
     cert: served.cert,
     key: served.key,
     ALPNProtocols: ['h2', 'http/1.1'],
-    handshakeTimeout: handshakeMsMax,
+    handshakeTimeout: maxHandshakeMs,
     SNICallback: (host, done) => done(null, certificates.for(host).context),
   })
   // Before the handshake begins.
@@ -242,4 +242,4 @@ function secureServer(options: Http1Options, certificates: ServerCertificates): 
   return server as unknown as Http1Server
 }
 
-const handshakeMsMax = 10_000
+const maxHandshakeMs = 10_000

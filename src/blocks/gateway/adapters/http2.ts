@@ -10,20 +10,20 @@ import type { TLSSocket } from 'node:tls'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { admit, type Verdict } from './admission.ts'
 import type { Exchanges, Origin } from './exchanges.ts'
-import { headTooLarge, noForwardProxy, requestHeadBytesMax } from './http1.ts'
+import { headTooLarge, noForwardProxy, maxRequestHeadBytes } from './http1.ts'
 import { Http2Reply, Http2Request } from './http2-messages.ts'
-import { Patience } from './patience.ts'
+import { WaitTimer } from './patience.ts'
 import { refuseRequest } from './refusal.ts'
 import { StreamClient } from './tunnel-client.ts'
 
 /** Requests at once on one connection; more are refused, and the client knows that it may send them again. */
-const streamsMax = 128
+const maxStreams = 128
 /** Of one request's body, held while the instance is slow. */
 const windowBytes = 256 * 1024
 /** What Node.js takes in. What is over our own bound gets an answer, up to here. */
-const headBytesMax = 4 * requestHeadBytesMax
+const maxHeadBytes = 4 * maxRequestHeadBytes
 /** Each field counts 32 bytes more (RFC 9113, 10.5.1). */
-const fieldsMax = headBytesMax / 32
+const maxFields = maxHeadBytes / 32
 const idleMs = 60_000
 
 /** Clients that speak HTTP/2, on the connections that it is handed. */
@@ -34,17 +34,17 @@ export class Http2Clients {
 
   constructor(exchanges: Exchanges) {
     this.#exchanges = exchanges
-    const { replyHeadBytesMax } = exchanges.context.bounds
+    const { maxReplyHeadBytes } = exchanges.context.bounds
     this.#server = createServer({
       settings: {
-        maxConcurrentStreams: streamsMax,
+        maxConcurrentStreams: maxStreams,
         initialWindowSize: windowBytes,
-        maxHeaderListSize: headBytesMax,
+        maxHeaderListSize: maxHeadBytes,
         enableConnectProtocol: true,
         enablePush: false,
       },
-      maxHeaderListPairs: fieldsMax,
-      maxSendHeaderBlockLength: 2 * replyHeadBytesMax,
+      maxHeaderListPairs: maxFields,
+      maxSendHeaderBlockLength: 2 * maxReplyHeadBytes,
     })
     this.#server.on('session', (session) => this.#opened(session))
     this.#server.on('sessionError', () => {})
@@ -73,7 +73,7 @@ export class Http2Clients {
     this.#sessions.add(session)
     const { remoteAddress = '' } = session.socket
     const origin = { remoteAddress, isSecure: true }
-    const idle = new Patience(this.#exchanges.context.timers)
+    const idle = new WaitTimer(this.#exchanges.context.timers)
     const awaitRequest = (): void => idle.start(idleMs, () => session.close())
     let streams = 0
     session.setLocalWindowSize(4 * windowBytes)
@@ -123,7 +123,7 @@ function refused(request: Http2Request, rawHeaders: readonly string[]): Verdict 
   const { method, protocol, headers } = request
   // As HTTP/1.1 would write it.
   const headBytes = rawHeaders.reduce((sum, text) => sum + text.length + 2, 0)
-  if (headBytes > requestHeadBytesMax) return { status: 431, error: headTooLarge() }
+  if (headBytes > maxRequestHeadBytes) return { status: 431, error: headTooLarge() }
   if (method === 'CONNECT' && protocol === undefined) return { status: 405, error: noForwardProxy() }
   if (protocol !== undefined && protocol !== 'websocket')
     return { status: 501, error: invalidArgument(':protocol', protocol, 'websocket') }

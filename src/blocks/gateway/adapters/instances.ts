@@ -15,19 +15,19 @@ export interface ConnectionWaiter {
 export class Instance implements ConnectionOwner {
   readonly host: string
   readonly port: number
-  readonly #connectionsMax: number
-  readonly #headBytesMax: number
+  readonly #maxConnections: number
+  readonly #maxHeadBytes: number
   readonly #all = new Set<InstanceConnection>()
   #idle: InstanceConnection[] = []
   readonly #waiting = new Set<ConnectionWaiter>()
   #sweep: NodeJS.Timeout | undefined
   #isRetired = false
 
-  constructor(host: string, port: number, connectionsMax: number, headBytesMax: number) {
+  constructor(host: string, port: number, maxConnections: number, maxHeadBytes: number) {
     this.host = host
     this.port = port
-    this.#connectionsMax = connectionsMax
-    this.#headBytesMax = headBytesMax
+    this.#maxConnections = maxConnections
+    this.#maxHeadBytes = maxHeadBytes
   }
 
   /** `undefined`: all are busy, and `waiter` is given the next one. */
@@ -37,7 +37,7 @@ export class Instance implements ConnectionOwner {
       if (idle.idleUntilMs > nowMs && !idle.socket.destroyed) return idle
       idle.destroy()
     }
-    if (this.#all.size < this.#connectionsMax) return this.#open(false)
+    if (this.#all.size < this.#maxConnections) return this.#open(false)
     this.#waiting.add(waiter)
     return undefined
   }
@@ -79,7 +79,7 @@ export class Instance implements ConnectionOwner {
       connection.destroy()
       return
     }
-    connection.idleUntilMs = performance.now() + Math.min(idleMs, connection.idleMsMax * idleShare)
+    connection.idleUntilMs = performance.now() + Math.min(idleMs, connection.maxIdleMs * idleShare)
     this.#idle.push(connection)
     this.#sweep ??= setTimeout(() => this.#closeExpired(), idleMs).unref()
   }
@@ -87,13 +87,13 @@ export class Instance implements ConnectionOwner {
   closed(connection: InstanceConnection): void {
     this.#all.delete(connection)
     const [next] = this.#waiting
-    if (next === undefined || this.#all.size >= this.#connectionsMax) return
+    if (next === undefined || this.#all.size >= this.#maxConnections) return
     this.#waiting.delete(next)
     next.assigned(this.#open(false))
   }
 
   #open(isTunnel: boolean): InstanceConnection {
-    const connection = new InstanceConnection(this, this.#headBytesMax, this, isTunnel)
+    const connection = new InstanceConnection(this, this.#maxHeadBytes, this, isTunnel)
     if (!isTunnel) this.#all.add(connection)
     return connection
   }
@@ -113,14 +113,14 @@ export class Instance implements ConnectionOwner {
 
 /** The kept connections to all instances. */
 export class InstanceConnections {
-  readonly #connectionsMax: number
-  readonly #headBytesMax: number
+  readonly #maxConnections: number
+  readonly #maxHeadBytes: number
   readonly #instances = new Map<string, Instance>()
 
-  /** `connectionsMax`: to one instance; past it requests wait. */
-  constructor(connectionsMax: number, replyHeadBytesMax: number) {
-    this.#connectionsMax = connectionsMax
-    this.#headBytesMax = replyHeadBytesMax
+  /** `maxConnections`: to one instance; past it requests wait. */
+  constructor(maxConnections: number, maxReplyHeadBytes: number) {
+    this.#maxConnections = maxConnections
+    this.#maxHeadBytes = maxReplyHeadBytes
   }
 
   /** Throws `invalid-argument` when the address cannot be one. */
@@ -128,7 +128,7 @@ export class InstanceConnections {
     const known = this.#instances.get(address)
     if (known !== undefined) return known
     const { host, port } = parseAddress(address)
-    const instance = new Instance(host, port, this.#connectionsMax, this.#headBytesMax)
+    const instance = new Instance(host, port, this.#maxConnections, this.#maxHeadBytes)
     this.#instances.set(address, instance)
     return instance
   }

@@ -1,6 +1,6 @@
 import type { Timers } from '../../../core/contracts/world.ts'
 import type { IncomingRequest, OutgoingReply } from './client.ts'
-import { Patience } from './patience.ts'
+import { WaitTimer } from './patience.ts'
 
 const lingerMs = 30_000
 const silenceMs = 2_000
@@ -22,8 +22,8 @@ export function endReply(
   if (rest !== undefined) response.write(rest)
   // An end without a length must be written to be seen.
   if (response.chunkedEncoding) response.end()
-  const total = new Patience(timers)
-  const silence = new Patience(timers)
+  const total = new WaitTimer(timers)
+  const silence = new WaitTimer(timers)
   const finish = (): void => {
     total.stop()
     silence.stop()

@@ -1,7 +1,7 @@
 import type { Timer, Timers } from '../../../core/contracts/world.ts'
 
 /** One wait at a time: for the other side to connect, to answer, or to go on. */
-export class Patience {
+export class WaitTimer {
   readonly #timers: Timers
   #timer: Timer | undefined
 

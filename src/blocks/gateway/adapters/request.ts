@@ -17,13 +17,13 @@ import { Hedge, type HedgeOwner } from './hedge.ts'
 import { fieldOf, instanceHeaders, passOnHeaders, trailersOf } from './headers.ts'
 import type { InstanceConnections } from './instances.ts'
 import { endReply } from './linger.ts'
-import { Patience } from './patience.ts'
+import { WaitTimer } from './patience.ts'
 import { refuseRequest } from './refusal.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 export interface RequestBounds extends RequestBodyBounds, AttemptBounds {
   readonly bodyTimeoutMs: number
-  readonly replyHeadBytesMax: number
+  readonly maxReplyHeadBytes: number
 }
 
 export interface ProxyContext {
@@ -40,7 +40,7 @@ export class PlainRequest implements HedgeOwner {
   readonly #response: OutgoingReply
   readonly #exchange: ProxyExchange
   readonly #done: () => void
-  readonly #silence: Patience
+  readonly #silence: WaitTimer
   readonly #awaitsContinue: boolean
   /** Bytes of a body are under way from the client: it may not listen before it has sent them. */
   #isBodyComing: boolean
@@ -49,7 +49,7 @@ export class PlainRequest implements HedgeOwner {
   #attempt: Attempt | undefined
   /** Beside `#attempt`, while neither has a reply. */
   #hedge: Hedge | undefined
-  readonly #untilHedge: Patience
+  readonly #untilHedge: WaitTimer
   /** The last part of the reply's body, which goes out with its end. */
   #rest: Buffer | undefined
   #hasBodyBegun = false
@@ -72,8 +72,8 @@ export class PlainRequest implements HedgeOwner {
     this.#isBodyComing = RequestBody.isAnnounced(request) && !awaitsContinue
     this.#exchange = exchange
     this.#done = done
-    this.#silence = new Patience(context.timers)
-    this.#untilHedge = new Patience(context.timers)
+    this.#silence = new WaitTimer(context.timers)
+    this.#untilHedge = new WaitTimer(context.timers)
     request.on('error', () => {})
     response.on('error', () => {})
     response.once('close', () => this.#clientLeft())

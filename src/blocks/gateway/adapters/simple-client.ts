@@ -4,7 +4,7 @@ import { SimpleReply } from './simple-reply.ts'
 import { readSimpleRequest } from './simple-request.ts'
 
 /** Bytes held that came before the reply to the request before them was written. */
-const heldBytesMax = 64 * 1024
+const maxHeldBytes = 64 * 1024
 
 export interface SimpleClientOwner {
   readonly exchanges: Exchanges
@@ -60,7 +60,7 @@ export class SimpleClient {
     if (this.#reply !== undefined) {
       this.#held.push(bytes)
       this.#heldBytes += bytes.length
-      if (this.#heldBytes > heldBytesMax) this.socket.pause()
+      if (this.#heldBytes > maxHeldBytes) this.socket.pause()
       return
     }
     const { exchanges, keepAliveSeconds } = this.#owner

@@ -3,7 +3,7 @@ import type { OutgoingReply } from './client.ts'
 import { type FlatHeaders, isNamed } from './headers.ts'
 
 /** Longer parts of a body are not copied to stand behind what comes before them. */
-const copiedBytesMax = 16 * 1024
+const maxCopiedBytes = 16 * 1024
 const nothing = Buffer.alloc(0)
 
 /** The connection that a reply goes out by. */
@@ -133,7 +133,7 @@ export class SimpleReply implements OutgoingReply {
       before += `${bytes.length.toString(16)}\r\n`
       after = `\r\n${after}`
     }
-    if (bytes.length <= copiedBytesMax) {
+    if (bytes.length <= maxCopiedBytes) {
       const whole = Buffer.allocUnsafe(before.length + bytes.length + after.length)
       whole.write(before, 0, 'latin1')
       whole.set(bytes, before.length)

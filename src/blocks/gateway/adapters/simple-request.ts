@@ -4,7 +4,7 @@ import type { RequestBodyBounds } from './body.ts'
 import type { IncomingRequest } from './client.ts'
 
 /** Longer ones are read by Node.js, which also knows their bound. */
-const requestBytesMax = 16 * 1024
+const maxRequestBytes = 16 * 1024
 const headPattern =
   /^(?:GET|HEAD|POST|PUT|PATCH|DELETE) \/[!-~]* HTTP\/1\.1\r\n(?:[A-Za-z][A-Za-z\d-]*: [!-~][ -~\x80-\xff]*\r\n)+\r\n/
 /** Fields that change how a message is read, or of which several may come. */
@@ -70,7 +70,7 @@ export function readSimpleRequest(
   bytes: Buffer,
   { maxRequestBodyBytes, maxReplayBytes }: Omit<RequestBodyBounds, 'requestTimeoutMs'>,
 ): SimpleRequest | undefined {
-  if (bytes.length > requestBytesMax) return undefined
+  if (bytes.length > maxRequestBytes) return undefined
   const text = bytes.toString('latin1', 0, bytes.length)
   if (!headPattern.test(text)) return undefined
   const headBytes = text.indexOf('\r\n\r\n') + 4

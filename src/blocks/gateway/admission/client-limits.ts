@@ -36,7 +36,7 @@ interface Client {
 }
 
 /** Clients with nothing under way beyond this number are forgotten, the oldest first. */
-const clientsMax = 100_000
+const maxClients = 100_000
 /** How many of the oldest are looked at when a client comes: so the table shrinks faster than it grows. */
 const looks = 4
 
@@ -119,7 +119,7 @@ export class ClientLimits {
     for (const [key, { requests, tunnels, atMs }] of this.#clients) {
       if (left-- === 0) return
       const isIdle = requests + tunnels === 0
-      if (isIdle && (nowMs - atMs >= fullAfterMs || this.#clients.size >= clientsMax))
+      if (isIdle && (nowMs - atMs >= fullAfterMs || this.#clients.size >= maxClients))
         this.#clients.delete(key)
     }
   }

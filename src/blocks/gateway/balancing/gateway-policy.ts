@@ -18,7 +18,7 @@ import { AdmissionControl } from '../admission/admission.ts'
 import {
   type ClientIdentity,
   identifyClient,
-  identityLengthMax,
+  maxIdentityLength,
   sessionKey,
 } from '../clients/client-identity.ts'
 import { isHashed, type RoutingConfig } from '../gateway-options.ts'
@@ -110,7 +110,7 @@ export interface PolicyDependencies {
 /** For so long after an instance joined, gateways tell each other which sessions stay elsewhere. */
 const settleMs = 2_000
 /** By default, socket.io answers an idle poll after 25 s, and the client polls again. */
-const pollMsMax = 30_000
+const maxPollMs = 30_000
 
 /** Everything that decides where a request goes. Does no I/O; time and randomness are given. */
 export class GatewayPolicy {
@@ -232,7 +232,7 @@ export class GatewayPolicy {
     const { address } = claimed
     if (balancer === 'ip-hash') return { kind: 'address', key: `address:${address}`, address }
     const user = userOf?.(request) ?? this.#token?.userOf(request.headers, wallMs)
-    if (user !== undefined && user !== '' && user.length <= identityLengthMax)
+    if (user !== undefined && user !== '' && user.length <= maxIdentityLength)
       return { kind: 'user', key: `user:${user}`, address, isVerified: true }
     if (claimed.kind !== 'address' || this.#cookie === undefined) return claimed
     const cookie = this.#cookie.read(request.headers, wallMs)
@@ -311,8 +311,8 @@ export class GatewayPolicy {
   }
 
   /** Looks at sessions that were there before the instances changed, and offers those that other gateways would not find. False: none is left. */
-  offerDisplaced(countMax: number, nowMs: number): boolean {
-    for (let i = 0; i < countMax && this.#unchecked !== undefined; i++) {
+  offerDisplaced(maxCount: number, nowMs: number): boolean {
+    for (let i = 0; i < maxCount && this.#unchecked !== undefined; i++) {
       const { value } = this.#unchecked.next()
       if (value === undefined) this.#unchecked = undefined
       else this.#share(value.key, value.instanceId, true, nowMs)
@@ -586,7 +586,7 @@ interface Place {
 }
 
 function isPolling(session: Session | undefined, { socketIo }: RouteQuestion, nowMs: number): boolean {
-  return socketIo === 'continues' || nowMs - (session?.polledMs ?? -Infinity) < pollMsMax
+  return socketIo === 'continues' || nowMs - (session?.polledMs ?? -Infinity) < maxPollMs
 }
 
 /** Not one that has yet to say that it is ready. */

@@ -2,9 +2,9 @@ import type { ProxyRequest } from '../../../core/contracts/http.ts'
 import { isSafeMethod } from '../requests/retry-verdict.ts'
 
 /** Replies whose times are remembered. */
-const samplesMax = 512
+const maxSamples = 512
 /** Fewer tell nothing about the slowest twentieth. */
-const samplesMin = 40
+const minSamples = 40
 /** Replies between two looks at all of them. */
 const samplesBetween = 20
 
@@ -38,8 +38,8 @@ export class Hedging {
   /** A reply began after so long. */
   replied(latencyMs: number): void {
     if (this.#after !== 'p95') return
-    this.#recentMs[this.#count++ % samplesMax] = latencyMs
-    if (this.#count < samplesMin || this.#count % samplesBetween !== 0) return
+    this.#recentMs[this.#count++ % maxSamples] = latencyMs
+    if (this.#count < minSamples || this.#count % samplesBetween !== 0) return
     const sorted = this.#recentMs.toSorted((a, b) => a - b)
     this.#p95Ms = Math.max(1, sorted[Math.floor(sorted.length * 0.95)] as number)
   }

@@ -3,14 +3,14 @@ interface Load {
   tunnels: number
   /** Requests whose reply has not begun. */
   waiting: number
-  /** Requests that were sent since the instance last replied, counted up to {@link silentRequestsMin}. */
+  /** Requests that were sent since the instance last replied, counted up to {@link minSilentRequests}. */
   unanswered: number
   /** When the last of them was sent. */
   unansweredMs: number
 }
 
 /** A single slow request says nothing of an instance. */
-const silentRequestsMin = 5
+const minSilentRequests = 5
 
 const none = { requests: 0, tunnels: 0 } as const
 
@@ -34,7 +34,7 @@ export class InstanceLoads {
   sent(instanceId: string, nowMs: number): void {
     const load = this.#at(instanceId)
     load.waiting += 1
-    if (load.unanswered >= silentRequestsMin) return
+    if (load.unanswered >= minSilentRequests) return
     load.unanswered += 1
     load.unansweredMs = nowMs
   }
@@ -43,7 +43,7 @@ export class InstanceLoads {
   replied(instanceId: string, nowMs: number): void {
     const load = this.#at(instanceId)
     load.waiting -= 1
-    load.unanswered = Math.min(load.waiting, silentRequestsMin)
+    load.unanswered = Math.min(load.waiting, minSilentRequests)
     load.unansweredMs = nowMs
   }
 
@@ -58,7 +58,7 @@ export class InstanceLoads {
   silent(forMs: number, nowMs: number): string[] {
     const found: string[] = []
     for (const [id, { unanswered, unansweredMs }] of this.#loads)
-      if (unanswered >= silentRequestsMin && nowMs - unansweredMs >= forMs) found.push(id)
+      if (unanswered >= minSilentRequests && nowMs - unansweredMs >= forMs) found.push(id)
     return found
   }
 

@@ -17,7 +17,7 @@ export interface SessionSharingOptions {
   readonly idleMs: number
 }
 
-const placesMax = 100_000
+const maxPlaces = 100_000
 /** In one message, of at most 256 characters and more each. */
 const placesPerMessage = 1_000
 /** Sessions looked at in one go, after instances changed. */
@@ -26,7 +26,7 @@ const sessionsPerStep = 5_000
 const gatherMs = 20
 const retryMs = 1_000
 /** A gateway that starts waits no longer for what the others have told. */
-const readyMsMax = 2_000
+const maxReadyMs = 2_000
 
 /**
  * Carries {@link SharedPlaces} between the gateways of a service: each message is a key on a lease, which all watch. Messages are not removed, they expire. While the store cannot be
@@ -49,7 +49,7 @@ export class SessionSharing {
   constructor(options: SessionSharingOptions) {
     this.#options = options
     this.#prefix = `/althing/gateways/${keySegment('service', options.service)}/`
-    this.places = new SharedPlaces({ placesMax, renewMs: options.idleMs / 2 }, () => void this.#step())
+    this.places = new SharedPlaces({ maxPlaces, renewMs: options.idleMs / 2 }, () => void this.#step())
   }
 
   /** Resolves once the policy knows what the others have told, or after 2 s: with false when this has been closed meanwhile. */
@@ -66,7 +66,7 @@ export class SessionSharing {
       )
       this.#ready.resolve()
     })
-    await settledWithin(world, this.#ready.promise, readyMsMax)
+    await settledWithin(world, this.#ready.promise, maxReadyMs)
     return !signal.aborted
   }
 

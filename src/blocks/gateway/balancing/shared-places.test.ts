@@ -10,7 +10,7 @@ function seeded(seed: number): () => number {
   }
 }
 
-const bounds = { placesMax: 1_000, renewMs: 1_000 }
+const bounds = { maxPlaces: 1_000, renewMs: 1_000 }
 
 /** One of several gateways on a common log, each of which reads it at its own pace. */
 class Reader {
@@ -78,7 +78,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
 )
 
 test('past the bound no more is told, and what is known can still change', () => {
-  const places = new SharedPlaces({ placesMax: 2, renewMs: 1_000 }, () => {})
+  const places = new SharedPlaces({ maxPlaces: 2, renewMs: 1_000 }, () => {})
   for (const key of ['a', 'b', 'c']) places.offer(key, 'worker-1')
   places.offer('a', 'worker-2')
   expect(places.take('message', 10)).toEqual(

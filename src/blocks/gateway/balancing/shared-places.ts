@@ -11,7 +11,7 @@ export type Places = ReadonlyMap<string, string>
 
 export interface SharedPlacesOptions {
   /** Past it, no more are told to the others. */
-  readonly placesMax: number
+  readonly maxPlaces: number
   /** What is in use is told again after so long, because it is forgotten after a multiple of it. */
   readonly renewMs: number
 }
@@ -61,17 +61,17 @@ export class SharedPlaces {
   /** The others should know that the session is there. */
   offer(key: string, instanceId: string): void {
     const isNew = !this.#known.has(key) && !this.#isPending(key)
-    if (isNew && this.#known.size + this.#offered.size >= this.#options.placesMax) return
+    if (isNew && this.#known.size + this.#offered.size >= this.#options.maxPlaces) return
     this.#offered.set(key, instanceId)
     this.#onOffer()
   }
 
   /** What is to be sent next. One message at a time: `undefined` until the one before has been heard, or when there is nothing. */
-  take(batch: string, countMax: number): Places | undefined {
+  take(batch: string, maxCount: number): Places | undefined {
     if (this.#sent !== undefined || this.#offered.size === 0) return undefined
     const places = new Map<string, string>()
     for (const [key, instanceId] of this.#offered) {
-      if (places.size >= countMax) break
+      if (places.size >= maxCount) break
       places.set(key, instanceId)
       this.#offered.delete(key)
     }

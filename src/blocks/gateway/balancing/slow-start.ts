@@ -1,5 +1,5 @@
 /** What an instance is given of its share at once: with less, it would hardly be noticed that it fails. */
-const shareMin = 0.1
+const minShare = 0.1
 
 export interface SlowStartOptions {
   /** 0: none. */
@@ -49,6 +49,6 @@ export class SlowStart {
     if (joinedMs !== undefined && nowMs - joinedMs < settleMs) return 0
     const sinceMs = Math.max(joinedMs ?? Number.NEGATIVE_INFINITY, returnedMs ?? Number.NEGATIVE_INFINITY)
     if (lengthMs === 0 || nowMs - sinceMs >= lengthMs) return 1
-    return Math.max(shareMin, (nowMs - sinceMs) / lengthMs)
+    return Math.max(minShare, (nowMs - sinceMs) / lengthMs)
   }
 }

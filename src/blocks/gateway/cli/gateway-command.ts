@@ -153,11 +153,11 @@ function certificatesOf({ cert = [], key = [] }: Options): readonly ServerCertif
   return cert.length === 0 ? undefined : cert.map((certFile, i) => ({ certFile, keyFile: key[i] as string }))
 }
 
-const rulesBytesMax = 4 * 1024 * 1024
+const maxRulesBytes = 4 * 1024 * 1024
 
 /** A list of rules, or an object that has it under `routes`, as a configuration does. */
 async function rulesIn(file: string): Promise<readonly GatewayRule[]> {
-  const text = await readTextFile(file, rulesBytesMax)
+  const text = await readTextFile(file, maxRulesBytes)
   let given: unknown
   try {
     given = JSON.parse(text)

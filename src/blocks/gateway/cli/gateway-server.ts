@@ -61,12 +61,12 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     admin: adminAddress = '127.0.0.1:0',
     data,
     graceMs = 25_000,
-    traces: wish = false,
+    traces: retryHint = false,
     keyFiles = {},
     accept,
     ...gatewayOptions
   } = options
-  const traces = wish === true ? { service: 'gateway' } : wish
+  const traces = retryHint === true ? { service: 'gateway' } : retryHint
   const own = data === undefined ? undefined : quietWorld(expandHome(data), { tls: tlsOf({}) })
   const althing = await open(url, {
     ...commandOptions,

@@ -32,10 +32,10 @@ export function sessionKey({ session, key }: ClientIdentity): string {
 }
 
 /** Longer ids are not taken: they would be kept in the table of sessions. */
-export const identityLengthMax = 256
+export const maxIdentityLength = 256
 
 /** Hops of `X-Forwarded-For` that are looked at, from the nearest one. */
-const forwardedHopsMax = 32
+const maxForwardedHops = 32
 
 /**
  * User id, else device id, else address. It decides where a request goes and nothing else: it is the client's claim and no
@@ -79,11 +79,11 @@ export function withoutPort(hop: string): string {
 }
 
 function hopsFromNearest(field = ''): string[] {
-  return field.split(',').slice(-forwardedHopsMax).map(withoutPort).reverse()
+  return field.split(',').slice(-maxForwardedHops).map(withoutPort).reverse()
 }
 
 function idFrom(field: string | readonly string[] | undefined): string | undefined {
   if (typeof field !== 'string') return undefined
   const id = field.trim()
-  return id.length > 0 && id.length <= identityLengthMax ? id : undefined
+  return id.length > 0 && id.length <= maxIdentityLength ? id : undefined
 }

@@ -3,7 +3,7 @@ import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
-import { secretBytesMin } from '../../../core/contracts/secret-text.ts'
+import { minSecretBytes } from '../../../core/contracts/secret-text.ts'
 import { cookieNamed } from '../header-fields.ts'
 
 /** Configures the signed cookie that keeps a client on one instance. */
@@ -33,19 +33,19 @@ export interface StickyClaim {
 }
 
 const sameSites = { lax: 'Lax', strict: 'Strict', none: 'None' } as const
-const secretsMax = 4
+const maxSecrets = 4
 /** A cookie of a clock that is ahead by more is not believed. */
-const aheadMsMax = 60_000
+const maxAheadMs = 60_000
 
 /** Throws `invalid-argument`, which never shows a secret. */
 export function parseCookieOptions(options: StickyCookieOptions, idleMs: number): StickyCookieConfig {
   if (typeof options !== 'object') throw invalidArgument('cookie', typeof options, 'an object')
   assertKnownOptions(options, ['secrets', 'name', 'sameSite'])
   const { secrets, name = 'althing-route', sameSite = 'lax' } = options
-  const allowed = `1 to ${secretsMax} strings of at least ${secretBytesMin} bytes`
-  if (!Array.isArray(secrets) || secrets.length === 0 || secrets.length > secretsMax)
+  const allowed = `1 to ${maxSecrets} strings of at least ${minSecretBytes} bytes`
+  if (!Array.isArray(secrets) || secrets.length === 0 || secrets.length > maxSecrets)
     throw invalidArgument('cookie.secrets', 'an invalid list', allowed)
-  if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= secretBytesMin))
+  if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= minSecretBytes))
     throw invalidArgument('cookie.secrets', 'a list with a secret that is too short', allowed)
   if (typeof name !== 'string' || !/^[A-Za-z0-9_-]{1,64}$/.test(name))
     throw invalidArgument('cookie.name', name, '1 to 64 letters, digits, - and _')
@@ -129,7 +129,7 @@ export class StickyCookie {
     if (!this.#config.secrets.some((secret) => isSame(given, sign(secret, `${clientId}.${code}.${time}`))))
       return undefined
     const issuedMs = Number.parseInt(time, 36) * 1_000
-    if (wallMs - issuedMs > this.#config.idleMs || issuedMs - wallMs > aheadMsMax) return undefined
+    if (wallMs - issuedMs > this.#config.idleMs || issuedMs - wallMs > maxAheadMs) return undefined
     return { clientId: this.#opened(clientId), instanceId: this.#instances.get(code), issuedMs }
   }
 

@@ -4,8 +4,8 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { lateModule } from '../../../core/base/late-module.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
-import { secretBytesMin } from '../../../core/contracts/secret-text.ts'
-import { identityLengthMax } from './client-identity.ts'
+import { minSecretBytes } from '../../../core/contracts/secret-text.ts'
+import { maxIdentityLength } from './client-identity.ts'
 import { cookieNamed } from '../header-fields.ts'
 
 /** Configures how the gateway verifies JWTs to identify users. */
@@ -35,18 +35,18 @@ export interface TokenConfig {
 }
 
 /** Longer tokens count as none. */
-const tokenLengthMax = 8 * 1024
+const maxTokenLength = 8 * 1024
 /** Genuine tokens that are remembered, so that each is verified once. */
-const tokensMax = 10_000
+const maxTokens = 10_000
 
 /** Throws `invalid-argument`, which never shows a key. */
 export function parseTokenOptions(options: TokenOptions): TokenConfig {
   if (typeof options !== 'object') throw invalidArgument('token', typeof options, 'an object')
   assertKnownOptions(options, ['keys', 'secrets', 'claim', 'cookie', 'issuer', 'audience'])
   const { keys, secrets = [], claim = 'sub', cookie, issuer, audience } = options
-  const allowed = `strings of at least ${secretBytesMin} bytes`
+  const allowed = `strings of at least ${minSecretBytes} bytes`
   if (!Array.isArray(secrets)) throw invalidArgument('token.secrets', 'not a list', allowed)
-  if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= secretBytesMin))
+  if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= minSecretBytes))
     throw invalidArgument('token.secrets', 'a list with a secret that is too short', allowed)
   if (keys === undefined && secrets.length === 0)
     throw invalidArgument('token', 'without keys and secrets', 'an object with keys or secrets')
@@ -113,7 +113,7 @@ export class TokenIdentity {
     const bearer = typeof authorization === 'string' ? /^bearer +(\S+)$/i.exec(authorization)?.[1] : undefined
     const { cookie } = this.#config
     const token = bearer ?? (cookie === undefined ? undefined : cookieNamed(headers, cookie))
-    return token !== undefined && token.length <= tokenLengthMax ? token : undefined
+    return token !== undefined && token.length <= maxTokenLength ? token : undefined
   }
 
   async #verify(token: string, wallMs: number): Promise<JWTPayload> {
@@ -139,9 +139,9 @@ export class TokenIdentity {
   #remember(token: string, payload: JWTPayload): void {
     const claim = payload[this.#config.claim]
     const user = typeof claim === 'number' ? String(claim) : claim
-    if (typeof user !== 'string' || user === '' || user.length > identityLengthMax) return
+    if (typeof user !== 'string' || user === '' || user.length > maxIdentityLength) return
     const [oldest] = this.#verified.keys()
-    if (oldest !== undefined && this.#verified.size >= tokensMax) this.#verified.delete(oldest)
+    if (oldest !== undefined && this.#verified.size >= maxTokens) this.#verified.delete(oldest)
     const untilWallMs = payload.exp === undefined ? Number.POSITIVE_INFINITY : payload.exp * 1_000
     this.#verified.set(hashOf(token), { user, untilWallMs })
   }

@@ -50,7 +50,7 @@ interface Failed {
   readonly instanceId: string
 }
 
-const handshakeMsMax = 5_000
+const maxHandshakeMs = 5_000
 /** Never sent, and not counted as a refusal. */
 const abandoned = refuseStep(408, refusal('aborted', 'the client disconnected'), '')
 
@@ -383,7 +383,7 @@ export class GatewayExchange implements ProxyExchange {
     const { replyTimeoutMs } = this.#match.rule
     if (!this.#request.isUpgrade) return replyTimeoutMs
     const canMove = this.#attempts.length < config.maxAttempts && policy.size > 1
-    return config.hangAfterMs ?? replyTimeoutMs ?? (canMove ? handshakeMsMax : undefined)
+    return config.hangAfterMs ?? replyTimeoutMs ?? (canMove ? maxHandshakeMs : undefined)
   }
 
   #routeHeaders(

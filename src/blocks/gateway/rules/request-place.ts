@@ -10,7 +10,7 @@ export interface RequestPlace {
   readonly query: string
 }
 
-const hostLengthMax = 253
+const maxHostLength = 253
 /** Nothing in such a path could be written in another way. */
 const plainPath = /^(?:\/[\w~-][\w.~!$&'()*+,;=:@-]*)+\/?$/
 /** A segment that some servers take for `..`, since they decode a slash or cut off what follows a semicolon. */
@@ -34,7 +34,7 @@ export function placeOf(host: string | undefined, target: string): RequestPlace 
 function hostName(field: string): string | undefined {
   if (field.includes('%')) return undefined
   const name = field.replace(/:\d*$/, '').replace(/\.$/, '').toLowerCase()
-  return name.length > hostLengthMax ? '' : name
+  return name.length > maxHostLength ? '' : name
 }
 
 /** `undefined` for signs that no path has (RFC 3986, 3.3), broken encodings and hidden dots. */

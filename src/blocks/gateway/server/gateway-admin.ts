@@ -5,7 +5,7 @@ import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 
 const replyTimeoutMs = 800
-const replyBytesMax = 4 * 1024 * 1024
+const maxReplyBytes = 4 * 1024 * 1024
 
 /** What a gateway registers of itself, so that it can be asked on its own machine. */
 export function adminMetadata(admin: string): Readonly<Record<string, string>> {
@@ -28,9 +28,9 @@ export async function askGateway({ metadata }: ServiceInstance, target: string):
     headersTimeout: replyTimeoutMs,
     bodyTimeout: replyTimeoutMs,
   })
-  const body = await readStart(reply.body, replyBytesMax + 1)
-  if (body.length > replyBytesMax)
-    throw new AlthingError('too-large', `the gateway's response is over ${replyBytesMax} bytes`)
+  const body = await readStart(reply.body, maxReplyBytes + 1)
+  if (body.length > maxReplyBytes)
+    throw new AlthingError('too-large', `the gateway's response is over ${maxReplyBytes} bytes`)
   if (reply.statusCode === 404) return undefined
   if (reply.statusCode !== 200)
     throw new AlthingError('unavailable', `the gateway answered with status ${reply.statusCode}`)

@@ -10,13 +10,13 @@ import {
 import type { GatewayMetrics } from '../gateway-metrics.ts'
 
 /** What a gateway has done for one service since it started, and has open now. */
-export interface ServiceFigures {
+export interface ServiceMetrics {
   readonly service: string
   readonly metrics: GatewayMetrics
   readonly instances: readonly { readonly state: string }[]
 }
 
-type Services = readonly ServiceFigures[]
+type Services = readonly ServiceMetrics[]
 type CountsField = 'replies' | 'refusals' | 'failures' | 'moves'
 
 function byService(field: Exclude<keyof GatewayMetrics, CountsField | 'replyTimes'>) {
@@ -83,7 +83,7 @@ export const serviceMetrics: MetricTable<Services> = {
 }
 
 /** The metrics of one gateway, with the label `service`. `docs/reference/metrics.md` tells what each means. `unrouted`: requests that fit no rule so far, of no service. */
-export function gatewayMetrics(figures: () => readonly ServiceFigures[], unrouted: () => number): Registry {
+export function gatewayMetrics(figures: () => readonly ServiceMetrics[], unrouted: () => number): Registry {
   const registry = new Registry()
   registerTable(
     registry,

@@ -5,7 +5,7 @@ import { serviceRange } from '../../discovery/instance-entry.ts'
 import { nodeServicesOf } from '../../discovery/server/node-services.ts'
 import { readRegistry } from '../../discovery/service-view.ts'
 import { gatewayService } from './gateway-service.ts'
-import { gatewayAnswer, gatewayFigures, type GatewayView, gatewayViews } from './gateway-stats.ts'
+import { gatewayAnswer, liveGatewayMetrics, type GatewayView, gatewayViews } from './gateway-stats.ts'
 
 declare module '../../../server/http/live/live-snapshot.ts' {
   interface LiveParts {
@@ -37,7 +37,7 @@ export const plugin: HttpPlugin = {
       services && (await gatewayViews(services.find(({ name }) => name === gatewayService)?.instances ?? [])),
   }),
   figures: async (context, parts) => {
-    if (parts !== undefined) return gatewayFigures(parts.gateway ?? [])
-    return gatewayFigures(await gatewayViews(nodeServicesOf(context)?.instances(gatewayService) ?? []))
+    if (parts !== undefined) return liveGatewayMetrics(parts.gateway ?? [])
+    return liveGatewayMetrics(await gatewayViews(nodeServicesOf(context)?.instances(gatewayService) ?? []))
   },
 }

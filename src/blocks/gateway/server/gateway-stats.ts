@@ -31,7 +31,7 @@ async function gatewayView(instance: ServiceInstance): Promise<GatewayView> {
   }
 }
 
-export function gatewayFigures(gateways: readonly GatewayView[]): Partial<Figures> {
+export function liveGatewayMetrics(gateways: readonly GatewayView[]): Partial<Figures> {
   const metrics = gateways.flatMap(({ stats }) => metricsIn(stats) ?? [])
   return { requests: sum(metrics.map(({ requests }) => requests)), errors: sum(metrics.map(errorsIn)) }
 }

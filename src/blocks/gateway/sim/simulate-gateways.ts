@@ -60,15 +60,15 @@ const requestsPerStep = 12
 const usersPerInstance = 12
 const replyMs: Readonly<Record<Condition, number>> = { well: 10, crash: 1, hang: 1_000, fail: 10, slow: 400 }
 const maxAttempts = 3
-const newsMsMax = 300
+const maxNewsMs = 300
 /** After its death an instance is in discovery for so long. */
 const ttlMs = 5_000
 /** Share of the instances that may be unwell at once. */
-const unwellMax = 0.25
+const maxUnwell = 0.25
 /** Gateways may disagree about a session for so long after it has moved. */
 const agreeMs = 700
 /** Until every gateway places sessions on an instance that has joined. */
-const joinMsMax = newsMsMax + 2_000 + agreeMs
+const maxJoinMs = maxNewsMs + 2_000 + agreeMs
 /** Of an instance's fair share, plus a few. */
 const loadBound = { factor: 2, more: 8 } as const
 const ejectMs = 5_000
@@ -100,7 +100,7 @@ class GatewaySimulation {
   #requests = 0
   #ejections = 0
   #moves = 0
-  #loadMax = 0
+  #maxLoad = 0
   /** What an instance that never failed has been due: an equal part of each session that began or moved. Sessions do not return to one that recovers. */
   #sessionsDue = 0
   #violation: string | undefined
@@ -118,7 +118,7 @@ class GatewaySimulation {
       ...(this.#random.fork('bound').chance(0.5) ? { loadFactor: 1.25 } : {}),
     })
     this.#gateways = Array.from({ length: this.#random.integer(2, 4) }, (_, item) => {
-      const places = new SharedPlaces({ placesMax: 100_000, renewMs: 300_000 }, () => {})
+      const places = new SharedPlaces({ maxPlaces: 100_000, renewMs: 300_000 }, () => {})
       const random = this.#random.fork(`gateway ${item}`)
       return {
         name: `g${item}`,
@@ -149,7 +149,7 @@ class GatewaySimulation {
       messages: this.#requests,
       ejections: this.#ejections,
       moves: this.#moves,
-      loadMax: this.#loadMax,
+      loadMax: this.#maxLoad,
     }
   }
 
@@ -182,13 +182,13 @@ class GatewaySimulation {
   }
 
   /** Each gateway hears of the instances of now, after a delay of its own. */
-  #tellAll(delayMsMax: number): void {
+  #tellAll(maxDelayMs: number): void {
     const entries = [...this.#instances.values()].map(({ entry }) => entry)
     for (const { policy } of this.#gateways) {
-      if (delayMsMax === 0) policy.setInstances(entries, this.#nowMs)
+      if (maxDelayMs === 0) policy.setInstances(entries, this.#nowMs)
       else {
         // News of one store come in order: the newest counts.
-        const delayMs = this.#random.integer(0, delayMsMax)
+        const delayMs = this.#random.integer(0, maxDelayMs)
         this.#after(delayMs, () =>
           policy.setInstances(
             [...this.#instances.values()].map(({ entry }) => entry),
@@ -202,11 +202,11 @@ class GatewaySimulation {
   #disturb(fault: GatewayFault): void {
     if (fault === 'join') {
       this.#join()
-      this.#tellAll(newsMsMax)
+      this.#tellAll(maxNewsMs)
       return
     }
     const well = [...this.#instances.values()].filter(({ condition }) => condition === 'well')
-    if (well.length <= (1 - unwellMax) * this.#instances.size || well.length < this.#size / 2) return
+    if (well.length <= (1 - maxUnwell) * this.#instances.size || well.length < this.#size / 2) return
     const instance = this.#random.pick(well)
     if (fault === 'leave') this.#remove(instance)
     else {
@@ -218,7 +218,7 @@ class GatewaySimulation {
 
   #remove({ entry }: Instance): void {
     this.#instances.delete(entry.id)
-    this.#tellAll(newsMsMax)
+    this.#tellAll(maxNewsMs)
   }
 
   #turn(instance: Instance, condition: Condition): void {
@@ -324,9 +324,9 @@ class GatewaySimulation {
     instance.ejections.set(gateway, count)
     // Each ejection is twice as long as the one before, less a fifth at most.
     const unwellMs = this.#nowMs - instance.sinceMs
-    const countMax = 1 + Math.floor(Math.log2(1 + unwellMs / (0.8 * ejectMs)))
-    if (count > countMax)
-      this.#broken(`${gateway.name} has ejected ${id} ${count} times within ${unwellMs} ms, not ${countMax}`)
+    const maxCount = 1 + Math.floor(Math.log2(1 + unwellMs / (0.8 * ejectMs)))
+    if (count > maxCount)
+      this.#broken(`${gateway.name} has ejected ${id} ${count} times within ${unwellMs} ms, not ${maxCount}`)
   }
 
   #checkPlace(
@@ -350,7 +350,7 @@ class GatewaySimulation {
     this.#sessionsDue += 1 / this.#countReplying()
     if (before === undefined) return
     this.#moves += 1
-    if (isRebalanced && before.sinceMs < route.instance.registeredAtMs + joinMsMax) return
+    if (isRebalanced && before.sinceMs < route.instance.registeredAtMs + maxJoinMs) return
     if (!before.isSettled || question.failedIds.has(before.instance)) return
     const view = gateway.policy.view(this.#nowMs).find(({ id }) => id === before.instance)
     if (view?.state === 'up')
@@ -371,7 +371,7 @@ class GatewaySimulation {
       if (this.#instances.has(instance)) counts.set(instance, (counts.get(instance) ?? 0) + 1)
     const mean = this.#places.size / this.#instances.size
     const most = Math.max(0, ...counts.values())
-    if (mean > 1) this.#loadMax = Math.max(this.#loadMax, most / mean)
+    if (mean > 1) this.#maxLoad = Math.max(this.#maxLoad, most / mean)
     // Only `loadFactor` makes a gateway look at the sessions that an instance has already.
     const isBounded = this.#gateways.some(({ policy }) => policy.config.loadFactor !== undefined)
     const share = isBounded ? mean : Math.max(mean, this.#sessionsDue)

@@ -11,7 +11,7 @@ import { commandWorld, withStore } from '../../../cli/target.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 
 const kinds = ['snowflake', 'segment', 'uuid-v7', 'uuid-v4', 'ulid'] as const
-const countMax = 1_000_000
+const maxCount = 1_000_000
 
 const newForm = {
   '--kind <kind>': ['kind of ID to generate', 'snowflake', kinds],
@@ -52,7 +52,7 @@ async function newIds(options: Typed<typeof newForm>): Promise<void> {
 async function generate(options: Typed<typeof newForm>): Promise<readonly string[]> {
   const { kind, name } = options
   const count = wholeNumber('--count', options.count)
-  if (count > countMax) throw invalidArgument('--count', count, `at most ${countMax}`)
+  if (count > maxCount) throw invalidArgument('--count', count, `at most ${maxCount}`)
   if (kind === 'uuid-v7' || kind === 'uuid-v4' || kind === 'ulid') {
     const uuids = new Uuids(commandWorld())
     const makers = { 'uuid-v7': () => uuids.v7(), 'uuid-v4': () => uuids.v4(), ulid: () => uuids.ulid() }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { answerOf, runOperation } from '../../../cli/command-desk.ts'
-import type { Desk, Operation } from '../../../core/block/operation.ts'
+import type { OperationContext, Operation } from '../../../core/block/operation.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { about, operations } from '../lock-operations.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
@@ -39,11 +39,11 @@ export function showOrRelease(table: Table, options: ReleaseOptions): Promise<vo
 export function showOne(
   table: Table,
   options: ReleaseOptions,
-  change?: (desk: Desk) => Promise<unknown>,
+  change?: (context: OperationContext) => Promise<unknown>,
 ): Promise<void> {
-  const run = async (desk: Desk) => {
-    await change?.(desk)
-    return [await answerOf(desk, table.explain, { name: options.name })]
+  const run = async (context: OperationContext) => {
+    await change?.(context)
+    return [await answerOf(context, table.explain, { name: options.name })]
   }
   return runOperation({ ...table.list, run }, {}, options)
 }

@@ -7,7 +7,7 @@ import { checkStamp, refusedStamp } from './stamp-check.ts'
 /** Digits of the largest token, so that names are in the order of tokens. */
 const tokenDigits = 16
 /** A reader that meets a new writer each time gives up after so many. */
-const readsMax = 100
+const maxReads = 100
 
 export interface GuardedContent {
   readonly content: Uint8Array
@@ -60,14 +60,14 @@ export class GuardedFile {
 
   /** Returns the content written with the highest token, or `undefined` if nothing was written. */
   async read(): Promise<GuardedContent | undefined> {
-    for (let reads = 0; reads < readsMax; reads++) {
+    for (let reads = 0; reads < maxReads; reads++) {
       const token = (await this.#tokens()).at(-1)
       if (token === undefined) return undefined
       // If the file is gone, a later holder has written since, and removed it.
       const content = await this.#world.disk.read(this.#path(nameOf(token))).catch(ifError('not-found'))
       if (content !== undefined) return { token, content }
     }
-    throw refusal('overloaded', `${this.#folder} was replaced ${readsMax} times while it was read`)
+    throw refusal('overloaded', `${this.#folder} was replaced ${maxReads} times while it was read`)
   }
 
   async #write(stamp: FenceStamp, content: Uint8Array): Promise<void> {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { fenceHeader, fenceHeaders, HttpGuard, ProcessFenceMemory } from './http-guard.ts'
-import { liveMax } from './stamp-check.ts'
+import { maxLive } from './stamp-check.ts'
 
 const headerOf = (...args: Parameters<typeof fenceHeaders>) => fenceHeaders(...args)[fenceHeader]
 
@@ -33,7 +33,7 @@ describe('a guarded HTTP resource', () => {
   test('answers 428 to a request without a header, 400 to one that is not ours, and 412 to a stale one', async () => {
     const guard = new HttpGuard()
     expect(await guard.check('x', undefined)).toMatchObject({ isAdmitted: false, status: 428 })
-    const many = Array.from({ length: liveMax + 1 }, (_, i) => i + 1).join(',')
+    const many = Array.from({ length: maxLive + 1 }, (_, i) => i + 1).join(',')
     const bad = [
       '',
       '5',

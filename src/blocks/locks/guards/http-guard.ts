@@ -3,7 +3,7 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { admit, type FenceState, initialFenceState } from './fence-state.ts'
-import { checkResource, checkStamp, isToken, liveMax, refusedStamp } from './stamp-check.ts'
+import { checkResource, checkStamp, isToken, maxLive, refusedStamp } from './stamp-check.ts'
 
 /** The name of the HTTP header that carries a fencing stamp. */
 export const fenceHeader = 'althing-fence'
@@ -127,7 +127,7 @@ function textOf(stamp: FenceStamp): string {
 }
 
 function parseStamp(header: string | readonly string[]): FenceStamp | undefined {
-  if (typeof header !== 'string' || header.length > liveMax * 17 + 100) return undefined
+  if (typeof header !== 'string' || header.length > maxLive * 17 + 100) return undefined
   const match = /^token=(\d+)(?:;kind=(?:(shared)|member;as-of=(\d+);live=(\d+(?:,\d+)*)))?$/.exec(header)
   if (match === null) return undefined
   const [, digits, shared, asOfDigits, list] = match
@@ -137,6 +137,6 @@ function parseStamp(header: string | readonly string[]): FenceStamp | undefined 
   if (asOfDigits === undefined || list === undefined) return { token }
   const asOf = Number(asOfDigits)
   const live = list.split(',').map(Number)
-  const isSound = isToken(asOf) && live.length <= liveMax && live.every(isToken) && live.includes(token)
+  const isSound = isToken(asOf) && live.length <= maxLive && live.every(isToken) && live.includes(token)
   return isSound ? { token, kind: 'member', asOf, live } : undefined
 }

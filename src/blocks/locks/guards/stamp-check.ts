@@ -2,9 +2,9 @@ import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 
 /** More holders at a time than this do not fit into what is shown to a resource. */
-export const liveMax = 512
+export const maxLive = 512
 
-const nameCharsMax = 1_024
+const maxNameChars = 1_024
 
 /** Throws `invalid-argument` unless it is what `hold.stamp`, or the fence of a leadership, is. */
 export function checkStamp(stamp: FenceStamp): void {
@@ -17,19 +17,19 @@ export function checkStamp(stamp: FenceStamp): void {
     throw invalidArgument('stamp', stamp, allowed)
   }
   const { live, token } = stamp
-  if (live.length > liveMax) {
+  if (live.length > maxLive) {
     throw invalidArgument(
       'stamp.live',
       `${live.length} tokens`,
-      `at most ${liveMax}: a guard cannot track a semaphore with more holders`,
+      `at most ${maxLive}: a guard cannot track a semaphore with more holders`,
     )
   }
   if (!live.every(isToken) || !live.includes(token)) throw invalidArgument('stamp', stamp, allowed)
 }
 
 export function checkResource(resource: string): void {
-  if (typeof resource === 'string' && resource.length > 0 && resource.length <= nameCharsMax) return
-  throw invalidArgument('resource', resource, `1..${nameCharsMax} characters`)
+  if (typeof resource === 'string' && resource.length > 0 && resource.length <= maxNameChars) return
+  throw invalidArgument('resource', resource, `1..${maxNameChars} characters`)
 }
 
 export function isToken(token: unknown): token is number {

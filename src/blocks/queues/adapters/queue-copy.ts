@@ -12,7 +12,7 @@ import { modelKinds, prefixOf } from '../model/layout.ts'
 
 export type JobReads = Pick<JobStore, 'get' | 'list' | 'status'>
 
-const pageMax = 500
+const maxPage = 500
 
 /** The commands that rebuild a queue elsewhere. While the queue is unchanged, they name the same jobs in the same groups. */
 export async function* copyOfQueue(from: JobReads, queue: string): AsyncGenerator<JobCommand> {
@@ -33,8 +33,8 @@ export async function* copyOfQueue(from: JobReads, queue: string): AsyncGenerato
     for await (const page of pagesOf(from, queue, state))
       for (const { id, order } of page) orders.set(id, order)
   const ids = [...orders].sort((a, b) => a[1] - b[1]).map(([id]) => id)
-  for (let at = 0; at < ids.length; at += pageMax)
-    yield* adding(await from.get(queue, ids.slice(at, at + pageMax)))
+  for (let at = 0; at < ids.length; at += maxPage)
+    yield* adding(await from.get(queue, ids.slice(at, at + maxPage)))
 }
 
 export async function* pagesOf(
@@ -44,7 +44,7 @@ export async function* pagesOf(
 ): AsyncGenerator<readonly StoredJob[]> {
   let cursor: string | undefined
   do {
-    const page = await jobs.list(queue, { state, limit: pageMax, cursor })
+    const page = await jobs.list(queue, { state, limit: maxPage, cursor })
     yield page.jobs
     cursor = page.cursor
   } while (cursor !== undefined)

@@ -54,15 +54,15 @@ export interface ClaimLoopOptions extends MemberParts {
 }
 
 const retryMs = 500
-const claimMax = 1_000
+const maxClaim = 1_000
 /** A larger prefetch is claimed in halves, so the store works on one while the handlers work on the other. */
-const wholePrefetchMax = 400
+const maxWholePrefetch = 400
 /** A caller that has added jobs in so many calls in a row will add more. The store then works on those while the handlers run. */
 const addLoopCalls = 4
 /** Prefetched jobs run back to back for this long, then the event loop gets a turn. */
 const sliceMs = 10
 const handOverMs = 2_000
-const alarmMsMax = 3_600_000
+const maxAlarmMs = 3_600_000
 
 /**
  * The loop that fetches (claims) jobs for one worker, up to its concurrency limit. It keeps running through
@@ -208,8 +208,8 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#mayFindJobs = false
     this.#claimsWithAdds = addsJobs ? this.#claimsWithAdds + 1 : 0
     this.#wakeups?.claiming()
-    const share = prefetch > wholePrefetchMax ? Math.ceil(prefetch / 2) : prefetch
-    this.#asked = Math.min(room, this.#concurrency + share, claimMax)
+    const share = prefetch > maxWholePrefetch ? Math.ceil(prefetch / 2) : prefetch
+    this.#asked = Math.min(room, this.#concurrency + share, maxClaim)
     this.#askedAtMs = this.link.world.clock.monotonicMs()
     const claim = { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked } as const
     return this.#wakeups?.wantsOffers === true ? { ...claim, wantsOffers: true } : claim
@@ -245,7 +245,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       this.#watchReady()
       if (isShort) this.#options.onShort?.(reply)
     }
-    const expectsCall = isShort ? this.#claimsWithAdds >= addLoopCalls : this.#prefetch > wholePrefetchMax
+    const expectsCall = isShort ? this.#claimsWithAdds >= addLoopCalls : this.#prefetch > maxWholePrefetch
     // That call leaves at the first of these turns.
     if (expectsCall && this.#room > 0) timers.immediate(() => timers.immediate(start))
     // Callers whose writes shared this call hear of them before a handler can block the thread.
@@ -483,7 +483,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     await this.link.batcher.sent()
     const held = [...this.#ready, ...this.#running]
     const stored = new Map<string, StoredJob>()
-    for await (const jobs of this.link.pages({ state: 'active', worker, limit: claimMax }))
+    for await (const jobs of this.link.pages({ state: 'active', worker, limit: maxClaim }))
       for (const job of jobs) stored.set(job.id, job)
     const taken = new Set(
       held.filter(({ job }) => job.worker === worker && !isSameDelivery(job, stored.get(job.id))),
@@ -549,7 +549,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#alarm?.cancel()
     if (delayMs === undefined || this.#member === undefined) return
     if (delayMs > 0)
-      this.#alarm = forUpkeep(this.link.world, delayMs).timers.after(Math.min(delayMs, alarmMsMax), () => {
+      this.#alarm = forUpkeep(this.link.world, delayMs).timers.after(Math.min(delayMs, maxAlarmMs), () => {
         this.#hasAlarmRung = true
         // A worker that was paused meanwhile passes the due job on.
         this.#wakeups?.checkForWork()

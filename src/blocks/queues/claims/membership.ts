@@ -41,7 +41,7 @@ export interface MemberParts {
 const tickMs = 1_000
 const idleTicks = 10
 const turnMs = 100
-const turnsMax = 5
+const maxTurns = 5
 const maxLoggedIds = 20
 const clockStepMs = 500
 /** Every worker sees each report of the queue's rates, so a larger fleet gets them less often. */
@@ -78,7 +78,7 @@ export class Membership {
 
   /** Whether this is one of the few oldest workers, which watch for chores. */
   get isSenior(): boolean {
-    return this.rank < turnsMax
+    return this.rank < maxTurns
   }
 
   untilSenior(): Promise<void> {
@@ -110,7 +110,7 @@ export class Membership {
   chore(work: () => Promise<unknown>): Chore {
     const { link } = this.#parts
     return new Chore(link, this.signal, async () => {
-      const rank = Math.min(turnsMax, this.rank)
+      const rank = Math.min(maxTurns, this.rank)
       if (rank > 0) await pause(link.world, rank * turnMs, this.signal)
       if (!this.signal.aborted) await work()
     })

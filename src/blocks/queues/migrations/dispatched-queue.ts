@@ -20,7 +20,7 @@ import type { CallOptions, Compare, KeyValue, Operation } from '../../../core/co
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { unclaimed } from '../claims/claim.ts'
-import { moveInboxBefore, readRanges, stepBytesMax } from '../inbox.ts'
+import { moveInboxBefore, readRanges, maxStepBytes } from '../inbox.ts'
 import { lastSegment } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
 import {
@@ -93,7 +93,7 @@ async function moveAll(link: QueueLink): Promise<void> {
   await movePause(link)
   const found = await Promise.all(jobKinds.map((kind) => keysOfKind(link, kind)))
   const ids = [...new Set(found.flatMap(byCreation).map(({ key }) => lastSegment(key)))]
-  const stepLength = Math.min(maxEntries, link.stepJobsMax)
+  const stepLength = Math.min(maxEntries, link.maxStepJobs)
   for (let at = 0; at < ids.length; ) at += await moveSome(link, ids.slice(at, at + stepLength))
   await releaseLenderJobs(link)
   const { succeeded } = await store.txn({
@@ -154,7 +154,7 @@ async function movePause(link: QueueLink): Promise<void> {
 async function moveSome(link: QueueLink, ids: readonly string[]): Promise<number> {
   const { keys, jobs, queue } = link
   const bytesOf = ({ open, dead, done }: OldEntry): number => (open ?? dead ?? done)?.value.length ?? 0
-  const [read = []] = inChunks(await readEntries(link, ids), bytesOf, { bytesMax: stepBytesMax })
+  const [read = []] = inChunks(await readEntries(link, ids), bytesOf, { bytesMax: maxStepBytes })
   const [entries, sealed] = await Promise.all([beforeInbox(link, read), seal(link)])
   const [currents, { nowMs }] = await Promise.all([jobs.get(queue, ids), link.status()])
   const moves = entries.map((entry, i) => moveOf(link, entry, currents[i], nowMs))

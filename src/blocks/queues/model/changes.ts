@@ -6,7 +6,7 @@ import { flags, type Job } from './records.ts'
 import { fitToRate } from './starts.ts'
 
 /** A trim passes over so many unique jobs. The next one goes on from there. */
-const sparedMax = 1_000
+const maxSpared = 1_000
 const whenDue = flags.frontWhenDue | flags.backWhenDue
 
 export function mayAdd(queue: QueueState, given: JobToAdd, old: Job | undefined): boolean {
@@ -152,7 +152,7 @@ export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, 
       spared.place = entry[0]
       spared.count += 1
       spared.untilMs = Math.min(spared.untilMs, Number(uniqueUntilMs))
-      if (++passed < sparedMax) continue
+      if (++passed < maxSpared) continue
       head.spared[state] = spared
       break
     }

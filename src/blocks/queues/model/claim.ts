@@ -6,7 +6,7 @@ import { charsOf, claimed, flags, type Job } from './records.ts'
 import { startsLeft } from './starts.ts'
 
 /** A claim stops at the first job beyond these. */
-const claimMax = { jobs: 1_000, chars: 512 * 1024 }
+const maxClaim = { jobs: 1_000, chars: 512 * 1024 }
 
 export function claim(
   queue: QueueState,
@@ -35,7 +35,7 @@ function startJobs(queue: QueueState, worker: string, most: number): ClaimReply 
   let isCut = false
   for (let left = isStopped ? 0 : allowed, looks = 0; left > 0 && head.counts.waiting > 0; looks++) {
     const hasRoom = looks === 0 || (draft.room.writes > 0 && draft.room.chars > 0)
-    isCut = !hasRoom || looks >= claimMax.jobs || chars > claimMax.chars
+    isCut = !hasRoom || looks >= maxClaim.jobs || chars > maxClaim.chars
     const job = isCut ? 'none' : nextJob(queue)
     if (job === 'none') break
     if (job !== 'held-back') left -= 1
@@ -64,7 +64,7 @@ function idleMs(queue: QueueState): number {
 function wakeDue(queue: QueueState): void {
   const { room } = queue.draft
   const { writes, chars } = room
-  for (let looks = 0; looks < claimMax.jobs; looks++) {
+  for (let looks = 0; looks < maxClaim.jobs; looks++) {
     const hasWoken = queue.lanes.wakeOne()
     if (!promoteOne(queue) && !hasWoken) return
     queue.notify('work')

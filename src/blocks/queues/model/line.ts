@@ -27,7 +27,7 @@ interface Page {
   booked: number
 }
 
-const pageCharsMax = 1_024
+const maxPageChars = 1_024
 const lastBound = '~'
 
 /**
@@ -124,7 +124,7 @@ export class Line {
 }
 
 function partsOf({ chars, rows }: Page): number {
-  return Math.max(1, Math.min(rows.length, Math.ceil(chars / pageCharsMax)))
+  return Math.max(1, Math.min(rows.length, Math.ceil(chars / maxPageChars)))
 }
 
 function entryOf(row: string): Entry {

@@ -39,7 +39,7 @@ export interface Carried {
   readonly started: Map<string, Job>
 }
 
-const inlineCharsMax = 512
+const maxInlineChars = 512
 const eventPartChars = 64 * 1024
 
 /** One queue at one moment, with the changes made to it since. It keeps counts and indexes in step with the jobs. */
@@ -254,7 +254,7 @@ export class QueueState {
   ): void {
     const text = job?.[kind] ?? ''
     if (typeof text === 'number') return
-    if (job !== undefined && text.length > inlineCharsMax) {
+    if (job !== undefined && text.length > maxInlineChars) {
       this.draft.set(`${kind}/${id}`, text)
       job[kind] = text.length
     } else if (typeof was === 'number') this.draft.set(`${kind}/${id}`, undefined)

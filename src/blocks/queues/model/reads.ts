@@ -4,7 +4,7 @@ import { firstPart, lastPlace, lines, sortable, timeOf } from './layout.ts'
 import type { QueueState } from './queue-state.ts'
 import { charsOf, decodeClaim } from './records.ts'
 
-const pageCharsMax = 4 * 1024 * 1024
+const maxPageChars = 4 * 1024 * 1024
 
 export function statusOf(queue: QueueState, lastToken: number): QueueStatus {
   const { counts, prioritized, retrying, totals, limits, isPaused, lastNumber } = queue.head
@@ -39,7 +39,7 @@ export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
   let chars = 0
   let cursor: string | undefined
   for (const [index, [place, value]] of entries.entries()) {
-    if (index >= limit || chars > pageCharsMax) return { jobs, cursor }
+    if (index >= limit || chars > maxPageChars) return { jobs, cursor }
     cursor = place
     const job = query.state === 'active' ? queue.job(value) : queue.unclaimed(firstName(value))
     if (job === undefined) continue

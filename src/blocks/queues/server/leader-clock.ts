@@ -6,7 +6,7 @@ import type { ReadTime } from '../model/queue-state.ts'
 import type { StoredClock } from '../model/records.ts'
 
 /** Beyond this, samples are thinned to one for each hundredth of their age. */
-const samplesMax = 4_096
+const maxSamples = 4_096
 const callerKeptMs = 60_000
 const unwritten: StoredClock = { aheadMs: 0, lastMs: 0 }
 
@@ -32,7 +32,7 @@ export class LeaderClock {
     const { revision } = this.#host.model
     const nowMs = this.#clock.monotonicMs()
     if (this.#samples.at(-1)?.revision === revision) return
-    if (this.#samples.push({ revision, atMs: nowMs }) <= samplesMax) return
+    if (this.#samples.push({ revision, atMs: nowMs }) <= maxSamples) return
     const ages = this.#samples.map(({ atMs }) => Math.floor(100 * Math.log1p(nowMs - atMs)))
     this.#samples = this.#samples.filter((_, i) => ages[i] !== ages[i + 1])
   }

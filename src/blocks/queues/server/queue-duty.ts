@@ -19,7 +19,7 @@ import { StepRunner } from '../adapters/store/step-runner.ts'
 import { prefixOf } from '../model/layout.ts'
 import { LeaderClock } from './leader-clock.ts'
 
-const sweptMax = 20_000
+const maxSwept = 20_000
 
 /** Runs the steps of all clients on the leader of their store. */
 export class QueueDuty implements NodeDuty {
@@ -82,7 +82,7 @@ export class QueueDuty implements NodeDuty {
     const old = host.model
       .keysIn(prefixRange(receiptsPrefix))
       .filter(({ modRevision }) => modRevision <= revision)
-      .slice(0, sweptMax)
+      .slice(0, maxSwept)
     if (old.length === 0) return
     this.#assertBulk(host)
     await new HostBackend(host, this.#cluster.world).write({

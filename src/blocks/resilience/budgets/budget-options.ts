@@ -3,7 +3,7 @@ import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { sharedEveryMsMin } from '../rate-limit.ts'
+import { minSharedEveryMs } from '../rate-limit.ts'
 
 /** What all processes together may use of a provider. */
 export interface BudgetRules {
@@ -65,7 +65,7 @@ export function checkedRules(rules: BudgetRules): CheckedRules {
   assertObject('rules', rules)
   assertKnownOptions(rules, ['tokens', 'requests', 'every', 'perKey'])
   const { requests, every = '1m', perKey } = rules
-  const everyMs = durationArgument('every', every, sharedEveryMsMin)
+  const everyMs = durationArgument('every', every, minSharedEveryMs)
   return {
     tokens: wholeNumber('tokens', rules.tokens, 1, maxAmount),
     requests: requests === undefined ? undefined : wholeNumber('requests', requests, 1, maxAmount),
@@ -82,7 +82,7 @@ function checkedQuota(quota: QuotaRules, budgetMs: number): CheckedRules['quota'
     throw invalidArgument('perKey.exceeded', exceeded, "'wait' or 'fail'")
   return {
     tokens: wholeNumber('perKey.tokens', quota.tokens, 1, maxAmount),
-    everyMs: durationArgument('perKey.every', every, sharedEveryMsMin),
+    everyMs: durationArgument('perKey.every', every, minSharedEveryMs),
     fails: exceeded === 'fail',
   }
 }

@@ -7,7 +7,7 @@ import {
   type Charge,
   type Charged,
   type CreateSharedLimit,
-  limitKeysMax,
+  maxLimitKeys,
   parseLimit,
   type PolicyLimit,
 } from '../rate-limit.ts'
@@ -81,7 +81,7 @@ export class KeyQuotas {
       nowMs + waitMs,
       (this.#promisedMs.get(key) ?? -Infinity) + (cost * everyMs) / tokens,
     )
-    if (this.#promisedMs.size >= limitKeysMax) this.#promisedMs.clear()
+    if (this.#promisedMs.size >= maxLimitKeys) this.#promisedMs.clear()
     this.#promisedMs.set(key, atMs)
     return atMs - nowMs
   }

@@ -9,7 +9,7 @@ import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import type { HttpAnswer } from '../../../core/contracts/http-client.ts'
 import { retryAfterMsIn } from '../../../core/retries/http-failure.ts'
 
-const failedBodyBytesMax = 1024 * 1024
+const maxFailedBodyBytes = 1024 * 1024
 
 const codes: Readonly<Record<number, ErrorCode>> = {
   401: 'unauthenticated',
@@ -67,9 +67,9 @@ export async function failedAnswer(service: string, answer: HttpAnswer): Promise
   const { status } = answer
   const body = isShortJson(answer.headers)
     ? Buffer.from(await answer.text())
-    : await readStart(answer.body, failedBodyBytesMax)
+    : await readStart(answer.body, maxFailedBodyBytes)
   const text = new TextDecoder().decode(body)
-  const isCut = Number(answer.headers['content-length']) > body.length && body.length === failedBodyBytesMax
+  const isCut = Number(answer.headers['content-length']) > body.length && body.length === maxFailedBodyBytes
   const headers = isCut ? { ...answer.headers, 'content-length': String(body.length) } : answer.headers
   let stream: HttpAnswer['body'] | undefined
   const kept = {
@@ -87,7 +87,7 @@ export async function failedAnswer(service: string, answer: HttpAnswer): Promise
 /** Such a body can be read as text, which costs far less than a stream. */
 function isShortJson(headers: HttpHeaders): boolean {
   return (
-    Number(headers['content-length']) < failedBodyBytesMax &&
+    Number(headers['content-length']) < maxFailedBodyBytes &&
     headers['content-encoding'] === undefined &&
     /^application\/json(; charset=utf-8)?$/.test(String(headers['content-type']))
   )

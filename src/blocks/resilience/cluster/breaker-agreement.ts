@@ -53,7 +53,7 @@ export function isOpenIn(kv: KeyValue | undefined): boolean {
 const undecided: Decision = { state: 'closed', openings: 0, by: [], atMs: 0 }
 
 /** One instance alone is never enough: the fault may be its own. */
-export const quorumMin = 2
+export const minQuorum = 2
 
 /** All that instances have said about one dependency, and what follows from it. Entries of another form count as empty. */
 export class BreakerTalk {
@@ -100,7 +100,7 @@ export class BreakerTalk {
   agreement(share: number): readonly Told<Caller>[] | undefined {
     if (this.#decision.value.state === 'open') return undefined
     const { failing } = this
-    const quorum = Math.max(quorumMin, Math.ceil(share * this.#callers.size - 1e-9))
+    const quorum = Math.max(minQuorum, Math.ceil(share * this.#callers.size - 1e-9))
     return failing.length >= quorum ? failing : undefined
   }
 

@@ -4,7 +4,7 @@ import type { Registration } from '../../discovery/discovery-types.ts'
 
 const everyMs = 1_000
 /** A registration that never becomes healthy is ill of something else. */
-const recoveriesMax = 30
+const maxRecoveries = 30
 
 export type ReportedRegistration = Pick<Registration, 'reportHealth' | 'instance'>
 
@@ -29,8 +29,8 @@ export class LoneFault {
 
   async #report(): Promise<void> {
     this.#isReporting = true
-    for (let left = recoveriesMax; left > 0 && !this.#signal.aborted; left--) {
-      if (this.#isAlone) left = recoveriesMax
+    for (let left = maxRecoveries; left > 0 && !this.#signal.aborted; left--) {
+      if (this.#isAlone) left = maxRecoveries
       else if (this.#registration.instance.health.state === 'healthy') break
       // One result is not enough for a change of health; and the store may be away.
       await this.#registration

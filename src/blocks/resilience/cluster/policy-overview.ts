@@ -31,7 +31,7 @@ import {
 import { didYouMean, noSuchName } from '../../../core/contracts/no-such-name.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { sharedEveryMsMin } from '../rate-limit.ts'
+import { minSharedEveryMs } from '../rate-limit.ts'
 import { clientKey, deleteBuckets } from './limit-buckets.ts'
 
 /** One policy over all instances that have it. */
@@ -45,8 +45,8 @@ export interface Signed {
   readonly reason?: string | undefined
 }
 
-const attemptsMax = 5
-const resetsMax = 20
+const maxAttempts = 5
+const maxResets = 20
 
 /** The policies of all instances, as operators see and steer them. */
 export class PolicyOverview {
@@ -116,7 +116,7 @@ export class PolicyOverview {
     const known = (await this.limits(options)).find((each) => each.name === name)
     // Processes would refuse it, and keep their limit.
     if (known?.isShared && limit?.every !== undefined)
-      durationArgument('every', limit.every, sharedEveryMsMin)
+      durationArgument('every', limit.every, minSharedEveryMs)
     await this.#change(name, { limit }, signed, options)
   }
 
@@ -158,7 +158,7 @@ export class PolicyOverview {
     const appended = (values: Values): Reset[] => {
       const resets = resetsIn(values)
       const atMs = Math.max(this.#world.clock.wallMs(), resets.at(-1)?.atMs ?? 0) + 1
-      return [...resets, { name, key, atMs }].slice(-resetsMax)
+      return [...resets, { name, key, atMs }].slice(-maxResets)
     }
     await this.#update(resetsKey, appended, signed, options)
   }
@@ -226,7 +226,7 @@ export class PolicyOverview {
         else if (before !== undefined) await this.#config.unset(resilienceConfig, [name], how)
         return
       } catch (error) {
-        if (!isAlthingError(error, 'conflict') || attempt === attemptsMax) throw error
+        if (!isAlthingError(error, 'conflict') || attempt === maxAttempts) throw error
       }
     }
   }

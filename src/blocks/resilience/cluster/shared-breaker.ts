@@ -36,19 +36,19 @@ export interface BreakerChange {
 }
 
 /** A decision that is not yet written. */
-interface Wish {
+interface PendingDecision {
   readonly next: Decision
   readonly seen: Told<Decision>
   readonly witnesses: readonly Told<Caller>[]
 }
 
 /** Transactions are bounded. */
-const witnessesMax = 16
+const maxWitnesses = 16
 const leaseTtl = '10s'
 const lookEveryMs = 1_000
 const retryMs = 500
 /** A decision that nobody renews leaves the store. */
-const decisionMsMin = 20_000
+const minDecisionMs = 20_000
 /** After the dependency has come back, calls grow from a tenth to all within this time. */
 const readmitMs = 2_000
 
@@ -75,7 +75,7 @@ export class SharedBreaker implements BreakerListener {
   #isAlone = false
   #failures = 0
   #isTrying = false
-  #wish: Wish | undefined
+  #pending: PendingDecision | undefined
 
   constructor(
     parts: SharedBreakerParts,
@@ -211,27 +211,27 @@ export class SharedBreaker implements BreakerListener {
 
   /** Writes it unless something else was decided meanwhile, or one of the witnesses has changed its mind. */
   async #decide(next: Decision, witnesses: readonly Told<Caller>[] = []): Promise<void> {
-    const isAtIt = this.#wish !== undefined
-    this.#wish = { next, seen: this.#talk.decision, witnesses }
+    const isAtIt = this.#pending !== undefined
+    this.#pending = { next, seen: this.#talk.decision, witnesses }
     if (isAtIt) return
     const { world } = this.#parts
     const { signal } = this.#closing
-    while (this.#wish !== undefined && !signal.aborted) {
-      const wish: Wish = this.#wish
+    while (this.#pending !== undefined && !signal.aborted) {
+      const pending: PendingDecision = this.#pending
       const isOver =
-        wish.seen.modRevision !== this.#talk.decision.modRevision ||
-        (await detached(() => this.#write(wish, signal)))
+        pending.seen.modRevision !== this.#talk.decision.modRevision ||
+        (await detached(() => this.#write(pending, signal)))
       if (!isOver) await pause(world, retryMs, signal)
-      else if (this.#wish === wish) this.#wish = undefined
+      else if (this.#pending === pending) this.#pending = undefined
     }
   }
 
   /** False when it is to be tried again. */
-  async #write({ next, seen, witnesses }: Wish, signal: AbortSignal): Promise<boolean> {
+  async #write({ next, seen, witnesses }: PendingDecision, signal: AbortSignal): Promise<boolean> {
     const { store, world, leases } = this.#parts
-    const compare = [seen, ...witnesses.slice(0, witnessesMax)].map((kv) => isAsRead(kv.key, kv))
+    const compare = [seen, ...witnesses.slice(0, maxWitnesses)].map((kv) => isAsRead(kv.key, kv))
     try {
-      const lease = await leases.leaseFor(Math.max(decisionMsMin, 4 * this.#breaker.bounds.openForMsMax), 1)
+      const lease = await leases.leaseFor(Math.max(minDecisionMs, 4 * this.#breaker.bounds.openForMsMax), 1)
       const value = jsonBytes({ ...next, atMs: world.clock.wallMs() })
       const put = { op: 'put', key: this.#keys.decision, value, lease } as const
       await store.txn({ compare, then: [put, { op: 'delete', key: this.#keys.trial }] }, { signal })

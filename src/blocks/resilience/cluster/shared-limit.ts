@@ -31,17 +31,17 @@ export interface SharedLimitRules extends TokenBounds {
 
 /** A chunk is good for this share of `every`: that much more than the limit may pass. */
 export const chunkLifeShare = 0.2
-const paceMsMax = 2_000
+const maxPaceMs = 2_000
 /** Of the calls in a row so far, this share is fetched ahead. So no more than that can go unused. */
 const aheadShare = 0.1
-const answerMsMax = 500
+const maxAnswerMs = 500
 const awayMs = 1_000
-const attemptsMax = 4
-const attemptsInPlentyMax = 12
+const maxAttempts = 4
+const maxAttemptsInPlenty = 12
 /** Bounds how long an instance leaves the tokens to others, in halves of its pace. */
-const crowdMax = 20
+const maxCrowd = 20
 /** Records of limits that nobody uses leave the store after a while; by then the bucket is full. */
-const recordMsMin = 20_000
+const minRecordMs = 20_000
 
 /**
  * A rate limit that all instances share. This one takes a chunk of tokens from the store, as large as its own recent use asks for, and spends it without asking. What it
@@ -90,9 +90,9 @@ export class SharedLimit implements RateLimit {
     this.#parts = parts
     this.#key = key
     this.#failsOpen = rules.failOpen === true
-    this.#recordMs = Math.max(recordMsMin, 2 * everyMs)
+    this.#recordMs = Math.max(minRecordMs, 2 * everyMs)
     this.#lifeMs = everyMs * chunkLifeShare
-    this.#paceMs = Math.min(paceMsMax, this.#lifeMs)
+    this.#paceMs = Math.min(maxPaceMs, this.#lifeMs)
     this.#calls = calls
     this.#everyMs = everyMs
     this.#isExact = calls <= 1_000 && (calls * 1_000) / everyMs <= 10
@@ -209,10 +209,10 @@ export class SharedLimit implements RateLimit {
         failure = error
       },
     )
-    await settledWithin(this.#parts.world, asking, answerMsMax)
+    await settledWithin(this.#parts.world, asking, maxAnswerMs)
     if (!isAnswered)
       this.#goAlone(
-        failure ?? new AlthingError('timeout', `the store gave no answer within ${answerMsMax} ms`),
+        failure ?? new AlthingError('timeout', `the store gave no answer within ${maxAnswerMs} ms`),
       )
   }
 
@@ -231,7 +231,7 @@ export class SharedLimit implements RateLimit {
       state: this.#ledger.modRevision,
     }
     try {
-      const { taken, left, state } = await keys.take(this.#key, request, { timeoutMs: answerMsMax })
+      const { taken, left, state } = await keys.take(this.#key, request, { timeoutMs: maxAnswerMs })
       this.#ledger.told(left, state, clock.monotonicMs())
       this.#received(taken, wanted, nowMs)
     } catch (error) {
@@ -282,12 +282,12 @@ export class SharedLimit implements RateLimit {
     // Those who call in the same turn are counted.
     await Promise.resolve()
     this.#ledger.giveBack(this.#dropChunk())
-    const endMs = clock.monotonicMs() + answerMsMax / 2
+    const endMs = clock.monotonicMs() + maxAnswerMs / 2
     for (let attempt = 1; ; attempt++) {
       const nowMs = clock.monotonicMs()
       // Losing a race is no reason to refuse calls while there is plenty for all.
       const isPlenty = nowMs < endMs && this.#ledger.left(nowMs) >= this.#calls / 2
-      if (attempt > (isPlenty ? attemptsInPlentyMax : attemptsMax)) break
+      if (attempt > (isPlenty ? maxAttemptsInPlenty : maxAttempts)) break
       const wanted = this.#wanted(nowMs)
       const chunk = this.#ledger.take(wanted, nowMs, clock.wallMs())
       if (chunk === undefined) break
@@ -324,7 +324,7 @@ export class SharedLimit implements RateLimit {
     const { clock, random } = this.#parts.world
     const nowMs = clock.monotonicMs()
     // A burst of small chunks looks like a crowd, so the estimate grows in steps.
-    this.#crowd = Math.min(crowdMax, 4 * this.#crowd, Math.max(1, this.#ledger.writesPerMs * this.#paceMs))
+    this.#crowd = Math.min(maxCrowd, 4 * this.#crowd, Math.max(1, this.#ledger.writesPerMs * this.#paceMs))
     const restMs = this.#isExact ? 0 : (this.#paceMs / 2) * this.#crowd * (0.5 + random.float())
     this.#pausedUntilMs = nowMs + Math.max(this.#ledger.waitMs(nowMs), restMs)
   }
@@ -347,7 +347,7 @@ export class SharedLimit implements RateLimit {
     try {
       const { succeeded, revision, replies } = await store.txn(
         { compare, then: [putJson(key, record, lease)], else: [{ op: 'range', key }] },
-        { timeoutMs: answerMsMax },
+        { timeoutMs: maxAnswerMs },
       )
       this.#isAway = false
       if (succeeded) this.#ledger.wrote(record, revision, world.clock.monotonicMs())

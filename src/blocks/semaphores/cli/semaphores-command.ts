@@ -22,15 +22,15 @@ export function registerSemaphoresCommand(program: Command): void {
       if (setLimit === undefined) return showOrRelease(operations, typed)
       const limit = setLimit === 'none' ? null : wholeNumber('--set-limit', setLimit)
       const order = { name: given(name), limit, ...orderOf(typed) }
-      return showOne(operations, typed, async (desk) => {
-        const overview = new SemaphoreOverview(desk.store, desk.world)
+      return showOne(operations, typed, async (context) => {
+        const overview = new SemaphoreOverview(context.store, context.world)
         if ((await overview.explain(order.name, {})).limit === undefined) {
           const unused = `semaphore "${name}" has no holder and no limit yet${await overview.suggestion(order.name)}`
           if (limit === null) throw refusal('not-found', unused)
           // Setting a limit ahead of the first holder is how an operator defines a semaphore.
           if (typed.json !== true) process.stderr.write(`althing: ${unused}\n`)
         }
-        await answerOf(desk, operations.limit, order)
+        await answerOf(context, operations.limit, order)
       })
     },
   })

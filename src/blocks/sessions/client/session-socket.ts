@@ -5,7 +5,7 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import { KeptMessages } from '../kept-messages.ts'
 import {
   closeCodes,
-  inFlightMax,
+  maxInFlight,
   type OpenedFrame,
   type OpenFrame,
   protocolVersion,
@@ -64,7 +64,7 @@ interface SessionSocketEvents {
 }
 
 /** Messages that wait for a connection, or for the worker to have them. */
-const unreceivedMax = { messages: 1_000, characters: 1_048_576 } as const
+const maxUnreceived = { messages: 1_000, characters: 1_048_576 } as const
 const pauses = { minMs: 200, maxMs: 10_000 }
 /** A worker may have to wait for the end of the one before it. */
 const openTimeoutMs = 30_000
@@ -114,7 +114,7 @@ export class SessionSocket extends EventTarget {
   #socket: PlainSocket | undefined
   #isConnected = false
   #session: string | undefined
-  #kept = new KeptMessages(unreceivedMax)
+  #kept = new KeptMessages(maxUnreceived)
   /** The last message that went out on this connection. */
   #sent = 0
   #received = 0
@@ -267,7 +267,7 @@ export class SessionSocket extends EventTarget {
     const isRestart = isNew && this.#session !== undefined
     const lost = isRestart ? this.#kept.all.map((text) => parseExactJson(text)) : []
     if (isRestart) {
-      this.#kept = new KeptMessages(unreceivedMax)
+      this.#kept = new KeptMessages(maxUnreceived)
       this.#received = 0
     }
     this.#session = session
@@ -307,7 +307,7 @@ export class SessionSocket extends EventTarget {
     const kept = this.#kept
     let characters = 0
     for (let number = kept.received + 1; number <= kept.last; number++) {
-      if (number - kept.received > inFlightMax.messages || characters > inFlightMax.characters) break
+      if (number - kept.received > maxInFlight.messages || characters > maxInFlight.characters) break
       characters += kept.textOf(number).length
       if (number <= this.#sent) continue
       this.#sent = number

@@ -29,7 +29,7 @@ interface Worker {
 const clientsOfKind = 3
 const keepMs = 15_000
 /** A client that was away for so long may find its session gone. */
-const awayMsMax = 10_000
+const maxAwayMs = 10_000
 
 /** Workers come, drain and die, while clients outside count up: no number may be lost, or have its effect twice. */
 class SessionWorkload extends Workload<Worker> {
@@ -244,7 +244,7 @@ class CountingClient {
   #restarted(): void {
     const awayMs = this.#stage.nowMs() - this.#awaySinceMs
     const mayBe = this.#kind === 'plain' && this.#stage.configuration.faultPlan.size > 0
-    if (!mayBe && awayMs < awayMsMax)
+    if (!mayBe && awayMs < maxAwayMs)
       this.#violated('session-goes-on', `had to start a new session after ${awayMs} ms`)
     this.#workload.counts.begunAnew++
     this.#sent = this.answered = 0

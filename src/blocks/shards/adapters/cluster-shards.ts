@@ -19,7 +19,7 @@ import type { ShardLink } from './shard-link.ts'
 /** A copy that takes longer to say how it is counts as one that does not answer. */
 const reportTimeoutMs = 1_500
 /** Fewer calls a second make no shard hot, however idle the others are. */
-const hotCallsMin = 100
+const minHotCalls = 100
 
 /** {@link ShardAdmin} on a cluster. */
 export class ClusterShards implements ShardAdmin {
@@ -123,7 +123,7 @@ function withHeat(shards: readonly Omit<ShardStatus, 'isHot'>[], settings: Shard
   return shards.map((shard) => {
     const calls = shard.callsPerSecond
     const isOverOthers =
-      shards.length > 1 && calls >= hotCallsMin && calls > (2 * (total - calls)) / (shards.length - 1)
+      shards.length > 1 && calls >= minHotCalls && calls > (2 * (total - calls)) / (shards.length - 1)
     const isOverBound = settings.splitCallsPerSecond > 0 && calls > settings.splitCallsPerSecond
     return { ...shard, isHot: isOverOthers || isOverBound }
   })

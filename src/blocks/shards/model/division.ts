@@ -16,7 +16,7 @@ import type { Position } from './spans.ts'
 const blockPrefix =
   /^\/althing\/(?:(?:locks|semaphores|elections|queues|topics)\/[^/]*|(?!(?:locks|semaphores|elections|queues|topics)\/)[^/]*)\//
 
-export const hashesMax = 2 ** 32
+export const maxHashes = 2 ** 32
 
 export function positionOf(by: Division, key: ByteString): Position {
   const prefix = decidingPrefix(by, key)
@@ -46,7 +46,7 @@ export function hashPosition(hash: number): Position {
 
 /** The hash with which a position begins; `null` is the end of all. */
 export function hashAt(position: Position | null): number {
-  if (position === null) return hashesMax
+  if (position === null) return maxHashes
   let hash = 0
   for (let i = 0; i < 4; i++) hash = hash * 256 + (position.charCodeAt(i) || 0)
   return hash

@@ -1,6 +1,6 @@
 import { textFromByteString } from '../../../core/base/bytes.ts'
 import type { Division } from '../../../core/contracts/shards.ts'
-import { hashAt, hashesMax, hashOf, hashPosition } from './division.ts'
+import { hashAt, maxHashes, hashOf, hashPosition } from './division.ts'
 import { intervalsOf, type Position, type Spans, union } from './spans.ts'
 
 /** Points of each shard on the ring: with so many, most shards hold within an eighth of the mean. */
@@ -12,7 +12,7 @@ export function firstSpans(by: Division, ids: readonly number[], boundaries: rea
   const cuts =
     by === 'range'
       ? boundaries
-      : ids.slice(1).map((_, i) => hashPosition(Math.floor((hashesMax * (i + 1)) / ids.length)))
+      : ids.slice(1).map((_, i) => hashPosition(Math.floor((maxHashes * (i + 1)) / ids.length)))
   return ids.map((_, i) => ['', ...cuts].slice(i, i + 2))
 }
 
@@ -48,7 +48,7 @@ export function describeSpans(by: Division, spans: Spans): string {
   const intervals = intervalsOf(spans)
   if (intervals.length === 0) return 'nothing'
   if (by === 'range') return intervals.map(({ from, to }) => describeKeys(from, to)).join(', ')
-  const share = `${((100 * hashesIn(spans)) / hashesMax).toFixed(1)} %`
+  const share = `${((100 * hashesIn(spans)) / maxHashes).toFixed(1)} %`
   if (by === 'consistent-hash') return `${share} of the ring`
   if (by === 'hash') return `${share} of the hashes`
   const named = intervals

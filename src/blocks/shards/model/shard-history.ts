@@ -2,7 +2,7 @@ import { firstWhere } from '../../../core/base/first-where.ts'
 import type { KeyRange, WatchEvent } from '../../../core/contracts/store.ts'
 import { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from '../../../core/model/key-space.ts'
 
-const bytesMax = 32 * 1024 * 1024
+const maxBytes = 32 * 1024 * 1024
 
 /** The latest changes of a shard, by revision. It is in no snapshot, so copies differ in it, and no command may depend on it. */
 export class ShardHistory {
@@ -27,7 +27,7 @@ export class ShardHistory {
     if (last === undefined || eventRevision(last) <= revision) this.#events.push(event)
     else this.#events.splice(this.#indexAfter(revision), 0, event)
     this.#bytes += bytesOfEvent(event)
-    if (this.#bytes > bytesMax)
+    if (this.#bytes > maxBytes)
       this.forget(eventRevision(this.#events[this.#events.length >> 2] as WatchEvent))
   }
 

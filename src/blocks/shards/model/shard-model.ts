@@ -22,7 +22,7 @@ import type { RequestOf, ShardCommand } from './shard-requests.ts'
 import { holds } from './spans.ts'
 
 /** Transactions that are prepared, or decided and not yet forgotten. Beyond it `prepare` is refused with `overloaded`. */
-const openTxnsMax = 4_096
+const maxOpenTxns = 4_096
 
 /** Leases live in group 1; the leader has looked there before it proposed. */
 const leasesBut = (ended: readonly number[]): TxnLeases => ({
@@ -163,8 +163,8 @@ export class ShardModel {
   #prepare({ txn, after, epoch, ended, id, primary }: RequestOf<'prepare'>): TxnReply {
     this.#admit(txn, epoch)
     if (this.transfer.isClosing) throw hindered('locked')
-    if (this.prepared.size + this.decisions.size >= openTxnsMax)
-      throw refusal('overloaded', `the shard is at its limit of ${openTxnsMax} open cross-shard transactions`)
+    if (this.prepared.size + this.decisions.size >= maxOpenTxns)
+      throw refusal('overloaded', `the shard is at its limit of ${maxOpenTxns} open cross-shard transactions`)
     // Now, because `finish` must not fail.
     checkBranch(this.keys, leasesBut(ended), txn.then)
     checkBranch(this.keys, leasesBut(ended), txn.else)

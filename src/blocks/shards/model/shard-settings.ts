@@ -22,8 +22,8 @@ import { positionOf } from './division.ts'
 import type { Position } from './spans.ts'
 
 /** A store begins with at most so many shards: they are made in one transaction. */
-const firstShardsMax = 120
-export const shardsMax = 256
+const maxFirstShards = 120
+export const maxShards = 256
 
 /** Throws `invalid-argument`. */
 export function checkShardsName(name: unknown): string {
@@ -58,7 +58,7 @@ export function checkNewShards(given: NewShards): {
     'count',
     given.count ?? (by === 'range' ? boundaries.length + 1 : 4),
     1,
-    firstShardsMax,
+    maxFirstShards,
   )
   if (by === 'range' && count !== boundaries.length + 1)
     throw invalidArgument('count', count, `${boundaries.length + 1}: one more than there are boundaries`)

@@ -12,8 +12,8 @@ export function formatStores(stores: readonly ShardsStatus[]): string {
       const sum = (field: 'keys' | 'bytes' | 'callsPerSecond'): number =>
         Math.round(shards.reduce((total, shard) => total + shard[field], 0))
       const notes = new Set([...shards.flatMap(shardNotes), ...transfers.map(({ reason }) => reason)])
-      const figures = [shards.length, sum('keys'), formatBytes(sum('bytes')), sum('callsPerSecond')]
-      return [name, by, replication, ...figures, [...notes].join('; ')]
+      const metrics = [shards.length, sum('keys'), formatBytes(sum('bytes')), sum('callsPerSecond')]
+      return [name, by, replication, ...metrics, [...notes].join('; ')]
     }),
   ])
 }

@@ -6,7 +6,7 @@ import type { Operation, ReplicaOptions } from '../../../core/contracts/store.ts
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { decodeCommand, encodeMutation } from '../../../core/model/codec.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
-import { causesMax, writersMax } from '../../../protocols/convergent/causes.ts'
+import { maxCauses, maxWriters } from '../../../protocols/convergent/causes.ts'
 import { causes, stamps } from '../../../protocols/convergent/entry-codec.ts'
 
 export interface Quorum {
@@ -16,7 +16,7 @@ export interface Quorum {
 }
 
 /** More siblings than any key can have. */
-export const replacedMax = 1_024
+export const maxReplaced = 1_024
 
 const noSession = { session: 0, sequence: 0, acknowledged: 0 }
 
@@ -37,14 +37,14 @@ const callFormat = record({
   operation: oneOperation,
   quorum: record({ n: uint, r: uint, w: uint }),
   /** Of the session, for this shard. */
-  floor: form.checked(stamps, ({ size }) => size <= writersMax, 'names too many writes'),
-  after: form.checked(causes, ({ length }) => length <= causesMax, 'names too many writes'),
+  floor: form.checked(stamps, ({ size }) => size <= maxWriters, 'names too many writes'),
+  after: form.checked(causes, ({ length }) => length <= maxCauses, 'names too many writes'),
   maxStalenessMs: form.mapped(
     uint,
     (bound) => (bound === 0 ? undefined : bound - 1),
     (ms) => (ms === undefined ? 0 : Math.floor(ms) + 1),
   ),
-  replaces: optional(list(record(writeId), replacedMax)),
+  replaces: optional(list(record(writeId), maxReplaced)),
   /** A read of one key answers with all its versions, deletes too. */
   wantsSiblings: flag,
 })

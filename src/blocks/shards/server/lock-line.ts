@@ -1,7 +1,7 @@
 import { hindered } from '../model/hindrance.ts'
 import { conflict, type Footprint, footprintOf, type PreparedTxns } from '../model/prepared-txns.ts'
 import type { RequestOf } from '../model/shard-requests.ts'
-import { waitMsMax } from './shard-reads.ts'
+import { maxWaitMs } from './shard-reads.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
 /**
@@ -30,7 +30,7 @@ export class LockLine {
     const left = (): void => {
       this.#line.delete(footprint)
     }
-    this.#waiting.add(isTurn, waitMsMax, () => propose(left))
+    this.#waiting.add(isTurn, maxWaitMs, () => propose(left))
     this.#line.add(footprint)
   }
 

@@ -214,10 +214,10 @@ export class OrderedHost implements ShardCopy {
     else if (request.type === 'events') caller.authorize(reading(request.range))
     else if (!ofClients.has(request.type)) caller.authorizeOperator(`shard.${request.type}`)
     // No honest clock counts a million changes a second since 1970. Without a bound one caller could use all revisions up.
-    const revisionMax = Math.max(2 ** 40, this.#options.world.clock.wallMs() * 1_000)
+    const maxRevision = Math.max(2 ** 40, this.#options.world.clock.wallMs() * 1_000)
     const { after = 0, floor = 0, until = 0, revision = 0 } = request as Partial<Record<string, number>>
     const greatest = Math.max(request.type === 'events' ? 0 : after, floor, until, revision)
-    if (greatest > revisionMax)
+    if (greatest > maxRevision)
       throw invalidArgument('revision', greatest, 'a revision that the store has reached')
   }
 

@@ -11,7 +11,7 @@ import { decodeWatchEvent, encodeWatchEvent, list, uint } from '../../../core/mo
 /** An answer ends with the revision that takes it past this ... */
 const pageBytes = 512 * 1024
 /** ... and a revision that takes it past this is as good as compacted: the reader lists the keys instead. */
-const answerBytesMax = 8 * 1024 * 1024
+const maxAnswerBytes = 8 * 1024 * 1024
 /** Keys that one page of a scan looks at. */
 const scannedMax = 8_192
 
@@ -45,7 +45,7 @@ export function changesAfter(
     if (bytes > pageBytes && revision > last) return [ownership.epoch, last, true, events]
     const event = previous ? found : { ...found, previous: undefined }
     bytes += bytesOfEvent(event)
-    if (bytes > answerBytesMax) throw compacted(after, revision)
+    if (bytes > maxAnswerBytes) throw compacted(after, revision)
     events.push(encodeWatchEvent(event))
     last = revision
   }

@@ -30,7 +30,7 @@ const surveyEveryMs = 1_000
 /** A shard is split for its load when it has been over the bound in so many surveys in a row ... */
 const hotSurveys = 5
 /** ... unless the store has so many for each node: more would not serve more. */
-const shardsPerNodeMax = 8
+const maxShardsPerNode = 8
 /** A merged shard stays so long: retries find their replies there, and watches its last changes. */
 const retiredMs = 30_000
 
@@ -134,7 +134,7 @@ export class ShardKeeper {
     const shard = shardIn(map, id) as MappedShard
     if (shard.spans.length === 0) return await this.#retire(map, shard, survey, watched)
     const isLarge = splitBytes > 0 && survey.bytes > splitBytes
-    if (!isLarge && (watched.hotInARow < hotSurveys || map.shards.length >= shardsPerNodeMax * nodes()))
+    if (!isLarge && (watched.hotInARow < hotSurveys || map.shards.length >= maxShardsPerNode * nodes()))
       return
     watched.hotInARow = 0
     const cut = await this.middleOf(map, id, isLarge ? 'keys' : 'load')

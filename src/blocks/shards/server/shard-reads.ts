@@ -22,7 +22,7 @@ export interface ShardReadsOptions extends ShardCopyOptions {
 }
 
 /** A call waits this long for a lock or an event, well within the time that a client gives one attempt. */
-export const waitMsMax = 1_000
+export const maxWaitMs = 1_000
 
 /** Answers the reads and the watches of one copy, each as fresh as it asks. */
 export class ShardReads {
@@ -69,7 +69,7 @@ export class ShardReads {
     }
     if (until > model().clock) advance(until, () => {})
     const answer = (): void => done(undefined, changesAfter(model(), { range, after, previous }))
-    waiting.add(isReady, Math.min(request.waitMs, waitMsMax), guarded(done, answer))
+    waiting.add(isReady, Math.min(request.waitMs, maxWaitMs), guarded(done, answer))
   }
 
   #isFreshEnough(request: RequestOf<'read'>, footprint: Footprint): boolean {
@@ -93,7 +93,7 @@ export class ShardReads {
       for (const range of footprint.reads) revision = Math.min(revision, model().settledRevision(range))
       done(undefined, encodeStoreReply({ ok: true, type: 'txn', reply: model().read(request.txn, revision) }))
     }
-    waiting.add(isFree, waitMsMax, guarded(done, answer))
+    waiting.add(isFree, maxWaitMs, guarded(done, answer))
   }
 
   #hasChanged(range: KeyRange, after: number): boolean {

@@ -19,7 +19,7 @@ import {
   boundaryAt,
   checkNewShards,
   checkShardsName,
-  shardsMax,
+  maxShards,
   tuned,
 } from '../model/shard-settings.ts'
 import { common, type Position, type Spans } from '../model/spans.ts'
@@ -57,7 +57,7 @@ type Plan = Pick<Transfer, 'from' | 'to' | 'spans'>
 
 const writeAttempts = 8
 /** Groups removed in one transaction. */
-const removedMax = 100
+const maxRemoved = 100
 
 /** On the leader of group 1: alone writes the maps. A map and the descriptors of its new shards change in one transaction. */
 export class ShardRegistry {
@@ -213,7 +213,7 @@ export class ShardRegistry {
   async #remove(name: string): Promise<null | undefined> {
     const { catalog, system } = this.#options
     const removals = catalog.named(name).shards.map(removal)
-    while (removals.length > removedMax) await system.change(removals.splice(0, removedMax))
+    while (removals.length > maxRemoved) await system.change(removals.splice(0, maxRemoved))
     return (await system.change([catalog.change(name, undefined), ...removals])) ? null : undefined
   }
 
@@ -223,7 +223,7 @@ export class ShardRegistry {
     replication: Replication,
     plan: (shard: number) => readonly Plan[],
   ): Promise<number | undefined> {
-    if (map.shards.length >= shardsMax) throw conflict(`a store has at most ${shardsMax} shards`)
+    if (map.shards.length >= maxShards) throw conflict(`a store has at most ${maxShards} shards`)
     const ids = await this.#addGroups(map.settings, replication, 1, ([id = 0]) => {
       const shards = [...map.shards, { id, replication, spans: [], epoch: 0, since: 0 }]
       return this.#withTransfers({ ...map, shards }, reason, plan(id))

@@ -24,7 +24,7 @@ export interface Survey {
 
 /** A client has so long to finish a transaction across shards. */
 const abandonedAfterMs = 2_000
-const samplesMax = 256
+const maxSamples = 256
 
 /** Keeps what the leader of a shard knows of its callers: how many, of which keys, from where. */
 export class ShardSurvey {
@@ -41,12 +41,12 @@ export class ShardSurvey {
   }
 
   called(range: KeyRange | undefined): void {
-    if (range !== undefined) this.#keys[this.meter.total % samplesMax] = range.key
+    if (range !== undefined) this.#keys[this.meter.total % maxSamples] = range.key
     this.meter.count()
   }
 
   written(region: string | undefined): void {
-    this.#regions[this.#writes++ % (samplesMax / 8)] = region
+    this.#regions[this.#writes++ % (maxSamples / 8)] = region
   }
 
   take(model: ShardModel): Survey {
@@ -61,7 +61,7 @@ export class ShardSurvey {
     const decided = [...model.decisions.values()].filter(isOld)
     this.#firstSeenMs = seen
     const isMost = (region: string | undefined): boolean =>
-      this.#regions.filter((each) => each === region).length * 3 >= (samplesMax / 8) * 2
+      this.#regions.filter((each) => each === region).length * 3 >= (maxSamples / 8) * 2
     return {
       prepared,
       decided,
@@ -77,7 +77,7 @@ export class ShardSurvey {
     const positions = this.#keys
       .map((key) => positionOf(ownership.by, key))
       .filter((position) => holds(ownership.spans, position))
-    return this.meter.perSecond === 0 ? null : cutOf(positions.sort(), samplesMax / 4)
+    return this.meter.perSecond === 0 ? null : cutOf(positions.sort(), maxSamples / 4)
   }
 }
 
@@ -92,14 +92,14 @@ export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | 
     if (seen % 4_096 === 0) yield
   }
   return (
-    cutOf(positions.sort(), 2) ?? (by === 'range' || seen > samplesMax ? null : (middleOf(spans) ?? null))
+    cutOf(positions.sort(), 2) ?? (by === 'range' || seen > maxSamples ? null : (middleOf(spans) ?? null))
   )
 }
 
 /** Of rising positions, the one that parts them most evenly, with at least a tenth on each side. */
-function cutOf(positions: readonly Position[], countMin: number): Position | null {
+function cutOf(positions: readonly Position[], minCount: number): Position | null {
   const { length } = positions
-  if (length < countMin) return null
+  if (length < minCount) return null
   for (let distance = 0; distance <= length * 0.4; distance++)
     for (const i of [(length >> 1) - distance, (length >> 1) + distance])
       if (i > 0 && i < length && positions[i - 1] !== positions[i]) return positions[i] as Position

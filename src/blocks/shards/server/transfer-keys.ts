@@ -11,7 +11,7 @@ export type AskShard = (shard: number, request: ShardRequest) => Promise<unknown
 
 /** The source stops serving the keys once it is so few changes ahead, or after so many rounds of catching up. */
 const closeEnoughEvents = 256
-const catchUpRoundsMax = 32
+const maxCatchUpRounds = 32
 const askAgainMs = 20
 
 /**
@@ -58,7 +58,7 @@ class Attempt {
     await sweepShard(this.#ask, to, transfer, attempt)
     if (standsStill) await handOver()
     await this.#copy()
-    for (let round = 0; !standsStill && round < catchUpRoundsMax; round++) {
+    for (let round = 0; !standsStill && round < maxCatchUpRounds; round++) {
       const { more, events } = await this.#catchUp()
       if (!more && events.length <= closeEnoughEvents) break
     }

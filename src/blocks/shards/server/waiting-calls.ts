@@ -1,7 +1,7 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Timer, Timers } from '../../../core/contracts/world.ts'
 
-const waitingMax = 100_000
+const maxWaiting = 100_000
 
 interface Waiting {
   isReady(): boolean
@@ -21,8 +21,8 @@ export class WaitingCalls {
   /** Calls `go` once: when `isReady`, or after `waitMs` all the same. Throws `overloaded`. */
   add(isReady: () => boolean, waitMs: number, go: () => void): void {
     if (waitMs === 0 || isReady()) return go()
-    if (this.#waiting.size >= waitingMax)
-      throw refusal('overloaded', `the shard is at its limit of ${waitingMax} waiting calls; try again later`)
+    if (this.#waiting.size >= maxWaiting)
+      throw refusal('overloaded', `the shard is at its limit of ${maxWaiting} waiting calls; try again later`)
     const waiting: Waiting = { isReady, go, timer: this.#timers.after(waitMs, () => this.#end(waiting)) }
     this.#waiting.add(waiting)
   }

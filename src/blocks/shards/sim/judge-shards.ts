@@ -20,7 +20,7 @@ import type { ShardConfiguration } from './shard-configuration.ts'
 type Calls = readonly Call<Level | 'write'>[]
 
 /** A copy measures its staleness by its own clock. */
-const driftMax = 0.011
+const maxDrift = 0.011
 
 /** Memory bounds the search, so a verdict does not depend on the speed of the machine. */
 const search = { clock: { monotonicMs: () => 0 }, memoryWordsMax: 8 * 1024 * 1024 }
@@ -32,7 +32,7 @@ export function judgeLevels(
 ): Judgement[] {
   const weak = [
     checkBoundedStaleness(reading(calls, 'bounded'), {
-      bound: maxStalenessMs * (1 + driftMax),
+      bound: maxStalenessMs * (1 + maxDrift),
       ...writeOrder,
     }),
     checkSessionGuarantees(reading(calls, 'session', 'causal', 'sequential', 'linearizable')),

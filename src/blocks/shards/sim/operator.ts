@@ -5,7 +5,7 @@ import type { Survival } from '../../../testing/store-simulation/survival.ts'
 import { allKeys } from './keys.ts'
 import type { ShardUser } from './shard-user.ts'
 
-const shardsMax = 5
+const maxShards = 5
 /** Another change is under way, or was faster; or the shard cannot be cut there. */
 const refusals = ['conflict', 'not-found', 'invalid-argument']
 
@@ -56,7 +56,7 @@ export class Operator {
     if (other !== undefined) orders.push(['merges', () => admin.merge(name, shard, other)])
     if (by === 'directory')
       orders.push(['assigns', () => admin.assign(name, key.split('/')[0] as string, shard)])
-    if (shards.length >= shardsMax) return orders
+    if (shards.length >= maxShards) return orders
     const at = by === 'range' && random.chance(0.3) ? key : undefined
     orders.push([
       'splits',

@@ -4,7 +4,7 @@ import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
-import { backlogBytesMax } from '../running/outputs.ts'
+import { maxBacklogBytes } from '../running/outputs.ts'
 import { timeOf } from '../state/state-keys.ts'
 import { endOfTime } from '../stream-event.ts'
 import type { InstanceDescription, JobDescription, JobSummary, StageDescription } from '../stream-types.ts'
@@ -17,7 +17,7 @@ import { totalsOf } from './stage-totals.ts'
 
 /** An instance commits whenever it has taken events: without a commit for so long, its last rate is over. */
 const staleMs = 10_000
-const skipsMax = 100
+const maxSkips = 100
 
 export function statusOf(view: JobView): JobSummary['status'] {
   const { job } = view
@@ -90,7 +90,7 @@ export async function skipEvent(
     if (job.isStopped === true || id === undefined)
       throw refusal('conflict', `the stream job '${name}' did not fail on an event, so there is none to skip`)
     const compare = [keys.job, keys.skips].map((key) => writtenAt(key, view.revisionOf(key)))
-    const then = [putJson(keys.skips, [...skips.filter((each) => each !== id), id].slice(-skipsMax))]
+    const then = [putJson(keys.skips, [...skips.filter((each) => each !== id), id].slice(-maxSkips))]
     if ((await store.txn({ compare, then }, call)).succeeded) return id
   }
 }
@@ -136,7 +136,7 @@ function programAt(view: JobView, key: string): string | undefined {
 /** A sender goes on as soon as there is room, so a backlog that holds it up stays near the limit, and not at it. */
 function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressure'] {
   const isJammed = (to: StageRecord, input: number): boolean =>
-    instancesOf([to]).some((id) => view.backlogs(id, input).some((bytes) => 4 * bytes >= 3 * backlogBytesMax))
+    instancesOf([to]).some((id) => view.backlogs(id, input).some((bytes) => 4 * bytes >= 3 * maxBacklogBytes))
   const waitsFor = (to: StageRecord): boolean =>
     to.inputs.some((from, i) => 'stage' in from && from.stage === stage.name && isJammed(to, i))
   if (view.job.stages.some(waitsFor)) return 'held'

@@ -18,7 +18,7 @@ import { byCreation, readWholeRange } from '../../../core/block/range-pages.ts'
 import type { Anchor } from '../../topics/anchor.ts'
 import type { OperatorShape } from '../graph.ts'
 import type { RunInfo } from '../state/run-format.ts'
-import { instancesMax } from '../stream-options.ts'
+import { maxInstances } from '../stream-options.ts'
 import type { JobSummary } from '../stream-types.ts'
 
 export const jobsPrefix = '/althing/streams/jobs/'
@@ -84,12 +84,12 @@ export interface Checkpoint {
   readonly runs: readonly RunInfo[]
   /** By the topic between the stages, for each of its partitions. */
   readonly sentBytes: Readonly<Record<string, readonly number[]>>
-  readonly figures: InstanceFigures
+  readonly figures: InstanceMetrics
   /** Takes its place if the log has committed this number: see `commits.ts`. */
   readonly prepared?: { readonly number: number; readonly checkpoint: Checkpoint }
 }
 
-export interface InstanceFigures {
+export interface InstanceMetrics {
   readonly eventsIn: number
   readonly eventsOut: number
   readonly eventsLate: number
@@ -112,10 +112,10 @@ export function instanceName({ stage, partition }: InstanceId): string {
 /** Nodes read records that others wrote, so their size is checked. */
 export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
   const count = stages.reduce((sum, { partitions }) => sum + Math.max(1, partitions), 0)
-  if (!(count <= instancesMax))
+  if (!(count <= maxInstances))
     throw refusal(
       'invalid-argument',
-      `the stored job has ${count} partitions, but the limit is ${instancesMax}`,
+      `the stored job has ${count} partitions, but the limit is ${maxInstances}`,
     )
   return stages.flatMap((stage) =>
     Array.from({ length: stage.partitions }, (_, partition) => ({ stage, partition })),

@@ -1,6 +1,6 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Combining, Graph, OperatorNode, Path, SourceNode, Step } from '../graph.ts'
-import { instancesMax } from '../stream-options.ts'
+import { maxInstances } from '../stream-options.ts'
 import type { StageRecord } from './job-records.ts'
 
 /** A stage, with the user's functions. */
@@ -128,9 +128,9 @@ function checked(stages: Stage[]): Stage[] {
       'invalid-argument',
       'the pipeline does nothing: it needs an operator with state, or to() to write its results to a topic',
     )
-  if (count <= instancesMax) return stages
+  if (count <= maxInstances) return stages
   throw refusal(
     'invalid-argument',
-    `the job's stages have ${count} partitions in total, but the limit is ${instancesMax}`,
+    `the job's stages have ${count} partitions in total, but the limit is ${maxInstances}`,
   )
 }

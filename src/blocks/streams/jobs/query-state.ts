@@ -18,8 +18,8 @@ import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 
 /** The newest and the oldest open windows of a key that are looked for. */
-const windowsMax = 2_000
-const attemptsMax = 5
+const maxWindows = 2_000
+const maxAttempts = 5
 
 interface StateQuery {
   readonly job: string
@@ -59,7 +59,7 @@ export async function queryState(
       })
     } catch (error) {
       // A merge has replaced the runs meanwhile.
-      if (!isAlthingError(error, 'not-found') || attempt === attemptsMax) throw error
+      if (!isAlthingError(error, 'not-found') || attempt === maxAttempts) throw error
     }
   }
 }
@@ -94,7 +94,7 @@ async function valueOf(
     const lastMs = latestMs - (latestMs % everyMs) + sizeMs - 1
     const firstMs = slidingOf(shape).firstEndMs(state.passedMs) - 1
     // From both ends, because one event with a wrong time may be far ahead of the rest.
-    const times = Array.from({ length: windowsMax }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
+    const times = Array.from({ length: maxWindows }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
     const isOpen = (timeMs: number): boolean =>
       timeMs >= 0 && timeMs <= lastMs && !state.hasFired(timeMs, key)
     const open = [...new Set(times.flat())].filter(isOpen).sort((a, b) => a - b)
@@ -119,7 +119,7 @@ async function valueOf(
     if (merging !== undefined)
       return windowsOfPanes(shape, [0, startsMs, totals], merging, {
         afterMs: state.passedMs,
-        max: windowsMax,
+        max: maxWindows,
       })
         .filter(({ endMs }) => !state.hasFired(endMs - 1, key))
         .map((window) => ({ key, ...window }))

@@ -1,11 +1,16 @@
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { TopicService } from '../../topics/topic-service.ts'
 import { streamRequirements, StreamService } from '../stream-service.ts'
 
 /** One call of an operator, on services of its own, which have the caller's rights. */
 export async function serveStreams<T>(
-  { store, world, openLog, openDisk = refuseFolder }: Pick<Desk, 'store' | 'world' | 'openLog' | 'openDisk'>,
+  {
+    store,
+    world,
+    openLog,
+    openDisk = refuseFolder,
+  }: Pick<OperationContext, 'store' | 'world' | 'openLog' | 'openDisk'>,
   work: (streams: StreamService) => Promise<T>,
 ): Promise<T> {
   const shared = { store, world, accept: streamRequirements.needs }

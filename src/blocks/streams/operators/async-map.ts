@@ -41,14 +41,14 @@ export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
 
 /** Gathers the events of a batch. No call is in flight at a checkpoint. */
 class AsyncMap implements WaitingStep {
-  batchMax: number
+  maxBatch: number
   readonly events: StreamEvent[] = []
   readonly #calls: Calls
   readonly #next: Emit
   readonly #context: StepContext
 
   constructor(calls: Calls, next: Emit, context: StepContext) {
-    this.batchMax = calls.concurrency
+    this.maxBatch = calls.concurrency
     this.#calls = calls
     this.#next = next
     this.#context = context
@@ -79,7 +79,7 @@ class AsyncMap implements WaitingStep {
   #resize(calls: number, elapsedMs: number): void {
     const { concurrency } = this.#calls
     const roundMs = elapsedMs / Math.ceil(calls / concurrency)
-    this.batchMax = concurrency * Math.max(1, Math.min(maxRounds, Math.floor(targetBatchMs / roundMs)))
+    this.maxBatch = concurrency * Math.max(1, Math.min(maxRounds, Math.floor(targetBatchMs / roundMs)))
   }
 
   async #call({ data, key, timeMs }: StreamEvent, givenUp: AbortSignal): Promise<Outcome> {

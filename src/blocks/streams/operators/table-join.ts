@@ -8,7 +8,7 @@ import type { Operator, OperatorParts } from './operator.ts'
 export type Version = readonly [timeMs: number, row: unknown, clockMs?: number]
 
 /** Replaced versions that a key keeps for events that are out of order. An event that needs an older one is late. */
-const historyMax = 8
+const maxHistory = 8
 const deletedKeptMs = 86_400_000
 
 /** An event waits until the table's watermark has passed its clock: then the table has every version that the event may see. */
@@ -28,7 +28,7 @@ export function tableJoin(
     const { timeMs, clockMs } = event
     const seen = ((value ?? []) as Version[]).filter((each) => clockOf(each) <= Math.max(timeMs, clockMs))
     const at = seen.findLastIndex((each) => each[0] <= timeMs || clockOf(each) === 0)
-    if (seen.length - 1 - at > historyMax) return late(event)
+    if (seen.length - 1 - at > maxHistory) return late(event)
     emit(withData(event, atOnce('lookup', combine(event.data as never, seen[at]?.[1] as never))))
   }
   return {
@@ -48,6 +48,6 @@ function clockOf([timeMs, , clockMs = timeMs]: Version): number {
 function stillNeeded(all: readonly Version[], passedMs: number): Version[] {
   const loaded = all.findLast((each) => clockOf(each) === 0)
   const versions = all.filter((each) => clockOf(each) > 0 || each === loaded)
-  let surplus = versions.filter((each) => clockOf(each) <= passedMs).length - 1 - historyMax
+  let surplus = versions.filter((each) => clockOf(each) <= passedMs).length - 1 - maxHistory
   return versions.filter((each) => clockOf(each) > passedMs || surplus-- <= 0)
 }

@@ -10,7 +10,7 @@ import type { AnyAggregate } from './totals.ts'
 import { slidingOf, slidingWindows } from './windows.ts'
 
 /** Without `merge`, an event is added to each of its windows: to so many at most. */
-const overlapMax = 1_000
+const maxOverlap = 1_000
 /** Above this, panes cost less than a total for each window. */
 const panesAbove = 8
 
@@ -32,15 +32,15 @@ export function windowNode(
   }
   const sizeMs = spanMs('size', given.size)
   const everyMs = spanMs('every', given.every ?? sizeMs)
-  if (!canMerge && sizeMs > overlapMax * everyMs)
+  if (!canMerge && sizeMs > maxOverlap * everyMs)
     throw invalidArgument(
       'every',
       given.every,
-      `at least 1/${overlapMax} of the size, unless the aggregate has merge`,
+      `at least 1/${maxOverlap} of the size, unless the aggregate has merge`,
     )
   // A process without the job's code can read windows from panes only if it knows their merge.
   const mayUsePanes =
-    mergeNameOf(aggregate) !== undefined || aggregate.combine === true || sizeMs > overlapMax * everyMs
+    mergeNameOf(aggregate) !== undefined || aggregate.combine === true || sizeMs > maxOverlap * everyMs
   const panes = mayUsePanes && sizeMs > panesAbove * everyMs ? ({ hasPanes: true } as const) : {}
   const shape = { kind: 'window', sizeMs, everyMs, ...lateness, ...panes } as const
   return {

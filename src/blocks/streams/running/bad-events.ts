@@ -13,7 +13,7 @@ export class UserFailure extends Error {
   readonly event: BadEvent | undefined
 
   constructor(cause: unknown, event?: BadEvent) {
-    super(errorText(cause).slice(0, errorCharsMax) + (event === undefined ? '' : ` (${placeOf(event)})`), {
+    super(errorText(cause).slice(0, maxErrorChars) + (event === undefined ? '' : ` (${placeOf(event)})`), {
       cause,
     })
     this.event = event
@@ -27,8 +27,8 @@ export interface LossParts {
   view(): JobView
 }
 
-const errorCharsMax = 2_000
-const dataBytesMax = 500_000
+const maxErrorChars = 2_000
+const maxDataBytes = 500_000
 const logEveryMs = 10_000
 
 /** The events that an instance does not process: it counts them, logs one of each kind from time to time, and does with bad ones what the job has chosen. */
@@ -75,7 +75,7 @@ export class LostEvents {
     const letter: DeadLetter = {
       ...bad,
       ...where,
-      error: errorText(error).slice(0, errorCharsMax),
+      error: errorText(error).slice(0, maxErrorChars),
       data: shown(event.data),
     }
     try {
@@ -115,7 +115,7 @@ function placeOf({ topic, partition, offset, key, timeMs }: BadEvent): string {
 function shown(data: unknown): unknown {
   try {
     const text = exactJson(stateJson(data))
-    return Buffer.byteLength(text) > dataBytesMax ? undefined : JSON.parse(text)
+    return Buffer.byteLength(text) > maxDataBytes ? undefined : JSON.parse(text)
   } catch {
     // It refers to itself, or is a function.
     return undefined

@@ -49,6 +49,13 @@ export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
         runs.push(await copyRun(from, run, shelf, `${token}-saved${runs.length}`))
     })
   const empty = { watermarkMs: 0, latestMs: 0, frontier: timedKey(0, ''), firstFormatUntilMs: -1 }
-  const figures = { eventsIn: 0, eventsOut: 0, eventsLate: 0, eventsPerSecond: 0, busy: 0, atMs: 0 }
-  return { ...(saved?.checkpoint ?? empty), inputs, runs, sentBytes: {}, figures, transaction: undefined }
+  const metrics = { eventsIn: 0, eventsOut: 0, eventsLate: 0, eventsPerSecond: 0, busy: 0, atMs: 0 }
+  return {
+    ...(saved?.checkpoint ?? empty),
+    inputs,
+    runs,
+    sentBytes: {},
+    figures: metrics,
+    transaction: undefined,
+  }
 }

@@ -17,7 +17,7 @@ interface Chunk extends Held {
 
 const indexKey = ''
 const chunkEvents = 500
-const chunkBytesMax = 1024 * 1024
+const maxChunkBytes = 1024 * 1024
 const chunksAtOnce = 8
 
 /** Events that wait for their turn, in the order of their clocks and then of their messages. A checkpoint moves them from memory to the state, and they come back when they are due. */
@@ -104,7 +104,7 @@ export class HeldEvents {
   #store(all: readonly Held[]): void {
     const stored = all.map(({ event, arrival }) => ({ event: bare(event, event.key, event.data), arrival }))
     const bytes = Buffer.from(packValue(stored))
-    if (bytes.length > chunkBytesMax && all.length > 1) {
+    if (bytes.length > maxChunkBytes && all.length > 1) {
       this.#store(all.slice(0, all.length >> 1))
       return this.#store(all.slice(all.length >> 1))
     }

@@ -4,7 +4,7 @@ import type { Log } from '../../../core/contracts/log.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 import {
   type Checkpoint,
-  type InstanceFigures,
+  type InstanceMetrics,
   type InstanceId,
   type JobRecord,
   type JobView,
@@ -44,10 +44,10 @@ export interface InstanceParts extends JobParts {
 }
 
 const tendEveryMs = 1_000
-const sharedCommitMsMax = 10_000
+const maxSharedCommitMs = 10_000
 const yieldEveryMs = 20
-const coldBatchMin = 4_000
-const figuresOverMs = 2_000
+const minColdBatch = 4_000
+const metricsWindowMs = 2_000
 
 /**
  * One tenure of one partition of a stage. It takes events, and from time to time commits in one transaction what it has put out and its checkpoint. After any failure it is
@@ -76,7 +76,7 @@ export class Instance {
   #batchSize = 0
   #tendAtMs = 0
   #yieldAtMs = 0
-  #figures: InstanceFigures
+  #metrics: InstanceMetrics
   #since: { readonly atMs: number; readonly eventsIn: number; idleMs: number }
 
   constructor(parts: InstanceParts) {
@@ -106,7 +106,7 @@ export class Instance {
     this.#progress = progressAt(saved.watermarkMs)
     this.#isSorted = hasOneSource(parts.view().job, id.stage)
     this.#inputs = stage.inputs.map((_, i) => this.#openInput(i))
-    this.#figures = saved.figures
+    this.#metrics = saved.figures
     this.#since = { atMs: this.#nowMs, eventsIn: 0, idleMs: 0 }
   }
 
@@ -176,9 +176,9 @@ export class Instance {
     this.#releaseUntilMs = this.#nowMs + settings.commitEveryMs
     // A join may give many results for each event, and cannot commit within a batch.
     const isCold =
-      10 * (state.reads - reads) > Math.max(coldBatchMin, events.length) && operator?.shape.kind !== 'join'
+      10 * (state.reads - reads) > Math.max(minColdBatch, events.length) && operator?.shape.kind !== 'join'
     this.#batchSize = isCold
-      ? Math.min(state.batchMax, Math.max(coldBatchMin, 8 * events.length))
+      ? Math.min(state.maxBatch, Math.max(minColdBatch, 8 * events.length))
       : this.#batchSize >> 1
   }
 
@@ -287,25 +287,25 @@ export class Instance {
     const everyMs = settings.commitEveryMs
     const isShared =
       everyMs >= Math.max(tendEveryMs, 10 * tookMs) &&
-      everyMs <= sharedCommitMsMax &&
+      everyMs <= maxSharedCommitMs &&
       this.#inputs.every(({ isSource }) => isSource)
     this.#commitAtMs = this.#nowMs + (isShared ? untilTickMs(world.clock, everyMs) : everyMs)
     // Nobody hears of a source's silence before the next commit.
     if (isShared) this.#tendAtMs = this.#commitAtMs
   }
 
-  #measure(): InstanceFigures {
+  #measure(): InstanceMetrics {
     const { saved, world } = this.#parts
     const { eventsIn } = this.#work
     const { late, bad, dropped } = this.#lostEvents
     const elapsedMs = this.#nowMs - this.#since.atMs
-    let { eventsPerSecond, busy } = this.#figures
-    if (elapsedMs >= figuresOverMs) {
+    let { eventsPerSecond, busy } = this.#metrics
+    if (elapsedMs >= metricsWindowMs) {
       eventsPerSecond = Math.round(((eventsIn - this.#since.eventsIn) * 1_000) / elapsedMs)
       busy = Math.round(100 * Math.max(0, 1 - this.#since.idleMs / elapsedMs)) / 100
       this.#since = { atMs: this.#nowMs, eventsIn, idleMs: 0 }
     }
-    this.#figures = {
+    this.#metrics = {
       eventsIn: saved.figures.eventsIn + eventsIn,
       eventsOut: saved.figures.eventsOut + this.#outputs.count,
       eventsLate: saved.figures.eventsLate + late,
@@ -315,7 +315,7 @@ export class Instance {
       busy,
       atMs: Math.floor(world.clock.wallMs()),
     }
-    return this.#figures
+    return this.#metrics
   }
 
   #openInput(i: number): Input {
@@ -344,7 +344,7 @@ export class Instance {
       steps: direct.steps,
       lostEvents: this.#lostEvents,
       isTimeNeeded: (wallMs) => isTimeNeeded(view(), wallMs),
-      batchMax: () => this.#outputs.batchMax,
+      maxBatch: () => this.#outputs.maxBatch,
       end: job.ends?.find(([name]) => name === topic)?.[1][partition],
       keyedOver: stage.operator === undefined ? undefined : id.stage.partitions,
     })

@@ -30,9 +30,9 @@ export interface OutputParts {
 }
 
 /** An instance waits while one of the next stage has not taken so much of what it has sent. */
-export const backlogBytesMax = 8 * 1024 * 1024
+export const maxBacklogBytes = 8 * 1024 * 1024
 const commitBytes = 4 * 1024 * 1024
-const gatheredBytesMax = 256 * 1024 * 1024
+const maxGatheredBytes = 256 * 1024 * 1024
 
 /** What an instance has put out since its last commit. Each event is encoded at once, because its data may be changed afterwards. */
 export class Outputs {
@@ -63,8 +63,8 @@ export class Outputs {
   }
 
   /** Of the messages that a source reads at once. */
-  get batchMax(): number {
-    return Math.min(...this.#waiting.map(({ batchMax }) => batchMax))
+  get maxBatch(): number {
+    return Math.min(...this.#waiting.map(({ maxBatch }) => maxBatch))
   }
 
   /** Waits for the asynchronous steps of what it was given. No later event has a clock before `watermarkMs`. */
@@ -86,9 +86,9 @@ export class Outputs {
     const view = this.#parts.view()
     return [...this.#shuffles].some(([{ sentBytes }, { stage, input }]) =>
       sentBytes.some((sent, partition) => {
-        if (sent < backlogBytesMax) return false
+        if (sent < maxBacklogBytes) return false
         const received = view.checkpointOf({ stage, partition })?.inputs[input]?.receivedBytes[sender] ?? 0
-        return sent - received >= backlogBytesMax
+        return sent - received >= maxBacklogBytes
       }),
     )
   }
@@ -151,9 +151,9 @@ export class Outputs {
 
   #gathered(bytes: number): void {
     this.#bytes += bytes
-    if (this.#bytes > gatheredBytesMax)
+    if (this.#bytes > maxGatheredBytes)
       throw new UserFailure(
-        refusal('too-large', `one batch of events produced more than ${gatheredBytesMax} bytes of results`),
+        refusal('too-large', `one batch of events produced more than ${maxGatheredBytes} bytes of results`),
       )
   }
 }

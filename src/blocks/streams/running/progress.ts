@@ -32,7 +32,7 @@ export function lowest(all: readonly Progress[], field: keyof Progress): number 
 }
 
 const proposeEveryMs = 250
-const proposalsMax = 64
+const maxProposals = 64
 
 /**
  * The watermark of an instance is the lowest of its inputs that are not idle. But a producer that comes back fills several partitions at once, and one of them is read first.
@@ -82,6 +82,6 @@ export class JointProgress {
   #propose(watermarkMs: number, atMs: number): void {
     const last = this.#proposals.at(-1)
     if (last !== undefined && (watermarkMs <= last.watermarkMs || atMs < last.atMs + proposeEveryMs)) return
-    if (this.#proposals.length < proposalsMax) this.#proposals.push({ watermarkMs, atMs })
+    if (this.#proposals.length < maxProposals) this.#proposals.push({ watermarkMs, atMs })
   }
 }

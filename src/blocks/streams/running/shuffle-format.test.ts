@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { timeMsMax } from '../stream-event.ts'
+import { maxTimeMs } from '../stream-event.ts'
 import { readShuffled, RecordWriter } from './shuffle-format.ts'
 
-const time = fc.integer({ min: 0, max: timeMsMax })
+const time = fc.integer({ min: 0, max: maxTimeMs })
 const key = fc.string({ unit: 'grapheme', maxLength: 4 })
 const name = fc.oneof({ weight: 60, arbitrary: key }, fc.constantFrom('__proto__', 'toJSON', 'constructor'))
 const leaf = fc.oneof(

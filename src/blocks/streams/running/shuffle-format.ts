@@ -19,7 +19,7 @@ export interface Shuffled {
 }
 
 const formatMark = 127
-const eventBytesMax = 900_000
+const maxEventBytes = 900_000
 const [hasClock, hasCount, hasNewPlace, isMade, hasOwnData] = [1, 2, 4, 8, 16]
 const nowhere: MessagePlace = { topic: '', partition: -1, offset: 0 }
 
@@ -39,12 +39,12 @@ export class RecordWriter {
 
   /** Throws, and stays as it was, for data that cannot be sent. */
   add({ key, data, timeMs, clockMs, origin, count }: KeyedEvent): void {
-    const inSequence = this.#packer.pack(data, eventBytesMax)
+    const inSequence = this.#packer.pack(data, maxEventBytes)
     const packed = inSequence ?? packValue(data)
-    if (packed.byteLength > eventBytesMax)
+    if (packed.byteLength > maxEventBytes)
       throw refusal(
         'too-large',
-        `an event has ${packed.byteLength} bytes, but keyBy allows at most ${eventBytesMax}`,
+        `an event has ${packed.byteLength} bytes, but keyBy allows at most ${maxEventBytes}`,
       )
     const [rest, last] = [this.#rest, this.#place]
     const place = typeof origin === 'string' ? undefined : origin

@@ -1,7 +1,7 @@
 import { type InstanceId, instancesOf, type JobView } from '../jobs/job-records.ts'
 
 /** While an instance holds more events than this, only the partitions that are furthest behind are read. */
-const heldMax = 100_000
+const maxHeld = 100_000
 
 const slowest = new WeakMap<JobView, number>()
 
@@ -18,7 +18,7 @@ export function isAheadOfOthers(view: JobView, id: InstanceId, input: number): b
 
 function slowestMs(view: JobView): number {
   const ids = instancesOf(view.job.stages)
-  if (ids.every((id) => (view.checkpointOf(id)?.held ?? 0) <= heldMax)) return Number.POSITIVE_INFINITY
+  if (ids.every((id) => (view.checkpointOf(id)?.held ?? 0) <= maxHeld)) return Number.POSITIVE_INFINITY
   const readMs = (id: InstanceId, input: number): number =>
     view.checkpointOf(id)?.inputs[input]?.progressMs?.[0]?.[0] ?? 0
   return Math.min(

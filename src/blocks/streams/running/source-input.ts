@@ -22,7 +22,7 @@ export interface SourceParts extends InputParts {
   readonly lostEvents: LostEvents
   readonly awaitCalls: AwaitCalls
   /** Of the steps that come after its own. */
-  batchMax(): number
+  maxBatch(): number
   /** See `isTimeNeeded`. */
   isTimeNeeded(wallMs: number): boolean
   /** Of a batch run. */
@@ -111,7 +111,7 @@ export class SourceInput implements Input {
 
   async take(): Promise<readonly StreamEvent[]> {
     const messages = this.#reader.takeMany(
-      Math.min(batchSize, this.#parts.batchMax(), ...this.#waiting.map(({ batchMax }) => batchMax)),
+      Math.min(batchSize, this.#parts.maxBatch(), ...this.#waiting.map(({ maxBatch }) => maxBatch)),
     )
     this.#checkPartition(messages[0] as TopicMessage<unknown>)
     this.#heardMs = this.#parts.world.clock.monotonicMs()

@@ -97,7 +97,7 @@ export class KeyedState implements Expiry {
   }
 
   /** So many cells may be asked for at once. */
-  get batchMax(): number {
+  get maxBatch(): number {
     return Math.floor(this.#memoryBytes / 4 / cellBytes)
   }
 

@@ -1,7 +1,7 @@
 import type { Run } from './run.ts'
 import { BlockReader } from './run-format.ts'
 
-const blocksAtOnceMax = 32
+const maxBlocksAtOnce = 32
 
 /** The place of a scan in one run. */
 class Cursor {
@@ -36,7 +36,7 @@ class Cursor {
       this.#blocks = await this.run.blocks(this.#nextBlock, this.#blocksAtOnce)
       if (this.#blocks.length === 0) return false
       this.#nextBlock += this.#blocks.length
-      this.#blocksAtOnce = Math.min(blocksAtOnceMax, 4 * this.#blocksAtOnce)
+      this.#blocksAtOnce = Math.min(maxBlocksAtOnce, 4 * this.#blocksAtOnce)
       while (this.advance()) if (from === undefined || this.entry.key >= from) return true
     }
   }

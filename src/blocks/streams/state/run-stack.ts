@@ -21,9 +21,9 @@ export interface CheckpointRuns {
   committed(): Promise<void>
 }
 
-const mergedMin = 4
+const minMerged = 4
 /** With more runs than this the instance waits for its merges. */
-const runsMax = 32
+const maxRuns = 32
 
 /**
  * The runs that together hold the state of an instance, the newest first: a log-structured merge tree (O'Neil and others, 1996) on a shelf. A run that a checkpoint names stays
@@ -72,8 +72,8 @@ export class RunStack {
     for (const run of this.all) if (left.length > 0) left = await run.find(left, found)
   }
 
-  writer(entriesMax: number): RunWriter {
-    return new RunWriter(this.#shelf, `${this.#token}-${++this.#written}`, entriesMax)
+  writer(maxEntries: number): RunWriter {
+    return new RunWriter(this.#shelf, `${this.#token}-${++this.#written}`, maxEntries)
   }
 
   add(run: Run | undefined): void {
@@ -82,7 +82,7 @@ export class RunStack {
 
   /** `isAtomic`: checkpoints are single transactions, which can carry `operations`. Rejects with the failure of a merge. */
   async forCheckpoint({ frontier }: Expiry, isAtomic = false): Promise<CheckpointRuns> {
-    while (this.#runs.length > runsMax && this.#merging.size > 0) await Promise.race(this.#merging.values())
+    while (this.#runs.length > maxRuns && this.#merging.size > 0) await Promise.race(this.#merging.values())
     if (this.#failure !== undefined) throw this.#failure.error
     const isMerged = new Set([...this.#merging.keys()].flat())
     for (const run of this.all)
@@ -105,13 +105,13 @@ export class RunStack {
     for (const run of this.#runs) {
       if (
         isMerged.has(run) ||
-        (chosen.length > 0 && run.info.bytes > 1.25 * bytes && this.#runs.length < runsMax)
+        (chosen.length > 0 && run.info.bytes > 1.25 * bytes && this.#runs.length < maxRuns)
       )
         break
       chosen.push(run)
       bytes += run.info.bytes
     }
-    if (chosen.length < mergedMin || this.#isClosed) return
+    if (chosen.length < minMerged || this.#isClosed) return
     const merging = this.#merge(chosen, expiry)
       .catch((error: unknown) => void (this.#failure ??= { error }))
       .finally(() => {

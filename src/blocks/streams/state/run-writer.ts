@@ -2,15 +2,15 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import { addToFilter, emptyFilter, hashOfKey } from './bloom-filter.ts'
 import { Run } from './run.ts'
 import { type BlockReader, entryHeadBytes, type Footer, withChecksum } from './run-format.ts'
-import { pieceBytesMax, type Shelf } from './shelf.ts'
+import { maxPieceBytes, type Shelf } from './shelf.ts'
 import { keyOf } from './state-keys.ts'
 import { packValue } from './value-codec.ts'
 
 /** What one look-up reads. */
 const blockBytes = 8 * 1024
-const valueBytesMax = 8 * 1024 * 1024
-const expiresMsMax = 2 ** 48 - 1
-const gatheredBytesMax = 1024 * 1024
+const maxValueBytes = 8 * 1024 * 1024
+const maxExpiresMs = 2 ** 48 - 1
+const maxGatheredBytes = 1024 * 1024
 
 /** Writes a run. Keys come in order; after each the caller awaits `write` if it `isFull`. */
 export class RunWriter {
@@ -29,31 +29,31 @@ export class RunWriter {
   #bytes = 0
   #writtenBytes = 0
 
-  constructor(shelf: Shelf, name: string, entriesMax: number) {
+  constructor(shelf: Shelf, name: string, maxEntries: number) {
     this.#shelf = shelf
     this.#name = name
-    this.#filter = emptyFilter(entriesMax)
+    this.#filter = emptyFilter(maxEntries)
   }
 
   get isFull(): boolean {
-    return this.#bytes - this.#writtenBytes >= gatheredBytesMax
+    return this.#bytes - this.#writtenBytes >= maxGatheredBytes
   }
 
   /** Without a value the key is deleted. Returns the bytes of the entry. */
   add(key: string, value: unknown, expiresMs: number): number {
     const packed = value === undefined ? undefined : packValue(value)
     const valueBytes = packed?.byteLength ?? 0
-    if (valueBytes > valueBytesMax)
+    if (valueBytes > maxValueBytes)
       throw refusal(
         'too-large',
-        `the stream state of the key ${JSON.stringify(keyOf(key))} has ${valueBytes} bytes, but the limit is ${valueBytesMax}`,
+        `the stream state of the key ${JSON.stringify(keyOf(key))} has ${valueBytes} bytes, but the limit is ${maxValueBytes}`,
       )
     const at = this.#blockBytes
     const block = this.#reserve(entryHeadBytes + 3 * key.length + valueBytes)
     const keyBytes = block.write(key, at + entryHeadBytes)
     block.writeUInt16LE(keyBytes, at)
     block.writeUInt32LE(valueBytes, at + 2)
-    block.writeUIntLE(Math.min(expiresMs, expiresMsMax), at + 6, 6)
+    block.writeUIntLE(Math.min(expiresMs, maxExpiresMs), at + 6, 6)
     if (packed !== undefined) block.set(packed, at + entryHeadBytes + keyBytes)
     this.#added(hashOfKey(key), entryHeadBytes + keyBytes + valueBytes)
     return entryHeadBytes + keyBytes + valueBytes
@@ -121,8 +121,8 @@ export class RunWriter {
   }
 
   #gather(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.byteLength; at += pieceBytesMax)
-      this.#pieces.push(bytes.subarray(at, at + pieceBytesMax))
+    for (let at = 0; at < bytes.byteLength; at += maxPieceBytes)
+      this.#pieces.push(bytes.subarray(at, at + maxPieceBytes))
     this.#bytes += bytes.byteLength
   }
 }

@@ -10,9 +10,9 @@ export interface Wanted {
   readonly hash: number
 }
 
-const readBytesMax = 512 * 1024
+const maxReadBytes = 512 * 1024
 /** Blocks that are wanted and no further apart are read in one go, with those between them. */
-const gapBlocksMax = 6
+const maxGapBlocks = 6
 const readsAtOnce = 8
 
 /** One run, of which only the footer is in memory. Methods reject with `corrupt`, and as the shelf does. */
@@ -95,8 +95,8 @@ export class Run {
       const span = spans.at(-1)
       const isNear =
         span !== undefined &&
-        block - (span.at(-1) as number) <= gapBlocksMax &&
-        this.#positionOf(block + 1) - this.#positionOf(span[0] as number) <= readBytesMax
+        block - (span.at(-1) as number) <= maxGapBlocks &&
+        this.#positionOf(block + 1) - this.#positionOf(span[0] as number) <= maxReadBytes
       if (isNear) span.push(block)
       else spans.push([block])
     }

@@ -21,4 +21,4 @@ export interface Shelf {
 }
 
 /** A piece fits one value of every store. */
-export const pieceBytesMax = 256 * 1024
+export const maxPieceBytes = 256 * 1024

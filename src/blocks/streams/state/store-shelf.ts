@@ -3,7 +3,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { Operation, Store } from '../../../core/contracts/store.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
-import { pieceBytesMax, type Shelf } from './shelf.ts'
+import { maxPieceBytes, type Shelf } from './shelf.ts'
 
 const piecesPerTxn = 100
 /** These bound a checkpoint's transaction. A run this small is written in one call. */
@@ -29,7 +29,7 @@ export class StoreShelf implements Shelf {
     for (const [i, value] of pieces.entries()) {
       then.push({ op: 'put', key: this.#keyOf(run, at), value })
       at += value.byteLength
-      if (i < pieces.length - 1 && then.length < piecesPerTxn && at - from < pieceBytesMax) continue
+      if (i < pieces.length - 1 && then.length < piecesPerTxn && at - from < maxPieceBytes) continue
       if (from === 0 && i === pieces.length - 1 && this.#mayDefer(at)) {
         this.#small.set(run, Buffer.concat(pieces))
         this.#unwritten?.set(run, then)

@@ -70,10 +70,10 @@ export class SequencePacker {
   } as typeof options)
 
   /** `undefined`: it needs {@link packValue}, as do all later values. */
-  pack(value: unknown, bytesMax: number): Uint8Array | undefined {
+  pack(value: unknown, maxBytes: number): Uint8Array | undefined {
     try {
       const packed = this.#packr?.pack(value)
-      if (packed === undefined || (packed.length <= bytesMax && !hasProtoName(packed))) return packed
+      if (packed === undefined || (packed.length <= maxBytes && !hasProtoName(packed))) return packed
     } catch {
       // `packValue` tells why, if it fails too.
     }

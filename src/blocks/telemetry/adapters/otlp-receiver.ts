@@ -30,7 +30,7 @@ export interface HttpReceiverOptions {
 /** By OTLP, what was refused so may be sent again. */
 const retryable: readonly number[] = [429, 502, 503, 504]
 /** Shorter bodies gain nothing. */
-const packedBytesMin = 1_024
+const minPackedBytes = 1_024
 /** A receiver may be upgraded, so every hundredth question asks it again. */
 const askEvery = 100
 const pack = promisify(gzip)
@@ -49,7 +49,7 @@ export class HttpReceiver implements Receiver {
     const { url, isWhole = false, headers, isPacked, ca } = this.#options
     const base = url.replace(isWhole ? /\/v1\/\w+\/*$/ : /\/+$/, '')
     const target = isWhole && path.startsWith('/v1/') ? url : `${base}${path}`
-    const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < packedBytesMin
+    const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < minPackedBytes
     this.#client ??= import('./post-client.ts').then((module) => new module.PostClient(url, ca))
     const client = await this.#client
     const fields = { ...headers, 'content-type': type, ...(isPlain ? {} : { 'content-encoding': 'gzip' }) }

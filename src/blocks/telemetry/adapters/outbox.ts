@@ -27,9 +27,9 @@ export interface OutboxStats {
   readonly waiting: number
 }
 
-const waitingMax = 10_000
+const maxWaiting = 10_000
 /** Few enough to be written without holding up the program. */
-const batchMax = 250
+const maxBatch = 250
 const gatherMs = 500
 const pauses = { minMs: 500, maxMs: 30_000 }
 /** For what waits when the program ends. */
@@ -59,10 +59,10 @@ export class Outbox<T> {
 
   /** Returns at once. */
   add(items: readonly T[]): void {
-    const room = this.#isClosed ? 0 : Math.max(0, waitingMax - this.#waiting.length)
+    const room = this.#isClosed ? 0 : Math.max(0, maxWaiting - this.#waiting.length)
     this.#drop({
       count: Math.max(0, items.length - room),
-      reason: `over ${waitingMax} were waiting to be sent`,
+      reason: `over ${maxWaiting} were waiting to be sent`,
     })
     for (const item of items.slice(0, room)) this.#waiting.push(item)
     if (this.#waiting.length > 0 && this.#sending === undefined) this.#arm(gatherMs)
@@ -94,7 +94,7 @@ export class Outbox<T> {
   }
 
   async #sendBatches(): Promise<void> {
-    let size = batchMax
+    let size = maxBatch
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.slice(0, size)
       try {
@@ -113,7 +113,7 @@ export class Outbox<T> {
         this.#dropped += batch.length
       }
       this.#waiting.splice(0, batch.length)
-      size = Math.min(batchMax, Math.ceil(size * 1.25))
+      size = Math.min(maxBatch, Math.ceil(size * 1.25))
     }
   }
 

@@ -20,8 +20,8 @@ test('what programs count is summed on the nodes, for Prometheus and for people'
     await other.close()
   }
   count('orders', 100)
-  const figures = await bed.json('/api/v1/figures')
-  expect(figures).toEqual([
+  const counters = await bed.json('/api/v1/figures')
+  expect(counters).toEqual([
     { name: 'orders', service: 'shop', labels: { country }, lastMinute: 4, total: 4 },
     { name: 'orders', service: 'shop', labels: {}, lastMinute: 2, total: 2 },
     { name: 'euros', service: 'shop', labels: {}, lastMinute: 1, total: 1 },

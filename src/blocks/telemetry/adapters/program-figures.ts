@@ -1,23 +1,23 @@
-import { takeFigures } from '../../../core/contracts/figures.ts'
+import { takeCounts } from '../../../core/contracts/figures.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
-import { figureKey, FigureTotals } from '../figures/figure-totals.ts'
+import { counterKey, CounterTotals } from '../figures/figure-totals.ts'
 import { metrics } from '../otlp/otlp-messages.ts'
 import type { Origin } from '../otlp/otlp-resource.ts'
-import { type FigureGrowth, toOtlpSums } from '../otlp/otlp-sums.ts'
+import { type CounterGrowth, toOtlpSums } from '../otlp/otlp-sums.ts'
 import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 
-interface CountedGrowth extends FigureGrowth {
+interface CountedGrowth extends CounterGrowth {
   readonly total: number
 }
 
-const seriesMax = 1_000
+const maxSeries = 1_000
 const sendMs = 5_000
 
 /** Sums what a program counts, and sends it to the nodes of its cluster, and to a back end. */
-export class ProgramFigures {
+export class ProcessCounters {
   readonly #options: OutgoingOptions
   readonly #origin: Origin
-  readonly #totals: FigureTotals
+  readonly #totals: CounterTotals
   readonly #outgoing: Outgoing<CountedGrowth>
   readonly #sent = new Map<string, number>()
   readonly #stop: () => void
@@ -29,10 +29,10 @@ export class ProgramFigures {
     const { clock } = options.world
     this.#options = options
     this.#origin = { service, instance }
-    this.#totals = new FigureTotals(clock, seriesMax)
+    this.#totals = new CounterTotals(clock, maxSeries)
     this.#outgoing = new Outgoing(options, 'metrics', encode(clock.wallMs()))
     this.#sentMs = clock.wallMs()
-    this.#stop = takeFigures(({ name, by, labels }) => {
+    this.#stop = takeCounts(({ name, by, labels }) => {
       this.#totals.add({ name, service, labels }, by)
       this.#timer ??= options.world.timers.after(sendMs, () => this.#send())
     })
@@ -53,11 +53,11 @@ export class ProgramFigures {
     this.#sentMs = toMs
     const grown: CountedGrowth[] = []
     for (const { name, labels, total } of this.#totals.all) {
-      const figure = { name, labels, ...this.#origin }
-      const key = figureKey(figure)
+      const counter = { name, labels, ...this.#origin }
+      const key = counterKey(counter)
       const by = total - (this.#sent.get(key) ?? 0)
       this.#sent.set(key, total)
-      if (by > 0) grown.push({ ...figure, fromMs, toMs, by, total })
+      if (by > 0) grown.push({ ...counter, fromMs, toMs, by, total })
     }
     this.#outgoing.add(grown)
   }

@@ -11,7 +11,7 @@ import { traceStore } from '../tracing/store-calls.ts'
 import { sampledShare, Tracer } from '../tracing/tracer.ts'
 import type { TlsOptions } from '../../../world/tls-options.ts'
 import { backEndOf } from './otlp-receiver.ts'
-import { ProgramFigures } from './program-figures.ts'
+import { ProcessCounters } from './program-figures.ts'
 import { SpanSink } from './span-sink.ts'
 
 /** Configures tracing. Pass it to `open()` as `traces`. */
@@ -47,7 +47,7 @@ export interface ProgramTracerParts extends StoreParts {
   readonly tls?: TlsOptions | undefined
 }
 
-const nameCharsMax = 256
+const maxNameChars = 256
 
 /** The checked options, with their defaults. Throws `invalid-argument`. */
 export function traceRules(options: TraceOptions, program: string) {
@@ -69,8 +69,8 @@ export function traceRules(options: TraceOptions, program: string) {
     throw invalidArgument('traces.share', share, 'a number in 0..1')
   for (const signal of ['traces', 'logs', 'metrics'] as const) backEndOf(to, signal)
   return {
-    service: shortText('traces.service', service, nameCharsMax) ?? serviceName(),
-    instance: shortText('traces.instance', instance, nameCharsMax) ?? program,
+    service: shortText('traces.service', service, maxNameChars) ?? serviceName(),
+    instance: shortText('traces.instance', instance, maxNameChars) ?? program,
     share,
     sampling,
     to,
@@ -107,7 +107,7 @@ function bridged(api: OpenTelemetryApi, { clock }: World): { close(): Promise<vo
 class ProgramTracer {
   readonly #tracer: Tracer
   readonly #sink: SpanSink
-  readonly #figures: ProgramFigures
+  readonly #counters: ProcessCounters
   readonly #untraceDrivers: () => void
 
   /** Throws `invalid-argument`. */
@@ -122,7 +122,7 @@ class ProgramTracer {
       keep: (spans) => sink.add(spans),
       chosen: (traceId) => sink.choose(traceId),
     })
-    this.#figures = new ProgramFigures({ ...parts, to }, rules)
+    this.#counters = new ProcessCounters({ ...parts, to }, rules)
     this.#tracer.start()
     this.#untraceDrivers = traceDrivers()
     if (options.pg !== undefined) tracePg(options.pg)
@@ -132,6 +132,6 @@ class ProgramTracer {
   async close(): Promise<void> {
     this.#tracer.stop()
     this.#untraceDrivers()
-    await Promise.all([this.#sink.close(), this.#figures.close()])
+    await Promise.all([this.#sink.close(), this.#counters.close()])
   }
 }

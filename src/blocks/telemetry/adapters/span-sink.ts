@@ -14,7 +14,7 @@ export interface SpanSinkOptions extends OutgoingOptions {
 
 /** From one exchange of chosen traces to the next. */
 const exchangeMs = 1_000
-const chosenMax = 1_000
+const maxChosen = 1_000
 
 /** Sends spans to the nodes of the cluster, and to the user's own back end. */
 export class SpanSink {
@@ -51,7 +51,7 @@ export class SpanSink {
 
   /** Tells the other processes that this trace is kept. */
   choose(traceId: string): void {
-    if (this.#outgoing.nodes !== undefined && this.#chosen.length < chosenMax) this.#chosen.push(traceId)
+    if (this.#outgoing.nodes !== undefined && this.#chosen.length < maxChosen) this.#chosen.push(traceId)
   }
 
   async close(): Promise<void> {

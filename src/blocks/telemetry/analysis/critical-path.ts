@@ -101,7 +101,7 @@ const roundingMs = 1.5
 /** A span may be ended a little after its caller has gone on: by this share of its length. */
 const lateShare = 0.1
 /** Spans below spans; deeper ones count as work of those above. */
-const depthMax = 200
+const maxDepth = 200
 
 function pathWithin(
   { node, startMs: fromMs, endMs: toMs, aheadMs }: Stretch,
@@ -114,7 +114,7 @@ function pathWithin(
   const attempts = node.attempts?.filter((attempt) => !above.includes(attempt)) ?? []
   // Reads that look for the result run beside the work.
   const isAwaited = attempts.length > 0
-  const parts = (above.length >= depthMax ? [] : isAwaited ? attempts : node.children).map(
+  const parts = (above.length >= maxDepth ? [] : isAwaited ? attempts : node.children).map(
     (part): Stretch => {
       const partAheadMs = aheadMs + (isAwaited ? workerAheadOf(attempts, node) : aheadOf(part, node))
       return {

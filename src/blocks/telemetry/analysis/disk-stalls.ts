@@ -9,7 +9,7 @@ export interface DiskStall {
 
 /** Shorter writes are those of any disk. */
 const noticedMs = 10
-const stallsMax = 1_000
+const maxStalls = 1_000
 
 /** The latest slow writes of a node, for those who wait for them. */
 export class DiskStalls {
@@ -27,7 +27,7 @@ export class DiskStalls {
     if (ms < noticedMs) return
     const endMs = this.#clock.wallMs()
     this.#stalls.push({ node: this.#node, startMs: endMs - ms, endMs })
-    if (this.#stalls.length > stallsMax) this.#stalls.shift()
+    if (this.#stalls.length > maxStalls) this.#stalls.shift()
   }
 
   between(fromMs: number, toMs: number): readonly DiskStall[] {

@@ -32,7 +32,7 @@ export interface ServiceLink {
 
 const waitsShown = 5
 /** One request may have been slow for a reason of its own. */
-const slowMin = 5
+const minSlow = 5
 const slowestShown = 10
 /** Counts arrive up to a second after their traces. */
 const countedShare = 0.8
@@ -56,16 +56,16 @@ export function routeReports(
     // With fewer counts than traces, some processes send none.
     return {
       ...reportOf(requests),
-      ...(count !== undefined && count.total >= countedShare * requests.length && figuresOf(count)),
+      ...(count !== undefined && count.total >= countedShare * requests.length && metricsOf(count)),
     }
   })
   for (const [key, count] of counted)
     if (count.kind === 'request' && !traced.has(key))
-      reports.push({ service: count.service, route: count.name, ...figuresOf(count), waits: [], slowest: [] })
+      reports.push({ service: count.service, route: count.name, ...metricsOf(count), waits: [], slowest: [] })
   return reports.sort((a, b) => b.requests - a.requests)
 }
 
-function figuresOf(count: WorkCount) {
+function metricsOf(count: WorkCount) {
   const [p50Ms, p99Ms] = [percentileMs(count, 0.5), percentileMs(count, 0.99)]
   return { requests: count.total, failed: count.failed, p50Ms, p99Ms, isSampled: false }
 }
@@ -81,7 +81,7 @@ function requestsIn(spans: readonly Span[]): SpanNode[] {
 
 function reportOf(requests: readonly SpanNode[]): RouteReport {
   const byTime = requests.toSorted((a, b) => b.span.durationMs - a.span.durationMs)
-  const explanations = byTime.slice(0, Math.max(slowMin, Math.ceil(byTime.length / 10))).map(explanationOf)
+  const explanations = byTime.slice(0, Math.max(minSlow, Math.ceil(byTime.length / 10))).map(explanationOf)
   const { span: root } = byTime[0] as SpanNode
   const durations = requests.map(({ span }) => span.durationMs)
   return {

@@ -11,9 +11,9 @@ export function orAtConsole<Input extends Fields, Answer extends z.ZodType>(
   operation: Operation<Input, Answer>,
   path = operation.http?.slice('GET '.length) ?? '',
 ): Operation<Input, Answer> {
-  const run: typeof operation.run = async (desk, input, call) => {
-    const to = desk.ask === undefined && process.env['ALTHING_OTLP'] && backEndOf(undefined, 'traces')
-    if (!to) return await operation.run(desk, input, call)
+  const run: typeof operation.run = async (context, input, call) => {
+    const to = context.ask === undefined && process.env['ALTHING_OTLP'] && backEndOf(undefined, 'traces')
+    if (!to) return await operation.run(context, input, call)
     const route = path.replace(/\{(\w+)\}/, (_, name: string) => String(input[name]))
     const url = new URL(`${to.url.replace(/\/+$/, '')}/api/v1${route}`)
     for (const [name, value] of Object.entries(input))

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { operations as figureOperations } from '../server/figures/figure-operations.ts'
+import { operations as counterOperations } from '../server/figures/figure-operations.ts'
 import { operations as logOperations } from '../server/logs/log-operations.ts'
 import { operations } from '../server/traces/trace-operations.ts'
 import { registerOperation } from '../../../cli/operation-commands.ts'
@@ -22,9 +22,9 @@ export function registerLatencyCommand(program: Command): void {
   let lead = ''
   const latency: typeof operations.latency = {
     ...operations.latency,
-    run: async (desk, input, call) => {
-      lead = formatChanges(await orAtConsole(operations.compare).run(desk, input, call))
-      return await orAtConsole(operations.latency).run(desk, input, call)
+    run: async (context, input, call) => {
+      lead = formatChanges(await orAtConsole(operations.compare).run(context, input, call))
+      return await orAtConsole(operations.latency).run(context, input, call)
     },
     remark: (reports) => (reports.length === 0 ? '' : `${lead}\n`),
   }
@@ -43,5 +43,5 @@ export function registerLogsCommand(program: Command): void {
 
 /** `althing figures` */
 export function registerFiguresCommand(program: Command): void {
-  registerOperation(program, 'figures', orAtConsole(figureOperations.list, '/figures'))
+  registerOperation(program, 'figures', orAtConsole(counterOperations.list, '/figures'))
 }

@@ -1,18 +1,18 @@
 import type { Registry } from 'prom-client'
 import { type MetricValue, registerMetric } from '../../../core/metrics/metric-table.ts'
-import type { FigureTotals } from './figure-totals.ts'
+import type { CounterTotals } from './figure-totals.ts'
 
 /** The node says these itself. */
 const ownLabels: readonly string[] = ['cluster', 'node', 'service']
 
 /** What programs count, as metrics of a node: `orders_total{service,country}`. */
-export class FigureMetrics {
-  readonly #totals: FigureTotals
+export class CounterMetrics {
+  readonly #totals: CounterTotals
   readonly #registry: Registry
   /** By name of the metric, then by labels: different names may be the same once they are written as Prometheus has them. */
   #values = new Map<string, Map<string, MetricValue>>()
 
-  constructor(totals: FigureTotals, registry: Registry) {
+  constructor(totals: CounterTotals, registry: Registry) {
     this.#totals = totals
     this.#registry = registry
   }
@@ -20,8 +20,8 @@ export class FigureMetrics {
   /** As of now. */
   refresh(): void {
     this.#values = new Map()
-    for (const { name: figure, service, labels: given, total } of this.#totals.all) {
-      const name = `${plain(figure).replace(/_total$/, '')}_total`
+    for (const { name: counter, service, labels: given, total } of this.#totals.all) {
+      const name = `${plain(counter).replace(/_total$/, '')}_total`
       const labels = { ...labelsOf(given), service }
       const values = this.#values.get(name) ?? new Map<string, MetricValue>()
       const key = JSON.stringify(labels)

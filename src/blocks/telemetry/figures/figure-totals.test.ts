@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { FigureTotals } from './figure-totals.ts'
+import { CounterTotals } from './figure-totals.ts'
 
 test('labels and names beyond the bound are counted together', () => {
-  const totals = new FigureTotals({ monotonicMs: () => 0 }, 10)
+  const totals = new CounterTotals({ monotonicMs: () => 0 }, 10)
   for (let i = 0; i < 1_000; i++) totals.add({ name: 'orders', service: 'shop', labels: { customer: i } }, 1)
   for (let i = 0; i < 1_000; i++) totals.add({ name: `orders_${i}`, service: 'shop', labels: {} }, 1)
   expect(totals.all.length).toBeLessThanOrEqual(21)
@@ -16,9 +16,9 @@ test('labels and names beyond the bound are counted together', () => {
 
 test('the last minute forgets what is older', () => {
   let nowMs = 0
-  const totals = new FigureTotals({ monotonicMs: () => nowMs }, 10)
-  const figure = { name: 'orders', service: 'shop', labels: {} }
-  for (; nowMs < 600_000; nowMs += 1_000) totals.add(figure, 1)
+  const totals = new CounterTotals({ monotonicMs: () => nowMs }, 10)
+  const counter = { name: 'orders', service: 'shop', labels: {} }
+  for (; nowMs < 600_000; nowMs += 1_000) totals.add(counter, 1)
   nowMs -= 1
   expect(totals.all).toMatchObject([{ total: 600, lastMinute: 60 }])
   nowMs += 60_000
@@ -26,7 +26,7 @@ test('the last minute forgets what is older', () => {
 })
 
 test('long texts and many labels are cut', () => {
-  const totals = new FigureTotals({ monotonicMs: () => 0 }, 10)
+  const totals = new CounterTotals({ monotonicMs: () => 0 }, 10)
   const long = 'x'.repeat(10_000)
   const labels = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`${i}${long}`, long]))
   totals.add({ name: long, service: long, labels }, 1)

@@ -1,20 +1,20 @@
 import type { Clock } from '../../../core/contracts/world.ts'
 
 /** One figure of one service with the same labels. */
-export interface FigureOf {
+export interface CounterSeries {
   readonly name: string
   readonly service: string
   readonly labels: Readonly<Record<string, string>>
 }
 
 /** How much was counted. */
-export interface FigureTotal extends FigureOf {
+export interface CounterTotal extends CounterSeries {
   readonly total: number
   readonly lastMinute: number
 }
 
 interface Series {
-  readonly figure: FigureOf
+  readonly counter: CounterSeries
   total: number
   /** What came in each of the last slots of time. */
   recent: { readonly slot: number; by: number }[]
@@ -22,31 +22,31 @@ interface Series {
 
 const slotMs = 10_000
 const slotsInMinute = 6
-const textCharsMax = 200
+const maxTextChars = 200
 /** Of those that other programs send, the rest is left out. */
-const labelsMax = 16
+const maxLabels = 16
 /** OpenTelemetry's name for what has no place of its own. */
 const overflow = { otel_metric_overflow: 'true' }
 
 /** Sums of what was counted. Beyond the bound, other labels are counted as one. */
-export class FigureTotals {
+export class CounterTotals {
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  readonly #seriesMax: number
+  readonly #maxSeries: number
   readonly #series = new Map<string, Series>()
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, seriesMax: number) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, maxSeries: number) {
     this.#clock = clock
-    this.#seriesMax = seriesMax
+    this.#maxSeries = maxSeries
   }
 
   add(
-    figure: Omit<FigureOf, 'labels'> & { readonly labels: Readonly<Record<string, unknown>> },
+    counter: Omit<CounterSeries, 'labels'> & { readonly labels: Readonly<Record<string, unknown>> },
     by: number,
   ): void {
     const series = this.#seriesOf({
-      name: short(figure.name),
-      service: short(figure.service),
-      labels: labelsOf(figure.labels),
+      name: short(counter.name),
+      service: short(counter.service),
+      labels: labelsOf(counter.labels),
     })
     const slot = this.#slot
     series.total += by
@@ -55,10 +55,10 @@ export class FigureTotals {
     else series.recent = [...series.recent.filter((each) => each.slot > slot - slotsInMinute), { slot, by }]
   }
 
-  get all(): readonly FigureTotal[] {
+  get all(): readonly CounterTotal[] {
     const first = this.#slot - slotsInMinute
-    return Array.from(this.#series.values(), ({ figure, total, recent }) => ({
-      ...figure,
+    return Array.from(this.#series.values(), ({ counter, total, recent }) => ({
+      ...counter,
       total,
       lastMinute: recent.reduce((sum, { slot, by }) => (slot > first ? sum + by : sum), 0),
     }))
@@ -68,37 +68,37 @@ export class FigureTotals {
     return Math.floor(this.#clock.monotonicMs() / slotMs)
   }
 
-  #seriesOf(figure: FigureOf): Series {
-    const key = figureKey(figure)
+  #seriesOf(counter: CounterSeries): Series {
+    const key = counterKey(counter)
     const known = this.#series.get(key)
     if (known !== undefined) return known
-    if (this.#series.size >= this.#seriesMax && figure.labels !== overflow) {
+    if (this.#series.size >= this.#maxSeries && counter.labels !== overflow) {
       // Of the names that come later too, all is counted as one.
-      const isNamed = this.#series.size < this.#seriesMax * 2
+      const isNamed = this.#series.size < this.#maxSeries * 2
       return this.#seriesOf({
-        ...figure,
+        ...counter,
         ...(isNamed ? {} : { name: 'other', service: '' }),
         labels: overflow,
       })
     }
-    const series = { figure, total: 0, recent: [] }
+    const series = { counter, total: 0, recent: [] }
     this.#series.set(key, series)
     return series
   }
 }
 
-export function figureKey({ name, service, labels }: FigureOf): string {
+export function counterKey({ name, service, labels }: CounterSeries): string {
   return JSON.stringify([name, service, labels])
 }
 
 function short(text: string): string {
-  return text.slice(0, textCharsMax)
+  return text.slice(0, maxTextChars)
 }
 
 function labelsOf(labels: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(labels)
-      .slice(0, labelsMax)
+      .slice(0, maxLabels)
       .map(([name, value]) => [short(name), short(String(value))] as const)
       .sort(([a], [b]) => (a < b ? -1 : 1)),
   )

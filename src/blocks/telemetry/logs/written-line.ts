@@ -4,7 +4,7 @@ import { bounded, plainFields, textOf } from '../../../core/metrics/plain-fields
 import type { LogLine } from './log-line.ts'
 
 /** OTLP holds nanoseconds in 64 bits. */
-const atMsMax = 2 ** 63 / 1_000_000
+const maxAtMs = 2 ** 63 / 1_000_000
 
 /** By the names that loggers and syslog use. Any other is `info`. */
 const levels = new Map<string, LogLevel>([
@@ -62,7 +62,7 @@ function timeOf(value: unknown): number | undefined {
   // Ten digits are seconds, as pino's `unixTime` writes them. As milliseconds they would be in 1970.
   if (typeof value === 'number' && value >= 1e9 && value < 9e9) return value * 1_000
   const ms = typeof value === 'string' ? Date.parse(value) : value
-  return typeof ms === 'number' && ms >= 0 && ms < atMsMax ? ms : undefined
+  return typeof ms === 'number' && ms >= 0 && ms < maxAtMs ? ms : undefined
 }
 
 /** Pino and bunyan count from 10 (trace) to 60 (fatal). */

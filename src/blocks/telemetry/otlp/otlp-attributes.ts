@@ -3,8 +3,8 @@ import { bounded, textOf } from '../../../core/metrics/plain-fields.ts'
 import type { OtlpAttribute, OtlpValue, SentAttribute } from './otlp-messages.ts'
 
 /** Bounds of what others send; the rest is left out. */
-const attributesMax = 128
-const keyMax = 256
+const maxAttributes = 128
+const maxKey = 256
 
 export type Attributes = Readonly<Record<string, AttributeValue>>
 
@@ -24,9 +24,9 @@ function toOtlpValue(value: unknown): NonNullable<SentAttribute['value']> {
 export function fromOtlpAttributes(attributes: readonly OtlpAttribute[]): Attributes {
   const entries: [string, AttributeValue][] = []
   for (const { key, value } of attributes) {
-    if (entries.length === attributesMax) break
+    if (entries.length === maxAttributes) break
     const plain = fromOtlpValue(value)
-    if (key !== '' && plain !== undefined) entries.push([key.slice(0, keyMax), plain])
+    if (key !== '' && plain !== undefined) entries.push([key.slice(0, maxKey), plain])
   }
   return Object.fromEntries(entries)
 }

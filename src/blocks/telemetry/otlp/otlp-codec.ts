@@ -3,7 +3,7 @@ import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { LogLine } from '../logs/log-line.ts'
 import type { Span } from '../tracing/span.ts'
 import { fromOtlpLogs } from './otlp-logs.ts'
-import { type FigureGrowth, fromOtlpSums } from './otlp-sums.ts'
+import { type CounterGrowth, fromOtlpSums } from './otlp-sums.ts'
 import { logs, metrics, traces } from './otlp-messages.ts'
 import { fromOtlpSpans, type Received } from './otlp-spans.ts'
 
@@ -21,7 +21,7 @@ export function decodeLogs(body: Uint8Array, format: OtlpFormat): readonly LogLi
 }
 
 /** Throws `corrupt`. */
-export function decodeFigures(body: Uint8Array, format: OtlpFormat): Received<FigureGrowth> {
+export function decodeCounters(body: Uint8Array, format: OtlpFormat): Received<CounterGrowth> {
   return fromOtlpSums(format === 'json' ? metrics.fromJson(jsonOf(body)) : metrics.decode(body))
 }
 

@@ -52,7 +52,7 @@ const plainValue = {
 }
 
 /** Lists in lists are read so deep; what is deeper is left out. */
-const depthMax = 3
+const maxDepth = 3
 
 function valueOf(depth: number): Message<SentValue, OtlpValue> {
   if (depth === 0) return message(plainValue)
@@ -65,7 +65,7 @@ function valueOf(depth: number): Message<SentValue, OtlpValue> {
   })
 }
 
-const value = valueOf(depthMax)
+const value = valueOf(maxDepth)
 const attribute = message({ key: one(1, utf8), value: one(2, value) })
 const resource = message({ attributes: many(1, attribute) })
 const scope = message({ name: one(1, utf8), version: one(2, utf8) })

@@ -15,7 +15,7 @@ import {
 
 const kinds: readonly OperationKind[] = ['internal', 'server', 'client', 'producer', 'consumer']
 const failed = 2
-const linksMax = 128
+const maxLinks = 128
 
 /** What was received, as far as it could be taken. */
 export interface Received<T> {
@@ -78,7 +78,7 @@ function fromOtlpSpan(span: ReceivedSpan, origin: Origin): Span {
     durationMs: Math.max(0, fromNanos(span.endTimeUnixNano) - startMs),
     ...(span.status?.code === failed ? { error: errorOf(span) } : {}),
     attributes: fromOtlpAttributes(span.attributes),
-    links: links.filter(isPlace).slice(0, linksMax),
+    links: links.filter(isPlace).slice(0, maxLinks),
   }
 }
 

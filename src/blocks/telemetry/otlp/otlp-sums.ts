@@ -1,5 +1,5 @@
 import { mapValues } from '../../../core/base/map-values.ts'
-import type { FigureOf } from '../figures/figure-totals.ts'
+import type { CounterSeries } from '../figures/figure-totals.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
 import type { ReceivedMetrics, SentMetrics } from './otlp-messages.ts'
@@ -15,7 +15,7 @@ import {
 import type { Received } from './otlp-spans.ts'
 
 /** By how much a figure of a process has grown. Times are milliseconds since 1970. */
-export interface FigureGrowth extends FigureOf, Origin {
+export interface CounterGrowth extends CounterSeries, Origin {
   readonly fromMs: number
   readonly toMs: number
   readonly by: number
@@ -25,9 +25,9 @@ const delta = 1
 const cumulative = 2
 
 /** As sums: `delta` for receivers that add up, else `cumulative`, with the whole of each figure as its growth. */
-export function toOtlpSums(figures: readonly FigureGrowth[], isDelta: boolean): SentMetrics {
+export function toOtlpSums(counters: readonly CounterGrowth[], isDelta: boolean): SentMetrics {
   const aggregationTemporality = isDelta ? delta : cumulative
-  const resourceMetrics = Array.from(byOrigin(figures), (own) => ({
+  const resourceMetrics = Array.from(byOrigin(counters), (own) => ({
     resource: toOtlpResource(own[0] as Origin),
     scopeMetrics: [
       {
@@ -54,8 +54,8 @@ export function toOtlpSums(figures: readonly FigureGrowth[], isDelta: boolean): 
 }
 
 /** All else than growth is rejected. */
-export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<FigureGrowth> {
-  const taken: FigureGrowth[] = []
+export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<CounterGrowth> {
+  const taken: CounterGrowth[] = []
   let rejected = 0
   for (const { resource, scopeMetrics } of resourceMetrics) {
     const origin = originOf(resource)

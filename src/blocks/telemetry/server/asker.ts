@@ -1,8 +1,8 @@
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 
 /** Asks the nodes, which keep traces and logs in their memory. */
-export function asker(ask: Desk['ask']): NonNullable<Desk['ask']> {
+export function asker(ask: OperationContext['ask']): NonNullable<OperationContext['ask']> {
   return (
     ask ??
     (() =>

@@ -2,29 +2,29 @@ import { itself } from '../../../cluster/operating/operator-calls.ts'
 import type { Collector } from '../../../core/block/opened-store.ts'
 import { CountStore } from './counts/count-store.ts'
 import type { ConsoleHost } from '../../../server/http/http-plugin.ts'
-import { FigureMetrics } from '../figures/figure-metrics.ts'
-import { FigureTotals } from '../figures/figure-totals.ts'
+import { CounterMetrics } from '../figures/figure-metrics.ts'
+import { CounterTotals } from '../figures/figure-totals.ts'
 import { LogStore } from './logs/log-store.ts'
 import { NodeTelemetry } from './node-telemetry.ts'
-import { figuresMax } from './telemetry-plugin.ts'
+import { maxCounters } from './telemetry-plugin.ts'
 
 const callOf = { traces: 'telemetry.add', logs: 'telemetry.logs.add', metrics: 'telemetry.figures.add' }
 
 /** Keeps traces, logs and counters in a console's memory: those sent over OTLP, and those of its own process. */
 export async function startConsoleTelemetry(host: ConsoleHost): Promise<{ close(): Promise<void> }> {
   const { world, calls, opened } = host
-  const figures = new FigureTotals(world.clock, figuresMax)
+  const counters = new CounterTotals(world.clock, maxCounters)
   const counts = new CountStore(world.clock)
   host.metrics.addCollector((registry) => {
     counts.register(registry)
-    return new FigureMetrics(figures, registry)
+    return new CounterMetrics(counters, registry)
   })
   const telemetry = await NodeTelemetry.start({
     world,
     node: { id: 1, operators: calls, members: [], status: () => ({ members: [] }) },
     clusterId: host.name,
     logs: new LogStore({ clock: world.clock }),
-    figures,
+    figures: counters,
     counts,
   })
   const collect: Collector = (signal, body) =>

@@ -4,7 +4,7 @@ import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import { eventually, GrowingCluster } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { toOtlpLogs } from '../otlp/otlp-logs.ts'
 import { logs } from '../otlp/otlp-messages.ts'
-import { FigureTotals } from '../figures/figure-totals.ts'
+import { CounterTotals } from '../figures/figure-totals.ts'
 import type { Span } from '../tracing/span.ts'
 import { LogStore } from './logs/log-store.ts'
 import { NodeTelemetry } from './node-telemetry.ts'
@@ -45,7 +45,7 @@ async function withTelemetry(
           node,
           clusterId: node.status().clusterId,
           logs: new LogStore({ clock: world.clock }),
-          figures: new FigureTotals(world.clock, 10),
+          figures: new CounterTotals(world.clock, 10),
           onChosen: (traceId) => onChosen(node.id, traceId),
         }),
       ),

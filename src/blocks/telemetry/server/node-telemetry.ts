@@ -7,17 +7,17 @@ import type { OperatorCall, Plain } from '../../../cluster/operating/operator-ca
 import { decodeSpans } from '../otlp/otlp-codec.ts'
 import { withDiskWaits } from '../analysis/disk-waits.ts'
 import type { DiskStall, DiskStalls } from '../analysis/disk-stalls.ts'
-import type { FigureTotals } from '../figures/figure-totals.ts'
+import type { CounterTotals } from '../figures/figure-totals.ts'
 import type { Span } from '../tracing/span.ts'
 import { createKeyHash, type KeyHash } from '../../../protocols/ring/key-hash.ts'
 import { Rendezvous } from '../../../protocols/ring/rendezvous.ts'
 import { ChosenTraces } from './traces/chosen-traces.ts'
 import type { LogStore } from './logs/log-store.ts'
-import { registerFigureCalls } from './figures/node-figures.ts'
+import { registerCounterCalls } from './figures/node-figures.ts'
 import { registerLogCalls } from './logs/node-logs.ts'
 import { otlpBody } from './otlp-body.ts'
 import { OtherMembers, type TelemetryHost } from './other-members.ts'
-import { spanForm, traceQuestionForm, tracesMax } from './traces/span-form.ts'
+import { spanForm, traceQuestionForm, maxTraces } from './traces/span-form.ts'
 import { type TraceQuestion, TraceStore, type TraceStoreOptions } from './traces/trace-store.ts'
 import { mergedSummaries, type TraceSummary } from './traces/trace-summary.ts'
 
@@ -28,7 +28,7 @@ export interface NodeTelemetryOptions {
   /** Lines of this node, and of the programs that send it theirs. */
   readonly logs: LogStore
   /** Sums of what programs count, as they were sent to this node. */
-  readonly figures: FigureTotals
+  readonly figures: CounterTotals
   readonly counts?: CountStore
   /** Slow writes to the disk of this node. */
   readonly stalls?: DiskStalls
@@ -39,12 +39,12 @@ export interface NodeTelemetryOptions {
 }
 
 /** In an answer with all spans of many traces. */
-const spansMax = 20_000
+const maxSpans = 20_000
 /** How long the list of connected nodes is reused. A node's status is costly, and overload makes many traces slow enough to keep. */
 const ownersMs = 250
 
 const spansForm = z.array(spanForm)
-const idsForm = z.array(z.string().length(32)).max(tracesMax)
+const idsForm = z.array(z.string().length(32)).max(maxTraces)
 /** `isHere`: what this node has itself. */
 const findForm = z.object({ question: traceQuestionForm, isHere: z.boolean().optional() })
 const getForm = z.object({ traceId: z.string(), isHere: z.boolean().optional() })
@@ -77,7 +77,7 @@ export class NodeTelemetry {
     this.#counts = options.counts ?? new CountStore(world.clock)
     this.#others = new OtherMembers(options)
     registerLogCalls(options.logs, this.#others, node.operators)
-    registerFigureCalls(options.figures, this.#others, node.operators, this.#counts.dropped)
+    registerCounterCalls(options.figures, this.#others, node.operators, this.#counts.dropped)
     node.operators.register(this.#calls(), { isAudited: false })
   }
 
@@ -145,7 +145,7 @@ export class NodeTelemetry {
   #spansHere(question: TraceQuestion): readonly Span[] {
     const spans: Span[] = []
     for (const { traceId } of this.#traces.find(question)) {
-      if (spans.length >= spansMax) break
+      if (spans.length >= maxSpans) break
       spans.push(...this.#traces.get(traceId))
     }
     return spans
@@ -174,7 +174,7 @@ export class NodeTelemetry {
       },
       'telemetry.sample': async (argument) => {
         const { question, isHere = false } = checkedDocument('question', findForm, argument)
-        const own = this.#traces.sample(question, spansMax / Math.max(1, this.#options.node.members.length))
+        const own = this.#traces.sample(question, maxSpans / Math.max(1, this.#options.node.members.length))
         if (isHere) return plain(own)
         const others = await this.#others.ask<Span>('telemetry.sample', { question, isHere: true })
         return plain(await this.#explained([...own, ...others]))

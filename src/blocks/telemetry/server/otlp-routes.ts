@@ -12,7 +12,7 @@ import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { startConsoleTelemetry } from './console-telemetry.ts'
 
 /** Of a body, unpacked too: reading it takes the node some tenths of a second. */
-const bytesMax = 2 * 1_024 * 1_024
+const maxBytes = 2 * 1_024 * 1_024
 const unpack = promisify(gunzip)
 
 const formats: Readonly<Record<string, OtlpFormat>> = {
@@ -52,7 +52,7 @@ function otlpRoutes({ node }: StoreContext): Route[] {
       isQuiet: true,
       tag: 'traces',
       summary: 'Ingest the requests, jobs, workflows and actor calls that a process has counted',
-      body: { json: countsForm, bytesMax },
+      body: { json: countsForm, bytesMax: maxBytes },
       answer: { json: z.object({}) },
       handle: ({ body }) => node.operate('telemetry.counts.add', body),
     }),
@@ -98,7 +98,7 @@ function otlpRoute(node: StoreContext['node'], { call, refused, ...route }: Otlp
     isQuiet: true,
     description:
       'Accepts protocol buffers or JSON, according to Content-Type, optionally compressed with gzip.',
-    body: { bytesMax },
+    body: { bytesMax: maxBytes },
     answer: { json: z.object({}) },
     handle: async ({ body, context }) => {
       const { headers } = context.req.raw
@@ -126,11 +126,11 @@ async function unpacked(body: Uint8Array, encoding: string | null): Promise<Uint
   if (encoding === null || encoding === 'identity') return body
   if (encoding !== 'gzip') throw invalidArgument('Content-Encoding', encoding, 'gzip, or absent')
   try {
-    return await unpack(body, { maxOutputLength: bytesMax })
+    return await unpack(body, { maxOutputLength: maxBytes })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ERR_BUFFER_TOO_LARGE')
-      throw refusal('too-large', `the body is over ${bytesMax} bytes when unpacked`)
+      throw refusal('too-large', `the body is over ${maxBytes} bytes when unpacked`)
     throw refusal('invalid-argument', `the body cannot be unpacked: ${errorText(error)}`)
   }
 }

@@ -1,7 +1,7 @@
 import type { BackgroundPlugin } from '../../../server/background-plugin.ts'
 import { DiskStalls } from '../analysis/disk-stalls.ts'
-import { FigureMetrics } from '../figures/figure-metrics.ts'
-import { FigureTotals } from '../figures/figure-totals.ts'
+import { CounterMetrics } from '../figures/figure-metrics.ts'
+import { CounterTotals } from '../figures/figure-totals.ts'
 import { CollectedLogger } from '../logs/collected-logger.ts'
 import { sampledShare, Tracer } from '../tracing/tracer.ts'
 import { LogStore } from './logs/log-store.ts'
@@ -9,17 +9,17 @@ import { NodeTelemetry } from './node-telemetry.ts'
 import { CountStore } from './counts/count-store.ts'
 
 /** Figures of programs that are told apart, by their labels. */
-export const figuresMax = 2_000
+export const maxCounters = 2_000
 
 export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
   const origin = { service: 'althing', instance: `node-${id}` }
-  const figures = new FigureTotals(given.clock, figuresMax)
+  const counters = new CounterTotals(given.clock, maxCounters)
   const stalls = new DiskStalls(given.clock, `node ${id}`)
   const logs = new LogStore({ clock: given.clock })
   const counts = new CountStore(given.clock)
   metrics.addCollector((registry) => {
     counts.register(registry)
-    return new FigureMetrics(figures, registry)
+    return new CounterMetrics(counters, registry)
   })
   return {
     wrapLogger: (logger) => new CollectedLogger({ ...given, logger }, origin, (line) => logs.add([line])),
@@ -40,7 +40,7 @@ export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
         stalls,
         clusterId,
         logs,
-        figures,
+        figures: counters,
         counts,
         onChosen,
       })

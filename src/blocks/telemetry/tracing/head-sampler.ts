@@ -4,8 +4,8 @@ import type { Sampler } from '../../../core/contracts/tracing.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
 /** A request that never ends must not keep the promise hooks on. */
-const followedMsMax = 60_000
-const runMax = 32
+const maxFollowedMs = 60_000
+const maxRun = 32
 /** Runs grow when they come faster than this, and shrink when they come slower. */
 const cycleMs = { min: 100, max: 400 }
 const unsampled = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][02468ace]$/
@@ -44,7 +44,7 @@ export class HeadSampler implements Sampler {
   }
 
   limit(end: () => void): Timer {
-    const timer = detached(() => this.#world.timers.after(followedMsMax, end))
+    const timer = detached(() => this.#world.timers.after(maxFollowedMs, end))
     this.#ends.add(end)
     return {
       cancel: () => {
@@ -62,7 +62,7 @@ export class HeadSampler implements Sampler {
   /** Each sampled request brings its own gap, so the length of a run does not change the share. */
   #planRun(): void {
     const nowMs = this.#world.clock.monotonicMs()
-    if (nowMs - this.#plannedMs < cycleMs.min) this.#run = Math.min(2 * this.#run, runMax)
+    if (nowMs - this.#plannedMs < cycleMs.min) this.#run = Math.min(2 * this.#run, maxRun)
     else this.#run = Math.max(1, Math.floor(this.#run * Math.min(1, cycleMs.max / (nowMs - this.#plannedMs))))
     this.#plannedMs = nowMs
     this.#leftInRun = this.#run

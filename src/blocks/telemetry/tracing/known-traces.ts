@@ -1,7 +1,7 @@
 import type { LocalTrace } from './local-trace.ts'
 
-const tracesMax = 5_000
-const operationsMax = 50_000
+const maxTraces = 5_000
+const maxOperations = 50_000
 
 /** Traces that other processes know of, and may still ask for. At its bounds the oldest are forgotten. */
 export class KnownTraces {
@@ -20,7 +20,7 @@ export class KnownTraces {
     if (this.#places[this.#next] !== undefined) this.#forgetOldest()
     trace.isKnown = true
     this.#places[this.#next] = trace
-    this.#next = (this.#next + 1) % tracesMax
+    this.#next = (this.#next + 1) % maxTraces
     this.#byId.set(trace.id, trace)
     this.count(trace.ended.length)
   }
@@ -28,13 +28,13 @@ export class KnownTraces {
   /** So many operations more wait in these traces, or fewer. */
   count(operations: number): void {
     this.#operations += operations
-    while (this.#operations > operationsMax) this.#forgetOldest()
+    while (this.#operations > maxOperations) this.#forgetOldest()
   }
 
   #forgetOldest(): void {
     const trace = this.#places[this.#oldest] as LocalTrace
     this.#places[this.#oldest] = undefined
-    this.#oldest = (this.#oldest + 1) % tracesMax
+    this.#oldest = (this.#oldest + 1) % maxTraces
     this.#byId.delete(trace.id)
     trace.isKnown = false
     this.#operations -= trace.ended.length

@@ -13,7 +13,7 @@ export interface TraceHome {
 }
 
 /** Those of one trace in one process that wait for its end; what comes after them is left out. */
-const operationsMax = 1_000
+const maxOperations = 1_000
 const none: TracedOperation[] = []
 
 /** Operations of one trace in this process. Most are forgotten at their end, so they get an id only when somebody asks for it. */
@@ -48,7 +48,7 @@ export class LocalTrace {
 
   /** False: the trace is full. Parents end last, and still get in: without them the trace would fall apart. */
   add(operation: TracedOperation, { above, isParent }: Place): boolean {
-    if (this.ended.length >= operationsMax && !isParent) return false
+    if (this.ended.length >= maxOperations && !isParent) return false
     if (above !== undefined) above.isParent = true
     if (this.ended === none) this.ended = [operation]
     else this.ended.push(operation)

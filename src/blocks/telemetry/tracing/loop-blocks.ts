@@ -8,9 +8,9 @@ const idleEveryMs = 250
 const idleAfterMs = 500
 /** Shorter delays are those of any busy process. */
 const noticedMs = 10
-const blocksMax = 256
+const maxBlocks = 256
 /** In the attributes of one span. */
-const namedMax = 20
+const maxNamed = 20
 /** What came during a block is begun so long after it at most. */
 const backlogMs = 50
 /** A request may have waited so long to be begun. */
@@ -39,7 +39,7 @@ export class LoopBlocks {
     const { clock, timers } = this.#world
     const nowMs = clock.monotonicMs()
     if (nowMs - this.#dueMs >= noticedMs) this.#blocks.push({ startMs: this.#dueMs, endMs: nowMs })
-    if (this.#blocks.length > blocksMax) this.#blocks.shift()
+    if (this.#blocks.length > maxBlocks) this.#blocks.shift()
     const isIdle = this.#operations === 0 && nowMs >= this.#idleFromMs
     const delayMs = isIdle ? untilTickMs(clock, idleEveryMs) : everyMs
     this.#dueMs = nowMs + delayMs
@@ -76,7 +76,7 @@ export class LoopBlocks {
       if (forMs >= 1) found.push(`${Math.round(fromMs - startMs)}+${Math.round(forMs)}`)
     }
     if (latest.endMs - latest.startMs >= noticedMs) add(latest)
-    for (let at = this.#blocks.length - 1; at >= 0 && found.length < namedMax; at--) {
+    for (let at = this.#blocks.length - 1; at >= 0 && found.length < maxNamed; at--) {
       const block = this.#blocks[at] as Block
       if (block.endMs <= startMs - backlogMs) break
       add(block)

@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { type CountedFigure, takeFigures } from '../../../core/contracts/figures.ts'
+import { type Increment, takeCounts } from '../../../core/contracts/figures.ts'
 import type { TraceContext } from '../../../core/contracts/trace-context.ts'
 import {
   type AttributeValue,
@@ -126,7 +126,7 @@ export class OpenTelemetryBridge {
   readonly #clock: Clock
 
   readonly #counters = new Map<string, OtelCounter>()
-  #leaveFigures: (() => void) | undefined
+  #stopCounting: (() => void) | undefined
 
   constructor(api: OpenTelemetryApi, clock: Clock) {
     this.#api = api
@@ -136,13 +136,13 @@ export class OpenTelemetryBridge {
   start(): void {
     subscribe(operationsChannel, this.#listen)
     suppressors.push(this.#suppress)
-    this.#leaveFigures = takeFigures((figure) => this.#count(figure))
+    this.#stopCounting = takeCounts((figure) => this.#count(figure))
   }
 
   stop(): void {
     unsubscribe(operationsChannel, this.#listen)
     if (suppressors.includes(this.#suppress)) suppressors.splice(suppressors.indexOf(this.#suppress), 1)
-    this.#leaveFigures?.()
+    this.#stopCounting?.()
   }
 
   readonly #suppress = <T>(call: () => T): T => this.#api.context.with(this.#active(true) as never, call) as T
@@ -152,7 +152,7 @@ export class OpenTelemetryBridge {
     return active.setValue?.(suppressKey, isSuppressed) ?? active
   }
 
-  #count({ name, by, labels }: CountedFigure): void {
+  #count({ name, by, labels }: Increment): void {
     const counter = this.#counters.get(name) ?? this.#api.metrics?.getMeter('althing').createCounter(name)
     if (counter === undefined) return
     this.#counters.set(name, counter)

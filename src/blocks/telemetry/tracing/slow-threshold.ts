@@ -1,7 +1,7 @@
 /** Names remembered; past it the one that was seen first is forgotten, and learnt anew. */
-const namesMax = 1_000
+const maxNames = 1_000
 /** Nothing is slow before so many were seen. */
-const seenMin = 100
+const minSeen = 100
 
 interface Estimate {
   seen: number
@@ -28,11 +28,11 @@ export class SlowThreshold {
     // In balance where that share lies above: with a hundredth, a step up weighs as much as 99 steps down.
     const step = 0.05 * estimate.ms + 0.001
     estimate.ms += isAbove ? step * (1 - this.#share) : -step * this.#share
-    return isSlow && estimate.seen > seenMin
+    return isSlow && estimate.seen > minSeen
   }
 
   #add(name: string, ms: number): Estimate {
-    if (this.#estimates.size >= namesMax) {
+    if (this.#estimates.size >= maxNames) {
       const [first] = this.#estimates.keys()
       if (first !== undefined) this.#estimates.delete(first)
     }

@@ -28,7 +28,7 @@ export const sampledShare = 0.1
 /** A request that takes so many times the median of its name is an outlier. */
 const outlierFactor = 5
 /** The two clocks may differ by this much through rounding and scheduling alone. */
-const driftMsMax = 5
+const maxDriftMs = 5
 const outwaitMs = 1_000
 const idleReadMs = 0.1
 
@@ -226,7 +226,7 @@ export class Tracer implements TraceHome {
   #followWallClock(): void {
     const { clock } = this.#options.world
     const originMs = clock.wallMs() - clock.monotonicMs()
-    if (Math.abs(originMs - this.#originMs) > driftMsMax) this.#originMs = originMs
+    if (Math.abs(originMs - this.#originMs) > maxDriftMs) this.#originMs = originMs
   }
 
   #spanOf(operation: TracedOperation): Span {

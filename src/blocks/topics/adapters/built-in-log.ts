@@ -24,7 +24,7 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { encodeAppend, encodeMarker, encodeTrim } from '../model/commands.ts'
-import { readWaitMsMax } from '../server/log/partition-readers.ts'
+import { maxReadWaitMs } from '../server/log/partition-readers.ts'
 import { decodeOffset, decodeReadReply, decodeState, encodeQuery, type Query } from '../server/log/queries.ts'
 
 export interface PartitionCall extends CallOptions {
@@ -41,7 +41,7 @@ export interface TopicLink extends Pick<Log, 'create' | 'topics' | 'remove' | 'c
 }
 
 /** With so many appends on their way that nobody waits for, the next one waits. */
-const unheardMax = 64
+const maxUnheard = 64
 
 export function builtInCapabilities(durability: LogCapabilities['durability']): LogCapabilities {
   return {
@@ -85,7 +85,7 @@ export class BuiltInLog implements Log {
     checkAppend(request, this.capabilities)
     const kind = request.producer === undefined ? 'change-once' : 'change'
     const answer = this.#ask(to, encodeAppend(request), { ...options, kind })
-    if (request.acks === 'none' && this.#unheard < unheardMax && options.signal?.aborted !== true) {
+    if (request.acks === 'none' && this.#unheard < maxUnheard && options.signal?.aborted !== true) {
       this.#forget(answer)
       return {}
     }
@@ -95,14 +95,14 @@ export class BuiltInLog implements Log {
 
   async read(from: Partition, request: ReadRequest, options: CallOptions = {}): Promise<ReadReply> {
     const { offset, bytesMax, waitMs: wantedMs } = checkRead(request)
-    const waitMs = Math.min(wantedMs, readWaitMsMax)
+    const waitMs = Math.min(wantedMs, maxReadWaitMs)
     const query = encodeQuery({ type: 'read', offset, bytesMax, waitMs })
     return decodeReadReply(await this.#ask(from, query, { ...options, kind: 'read', waitMs }), offset)
   }
 
   /** Idle readers renew their reads together. */
   idleWaitMs(): number {
-    return Math.ceil(untilTickMs(this.#world.clock, readWaitMsMax))
+    return Math.ceil(untilTickMs(this.#world.clock, maxReadWaitMs))
   }
 
   async state(of: Partition, options: CallOptions = {}): Promise<PartitionState> {

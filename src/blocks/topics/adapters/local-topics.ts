@@ -7,7 +7,7 @@ import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
 import { type CopyStart, openCopy } from '../../../cluster/replication/replicated-group.ts'
-import { groupKeys, groupsMax } from '../../../cluster/groups/group-descriptor.ts'
+import { groupKeys, maxGroups } from '../../../cluster/groups/group-descriptor.ts'
 import { SystemStore } from '../../../cluster/node/system-store.ts'
 import { defaultTimeoutMs, type Settle, withDeadline } from '../../../cluster/store/deadline.ts'
 import type { GroupCopy } from '../../../cluster/store/group-copy.ts'
@@ -142,10 +142,10 @@ export class LocalTopics {
       await this.#catalog.update(settings)
       return
     }
-    if (this.#hosts.size + settings.partitions > groupsMax)
+    if (this.#hosts.size + settings.partitions > maxGroups)
       throw refusal(
         'conflict',
-        `cannot create the topic: ${this.#hosts.size} partitions exist, and the limit is ${groupsMax}`,
+        `cannot create the topic: ${this.#hosts.size} partitions exist, and the limit is ${maxGroups}`,
       )
     const first = this.#system.get<number>(groupKeys.counter)?.value ?? listGroup + 1
     const groups = Array.from({ length: settings.partitions }, (_, i) => first + i)

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { withDesk } from '../../../cli/command-desk.ts'
+import { withContext } from '../../../cli/command-desk.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -10,7 +10,7 @@ export function registerAdoptCommand(topics: Command): void {
     about: 'after a restore or a move, let this store use the log in $ALTHING_LOG_URL',
     takes: {},
     run: (options) =>
-      withDesk(options, async ({ store, openLog }) => {
+      withContext(options, async ({ store, openLog }) => {
         const log = await openLog?.()
         await log?.close()
         if (log?.place === undefined)

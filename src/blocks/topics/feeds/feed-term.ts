@@ -59,9 +59,9 @@ interface Change {
   readonly value?: Uint8Array
 }
 
-const chunkLimits = { countMax: 1_000, bytesMax: 2 * 1024 * 1024 }
+const chunkLimits = { maxCount: 1_000, bytesMax: 2 * 1024 * 1024 }
 /** Leaves room for the headers. */
-const changeBytesMax = logLimits.batchBytesMax - 1_000
+const maxChangeBytes = logLimits.maxBatchBytes - 1_000
 const progressMs = 10_000
 /** A quiet range saves its position when the store is this far ahead, so that a restart does not find its revision compacted. */
 const idleRevisions = 100
@@ -220,9 +220,9 @@ export class FeedTerm {
     const { access, signal } = this.#parts
     const { kvs } = await access.store.range({ key, keysOnly: true }, { signal })
     const name = Buffer.from(key, 'latin1').toString()
-    const message = `${name} cannot be published as a message, which needs a key in UTF-8 and at most ${changeBytesMax} bytes`
+    const message = `${name} cannot be published as a message, which needs a key in UTF-8 and at most ${maxChangeBytes} bytes`
     if (kvs[0]?.modRevision === revision)
-      throw refusal('too-large', `${message}; change or delete it`, { key: name, limit: changeBytesMax })
+      throw refusal('too-large', `${message}; change or delete it`, { key: name, limit: maxChangeBytes })
     access.world.logger.log(
       'warn',
       'a change feed skipped a change that cannot be published as a message; a later change of the key replaces it',
@@ -259,7 +259,7 @@ function bytesOfBatch(batch: WatchBatch): number {
 }
 
 function fits(change: Change): boolean {
-  return bytesOf(change) <= changeBytesMax && isUtf8(bytesFromByteString(change.key))
+  return bytesOf(change) <= maxChangeBytes && isUtf8(bytesFromByteString(change.key))
 }
 
 function messageOf({ key, revision, value }: Change): NewTopicMessage<Uint8Array | undefined> {

@@ -1,13 +1,13 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
 
 /**
- * Gives all items that have arrived since the loop last asked. The source waits while they have `bytesMax` or more. It is left at its next item after the
+ * Gives all items that have arrived since the loop last asked. The source waits while they have `maxBytes` or more. It is left at its next item after the
  * loop has ended, so the caller ends it too.
  */
 export async function* readAhead<Item>(
   source: AsyncIterable<Item>,
   bytesOf: (item: Item) => number,
-  bytesMax: number,
+  maxBytes: number,
 ): AsyncGenerator<Item[]> {
   const held = { items: [] as Item[], bytes: 0, isOver: false }
   let [arrived, taken] = [createDeferred<void>(), createDeferred<void>()]
@@ -16,7 +16,7 @@ export async function* readAhead<Item>(
       held.items.push(item)
       held.bytes += bytesOf(item)
       arrived.resolve()
-      if (held.bytes >= bytesMax && !held.isOver) await taken.promise
+      if (held.bytes >= maxBytes && !held.isOver) await taken.promise
       if (held.isOver) return
     }
   }

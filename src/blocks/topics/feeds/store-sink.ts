@@ -37,7 +37,7 @@ export function startSink(access: TopicAccess, name: string, options: SinkOption
   // Its producers make the topic: they know its partitions.
   const topic = access.topic<Message['data']>(name, { codec: bytesCodec, create: false })
   const { txnOperationsMax, txnBytesMax } = limitsOf(access.store.capabilities)
-  const limits = { countMax: Math.floor(txnOperationsMax * 0.8), bytesMax: txnBytesMax / 2 }
+  const limits = { maxCount: Math.floor(txnOperationsMax * 0.8), bytesMax: txnBytesMax / 2 }
   const bytesOf = ({ key = '', data }: Message): number =>
     Buffer.byteLength(prefix + key) + (data?.length ?? 0)
   return new Runner(

@@ -129,7 +129,7 @@ function bodyOf(batch: Uint8Array): BinaryReader {
     throw new AlthingError('corrupt', 'a batch of topic messages uses an unknown compression codec')
   try {
     return new BinaryReader(
-      inflateRawSync(body, { maxOutputLength: logLimits.batchBytesMax }),
+      inflateRawSync(body, { maxOutputLength: logLimits.maxBatchBytes }),
       'a batch of topic messages',
     )
   } catch (cause) {

@@ -27,7 +27,7 @@ const types = { append: 1, marker: 2, trim: 3 } as const
 const flags = { producer: 1, original: 2, hasty: 4 } as const
 /** The time of an append follows its type, in a fixed number of bytes: the leader writes it there. */
 const timeBytes = 6
-const timeMsMax = 2 ** (8 * timeBytes) - 1
+const maxTimeMs = 2 ** (8 * timeBytes) - 1
 
 export function isCommand(bytes: Uint8Array): boolean {
   return (bytes[0] ?? 0) <= types.trim
@@ -65,7 +65,7 @@ export function encodeAppend(request: AppendRequest): Uint8Array {
 
 /** Changes an encoded append in place, and returns the time that it has now. */
 export function setTime(append: Uint8Array, timeMs: number): number {
-  const whole = Math.min(timeMsMax, Math.max(0, Math.floor(timeMs)))
+  const whole = Math.min(maxTimeMs, Math.max(0, Math.floor(timeMs)))
   Buffer.from(append.buffer, append.byteOffset, append.byteLength).writeUIntLE(whole, 1, timeBytes)
   return whole
 }

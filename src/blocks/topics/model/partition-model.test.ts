@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { AppendRequest } from '../../../core/contracts/log.ts'
 import { decodeLogCommand, encodeAppend, setTime } from './commands.ts'
-import { openTransactionsMax, PartitionModel, producersMax } from './partition-model.ts'
+import { maxOpenTransactions, PartitionModel, maxProducers } from './partition-model.ts'
 
 function append(model: PartitionModel, request: Partial<AppendRequest> = {}, timeMs = 0) {
   const bytes = encodeAppend({ records: [{}, {}], ...request })
@@ -47,15 +47,15 @@ describe('the model of a partition', () => {
     const model = new PartitionModel()
     append(model, by('open', 0, 1))
     append(model, by('silent'))
-    for (let i = 1; i < producersMax; i++) append(model, by(`p${i}`))
+    for (let i = 1; i < maxProducers; i++) append(model, by(`p${i}`))
     expect(append(model, by('open', 0, 1))).toEqual({ ok: true, offset: 0 })
     expect(append(model, by('p1'))).toEqual({ ok: true, offset: 4 })
-    expect(append(model, by('silent'))).toMatchObject({ offset: 2 * (producersMax + 1) })
+    expect(append(model, by('silent'))).toMatchObject({ offset: 2 * (maxProducers + 1) })
   })
 
   test('bounds the open transactions', () => {
     const model = new PartitionModel()
-    for (let i = 0; i < openTransactionsMax; i++) append(model, by(`p${i}`, 0, 1))
+    for (let i = 0; i < maxOpenTransactions; i++) append(model, by(`p${i}`, 0, 1))
     expect(append(model, by('more', 0, 1))).toMatchObject({ code: 'overloaded' })
     expect(append(model, by('p0', 1, 1))).toMatchObject({ ok: true })
   })

@@ -44,8 +44,8 @@ interface State {
 
 const snapshotVersion = 1
 /** Beyond this number the producer that has been silent longest is forgotten. */
-export const producersMax = 10_000
-export const openTransactionsMax = 1_000
+export const maxProducers = 10_000
+export const maxOpenTransactions = 1_000
 const newProducer: Producer = { epoch: 0, sequence: -1, offset: 0, ended: 0 }
 
 /**
@@ -172,10 +172,10 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     const open = this.#open.get(id)
     if (open !== undefined && open.number !== transaction)
       return refused('conflict', `transaction ${open.number} of producer ${id} is still open`)
-    if (open === undefined && transaction !== 0 && this.#open.size >= openTransactionsMax)
+    if (open === undefined && transaction !== 0 && this.#open.size >= maxOpenTransactions)
       return refused(
         'overloaded',
-        `the partition is at its limit of ${openTransactionsMax} open transactions`,
+        `the partition is at its limit of ${maxOpenTransactions} open transactions`,
       )
     return undefined
   }
@@ -201,7 +201,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
   #remember(id: string, producer: Producer): void {
     this.#producers.delete(id)
     this.#producers.set(id, producer)
-    if (this.#producers.size <= producersMax) return
+    if (this.#producers.size <= maxProducers) return
     for (const silent of this.#producers.keys()) {
       if (this.#open.has(silent)) continue
       this.#producers.delete(silent)

@@ -17,8 +17,8 @@ export function formatTopics(topics: readonly TopicReport[], nowMs: number): str
         ...(partitions.some(({ problem }) => problem !== undefined) ? ['partitions do not answer'] : []),
         ...(partitions.some(({ heldUp }) => heldUp !== undefined) ? ['held up by a transaction'] : []),
       ]
-      const figures = [partitions.length, messages, sizeText(bytes), groups.length, lag ?? '-']
-      return [name, ...figures, ageText(unreadSinceMs, nowMs), notes.join('; ')]
+      const metrics = [partitions.length, messages, sizeText(bytes), groups.length, lag ?? '-']
+      return [name, ...metrics, ageText(unreadSinceMs, nowMs), notes.join('; ')]
     }),
   ])
 }

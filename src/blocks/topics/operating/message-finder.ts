@@ -18,10 +18,10 @@ export interface MessageSearch {
   readonly bytes: number
 }
 
-const readBytesMax = 128 * 1024
+const maxReadBytes = 128 * 1024
 /** Reads that bring no message, for one partition: aborted transactions and compaction leave long gaps. */
-const emptyReadsMax = 32
-const togetherMax = 8
+const maxEmptyReads = 32
+const maxTogether = 8
 
 /** Looks into partitions without joining a group. It holds one page and a few reads in memory. */
 export class MessageFinder {
@@ -41,8 +41,8 @@ export class MessageFinder {
     if (only !== undefined && partitions.length === 1) return await this.#page(only)
     const { from, limit } = this.#search
     let messages: MessageView[] = []
-    for (let at = 0; at < partitions.length; at += togetherMax) {
-      const pages = await Promise.all(partitions.slice(at, at + togetherMax).map((each) => this.#page(each)))
+    for (let at = 0; at < partitions.length; at += maxTogether) {
+      const pages = await Promise.all(partitions.slice(at, at + maxTogether).map((each) => this.#page(each)))
       messages = [...messages, ...pages.flatMap((page) => page.messages)].sort((a, b) => a.timeMs - b.timeMs)
       messages = from === 'end' ? messages.slice(-limit) : messages.slice(0, limit)
     }
@@ -68,7 +68,7 @@ export class MessageFinder {
   async #newest(of: Partition, start: number, end: number): Promise<readonly MessageView[]> {
     const { limit } = this.#search
     let found: readonly MessageView[] = []
-    for (let before = end, step = limit, steps = 0; steps < emptyReadsMax; steps++) {
+    for (let before = end, step = limit, steps = 0; steps < maxEmptyReads; steps++) {
       if (before <= start || found.length >= limit) break
       const from = Math.max(start, before - step)
       const { messages, next } = await this.#read(of, from, before, limit)
@@ -87,7 +87,7 @@ export class MessageFinder {
   async #read(of: Partition, from: number, end: number, limit: number) {
     const messages: MessageView[] = []
     let next = from
-    for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < emptyReadsMax; ) {
+    for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < maxEmptyReads; ) {
       const reply = await this.#readOnce(of, next)
       if (reply.records.length === 0) emptyReads++
       const wanted = reply.records.filter(({ offset }) => offset < end)
@@ -100,7 +100,7 @@ export class MessageFinder {
 
   async #readOnce(of: Partition, offset: number): Promise<{ records: readonly LogRecord[]; next: number }> {
     try {
-      return await this.#log.read(of, { offset, bytesMax: readBytesMax }, this.#call)
+      return await this.#log.read(of, { offset, bytesMax: maxReadBytes }, this.#call)
     } catch (error) {
       if (!isAlthingError(error, 'compacted')) throw error
       return { records: [], next: (await this.#log.state(of, this.#call)).start }
@@ -108,13 +108,13 @@ export class MessageFinder {
   }
 }
 
-function viewOf(partition: number, record: LogRecord, bytesMax: number): MessageView {
+function viewOf(partition: number, record: LogRecord, maxBytes: number): MessageView {
   const { offset, timeMs, key, value, headers = {} } = record
-  const [keyText, keyBase64] = shown(key, bytesMax)
-  const [valueText, valueBase64] = shown(value, bytesMax)
-  let room = bytesMax
+  const [keyText, keyBase64] = shown(key, maxBytes)
+  const [valueText, valueBase64] = shown(value, maxBytes)
+  let room = maxBytes
   const kept = Object.entries(headers).filter(([name, text]) => (room -= name.length + text.length + 1) >= 0)
-  const isCut = room < 0 || Math.max(key?.byteLength ?? 0, value?.byteLength ?? 0) > bytesMax
+  const isCut = room < 0 || Math.max(key?.byteLength ?? 0, value?.byteLength ?? 0) > maxBytes
   return {
     ...{ partition, offset, timeMs, key: keyText, keyBase64, value: valueText, valueBase64 },
     valueBytes: value?.byteLength,
@@ -125,10 +125,10 @@ function viewOf(partition: number, record: LogRecord, bytesMax: number): Message
 
 function shown(
   bytes: Uint8Array | undefined,
-  bytesMax: number,
+  maxBytes: number,
 ): [text?: string | undefined, base64?: string] {
   if (bytes === undefined) return []
-  const part = bytes.subarray(0, bytesMax)
+  const part = bytes.subarray(0, maxBytes)
   try {
     // As a stream, the decoder leaves out a character that the cut went through.
     const stream = part.byteLength < bytes.byteLength

@@ -9,7 +9,7 @@ import { checkTopic, checkTopicName } from '../../../core/contracts/log-argument
 import { byteCount } from '../../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { jsonFrom } from '../../../core/block/operation-fields.ts'
 import { bytesCodec } from '../../../core/store/codecs.ts'
 import type { OpenTopic } from '../group-overview.ts'
@@ -47,25 +47,29 @@ interface Choice {
   readonly partition: number | undefined
 }
 
-const pageBytesMax = 4 * 1024 * 1024
+const maxPageBytes = 4 * 1024 * 1024
 const base64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 
 /** One call of an operator. It has a log of its own, opened with the caller's rights. Only `create` makes a topic. */
-export class TopicDesk {
-  readonly #desk: Desk
+export class TopicOperator {
+  readonly #context: OperationContext
   readonly #call: CallOptions
   readonly #catalog: TopicCatalog
   readonly #log: Log
   #service: TopicService | undefined
 
-  static async serve<T>(desk: Desk, call: CallOptions, work: (topics: TopicDesk) => Promise<T>): Promise<T> {
-    const { store, world, openLog = store.openLog?.bind(store) } = desk
+  static async serve<T>(
+    context: OperationContext,
+    call: CallOptions,
+    work: (topics: TopicOperator) => Promise<T>,
+  ): Promise<T> {
+    const { store, world, openLog = store.openLog?.bind(store) } = context
     const catalog = new TopicCatalog(
       openLog,
       world,
-      desk.openLog === undefined ? { store, isOwnLog: true } : undefined,
+      context.openLog === undefined ? { store, isOwnLog: true } : undefined,
     )
-    const topics = new TopicDesk(desk, call, catalog, await catalog.log())
+    const topics = new TopicOperator(context, call, catalog, await catalog.log())
     try {
       return await work(topics)
     } finally {
@@ -74,19 +78,19 @@ export class TopicDesk {
     }
   }
 
-  private constructor(desk: Desk, call: CallOptions, catalog: TopicCatalog, log: Log) {
-    this.#desk = desk
+  private constructor(context: OperationContext, call: CallOptions, catalog: TopicCatalog, log: Log) {
+    this.#context = context
     this.#call = call
     this.#catalog = catalog
     this.#log = log
   }
 
   list(): Promise<TopicReport[]> {
-    return reportTopics({ ...this.#desk, log: this.#log }, this.#call)
+    return reportTopics({ ...this.#context, log: this.#log }, this.#call)
   }
 
   async show(name: string): Promise<TopicReport> {
-    const source = { ...this.#desk, log: this.#log }
+    const source = { ...this.#context, log: this.#log }
     return await new TopicReporter(source, await this.#settings(name), this.#call).report()
   }
 
@@ -123,11 +127,11 @@ export class TopicDesk {
     search: Choice & { readonly from: string; readonly limit: number; readonly bytes: number },
   ): Promise<MessagePage> {
     const { limit, bytes } = search
-    if (limit * bytes > pageBytesMax)
+    if (limit * bytes > maxPageBytes)
       throw invalidArgument(
         'bytes',
         bytes,
-        `at most ${Math.floor(pageBytesMax / limit)} for ${limit} messages`,
+        `at most ${Math.floor(maxPageBytes / limit)} for ${limit} messages`,
       )
     const [from, partitions] = await this.#place('from', search.from, search)
     return await new MessageFinder(this.#log, { from, limit, bytes }, this.#call).find(partitions)
@@ -136,19 +140,19 @@ export class TopicDesk {
   async resetOffsets(choice: Choice, group: string, to: string, dryRun: boolean): Promise<OffsetChange[]> {
     const offsets = await this.#offsets('to', to, choice)
     // Only a warning, since an operator may place a group before its first run.
-    const names = await storedNames(this.#desk.store, groupsPrefix(choice.name), this.#call).catch(
+    const names = await storedNames(this.#context.store, groupsPrefix(choice.name), this.#call).catch(
       ifError('permission-denied'),
     )
     if (names?.includes(group) === false)
-      this.#desk.warn?.(`resetting creates a new group: ${noSuchName('group', group, names).message}`)
+      this.#context.warn?.(`resetting creates a new group: ${noSuchName('group', group, names).message}`)
     return await this.#topic(choice.name).resetOffsets(group, { ...this.#call, to: { offsets }, dryRun })
   }
 
   /** Rejects with `not-found` for a group that has never run. */
   async deadLetters(name: string, group: string): Promise<DeadLetters> {
     const keys = new GroupKeys(checkTopicName(name), group)
-    const groups = await storedNames(this.#desk.store, groupsPrefix(name), this.#call)
-    if (groups.includes(group)) return new DeadLetters(this.#desk.store, keys)
+    const groups = await storedNames(this.#context.store, groupsPrefix(name), this.#call)
+    if (groups.includes(group)) return new DeadLetters(this.#context.store, keys)
     await this.#catalog.find(name, { create: false }, this.#call)
     throw noSuchName('consumer group', group, groups)
   }
@@ -185,18 +189,18 @@ export class TopicDesk {
 
   /** The store is as good as the programs that use the topic have accepted. */
   #topic(name: string): Topic<Uint8Array> {
-    const { store, world } = this.#desk
+    const { store, world } = this.#context
     const openLog = (): Promise<Log> => this.#catalog.log()
     this.#service ??= new TopicService({ store, world, openLog, accept: topicRequirements.needs })
     return this.#service.open(name, { create: false, codec: bytesCodec })
   }
 
   async #open(name: string): Promise<OpenTopic> {
-    return { store: this.#desk.store, log: this.#log, topic: await this.#settings(name), call: this.#call }
+    return { store: this.#context.store, log: this.#log, topic: await this.#settings(name), call: this.#call }
   }
 
   async #place(field: string, typed: string, { name, partition }: Choice): Promise<[Position, Partition[]]> {
-    const position = positionFrom(field, typed, this.#desk.world.clock.wallMs())
+    const position = positionFrom(field, typed, this.#context.world.clock.wallMs())
     const topic = await this.#settings(name)
     const chosen =
       partition === undefined ? allPartitions(topic) : [checkedPartition('partition', partition, topic)]

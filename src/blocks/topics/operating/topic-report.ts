@@ -31,17 +31,17 @@ export interface ReportSource {
 /** A partition that takes longer counts as silent, so that the others can be shown. */
 const partitionTimeoutMs = 2_000
 const heldUpMs = 5_000
-const togetherMax = 16
+const maxTogether = 16
 /** Reads that find only a gap, before the age of a message is given up. */
-const emptyReadsMax = 4
+const maxEmptyReads = 4
 
 /** Every topic that the caller may read. */
 export async function reportTopics(source: ReportSource, call: CallOptions): Promise<TopicReport[]> {
   const topics = await source.log.topics(call)
   const unlessDenied = ifError<[]>('permission-denied', [])
   const reports: TopicReport[] = []
-  for (let at = 0; at < topics.length; at += togetherMax) {
-    const some = topics.slice(at, at + togetherMax)
+  for (let at = 0; at < topics.length; at += maxTogether) {
+    const some = topics.slice(at, at + maxTogether)
     const found = some.map((topic) => new TopicReporter(source, topic, call).report().catch(unlessDenied))
     reports.push(...(await Promise.all(found)).flat())
   }
@@ -155,7 +155,7 @@ export class TopicReporter {
   /** Of the first message from `offset` on, if it can be read. */
   async #timeAt(partition: number, from: number): Promise<number | undefined> {
     const of = { topic: this.#topic.name, partition }
-    for (let offset = from, reads = 0; reads < emptyReadsMax; reads++) {
+    for (let offset = from, reads = 0; reads < maxEmptyReads; reads++) {
       // A trim may have come between. The lag is worth showing without its age.
       const reply = await this.#source.log
         .read(of, { offset, bytesMax: 1 }, this.#brief)

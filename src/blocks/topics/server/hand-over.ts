@@ -226,7 +226,7 @@ function* batchesOf(records: readonly NewRecord[]): Generator<readonly NewRecord
   let [first, bytes] = [0, 0]
   for (const [i, record] of records.entries()) {
     bytes += recordBytes(record)
-    if (bytes <= logLimits.batchBytesMax) continue
+    if (bytes <= logLimits.maxBatchBytes) continue
     yield records.slice(first, i)
     first = i
     bytes = recordBytes(record)

@@ -88,7 +88,7 @@ function* batchesOf(records: readonly LogRecord[]): Generator<[LogRecord, ...Log
   for (const record of records) {
     const size = recordBytes(record)
     const follows = batch?.[0].timeMs === record.timeMs && batch[0].offset + batch.length === record.offset
-    if (follows && bytes + size <= logLimits.batchBytesMax) {
+    if (follows && bytes + size <= logLimits.maxBatchBytes) {
       batch?.push(record)
       bytes += size
       continue

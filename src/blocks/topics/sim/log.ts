@@ -8,7 +8,7 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 
 const retentionMs = 4_000
 /** A transaction that is open for so long is aborted by a reader. */
-const patienceMs = 1_500
+const timeoutMs = 1_500
 
 /** What a user is to a partition: two producers, one of them for transactions. Each life of the user is an epoch. */
 class Producers {
@@ -197,7 +197,7 @@ class LogWorkload extends Workload {
       this.counts.recordsRead += reply?.records.length ?? 0
       if (reply === undefined) await pause(user.world, 50)
       else if (reply.next > offset) [offset, movedMs] = [reply.next, user.nowMs()]
-      else if (user.nowMs() - movedMs > patienceMs) {
+      else if (user.nowMs() - movedMs > timeoutMs) {
         await this.#abortOpen(own, partition)
         movedMs = user.nowMs()
       }

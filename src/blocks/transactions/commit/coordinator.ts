@@ -2,7 +2,7 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { judgeFailure } from '../../../core/retries/judge-failure.ts'
-import { wishOf, withWish } from '../../../core/retries/retry-errors.ts'
+import { retryHintOf, withRetryHint } from '../../../core/retries/retry-errors.ts'
 import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
 import { type Ballot, ballotStep } from '../../../protocols/commit/decision.ts'
 import type { StepContext } from '../../workflows/engine/workflow-context.ts'
@@ -21,15 +21,15 @@ export type Payloads<Parties> = {
   readonly [Name in keyof Parties]?: Parties[Name] extends Participant<infer Payload> ? Payload : never
 }
 
-const partiesMax = 64
+const maxParties = 64
 const extraCalls = { '2pc': [], tcc: [], '3pc': ['precommit', 'state'], saga: ['compensate'] } as const
 
 export function checkParticipants(participants: Participants, protocol: CommitProtocol): void {
   if (!commitProtocols.includes(protocol))
     throw invalidArgument('protocol', protocol, "'2pc', '3pc', 'tcc' or 'saga'")
   const all = Object.entries(participants ?? {})
-  if (all.length === 0 || all.length > partiesMax)
-    throw invalidArgument('participants', participants, `an object of 1 to ${partiesMax} participants`)
+  if (all.length === 0 || all.length > maxParties)
+    throw invalidArgument('participants', participants, `an object of 1 to ${maxParties} participants`)
   for (const [name, participant] of all) {
     if (!/^[\w-]{1,64}$/.test(name))
       throw invalidArgument('participants', name, "named with up to 64 letters, digits, '_' or '-'")
@@ -139,7 +139,7 @@ export class Commit {
     const ask = (party: string) => (context: StepContext) =>
       this.#call(party, 'precommit', context).then(
         () => true,
-        (error: unknown) => (wishOf(error).reason === 'rejected' ? false : Promise.reject(error)),
+        (error: unknown) => (retryHintOf(error).reason === 'rejected' ? false : Promise.reject(error)),
       )
     const answers = this.#parties.map((party) =>
       this.#saga.step(`precommit ${party}`, ask(party), { timeout: this.#timeout }),
@@ -176,6 +176,6 @@ export class Commit {
  * `prepare` aborts it, and any later call is retried. Only the participant's own `reject` is final.
  */
 function asOrdinaryFailure(error: unknown): unknown {
-  if (typeof error !== 'object' || error === null || Object.keys(wishOf(error)).length > 0) return error
-  return withWish(error as Error, { minDelayMs: judgeFailure(error).retryAfterMs })
+  if (typeof error !== 'object' || error === null || Object.keys(retryHintOf(error)).length > 0) return error
+  return withRetryHint(error as Error, { minDelayMs: judgeFailure(error).retryAfterMs })
 }

@@ -8,7 +8,7 @@ import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
 import { currentTraceparent } from '../../../core/messages/message.ts'
-import { reject, wishOf } from '../../queues/job-errors.ts'
+import { reject, retryHintOf } from '../../queues/job-errors.ts'
 import { branchCalls, type BranchState, branchStates } from '../../../protocols/commit/branch-rules.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
 import type { Branch, Participant } from './participant.ts'
@@ -30,7 +30,7 @@ const request = z.object({
   payload: z.unknown().optional(),
 })
 const reply = z.object({ state: z.enum(branchStates).optional(), error: z.string().optional() })
-const replyBytesMax = 1024 * 1024
+const maxReplyBytes = 1024 * 1024
 
 export function participantAt<Payload>(
   fetch: Fetch,
@@ -86,7 +86,7 @@ export function participantAt<Payload>(
 }
 
 async function jsonOf({ body }: Response): Promise<unknown> {
-  return JSON.parse(new TextDecoder().decode(await readStart(body, replyBytesMax)))
+  return JSON.parse(new TextDecoder().decode(await readStart(body, maxReplyBytes)))
 }
 
 /** The other end of {@link participantAt}. */
@@ -106,7 +106,7 @@ export async function replyOf(
     const state = await participant[call](branch, payload as never)
     return { status: 200, body: call === 'state' ? { state: state as BranchState } : {} }
   } catch (error) {
-    const status = asked === undefined ? 400 : wishOf(error).reason === 'rejected' ? 409 : 503
+    const status = asked === undefined ? 400 : retryHintOf(error).reason === 'rejected' ? 409 : 503
     if (status === 503)
       logUserError(
         world,

@@ -35,7 +35,7 @@ export interface Ledger<Local> {
 
 /** How long a decided branch refuses late calls. */
 export const fenceKeptMs = 30 * 86_400_000
-export const undecidedMax = 1_000
+export const maxUndecided = 1_000
 
 export function isDecided({ state }: Pick<LedgerEntry, 'state'>): boolean {
   return state === 'committed' || state === 'aborted'

@@ -10,7 +10,7 @@ import { keySegment } from '../../../core/block/names.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
 import { transactionsPrefix } from '../../workflows/adapters/keys/run-keys.ts'
 import { StoreChanges } from '../../workflows/storage/store-changes.ts'
-import { fenceKeptMs, isDecided, type Ledger, type LedgerEntry, undecidedMax } from './ledger-participant.ts'
+import { fenceKeptMs, isDecided, type Ledger, type LedgerEntry, maxUndecided } from './ledger-participant.ts'
 import type { Branch } from './participant.ts'
 
 export const undecidedPrefix = `${transactionsPrefix}branches/undecided/`
@@ -19,7 +19,7 @@ export const decidedBranches = new Expiry(decidedPrefix, `${transactionsPrefix}b
 
 type Decide = Parameters<Ledger<StoreChanges>['change']>[1]
 
-const conflictsMax = 30
+const maxConflicts = 30
 
 export class StoreLedger implements Ledger<StoreChanges> {
   readonly #store: Pick<Store, 'range' | 'txn'>
@@ -37,7 +37,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
   async #change({ id, signal }: Branch, decide: Decide, turn: (key: string) => Promise<void>): Promise<void> {
     const world = this.#world
     const places = placesOf(id)
-    for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
+    for (let conflicts = 0; conflicts < maxConflicts; conflicts++) {
       const found = await readKeys(this.#store, places, { signal })
       const known = found[0] ?? found[1]
       const changes = new StoreChanges(this.#store)
@@ -57,7 +57,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
     }
     throw refusal(
       'overloaded',
-      `could not update transaction branch ${id}: all ${conflictsMax} attempts conflicted with other writes`,
+      `could not update transaction branch ${id}: all ${maxConflicts} attempts conflicted with other writes`,
     )
   }
 
@@ -69,7 +69,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
   async undecided(): Promise<readonly LedgerEntry[]> {
     const { kvs } = await this.#store.range({
       ...prefixRange(undecidedPrefix),
-      limit: undecidedMax,
+      limit: maxUndecided,
       skipCount: true,
     })
     return kvs.map((kv) => recordIn<{ entry: LedgerEntry }>(kv).entry)

@@ -8,7 +8,7 @@ import { ifError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { pause, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { judgeFailure, responseError, wishFor } from '../../../core/retries/judge-failure.ts'
+import { judgeFailure, responseError, retryHintFor } from '../../../core/retries/judge-failure.ts'
 import {
   type BackoffOption,
   backoffRange,
@@ -68,7 +68,7 @@ export interface OutboxRow {
   readonly error: string
 }
 
-const batchMax = 100
+const maxBatch = 100
 /** After this time, the other keys go on without waiting for a slow send. */
 const slowMs = 1_000
 const pauses = { minMs: 1_000, maxMs: 60_000 }
@@ -168,7 +168,7 @@ export class Relay<Connection> {
         const sent = await this.#deleteSent(term)
         if (rows.length > 0) this.#failedBatches = sent === 0 ? this.#failedBatches + 1 : 0
         await this.#watch.look(ended).catch(ifError('aborted'))
-        if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
+        if (rows.length < maxBatch) await pause(table.world, this.#everyMs, ended)
       }
       await this.#deleteSent(term)
     } catch (error) {
@@ -180,7 +180,7 @@ export class Relay<Connection> {
   }
 
   /** Each busy lane has a send in flight, and these count towards the batch. */
-  async #dueRows(busy: readonly string[], limit = batchMax - busy.length): Promise<readonly OutboxRow[]> {
+  async #dueRows(busy: readonly string[], limit = maxBatch - busy.length): Promise<readonly OutboxRow[]> {
     if (limit <= 0) return []
     const { isOwn } = this.#owners
     const isFree = busy.length === 0 ? '' : ` and lane not in (${busy.map(() => '?').join(', ')})`
@@ -249,7 +249,7 @@ export class Relay<Connection> {
     const { attempts: failures, delayMs } = decideRetry(
       isOutage ? { ...this.#retry, backoff: outagePauses } : this.#retry,
       row.failures,
-      { ...wishFor(error), ...(isOutage && { isUncounted: true }) },
+      { ...retryHintFor(error), ...(isOutage && { isUncounted: true }) },
       { jitter: random, doublings: isOutage ? this.#failedBatches : row.failures },
     )
     const isParked = delayMs === undefined

@@ -4,7 +4,7 @@ import {
   isDecided,
   type Ledger,
   type LedgerEntry,
-  undecidedMax,
+  maxUndecided,
 } from '../commit/ledger-participant.ts'
 import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 
@@ -39,7 +39,7 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
     read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
     undecided: async () =>
       (
-        await background.alone<Row>(`select entry from TABLE where due_ms = ? limit ${undecidedMax}`, neverMs)
+        await background.alone<Row>(`select entry from TABLE where due_ms = ? limit ${maxUndecided}`, neverMs)
       ).rows.flatMap(entryIn),
   }
 }

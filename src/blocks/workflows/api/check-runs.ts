@@ -19,7 +19,7 @@ export interface Finding {
 const pageSize = 500
 /** Whole histories in memory at once. */
 const runsAtOnce = 32
-const idsMax = 100
+const maxIds = 100
 const findingsMax = 1_000
 const replayMs = { base: 30_000, perStep: 10 }
 const undefinedReason = 'no workflow of this name is defined'
@@ -99,5 +99,5 @@ function note(
   const shown = detail === undefined || reason !== given ? reason : `${reason}, in ${id} ${detail}`
   const finding = findings.get(`${name}\n${reason}`) ?? { name, reason: shown, count: 0, ids: [] }
   findings.set(`${name}\n${reason}`, finding)
-  if (finding.count++ < idsMax) finding.ids.push(id)
+  if (finding.count++ < maxIds) finding.ids.push(id)
 }

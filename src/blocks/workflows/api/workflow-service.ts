@@ -17,7 +17,7 @@ import type {
 import { inputText } from '../model/json-text.ts'
 import { placeOf, queueOf } from '../model/run-record.ts'
 import { resolveToken, type TokenOutcome } from '../engine/tokens.ts'
-import { valueBytesMax } from '../model/values.ts'
+import { maxValueBytes } from '../model/values.ts'
 import type { WorkflowDefinition } from '../engine/workflow-run.ts'
 import type { KeyedJobs } from '../storage/keyed-jobs.ts'
 import type {
@@ -162,7 +162,7 @@ export abstract class WorkflowService extends Service {
     this.assertOpen()
     options = callOptions(options, ['signal', 'timeoutMs'])
     if (typeof token !== 'string') throw invalidArgument('token', typeof token, 'a string')
-    const text = inputText('value', checkLoss('value', value), valueBytesMax)
+    const text = inputText('value', checkLoss('value', value), maxValueBytes)
     return await resolveToken(this[engine].parts, token, text, options)
   }
 

@@ -32,7 +32,7 @@ import {
   type RunRecord,
   unknownRun,
 } from '../model/run-record.ts'
-import { valueBytesMax, valueIn } from '../model/values.ts'
+import { maxValueBytes, valueIn } from '../model/values.ts'
 import { firstWake, generatedId, newRecord, type WorkflowForm, workflowForms } from '../commits/run-start.ts'
 import { type WorkflowStatus, statusOf } from '../model/workflow-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.ts'
@@ -697,7 +697,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   }
 
   #resultText(result: unknown): string {
-    return inputText('result', checkLoss('result', result), valueBytesMax)
+    return inputText('result', checkLoss('result', result), maxValueBytes)
   }
 
   #pathOf(id: string): string {
@@ -716,7 +716,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     return {
       queue: this.#form.queue,
       name: checkedName('signal', name),
-      value: inputText('value', checkLoss('value', value), valueBytesMax),
+      value: inputText('value', checkLoss('value', value), maxValueBytes),
       ...senderMarks(this.#form.signals?.get(name), given, value),
       key: key === undefined ? undefined : checkedKey('key', key),
     }

@@ -7,7 +7,7 @@ import type { RunParts } from './run-parts.ts'
 export const updatePrefix = '\u0001'
 
 /** Leaves room in the next commit. */
-const takenMax = 32
+const maxTaken = 32
 
 /** The task that has the run. */
 interface Journal {
@@ -47,7 +47,7 @@ export class RunInbox {
 
   /** No more can be taken before the next commit. */
   get isFull(): boolean {
-    return this.taken.length >= takenMax
+    return this.taken.length >= maxTaken
   }
 
   /** Without updates and the ends of children. */

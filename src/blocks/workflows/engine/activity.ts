@@ -12,14 +12,14 @@ import {
 import { warnOnce } from '../../../core/contracts/known-options.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import { reject, wishOf } from '../../../core/retries/retry-errors.ts'
+import { reject, retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from '../model/json-text.ts'
 import { Attempt, type AttemptLimits } from './attempt.ts'
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import type { Execution } from './execution.ts'
 import { type AttemptFailure, overduePause, type Verdict } from '../model/lifecycle.ts'
 import type { RunningStep } from './workflow-context.ts'
-import { payloadBytesMax, valueBytesMax, valueIn } from '../model/values.ts'
+import { payloadBytesMax, maxValueBytes, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import { refusalIn, refusalWait } from '../../../core/retries/refusal-wait.ts'
 import { firstFailureHint, patientRetries } from '../../../core/retries/retry-policy.ts'
@@ -28,7 +28,7 @@ import { nameIfSlow } from './slow-step.ts'
 import { stepWait } from './step-wait.ts'
 import { originOf } from './step-tags.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
-import { judgeFailure, unlessFailedResponse, wishFor } from '../../../core/retries/judge-failure.ts'
+import { judgeFailure, unlessFailedResponse, retryHintFor } from '../../../core/retries/judge-failure.ts'
 import { isClientResponse, statusIn } from '../../../core/retries/http-failure.ts'
 import type { RunChange } from '../storage/run-store.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
@@ -68,8 +68,8 @@ export const pauses = { minMs: 200, maxMs: 30_000 }
 /** A step that outlasts an outage goes on within minutes of its end. */
 const openEndedPauses = { ...patientRetries.backoff, maxMs: overduePause.maxMs }
 /** A commit gives up on a participant, since the others hold locks. */
-const commitInterruptionsMax = 25
-const conflictsMax = 30
+const maxCommitInterruptions = 25
+const maxConflicts = 30
 const lostRace =
   'it lost a race: the step was cancelled, because another member of workflow.race() finished first'
 /** Shorter attempts cost no watch. */
@@ -162,7 +162,7 @@ export class Activity {
     const { parkAfter } = definition.options
     const interruptions = (this.#work.unended ?? 1) - 1
     if (isCommit(record)) {
-      if (interruptions >= Math.max(commitInterruptionsMax, parkAfter ?? usualParkAfter))
+      if (interruptions >= Math.max(maxCommitInterruptions, parkAfter ?? usualParkAfter))
         throw reject(crashReason('this step', interruptions))
     } else if (Math.min(interruptions, journal.job.attempt - 1) >= Math.max(maxCrashes, parkAfter ?? 0))
       throw limitError(reject(crashReason('this step', interruptions)))
@@ -187,7 +187,8 @@ export class Activity {
 
   /** The user's own `reject` or `retryAfter` wins, and a transaction that threw has not committed. */
   #foundNothing(error: unknown): boolean {
-    if (!this.#mayFindNothing || this.#options.isAtomic || Object.keys(wishOf(error)).length > 0) return false
+    if (!this.#mayFindNothing || this.#options.isAtomic || Object.keys(retryHintOf(error)).length > 0)
+      return false
     return judgeFailure(error).status === 404
   }
 
@@ -213,12 +214,12 @@ export class Activity {
     // The other participants of a commit hold locks, so it does not wait for a policy.
     const refused = isWorkflow(record) ? refusalIn(error) : undefined
     const wait = refusalWait(world, refused, { maxAttempts: attempts, refusedSinceMs: work.refusedSinceMs })
-    const asked = wait ?? wishFor(error)
+    const asked = wait ?? retryHintFor(error)
     const ageMs = world.clock.wallMs() - step.atMs
     const isSpent = ageMs + (asked.delayMs ?? asked.minDelayMs ?? 0) >= retryForMs
-    const wish = isSpent ? { ...asked, isUncounted: false } : asked
+    const retryHint = isSpent ? { ...asked, isUncounted: false } : asked
     const noHold = 'retryAfter ignores hold in a workflow step; only that step waits'
-    if (wish.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
+    if (retryHint.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
     const isLate = isSpent || ageMs >= (waitMs ?? Infinity)
     const { parkAfter = usualParkAfter } = definition.options
     const retriesParked = definition.options.parkAfter === undefined
@@ -229,11 +230,11 @@ export class Activity {
     const policy = { attempts: isLate ? 1 : attempts, isOpenEnded, backoff: pace, parkAfter, retriesParked }
     const cause = storedError(error)
     const failure = { ...execution.failureOf(error), cause, isLimit: isLimitError(error) }
-    const isInferred = (wishOf(error).reason ?? wishOf(error).isDoubtful) === undefined
+    const isInferred = (retryHintOf(error).reason ?? retryHintOf(error).isDoubtful) === undefined
     const verdict = lifecycle.failAttempt(
       step,
       work,
-      { ...failure, wish, isInferred, lateCommit, atMs: this.#startedMs },
+      { ...failure, wish: retryHint, isInferred, lateCommit, atMs: this.#startedMs },
       policy,
     )
     if (verdict === 'in-doubt' && shutOut !== undefined) {
@@ -266,7 +267,7 @@ export class Activity {
   async #commitAtomically(): Promise<void> {
     const { journal, scheduler, lifecycle, world, record, dialect } = this.#execution
     const [step, work] = [this.#step, this.#work]
-    for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
+    for (let conflicts = 0; conflicts < maxConflicts; conflicts++) {
       const data = journal.parts.newStoreChanges()
       const value = await this.#invoke((context) => this.#options.run(context, data))
       const result = work === step ? textWithin('its result', value, payloadBytesMax, dialect) : undefined
@@ -279,7 +280,7 @@ export class Activity {
       scheduler.throwIfOver()
     }
     throw limitError(
-      refusal('overloaded', `the transaction conflicted with other writers ${conflictsMax} times in a row`),
+      refusal('overloaded', `the transaction conflicted with other writers ${maxConflicts} times in a row`),
     )
   }
 
@@ -328,7 +329,7 @@ export class Activity {
         if (progress !== undefined)
           lifecycle.noteStep(
             step,
-            { progress: textWithin('progress', progress, valueBytesMax, execution.dialect) },
+            { progress: textWithin('progress', progress, maxValueBytes, execution.dialect) },
             work,
           )
         attempt.beat(() => void execution.stopIfRollingBack([attempt]))

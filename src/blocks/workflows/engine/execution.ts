@@ -27,8 +27,8 @@ import type { WorkflowDefinition } from './workflow-run.ts'
 import { Scheduler } from './scheduler.ts'
 import type { ValueDialect } from '../../../core/contracts/values.ts'
 
-const errorCharsMax = 300
-const stackCharsMax = 2_000
+const maxErrorChars = 300
+const maxStackChars = 2_000
 
 /** The parts around one call of a workflow's function, and what they share. */
 export class Execution {
@@ -136,8 +136,8 @@ export class Execution {
 
   failureOf(error: unknown): { readonly error: string; readonly stack: string | undefined } {
     return {
-      error: failureText(error).slice(0, errorCharsMax),
-      stack: stackOf(error, this.world)?.slice(0, stackCharsMax),
+      error: failureText(error).slice(0, maxErrorChars),
+      stack: stackOf(error, this.world)?.slice(0, maxStackChars),
     }
   }
 

@@ -1,6 +1,6 @@
 // Fairness between keys after a run has begun. A busy worker puts the tasks of its busiest keys back in the queue, at a
 // lower priority (docs/decisions/0168-repairs-keep-what-was-done.md).
-import { priorityMax } from '../../../core/messages/message.ts'
+import { maxPriority } from '../../../core/messages/message.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import type { RunRecord } from '../model/run-record.ts'
@@ -48,7 +48,7 @@ export class KeyShares {
     const tasks = (this.#tasks.get(key) ?? 0) + 1
     this.#tasks.set(key, tasks)
     if (tasks <= this.concurrency || 2 * (this.running - this.lent) <= this.concurrency) return false
-    const priority = Math.max(-priorityMax, own - Math.ceil(Math.log2(tasks / this.concurrency)))
+    const priority = Math.max(-maxPriority, own - Math.ceil(Math.log2(tasks / this.concurrency)))
     return await runs.commit({ wake: { queue, path: job.data, id: prefix + job.id, priority } })
   }
 }

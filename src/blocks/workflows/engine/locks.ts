@@ -6,7 +6,7 @@ import { phaseOf } from '../model/lifecycle.ts'
 import type { RunRecord, StepRecord } from '../model/run-record.ts'
 
 /** Locks and runs, which are all checked in one commit. */
-const searchedMax = 64
+const maxSearched = 64
 
 /** Rejects while another workflow holds the lock. */
 export async function takeLock(journal: Journal, key: string, attempt: number): Promise<Fence> {
@@ -42,7 +42,7 @@ async function deadlockOf(
       if (next === path) cycle ??= [...trail, path]
       if (!found.has(next)) found.set(next, trail)
     }
-    if (found.size > searchedMax) return undefined
+    if (found.size > maxSearched) return undefined
     if (isLock) {
       const lock = await heldLock(place)
       // Its holder may have taken it, but not have stored that yet.

@@ -4,13 +4,13 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Journal } from './journal.ts'
 import { expectedRange, type RunRecord, type StepRecord } from '../model/run-record.ts'
 
-export const stepsMax = 20_000
+export const maxSteps = 20_000
 export const pointOfNoReturn = 'pointOfNoReturn'
-const patchesMax = 100
+const maxPatches = 100
 
 export type Patch = NonNullable<RunRecord['patches']>[number]
 
-const gapMax = 10
+const maxGap = 10
 
 export function nestedCall(name: string, within: readonly string[]): string {
   return `step "${name}" was called inside step "${within.join('" or "')}", which a replay skips. Call it from the workflow's function instead`
@@ -106,8 +106,8 @@ export class Replay {
   /** What a skip of the mismatch would pass over and begin. `undefined`: a call differs in another way. */
   get gap(): NonNullable<RunRecord['bug']>['gap'] {
     if (this.#misfit !== undefined) return undefined
-    const missing = [...this.#missing, ...this.#expected].slice(0, gapMax).map(({ name }) => name)
-    return { missing, added: this.#added.slice(0, gapMax) }
+    const missing = [...this.#missing, ...this.#expected].slice(0, maxGap).map(({ name }) => name)
+    return { missing, added: this.#added.slice(0, maxGap) }
   }
 
   get #added(): string[] {
@@ -132,10 +132,10 @@ export class Replay {
   /** The unique name of a call. Throws `invalid-argument` or `too-large`. */
   reach(name: string): string {
     const [unique, uses] = this.#nextName(name)
-    if (this.#reached.size === stepsMax)
+    if (this.#reached.size === maxSteps)
       throw refusal(
         'too-large',
-        `a workflow may have at most ${stepsMax} steps; use continueAsNew or child workflows`,
+        `a workflow may have at most ${maxSteps} steps; use continueAsNew or child workflows`,
       )
     this.#uses.set(name, uses)
     this.#reached.add(unique)
@@ -231,10 +231,10 @@ export class Replay {
     const isPassed = this.#lacksNewest || record.state !== 'running'
     if (isPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
     if (isPassed || (earlierCalls > 0 && record.quirks?.keepsGuards === true)) return false
-    if (patches.length === patchesMax)
+    if (patches.length === maxPatches)
       throw refusal(
         'too-large',
-        `a workflow may have at most ${patchesMax} patches (code changes marked with workflow.patched)`,
+        `a workflow may have at most ${maxPatches} patches (code changes marked with workflow.patched)`,
       )
     const steps = record.steps.length
     lifecycle.note({

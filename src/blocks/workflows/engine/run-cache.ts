@@ -1,6 +1,6 @@
 import type { WorkflowRun } from './workflow-run.ts'
 
-const bytesMax = 64 * 1024 * 1024
+const maxBytes = 64 * 1024 * 1024
 /** Estimates of the objects behind a run, and behind each of its steps and signals. */
 const overhead = { run: 16 * 1024, item: 512 }
 
@@ -17,7 +17,7 @@ export class RunCache {
     this.take(path)
     this.#bytes += bytes
     for (const oldest of this.#entries.keys()) {
-      if (this.#bytes <= bytesMax) break
+      if (this.#bytes <= maxBytes) break
       this.take(oldest)
     }
     this.#entries.set(path, { run, bytes })

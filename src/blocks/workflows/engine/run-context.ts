@@ -33,7 +33,7 @@ import type {
   Update,
   Winner,
 } from './workflow-context.ts'
-import { payloadBytesMax, valueBytesMax, valueIn } from '../model/values.ts'
+import { payloadBytesMax, maxValueBytes, valueIn } from '../model/values.ts'
 import { workflowForms } from '../commits/run-start.ts'
 import { SqlSteps } from '../sql/sql-steps.ts'
 import { patientRetries } from '../../../core/retries/retry-policy.ts'
@@ -52,7 +52,7 @@ type Transact = (data: never, context: StepContext) => unknown
 type AnyTransaction = TransactionOptions<never, never>
 
 const stopTimeouts = { minMs: 10_000, maxMs: 60_000 }
-const locksMax = 64
+const maxLocks = 64
 /** The longest waiter of a deadlock fails, as if every wait without a limit had this one. */
 const nominalLockWaitMs = 30_000
 /** After about five minutes, a wait without a limit shows as parked. */
@@ -164,7 +164,7 @@ export class RunContext implements WorkflowContext {
       return {
         value: value as Value,
         reply: (result) =>
-          send({ value: jsonText('the reply', result, valueBytesMax, this.#execution.dialect) }),
+          send({ value: jsonText('the reply', result, maxValueBytes, this.#execution.dialect) }),
         reject: (error) => send({ error: storedError(error) }),
       }
     })
@@ -264,8 +264,8 @@ export class RunContext implements WorkflowContext {
     const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? nominalLockWaitMs)
     const { lifecycle, journal, record } = this.#execution
     const locks = new Set(record.locks).add(key)
-    if (locks.size > locksMax)
-      return Promise.reject(refusal('too-large', `a workflow may hold at most ${locksMax} locks`))
+    if (locks.size > maxLocks)
+      return Promise.reject(refusal('too-large', `a workflow may hold at most ${maxLocks} locks`))
     lifecycle.note({ locks: [...locks] })
     const run = ({ attempt }: StepContext): Promise<Fence> => takeLock(journal, key, attempt)
     const limits =
@@ -289,7 +289,7 @@ export class RunContext implements WorkflowContext {
     const { attempts, lifecycle, record, calls, dialect } = this.#execution
     // A run's own dialect only warns of a loss, and its history may have passed such a state.
     if (dialect === undefined) checkLoss('state', value)
-    const state = inputText('state', value, valueBytesMax, dialect)
+    const state = inputText('state', value, maxValueBytes, dialect)
     if (!calls.hasAdvanced) this.drift.see(state)
     if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
     else if (record.isSharedByStep === true) return

@@ -43,7 +43,7 @@ export interface Signal extends SenderMarks {
   readonly untilMs?: number | undefined
 }
 
-const waitingMax = 1_000
+const maxWaiting = 1_000
 
 /**
  * The outcome of `sendSignal`.
@@ -164,7 +164,7 @@ async function assertRoom(
   { isStaged }: Signal,
   options?: CallOptions,
 ): Promise<void> {
-  if (isStaged || !(await inbox.holds(waitingMax, options))) return
+  if (isStaged || !(await inbox.holds(maxWaiting, options))) return
   const { name, id } = placeOf(path)
-  throw refusal('overloaded', `${name} ${id} already has ${waitingMax} unread signals; retry later`)
+  throw refusal('overloaded', `${name} ${id} already has ${maxWaiting} unread signals; retry later`)
 }

@@ -3,7 +3,7 @@
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
 import type { WriteOptions } from '../../../core/contracts/store.ts'
-import { priorityMax } from '../../../core/messages/message.ts'
+import { maxPriority } from '../../../core/messages/message.ts'
 import { amendEnded } from '../commits/late-effects.ts'
 import { withUnreadSignal } from '../model/unresolved.ts'
 import type { RunParts } from '../commits/run-parts.ts'
@@ -69,7 +69,7 @@ export async function deliverStagedSignal(parts: RunParts, staged: StagedSignal)
 function jobsOf({ path, signal }: StagedSignal, priority = 0): StagedJob[] {
   const id = sentIdOf(path, signal.name, signal.key)
   return [
-    { id: `signal-ahead-${id}`, path, priority: Math.min(priorityMax, Math.max(0, priority) + 1) },
+    { id: `signal-ahead-${id}`, path, priority: Math.min(maxPriority, Math.max(0, priority) + 1) },
     { id: `signal-beside-${id}`, path: `/${path}`, priority: priority || undefined },
   ]
 }

@@ -1,6 +1,6 @@
 // With `perKey.exclude`, a run gives up its turn in the commit that lets it rest, and queues again before it goes on
 // (docs/decisions/0188-tokens-turns-and-schemas.md).
-import { priorityMax } from '../../../core/messages/message.ts'
+import { maxPriority } from '../../../core/messages/message.ts'
 import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import type { RunParts } from '../commits/run-parts.ts'
@@ -53,7 +53,7 @@ export async function queueAgain({ runs, jobs, world }: RunParts, head: RunHead)
   // Its timer may fire while it is queued, so its next task must set a new one.
   const fields = { ...newTurn(world, record.turn?.key), timer: undefined, timerMs: undefined }
   // It goes ahead of the runs that have not begun.
-  const priority = Math.min(priorityMax, (record.priority ?? 0) + 1)
+  const priority = Math.min(maxPriority, (record.priority ?? 0) + 1)
   const isQueued = await runs.commit({
     ...ifUnchanged(run, { do: 'save', run, fields }),
     wake: { queue: record.queue, path, id: turnCheckPrefix + jobs.newId(), priority, turn: fields.turn },

@@ -2,7 +2,7 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
-import { wishOf } from '../../../core/retries/retry-errors.ts'
+import { retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from '../model/json-text.ts'
 import { isBug, isMistake, type ThrowSite } from '../model/bugs.ts'
 import type { Calls } from './calls.ts'
@@ -345,7 +345,7 @@ export class WorkflowRun {
     const [execution, last] = [this.#execution, this.#lastMessage]
     const id = updateIdIn(last?.step.result)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
-    if (last === undefined || id === undefined || isOfStep || wishOf(error).reason === 'rejected')
+    if (last === undefined || id === undefined || isOfStep || retryHintOf(error).reason === 'rejected')
       return false
     execution.log('error', 'a workflow refused an update that made it throw', error, { step: last.step.name })
     this.journal.inbox.reply(id, { error: storedError(error) }, execution.record.keepMs)
@@ -370,7 +370,7 @@ export class WorkflowRun {
   #fail(error: unknown): void {
     const { error: text, stack } = this.#execution.failureOf(error)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
-    if (!isOfStep && wishOf(error).reason !== 'rejected')
+    if (!isOfStep && retryHintOf(error).reason !== 'rejected')
       this.#execution.log('error', 'a workflow function threw an error', error)
     const isRetried = isOfStep && this.journal.lifecycle.retryUncaught(String(error.details?.['step']))
     if (isOfStep && (!isRetried || this.journal.record.isFinal === true))

@@ -1,6 +1,6 @@
 import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import { reject, wishOf } from '../../../core/retries/retry-errors.ts'
+import { reject, retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from './json-text.ts'
 import { payloadBytesMax } from './values.ts'
 
@@ -17,7 +17,7 @@ const mistakes = /^(Type|Reference|Range|Syntax|URI|Assertion|\$?Zod|Vali)Error$
 
 /** Whether an error of a saga's function parks the run. Only a verdict undoes it, since any other error may be a bug. */
 export function isBug(error: unknown, { isReplaying, followsVerdict }: ThrowSite): boolean {
-  if (wishOf(error).reason === 'rejected') return false
+  if (retryHintOf(error).reason === 'rejected') return false
   return isReplaying || !followsVerdict || isMistake(error)
 }
 
@@ -48,11 +48,11 @@ export function isLimitError(error: unknown): boolean {
 export function textWithin(
   field: string,
   value: unknown,
-  bytesMax = payloadBytesMax,
+  maxBytes = payloadBytesMax,
   dialect?: ValueDialect,
 ): string {
   try {
-    return jsonText(field, value, bytesMax, dialect)
+    return jsonText(field, value, maxBytes, dialect)
   } catch (error) {
     throw reject(limitError(error))
   }

@@ -7,20 +7,20 @@ import { boundedJson, boundedResult } from '../../../core/messages/bounded-json.
 export function jsonText(
   field: string,
   value: unknown,
-  bytesMax?: number,
+  maxBytes?: number,
   dialect: ValueDialect = valueDialects.internal,
 ): string {
   // As `{}`, a successful response would fail the usual check of `ok`.
   const kept = isResponse(value) ? { ok: value.ok, status: value.status } : value
-  return textFromBytes(boundedResult(field, kept, bytesMax, dialect))
+  return textFromBytes(boundedResult(field, kept, maxBytes, dialect))
 }
 
 /** The same for an argument. */
 export function inputText(
   field: string,
   value: unknown,
-  bytesMax?: number,
+  maxBytes?: number,
   dialect: ValueDialect = valueDialects.internal,
 ): string {
-  return textFromBytes(boundedJson(field, value, bytesMax, dialect))
+  return textFromBytes(boundedJson(field, value, maxBytes, dialect))
 }

@@ -5,7 +5,7 @@
 //         rollback-parked <-> compensating -> aborted                        open -> failed (never a compensation)
 import { backoffMs } from '../../../core/base/backoff.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import type { RetryWish } from '../../../core/retries/retry-errors.ts'
+import type { RetryHint } from '../../../core/retries/retry-errors.ts'
 import { decideRetry, type RetryPolicy } from '../../../core/retries/retry-policy.ts'
 import type { History } from './history.ts'
 import { keepMsAfter, retentionUnder } from './retention.ts'
@@ -28,7 +28,7 @@ export type Phase = RunRecord['state'] | 'suspended' | 'parked' | 'rollback-park
 export type Failure = Pick<StepRecord, 'error' | 'stack' | 'cause'>
 
 export interface AttemptFailure extends Failure {
-  readonly wish: RetryWish
+  readonly wish: RetryHint
   /** The wish comes from the status of a thrown error. The step's earlier calls may have had effects. */
   readonly isInferred?: boolean
   /** When the attempt began. */
@@ -89,8 +89,8 @@ const reasonTexts = {
   'parent-cancelled': 'its parent cancelled it',
   'timed-out': 'its time was up',
 }
-const resultsBytesMax = 32 * 1024 * 1024
-const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
+const maxResultsBytes = 32 * 1024 * 1024
+const resultsTooLarge = `the step results of one run may total at most ${maxResultsBytes} bytes; use continueAsNew or child workflows`
 export const overduePause = { minMs: 300_000, maxMs: 300_000 }
 const maxTries = 5
 /** Of one repair, whose changes must fit into one commit. */
@@ -412,7 +412,7 @@ export class Lifecycle {
   }
 
   /** Past the point of no return: when work that must succeed would be tried next. */
-  #retryAtMs(policy: Policy, counted: number, wish: RetryWish): number | undefined {
+  #retryAtMs(policy: Policy, counted: number, wish: RetryHint): number | undefined {
     if (this.#record.isFinal !== true) return undefined
     const { delayMs } = decideRetry({ ...policy, attempts: policy.parkAfter }, counted, wish)
     if (delayMs === undefined && policy.retriesParked !== true) return undefined
@@ -425,12 +425,12 @@ export class Lifecycle {
     return isOwn && isWorkflow(this.#record) && this.#record.parked === undefined
   }
 
-  #retrySlowly(work: Attempts, wish: RetryWish): Verdict {
+  #retrySlowly(work: Attempts, wish: RetryHint): Verdict {
     work.dueMs = this.#nowMs + this.#slowPauseMs(wish)
     return markOverdue(work)
   }
 
-  #slowPauseMs({ minDelayMs = 0, delayMs = minDelayMs }: RetryWish): number {
+  #slowPauseMs({ minDelayMs = 0, delayMs = minDelayMs }: RetryHint): number {
     return Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
   }
 
@@ -587,7 +587,7 @@ export class Lifecycle {
   }
 
   #exceedsResults(result = ''): boolean {
-    return result !== '' && this.#history.resultBytes + Buffer.byteLength(result) > resultsBytesMax
+    return result !== '' && this.#history.resultBytes + Buffer.byteLength(result) > maxResultsBytes
   }
 
   #change(step: StepRecord, fields: Partial<StepRecord>, work: Attempts = step): void {

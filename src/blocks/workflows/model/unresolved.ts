@@ -9,7 +9,7 @@ import {
   type UnresolvedEffect,
 } from './run-record.ts'
 
-const carriedMax = 100
+const maxCarried = 100
 
 export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncertain }: StepRecord): boolean {
   if (kind !== 'step') return false
@@ -24,7 +24,7 @@ export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncerta
 /** Lists each name once. */
 export function withUnreadSignal({ unresolved = [] }: RunRecord, name = ''): readonly UnresolvedEffect[] {
   const signals = unresolved.filter(({ reason }) => reason === 'unread-signal')
-  if (signals.length >= carriedMax || signals.some((signal) => signal.name === name)) return unresolved
+  if (signals.length >= maxCarried || signals.some((signal) => signal.name === name)) return unresolved
   return [...unresolved, { name, reason: 'unread-signal' }]
 }
 
@@ -47,7 +47,7 @@ export function alarmingOf(record: RunRecord, state: RunRecord['state']): Unreso
   const steps = record.steps.filter(
     (step) => (step.undo !== undefined && !isDetached(step)) || isInDoubt(step),
   )
-  return listOf(record, steps, state).slice(-carriedMax)
+  return listOf(record, steps, state).slice(-maxCarried)
 }
 
 /** Of a run that was not waiting. Even if this step has succeeded, nothing has used its result, for example to book it. */

@@ -3,7 +3,7 @@ import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { maxPayloadBytes } from '../../../core/messages/bounded-json.ts'
 
 /** Of a signal, an update, a reply, the published state and a heartbeat. */
-export const valueBytesMax = 64 * 1024
+export const maxValueBytes = 64 * 1024
 /** Of an input or a result. */
 export const payloadBytesMax = maxPayloadBytes
 
@@ -18,5 +18,5 @@ export function updateIdIn(text = ''): string | undefined {
 
 /** A large value is stored in parts. */
 export function isLarge(text: string): boolean {
-  return 3 * text.length > valueBytesMax && Buffer.byteLength(text) > valueBytesMax
+  return 3 * text.length > maxValueBytes && Buffer.byteLength(text) > maxValueBytes
 }

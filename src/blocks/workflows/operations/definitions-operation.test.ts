@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Desk } from '../../../core/block/operation.ts'
+import type { OperationContext } from '../../../core/block/operation.ts'
 import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { QueueService } from '../../queues/queue-service.ts'
@@ -8,7 +8,7 @@ import { TransactionService } from '../../transactions/transaction-service.ts'
 
 async function definitionsOf(app: App) {
   await sleep(app.world, 1_000)
-  return await operations.definitions.run(app as unknown as Desk, {}, {})
+  return await operations.definitions.run(app as unknown as OperationContext, {}, {})
 }
 
 async function workersByName(app: App): Promise<[string, number][]> {

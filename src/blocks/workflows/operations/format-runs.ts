@@ -9,7 +9,7 @@ import type { WorkflowHistory } from '../api/workflow-history.ts'
 import type { SkipPlan } from '../repair/skip-plan.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
 
-const valueCharsMax = 60
+const maxValueChars = 60
 
 export function actionsText({ actions, state, kind }: WorkflowStatus): string {
   if (kind === 'workflow' && (state === 'aborted' || state === 'terminated')) return 'resume'
@@ -101,7 +101,7 @@ export function formatHistory(shown: WorkflowHistory): string {
 }
 
 function shortened(text: string): string {
-  return text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}…` : text
+  return text.length > maxValueChars ? `${text.slice(0, maxValueChars)}…` : text
 }
 
 function tableOf(runs: readonly WorkflowStatus[]): string {

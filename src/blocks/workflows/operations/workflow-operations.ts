@@ -223,7 +223,7 @@ const usedBy = {
   keep: ['resume'],
   dryRun: ['resume', 'restart', 'skip'],
 }
-const startBytesMax = 2 * 1024 * 1024
+const maxStartBytes = 2 * 1024 * 1024
 const actsAtOnce = 16
 const refusedNote =
   "Runs that the workflow's code rejected are left out. To resume them, filter by their error."
@@ -350,7 +350,7 @@ export const operations = {
       timeout: durationField.optional().describe('roll the run back unless it ends within this time'),
       keepFor: durationField.optional().describe('how long to keep the run after its end'),
     },
-    bytesMax: startBytesMax,
+    bytesMax: maxStartBytes,
     answer: z.object({
       id: words,
       isNew: z.boolean().describe('false if a run with this id already existed'),

@@ -1,5 +1,5 @@
 import type { World } from '../../../core/contracts/world.ts'
-import { reject, wishOf } from '../../../core/retries/retry-errors.ts'
+import { reject, retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { SqlDatabase } from './sql-database.ts'
 import { SqlTable } from './sql-table.ts'
@@ -119,7 +119,7 @@ export class SqlSteps<Connection> {
 function violatesConstraint(error: unknown): boolean {
   const { state = '', message } = sqlFailureOf(error)
   const isViolation = state.startsWith('23') || /^[A-Z ]+ constraint failed/.test(message)
-  return isViolation && !('delayMs' in wishOf(error))
+  return isViolation && !('delayMs' in retryHintOf(error))
 }
 
 function foundIn(row: Row | undefined): Found {

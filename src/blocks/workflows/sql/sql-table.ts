@@ -30,8 +30,8 @@ const maxConnecting = 16
 const gates = new WeakMap<object, EntryGate>()
 const slowForMs = 600_000
 const pruneMs = 60_000
-const prunedMax = 500
-const conflictsMax = 50
+const maxPruned = 500
+const maxConflicts = 50
 /** The SQLSTATEs of serialization failures and deadlocks. */
 const conflictStates: readonly unknown[] = ['40001', '40P01']
 const currentSettings = "current_setting('role') as role, current_setting('search_path') as path"
@@ -253,7 +253,7 @@ export class SqlTable<Connection> {
           await this.#place.repair
           continue
         }
-        const mayRestart = conflicts < conflictsMax && (!hasBegun || settings.isolation !== undefined)
+        const mayRestart = conflicts < maxConflicts && (!hasBegun || settings.isolation !== undefined)
         if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state)) throw withIsolationHint(error)
         await pause(
           this.world,
@@ -284,7 +284,7 @@ export class SqlTable<Connection> {
     if (clock.monotonicMs() - this.#prunedMs < pruneMs) return
     this.#prunedMs = clock.monotonicMs()
     const { rows } = await this.alone<{ id: string }>(
-      `select id from TABLE where due_ms < ? limit ${prunedMax}`,
+      `select id from TABLE where due_ms < ? limit ${maxPruned}`,
       this.inMs(0),
     )
     await this.remove(
@@ -292,7 +292,7 @@ export class SqlTable<Connection> {
       rows.map(({ id }) => id),
       this.inMs(0),
     )
-    if (rows.length === prunedMax) this.#prunedMs = -Infinity
+    if (rows.length === maxPruned) this.#prunedMs = -Infinity
   }
 
   /** A value for `due_ms`. */

@@ -11,7 +11,7 @@ import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
 import { type BullEvent, Entry, eventText } from './entry.ts'
 import type { JobPlace } from './job-place.ts'
 
-const readMax = 500
+const maxRead = 500
 
 /**
  * An optimistic transaction over jobs of any queues and keys of the store. It reads its own writes. It commits as one
@@ -63,8 +63,8 @@ export class Edit {
     const unknown = places.filter((place) => !this.#known.has(nameOf(place)))
     for (const place of unknown) this.#known.set(nameOf(place), undefined)
     for (const [queue, all] of byQueue(unknown))
-      for (let at = 0; at < all.length; at += readMax) {
-        const ids = all.slice(at, at + readMax).map(({ id }) => keySegment('jobId', id))
+      for (let at = 0; at < all.length; at += maxRead) {
+        const ids = all.slice(at, at + maxRead).map(({ id }) => keySegment('jobId', id))
         for (const stored of await this.link.jobs.get(keySegment('queue', queue), ids))
           if (stored !== undefined) this.include(Entry.of(queue, stored))
       }

@@ -77,7 +77,7 @@ export class Editor {
   async #serve(lane: string, waiting: Caller[]): Promise<void> {
     this.#lanes.set(lane, waiting)
     while (waiting.length > 0) {
-      const ids = waiting.slice(0, this.#link.stepJobsMax).map(({ options }) => options.id)
+      const ids = waiting.slice(0, this.#link.maxStepJobs).map(({ options }) => options.id)
       const repeated = ids.findIndex((id, i) => id !== undefined && ids.indexOf(id) < i)
       await this.#settle(waiting.splice(0, repeated < 0 ? ids.length : repeated))
     }

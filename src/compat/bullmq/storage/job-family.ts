@@ -13,8 +13,8 @@ import { jobKey, type JobPlace } from './job-place.ts'
 export type KeptOutcome = Exclude<ChildOutcome, 'dropped'>
 
 /** Every child's end rewrites the parent's note, so that stays small. */
-const listedMax = 50
-const pageMax = 500
+const maxListed = 50
+const maxPage = 500
 
 export function familyOf(edit: Edit, parent: Entry): Family {
   const { note } = parent.set()
@@ -29,7 +29,7 @@ export function adopt(edit: Edit, parent: Entry, child: Entry): void {
   family.pending += 1
   family.expected = Math.max(0, family.expected - 1)
   family.list.push({ queue: child.queue, id: child.id })
-  if (family.list.length >= (family.expected > 0 ? pageMax : listedMax))
+  if (family.list.length >= (family.expected > 0 ? maxPage : maxListed))
     edit.write(parent.keys.of('children', parent.id, 'list', String(family.pages++)), family.list.splice(0))
 }
 

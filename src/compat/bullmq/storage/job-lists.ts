@@ -23,7 +23,7 @@ const selections: Readonly<Record<JobState, Selection>> = {
 
 export const jobStates = Object.keys(selections) as readonly JobState[]
 
-const pageMax = 1_000
+const maxPage = 1_000
 
 export function selectionOf(type: JobType): Selection | undefined {
   if (type === 'paused' || type === 'repeat') return undefined
@@ -58,7 +58,7 @@ export async function listJobs(
   const wanted = (end < 0 ? count + end : end) + 1 - offset
   const found: Entry[] = []
   for (let from: Partial<JobQuery> = { offset }; selection !== undefined && found.length < wanted; ) {
-    const limit = Math.min(pageMax, wanted - found.length)
+    const limit = Math.min(maxPage, wanted - found.length)
     const { jobs, cursor } = await link.jobs.list(link.queue, {
       ...selection,
       ...from,
@@ -98,7 +98,7 @@ export async function editEach(data: QueueData, selection: Selection, pass: Pass
     }
     return changed
   }
-  for await (const jobs of link.pages({ ...selection, limit: pageMax })) {
+  for await (const jobs of link.pages({ ...selection, limit: maxPage })) {
     const places = jobs
       .filter(({ atMs }) => atMs <= untilMs)
       .map(({ id }) => ({ queue, id: decodeURIComponent(id) }))

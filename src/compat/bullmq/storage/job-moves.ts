@@ -23,9 +23,9 @@ export interface RetryOpts {
 }
 
 /** Readers of events get a longer result from the job. */
-const eventResultCharsMax = 16 * 1024
+const maxEventResultChars = 16 * 1024
 /** Beside a longer result, stack traces may not fit the note. */
-const tracedResultCharsMax = 512 * 1024
+const maxTracedResultChars = 512 * 1024
 
 /** `result` is JSON. */
 export async function complete(edit: Edit, entry: Entry, result: string, isKept: boolean): Promise<void> {
@@ -35,10 +35,10 @@ export async function complete(edit: Edit, entry: Entry, result: string, isKept:
     if (note.family?.failed) throw jobErrors.failedChild(id, 'moveToFinished')
   }
   note.result = valueIn(result)
-  if (result.length > tracedResultCharsMax) Object.assign(note, { stacktrace: undefined, failure: undefined })
+  if (result.length > maxTracedResultChars) Object.assign(note, { stacktrace: undefined, failure: undefined })
   entry.set({
     state: 'completed',
-    event: isKept && result.length > eventResultCharsMax ? resultInNote : result || 'null',
+    event: isKept && result.length > maxEventResultChars ? resultInNote : result || 'null',
   })
   if (bull.parent !== undefined) await settleAndRelease(edit, entry, 'processed')
   if (bull.opts.deduplication) await passOnId(edit, entry, bull.opts.deduplication.id)
@@ -86,12 +86,12 @@ export async function awaitChildren(edit: Edit, entry: Entry, only?: JobPlace): 
 }
 
 /** Its worker is gone. A scheduler's job may stall any number of times. */
-export async function stall(edit: Edit, entry: Entry, stallsMax: number): Promise<void> {
+export async function stall(edit: Edit, entry: Entry, maxStalls: number): Promise<void> {
   const { note, bull } = entry
   const isScheduled =
     bull.scheduler !== undefined && (await edit.read(entry.keys.of('schedulers', bull.scheduler)))
   note.stalls = (note.stalls ?? 0) + 1
-  if (note.stalls > stallsMax && !isScheduled) note.deferredFailure = 'job stalled more than allowable limit'
+  if (note.stalls > maxStalls && !isScheduled) note.deferredFailure = 'job stalled more than allowable limit'
   refund(entry).toWaiting(true).tell('stalled')
 }
 

@@ -14,7 +14,7 @@ interface Round {
   limit: number
 }
 
-const pageMax = 1_000
+const maxPage = 1_000
 
 /**
  * Removes finished jobs that exceed the retention count or age, deletes their logs and updates their parent
@@ -36,11 +36,11 @@ export class JobTrims {
    * Removes old completed jobs in the same commit that completes the next job. Call it just before that
    * commit is sent. Returns false if {@link keep} must still run to remove further jobs or their keys.
    */
-  keepWithEnd({ count: keep, age, limit = pageMax }: KeepJobs): Promise<boolean> {
+  keepWithEnd({ count: keep, age, limit = maxPage }: KeepJobs): Promise<boolean> {
     const { link, keys, world } = this.#data
     // A limit counts for each end.
     if (
-      limit !== pageMax ||
+      limit !== maxPage ||
       ![keep ?? 0, age ?? 0].every((bound) => Number.isSafeInteger(bound) && bound >= 0)
     )
       return Promise.resolve(false)
@@ -53,13 +53,13 @@ export class JobTrims {
         queue: link.queue,
         type: 'trim',
         state: this.#state,
-        most: pageMax,
+        most: maxPage,
         keep,
         ageMs,
       } as const
       const outcome = await link.batcher.run({ commands: [trim], unlessKeysIn: keys.ofJobs })
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
-      return reply?.type === 'trim' && reply.ids.length < pageMax
+      return reply?.type === 'trim' && reply.ids.length < maxPage
     }
     const trimmed = this.#early.get(name) ?? send().catch(() => false)
     this.#early.set(name, trimmed)
@@ -67,7 +67,7 @@ export class JobTrims {
   }
 
   /** Removes finished jobs that exceed the count or age limit. */
-  keep({ count = Infinity, age = Infinity, limit = pageMax }: KeepJobs): Promise<void> {
+  keep({ count = Infinity, age = Infinity, limit = maxPage }: KeepJobs): Promise<void> {
     const round = this.#next ?? { ends: 0, count, age, limit: 0 }
     round.ends += 1
     round.limit += limit
@@ -79,20 +79,20 @@ export class JobTrims {
     return this.#last
   }
 
-  async #run({ ends, count, age, limit: agedMax }: Round): Promise<void> {
+  async #run({ ends, count, age, limit: maxAged }: Round): Promise<void> {
     const { link } = this.#data
     const state = this.#state
     this.#next = undefined
-    for (let [limit, removed] = [Math.min(ends + 1, pageMax), 0]; ; limit = Math.min(limit * 4, pageMax)) {
+    for (let [limit, removed] = [Math.min(ends + 1, maxPage), 0]; ; limit = Math.min(limit * 4, maxPage)) {
       // Counting after listing errs towards keeping when another process trims too.
       const { jobs, cursor } = await link.jobs.list(link.queue, { state, limit })
       const { counts, nowMs } = await link.status()
       const old = jobs.filter(
-        ({ atMs }, i) => i < counts[state] - count || (removed + i < agedMax && atMs <= nowMs - age * 1_000),
+        ({ atMs }, i) => i < counts[state] - count || (removed + i < maxAged && atMs <= nowMs - age * 1_000),
       )
       await this.#remove(old)
       removed += old.length
-      if (old.length < jobs.length || cursor === undefined || limit === pageMax) return
+      if (old.length < jobs.length || cursor === undefined || limit === maxPage) return
     }
   }
 

@@ -20,7 +20,7 @@ import type { Hold } from './hold.ts'
 import { JobTrims } from './job-trims.ts'
 
 const known = new WeakMap<Althing, Map<string, QueueData>>()
-const knownMax = 1_000
+const maxKnown = 1_000
 
 /** A process's access to one queue. Its queues, workers and jobs share it. */
 export class QueueData {
@@ -41,7 +41,7 @@ export class QueueData {
   static of(althing: Althing, name: string): QueueData {
     const queues = known.get(althing) ?? new Map<string, QueueData>()
     const data = queues.get(name) ?? new QueueData(althing, name)
-    if (queues.size > knownMax) queues.clear()
+    if (queues.size > maxKnown) queues.clear()
     known.set(althing, queues.set(name, data))
     return data
   }

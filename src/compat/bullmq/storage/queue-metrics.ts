@@ -31,16 +31,16 @@ export function countEnd(
   { editor, keys }: QueueData,
   type: string,
   atMs: number,
-  pointsMax: number,
+  maxPoints: number,
 ): Promise<void> {
   const [metaKey, pointsKey] = [keys.of('metrics', type, 'meta'), keys.of('metrics', type, 'points')]
   return editor.run(
     async (edit) => {
       const { count = 0, prevTS = atMs, prevCount = 0 } = (await edit.read<Metrics['meta']>(metaKey)) ?? {}
-      const length = Math.min(minuteOf(atMs) - minuteOf(prevTS), pointsMax)
+      const length = Math.min(minuteOf(atMs) - minuteOf(prevTS), maxPoints)
       if (length <= 0) return edit.write(metaKey, { count: count + 1, prevTS, prevCount })
       const newer = Array.from({ length }, (_, i) => (i === length - 1 ? count - prevCount : 0))
-      edit.write(pointsKey, newer.concat((await edit.read<number[]>(pointsKey)) ?? []).slice(0, pointsMax))
+      edit.write(pointsKey, newer.concat((await edit.read<number[]>(pointsKey)) ?? []).slice(0, maxPoints))
       edit.write(metaKey, { count: count + 1, prevTS: atMs, prevCount: count })
     },
     { lane: metaKey },

@@ -40,10 +40,10 @@ export class JsonForm implements CallForm {
   readonly #method: JsonMethod
   #hasBegun = false
 
-  constructor(exchange: Exchange, method: JsonMethod, messageBytesMax: number) {
+  constructor(exchange: Exchange, method: JsonMethod, maxMessageBytes: number) {
     this.#exchange = exchange
     this.#method = method
-    this.reader = new JsonReader(method.request, messageBytesMax, !method.takesStream)
+    this.reader = new JsonReader(method.request, maxMessageBytes, !method.takesStream)
   }
 
   begin(status = 200): void {

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
-import type { Doorway } from '../../endpoints/doorway.ts'
+import type { EndpointHost } from '../../endpoints/doorway.ts'
 import { GrpcError } from '../grpc/grpc-error.ts'
 import type { GrpcServer } from '../grpc/grpc-server.ts'
 import { type Exchange, Http1Exchange } from './exchange.ts'
@@ -15,8 +15,8 @@ import { jsonRoutes, streams } from './json-schema.ts'
 /** A client of HTTP/2 begins with `PRI`, which is no method of HTTP/1.1. */
 const prefaceStart = 'PRI'
 /** For the head of a connection's first request. */
-const openingMsMax = 10_000
-const pipelinedMax = 100
+const maxOpeningMs = 10_000
+const maxPipelined = 100
 const closeWithinMs = 3_000
 const packages: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' }
 
@@ -42,14 +42,14 @@ interface Http1Connection {
 
 /** What etcd serves beside gRPC on its clients' port: the v3 API as JSON, through the handlers of gRPC, and the probes. */
 export class JsonGateway {
-  readonly #doorway: Doorway
+  readonly #endpointHost: EndpointHost
   readonly #grpc: GrpcServer
   readonly #http: Server
   readonly #connections = new Map<Socket, Http1Connection>()
   #isClosing = false
 
-  constructor(doorway: Doorway, grpc: GrpcServer) {
-    this.#doorway = doorway
+  constructor(endpointHost: EndpointHost, grpc: GrpcServer) {
+    this.#endpointHost = endpointHost
     this.#grpc = grpc
     // As in etcd, an idle connection stays. Closing it would race with the client's next write.
     this.#http = createServer({ keepAliveTimeout: 0 }, (request, response) =>
@@ -59,7 +59,7 @@ export class JsonGateway {
 
   /** Serves a connection that speaks HTTP/1.1, and hands any other to gRPC with nothing read. */
   accept(socket: Socket, origin: CallerOrigin): void {
-    const opening = this.#doorway.world.timers.after(openingMsMax, () => socket.destroy())
+    const opening = this.#endpointHost.world.timers.after(maxOpeningMs, () => socket.destroy())
     const exchanges = new Set<Exchange>()
     socket.once('close', () => {
       opening.cancel()
@@ -96,7 +96,8 @@ export class JsonGateway {
       )
     else if (!verbs.includes(exchange.method))
       refuse(exchange, new GrpcError('unimplemented', `althing: ${path} takes ${verbs[0]}`), 405)
-    else if (probe !== undefined) exchange.answer(...(await probe(this.#doorway, new URLSearchParams(query))))
+    else if (probe !== undefined)
+      exchange.answer(...(await probe(this.#endpointHost, new URLSearchParams(query))))
     // Any site could post to this machine. Browsers name the page's origin, and programs name none.
     else if (exchange.headers.get('origin') !== undefined)
       refuse(exchange, new GrpcError('permissionDenied', 'althing: web pages may not call the etcd API'))
@@ -116,13 +117,13 @@ export class JsonGateway {
       if (exchanges.size === 0) socket.destroySoon()
       return new Promise((resolve) => socket.once('close', resolve))
     })
-    await settledWithin(this.#doorway.world, Promise.all(closed), closeWithinMs)
+    await settledWithin(this.#endpointHost.world, Promise.all(closed), closeWithinMs)
   }
 
   #serveHttp1(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request
     const connection = this.#connections.get(socket)
-    if (connection === undefined || connection.exchanges.size >= pipelinedMax) return void socket.destroy()
+    if (connection === undefined || connection.exchanges.size >= maxPipelined) return void socket.destroy()
     const { origin, opening, exchanges } = connection
     const exchange = new Http1Exchange(request, response)
     opening.cancel()

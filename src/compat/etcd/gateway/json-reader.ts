@@ -4,14 +4,14 @@ import { GrpcError } from '../grpc/grpc-error.ts'
 import type { JsonMessage } from './json-message.ts'
 
 /** Three levels for each of the 128 transactions that etcd lets nest, and some more. */
-const depthMax = 400
+const maxDepth = 400
 const [quote, backslash, space] = [0x22, 0x5c, 0x20]
 
 /** Cuts a body into JSON objects, which follow each other with or without white space, and translates them. */
 export class JsonReader {
   heldBytes = 0
   readonly #message: JsonMessage
-  readonly #messageBytesMax: number
+  readonly #maxMessageBytes: number
   #owesMessage: boolean
   #held = Buffer.alloc(0)
   #scanned = 0
@@ -19,9 +19,9 @@ export class JsonReader {
   #isInText = false
 
   /** With `isSingle`, an empty body is an empty request. */
-  constructor(message: JsonMessage, messageBytesMax: number, isSingle: boolean) {
+  constructor(message: JsonMessage, maxMessageBytes: number, isSingle: boolean) {
     this.#message = message
-    this.#messageBytesMax = messageBytesMax
+    this.#maxMessageBytes = maxMessageBytes
     this.#owesMessage = isSingle
   }
 
@@ -37,7 +37,7 @@ export class JsonReader {
   next(isInputOver: boolean): Buffer | undefined {
     const isWhole = this.#scan()
     // Base64 and white space make the text longer than the message.
-    if (this.#scanned > 2 * this.#messageBytesMax) throw this.#tooLarge(this.#scanned)
+    if (this.#scanned > 2 * this.#maxMessageBytes) throw this.#tooLarge(this.#scanned)
     if (!isWhole && !isInputOver) return undefined
     const end = Math.min(this.#scanned, this.heldBytes)
     const text = this.#held.toString('utf8', 0, end).trim()
@@ -47,7 +47,7 @@ export class JsonReader {
     if (text === '' && !this.#owesMessage) return undefined
     this.#owesMessage = false
     const message = this.#message.encode(text === '' ? {} : (parse(text) ?? {}))
-    if (message.length > this.#messageBytesMax) throw this.#tooLarge(message.length)
+    if (message.length > this.#maxMessageBytes) throw this.#tooLarge(message.length)
     return message
   }
 
@@ -59,8 +59,8 @@ export class JsonReader {
       if (byte === quote) this.#isInText = !this.#isInText
       else if (this.#isInText) this.#scanned += Number(byte === backslash)
       // Square and curly brackets differ in this one bit.
-      else if ((byte | space) === 0x7b && ++this.#depth > depthMax)
-        throw malformed(`it is nested over ${depthMax} deep`)
+      else if ((byte | space) === 0x7b && ++this.#depth > maxDepth)
+        throw malformed(`it is nested over ${maxDepth} deep`)
       else if ((byte | space) === 0x7d && --this.#depth <= 0) return true
     }
     return false
@@ -69,7 +69,7 @@ export class JsonReader {
   #tooLarge(bytes: number): GrpcError {
     return new GrpcError(
       'resourceExhausted',
-      `grpc: received message larger than max (${bytes} vs. ${this.#messageBytesMax})`,
+      `grpc: received message larger than max (${bytes} vs. ${this.#maxMessageBytes})`,
     )
   }
 }

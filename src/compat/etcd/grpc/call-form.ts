@@ -31,9 +31,9 @@ export class GrpcForm implements CallForm {
   readonly reader: MessageReader
   readonly #stream: Http2Stream
 
-  constructor(stream: Http2Stream, messageBytesMax: number) {
+  constructor(stream: Http2Stream, maxMessageBytes: number) {
     this.#stream = stream
-    this.reader = new MessageReader(messageBytesMax, stream.headers.get('grpc-encoding'))
+    this.reader = new MessageReader(maxMessageBytes, stream.headers.get('grpc-encoding'))
   }
 
   begin(): void {

@@ -3,7 +3,7 @@ import { GrpcError } from './grpc-error.ts'
 
 /** A flag for compression, and the length. */
 const prefixBytes = 5
-const statusTextLengthMax = 1_000
+const maxStatusTextLength = 1_000
 const timeoutUnitsMs: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -23,15 +23,15 @@ export function frame(message: Uint8Array): Buffer {
 
 /** Cuts the bytes of a call into its messages. */
 export class MessageReader {
-  readonly #messageBytesMax: number
+  readonly #maxMessageBytes: number
   readonly #encoding: string | undefined
   /** The first `#heldBytes` of it have come and are not read yet. */
   #held: Buffer | undefined
   #heldBytes = 0
 
   /** `encoding` is the call's `grpc-encoding`. */
-  constructor(messageBytesMax: number, encoding?: string) {
-    this.#messageBytesMax = messageBytesMax
+  constructor(maxMessageBytes: number, encoding?: string) {
+    this.#maxMessageBytes = maxMessageBytes
     this.#encoding = encoding
   }
 
@@ -55,8 +55,8 @@ export class MessageReader {
     const held = this.#held
     if (held === undefined || this.#heldBytes < prefixBytes) return undefined
     const length = held.readUInt32BE(1)
-    if (length > this.#messageBytesMax) {
-      const text = `grpc: received message larger than max (${length} vs. ${this.#messageBytesMax})`
+    if (length > this.#maxMessageBytes) {
+      const text = `grpc: received message larger than max (${length} vs. ${this.#maxMessageBytes})`
       throw new GrpcError('resourceExhausted', text)
     }
     const end = prefixBytes + length
@@ -77,11 +77,11 @@ export class MessageReader {
         `grpc-encoding is "${this.#encoding}", but must be gzip or identity`,
       )
     try {
-      return gunzipSync(message, { maxOutputLength: this.#messageBytesMax })
+      return gunzipSync(message, { maxOutputLength: this.#maxMessageBytes })
     } catch (error) {
       if (!(error instanceof RangeError))
         throw new GrpcError('internal', 'grpc: the message is not valid gzip')
-      const text = `grpc: received message larger than max (${this.#messageBytesMax}) after decompression`
+      const text = `grpc: received message larger than max (${this.#maxMessageBytes}) after decompression`
       throw new GrpcError('resourceExhausted', text)
     }
   }
@@ -97,7 +97,7 @@ export function timeoutMsOf(text: string): number {
 
 /** A text as the trailer `grpc-message` carries it. */
 export function statusText(text: string): string {
-  return Buffer.from(text.slice(0, statusTextLengthMax))
+  return Buffer.from(text.slice(0, maxStatusTextLength))
     .toString('latin1')
     .replace(/[^ -$&-~]| $/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`)
 }

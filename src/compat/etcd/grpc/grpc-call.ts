@@ -21,7 +21,7 @@ export interface CallHost {
 }
 
 /** A timer holds no more than 2^31 ms. A client that waits longer cancels by itself. */
-const timedMsMax = 2 ** 31 - 1
+const maxTimedMs = 2 ** 31 - 1
 
 /** One call, in bytes: messages in, messages out, and a status at the end. */
 export class GrpcCall implements StreamListener {
@@ -83,7 +83,7 @@ export class GrpcCall implements StreamListener {
   keepDeadline(): void {
     const text = this.metadata('grpc-timeout')
     const timeoutMs = text === undefined ? Number.POSITIVE_INFINITY : timeoutMsOf(text)
-    if (timeoutMs > timedMsMax) return
+    if (timeoutMs > maxTimedMs) return
     const { clock, timers } = this.#host.world
     this.#deadlineMs = clock.monotonicMs() + timeoutMs
     this.#timer = timers.after(timeoutMs, () =>

@@ -32,10 +32,10 @@ export interface GrpcServerOptions {
 }
 
 const mebibyte = 1024 * 1024
-const callsPerConnectionMax = 10_000
-const unreadBytesMax = 256 * mebibyte
+const maxCallsPerConnection = 10_000
+const maxUnreadBytes = 256 * mebibyte
 /** Past this many bytes of unsent replies, a connection gets no new calls. */
-const unsentBytesMax = 256 * mebibyte
+const maxUnsentBytes = 256 * mebibyte
 const closeWithinMs = 3_000
 
 /** gRPC over HTTP/2, on connections that are accepted and secured elsewhere. */
@@ -50,7 +50,7 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     this.#options = options
-    this.#host = { world: options.world, roomBytes: unreadBytesMax }
+    this.#host = { world: options.world, roomBytes: maxUnreadBytes }
     this.messageBytesMax = options.messageBytesMax
     this.#routes = new Map(options.routes.map((route) => [route.path, route]))
   }
@@ -62,8 +62,8 @@ export class GrpcServer {
     }
     const connection = new Http2Connection(socket, {
       world: this.#options.world,
-      streamsMax: callsPerConnectionMax,
-      unsentBytesMax,
+      maxStreams: maxCallsPerConnection,
+      maxUnsentBytes,
       serve: (stream, done) => {
         const { headers } = stream
         const isCall =

@@ -18,7 +18,7 @@ type Environment = Readonly<Record<string, string | undefined>>
 
 export const digestVariable = 'ALTHING_ZOOKEEPER_DIGEST'
 const tlsVariable = 'ALTHING_ZOOKEEPER_TLS'
-const pemBytesMax = 1024 * 1024
+const maxPemBytes = 1024 * 1024
 
 /** Secrets come from the environment, because URLs end up in logs. Throws `invalid-argument`. */
 export function sourceSettingsOf(url: string, prefix: string | undefined, env: Environment): SourceSettings {
@@ -50,6 +50,6 @@ function tlsOf(env: Environment): SourceSettings['tls'] {
   if ((ca ?? cert ?? servername) === undefined) return undefined
   if (ca === undefined) throw invalidArgument(`${tlsVariable}_CA`, ca, 'the path of a PEM file')
   const read = (file: string | undefined) =>
-    file === undefined ? undefined : readInputFile(file, pemBytesMax)
+    file === undefined ? undefined : readInputFile(file, maxPemBytes)
   return { ca: read(ca), cert: read(cert), key: read(key), servername }
 }

@@ -11,7 +11,7 @@ import type { Store } from '../../../core/contracts/store.ts'
 import { markerKey } from '../../../server/migration/marker.ts'
 import { hasOpenssl, TestAuthority } from '../../../world/certificates.test-support.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
-import { DoorBed } from '../../endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../endpoints/door-bed.test-support.ts'
 import { FrameSplitter } from '../jute.ts'
 import { operations } from '../records.ts'
 import { sourceSettingsOf } from './source-settings.ts'
@@ -23,7 +23,7 @@ const onlyAda = [{ perms: 31, scheme: 'auth', id: '' }]
 const unavailable = zooKeeperUnavailable()
 
 let servers: ZooKeeperServers
-let bed: DoorBed
+let bed: EndpointFixture
 let old: ZooKeeperSession
 let next: ZooKeeperSession
 let tlsEnv: Record<string, string>
@@ -127,7 +127,7 @@ describe.skipIf(unavailable !== undefined)(
         config: { forceSync: 'no' },
         javaFlags: ['-XX:TieredStopAtLevel=1', '-Djute.maxbuffer=8000000'],
       })
-      bed = await DoorBed.open({ doors: ['zookeeper'] })
+      bed = await EndpointFixture.open({ doors: ['zookeeper'] })
       old = await ZooKeeperSession.open({ world, address: servers.addresses[0] as string, digest })
       next = await ZooKeeperSession.open({ world, address: bed.address('zookeeper'), digest })
       await old.create('/tests', 'above')

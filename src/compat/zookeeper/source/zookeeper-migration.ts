@@ -7,7 +7,7 @@ import {
   assertOrdered,
   type MigrationProgress,
   type MigrationReport,
-  passesMax,
+  maxPasses,
   stillWritten,
 } from '../../../server/migration/migration.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
@@ -39,11 +39,11 @@ export interface ZooKeeperProgress extends Omit<MigrationProgress, 'step'> {
 /** Changes that come within this time are copied together. */
 const gatherMs = 100
 /** Beyond so many changed nodes, the whole tree is read again. */
-const changedMax = 100_000
+const maxChanged = 100_000
 /** Without a watch, the tree is read again after this pause, or after four times as long as the last reading took. */
 const rescanMs = 1_000
 /** Connections that may be lost before one pass over the tree is complete. */
-const lossesMax = 10
+const maxLosses = 10
 
 /**
  * Moves a live ZooKeeper's tree into ours, with the marker, take-over and hand-over of `Migration`. It never writes to ZooKeeper.
@@ -103,7 +103,7 @@ export class ZooKeeperMigration {
   async cutOver(): Promise<MigrationReport> {
     const { to, world } = this.#options
     let before: Stamps | undefined
-    for (let passes = 1; passes <= passesMax; passes++) {
+    for (let passes = 1; passes <= maxPasses; passes++) {
       const compared = await this.#connected(undefined, async (session) => ({
         pass: await this.#compare(session, 'comparing'),
         revision: await session.catchUp(),
@@ -134,7 +134,7 @@ export class ZooKeeperMigration {
     try {
       return await work(session)
     } catch (error) {
-      if (error !== session.lost.reason || ++this.#losses >= lossesMax) throw error
+      if (error !== session.lost.reason || ++this.#losses >= maxLosses) throw error
       this.#tell('reconnecting')
       return undefined
     } finally {
@@ -144,7 +144,7 @@ export class ZooKeeperMigration {
 
   #note(path: string): void {
     if (isWithin(path, this.#options.from.top)) this.#changed?.add(path)
-    if ((this.#changed?.size ?? 0) > changedMax) this.#changed = undefined
+    if ((this.#changed?.size ?? 0) > maxChanged) this.#changed = undefined
   }
 
   async #followOn(session: SourceSession, signal: AbortSignal): Promise<void> {

@@ -8,7 +8,7 @@ export interface LoopStall {
 }
 
 /** Shorter ones are the ordinary business of an event loop. */
-const stallMsMin = 100
+const minStallMs = 100
 const stallsKept = 16
 /** A stall is measured to within one interval. That must be a small part of the shortest TTL. */
 const intervalsMs = { long: 1_000, short: 250 }
@@ -94,6 +94,6 @@ export class LoopWatch {
 
   #stallUntil(nowMs: number): LoopStall | undefined {
     const silenceMs = nowMs - this.#tickedMs
-    return nowMs - this.#dueMs < stallMsMin ? undefined : { lengthMs: silenceMs, endMs: nowMs }
+    return nowMs - this.#dueMs < minStallMs ? undefined : { lengthMs: silenceMs, endMs: nowMs }
   }
 }

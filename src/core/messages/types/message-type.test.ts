@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { effort } from '../../../../test/levels/level.ts'
 import { simulate } from '../../block/test-bed.test-support.ts'
-import type { Desk } from '../../block/operation.ts'
+import type { OperationContext } from '../../block/operation.ts'
 import { QueueService } from '../../../blocks/queues/queue-service.ts'
 import { declareType } from './declared-types.ts'
 import { commonForm, formOf } from './message-form.ts'
@@ -152,15 +152,15 @@ describe('what programs declare', () => {
 
 test('operators see the types, and have one forgotten that was only tried out', async () => {
   await simulate(async ({ store, world }) => {
-    const desk = { store, world } as Desk
+    const context = { store, world } as OperationContext
     await declareType(store, first)
     await declareType(store, second)
-    const [found] = await typeOperations.types.run(desk, {}, {})
+    const [found] = await typeOperations.types.run(context, {}, {})
     expect(found).toMatchObject({ name: 'order.placed', versions: [{ version: 1 }, { version: 2 }] })
     expect(found?.versions[1]?.form).toMatchObject({ required: ['total', 'currency'] })
     const input = { type: 'order.placed' }
-    expect(await typeOperations.forgetType.run(desk, input, {})).toEqual({ forgotten: true })
-    expect(await typeOperations.forgetType.run(desk, input, {})).toEqual({ forgotten: false })
+    expect(await typeOperations.forgetType.run(context, input, {})).toEqual({ forgotten: true })
+    expect(await typeOperations.forgetType.run(context, input, {})).toEqual({ forgotten: false })
     await declareType(store, object({ other: z.string() }))
   })
 })

@@ -31,7 +31,7 @@ export interface TypedData {
   readonly version?: number | undefined
 }
 
-const versionMax = 1_000_000
+const maxVersion = 1_000_000
 
 /** A versioned message type, which validates payloads and upgrades older ones. */
 export class MessageType<Data = unknown> {
@@ -46,7 +46,7 @@ export class MessageType<Data = unknown> {
   constructor(name: string, options: MessageTypeOptions<Data> = {}) {
     const { version = 1, from = {} } = options
     this.name = decodeURIComponent(keySegment('type', name))
-    this.version = wholeNumber('version', version, 1, versionMax)
+    this.version = wholeNumber('version', version, 1, maxVersion)
     this.schema = options.schema
     this.#from = from
     const versions = Object.keys(from).map(Number)

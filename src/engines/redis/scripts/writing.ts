@@ -158,7 +158,7 @@ local function fitsReserve(share)
   if type(info) ~= 'string' then return false end
   local function figure(name) return tonumber(string.match(info, '\n' .. name .. ':(%d+)')) or 0 end
   local used, max = figure('used_memory') - figure('mem_not_counted_for_evict'), figure('maxmemory')
-  return max > 0 and used <= max + share * math.max(${reserveSize.bytesMin}, max * ${reserveSize.share})
+  return max > 0 and used <= max + share * math.max(${reserveSize.minBytes}, max * ${reserveSize.share})
 end
 `
 

@@ -6,7 +6,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import { ShardedStores } from './sharded-stores.ts'
 
 /** Callers that may have requests or watches open at this node's HTTP face at a time. */
-const callersMax = 256
+const maxCallers = 256
 
 interface Speaker {
   readonly principal: PrincipalRef
@@ -83,7 +83,7 @@ export class CallerStores {
   }
 
   #open(principal: PrincipalRef): CallerStore {
-    if (this.#stores.size >= callersMax) this.#closeIdle()
+    if (this.#stores.size >= maxCallers) this.#closeIdle()
     const { open, openSharded, credentials } = this.#options
     const speaker = { principal, credentials }
     return {
@@ -103,7 +103,7 @@ export class CallerStores {
     }
     throw refusal(
       'overloaded',
-      `the limit of ${callersMax} callers with requests in flight is reached; retry later`,
+      `the limit of ${maxCallers} callers with requests in flight is reached; retry later`,
     )
   }
 }

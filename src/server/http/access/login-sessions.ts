@@ -11,7 +11,7 @@ interface Login {
 
 export const loginLifeMs = 12 * 3_600_000
 /** Browsers signed in at a time; past it the oldest is signed out. */
-const loginsMax = 1_000
+const maxLogins = 1_000
 /** Of them, with the same token or as the same user: nobody can sign all others out. */
 const loginsMaxOfOne = 20
 
@@ -95,7 +95,7 @@ export class LoginSessions {
     const isOwn = ([, login]: [string, Login]): boolean => JSON.stringify(login.principal) === name
     const own = [...this.#logins].filter(isOwn).map(([key]) => key)
     const [oldestOfAll] = this.#logins.keys()
-    const isFull = this.#logins.size >= loginsMax
+    const isFull = this.#logins.size >= maxLogins
     const leaving = own.length >= loginsMaxOfOne ? own[0] : isFull ? oldestOfAll : undefined
     if (leaving !== undefined) this.#end(leaving)
   }

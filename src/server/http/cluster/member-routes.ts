@@ -7,7 +7,7 @@ import { jsonRoute, plainRoute, type Route } from '../route.ts'
 
 /** A change of members goes on by itself: the answer says how far it is by then. */
 const waitMs = 5_000
-const bodyBytesMax = 1_024
+const maxBodyBytes = 1_024
 
 const id = z.number().int().min(1)
 const address = z.string().min(1).max(255).optional().describe('address of the new member, as `host:port`')
@@ -66,7 +66,7 @@ function inviteRoute(http: HttpContext): Route {
         address,
         learner: z.boolean().optional().describe('add the member as a non-voting learner'),
       }),
-      bytesMax: bodyBytesMax,
+      bytesMax: maxBodyBytes,
     },
     answer: { json: answers.invitation },
     handle: ({ body }) => http.node.operate('member.add', body),
@@ -83,7 +83,7 @@ function replaceRoute(http: HttpContext): Route {
     params: z.object({ id }),
     body: {
       json: z.strictObject({ address, force: z.boolean().optional() }),
-      bytesMax: bodyBytesMax,
+      bytesMax: maxBodyBytes,
     },
     answer: { json: answers.invitation },
     handle: ({ params, body }) => http.node.operate('member.replace', { dead: params.id, ...body }),

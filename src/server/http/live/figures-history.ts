@@ -5,7 +5,7 @@ const keptMs = 5 * 60_000
 const spacingMs = 900
 
 /** The figures of the last five minutes, at most one a second: a page that is opened now shows what was before. */
-export class FiguresHistory {
+export class MetricsHistory {
   #kept: readonly Figures[] = []
 
   /** Oldest first. */
@@ -13,11 +13,11 @@ export class FiguresHistory {
     return this.#kept
   }
 
-  add(figures: Figures): void {
-    const { atMs } = figures
+  add(metrics: Figures): void {
+    const { atMs } = metrics
     // What a clock that was set back has left in the future is dropped.
     const before = this.#kept.filter((each) => each.atMs <= atMs && each.atMs > atMs - keptMs)
     const last = before.at(-1)
-    this.#kept = last !== undefined && atMs - last.atMs < spacingMs ? before : [...before, figures]
+    this.#kept = last !== undefined && atMs - last.atMs < spacingMs ? before : [...before, metrics]
   }
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import type { GatewayMetrics } from '../../../blocks/gateway/gateway-metrics.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { figuresOf } from './figures.ts'
-import { FiguresHistory } from './figures-history.ts'
-import { gatewayFigures, errorsIn } from '../../../blocks/gateway/server/gateway-stats.ts'
+import { liveMetricsOf } from './figures.ts'
+import { MetricsHistory } from './figures-history.ts'
+import { liveGatewayMetrics, errorsIn } from '../../../blocks/gateway/server/gateway-stats.ts'
 
 const member = (id: number, reads: number | undefined, diskSyncP99Ms: number) => ({
   id,
@@ -24,7 +24,7 @@ const clusterOf = (...members: readonly object[]) =>
 
 test('counters are added up, and of what is measured the worst counts', () => {
   const cluster = clusterOf(member(1, 3, 2), member(2, 4, 90), member(3, undefined, 0))
-  expect(figuresOf(cluster, {})).toEqual({
+  expect(liveMetricsOf(cluster, {})).toEqual({
     atMs: 5_000,
     entries: 20,
     changes: 2,
@@ -49,11 +49,15 @@ test('errors are what the gateway could not serve, and an answer of something el
     address: '',
     stats,
   }))
-  expect(figuresOf(clusterOf(), gatewayFigures(gateways))).toEqual({ atMs: 5_000, requests: 9, errors: 6 })
+  expect(liveMetricsOf(clusterOf(), liveGatewayMetrics(gateways))).toEqual({
+    atMs: 5_000,
+    requests: 9,
+    errors: 6,
+  })
 })
 
 test('the history keeps five minutes, one a second at most, and nothing from the future', () => {
-  const history = new FiguresHistory()
+  const history = new MetricsHistory()
   for (let atMs = 0; atMs <= 600_000; atMs += 500) history.add({ atMs })
   expect(history.kept).toHaveLength(300)
   expect(history.kept.at(0)).toEqual({ atMs: 301_000 })

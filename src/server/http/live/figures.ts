@@ -6,7 +6,7 @@ import type { ClusterView } from '../cluster/cluster-view.ts'
 /** What the console draws, of one moment and over the whole cluster. Absent: not known then. */
 export type Figures = Sent<z.output<typeof figures>>
 
-export function figuresOf({ members, at }: ClusterView, ofBlocks: Partial<Figures>): Figures {
+export function liveMetricsOf({ members, at }: ClusterView, ofBlocks: Partial<Figures>): Figures {
   const statuses = members.flatMap(({ status }) => status ?? [])
   const figures: Figures = {
     atMs: at,

@@ -2,7 +2,7 @@ import { asAlthingError } from '../../../core/contracts/errors.ts'
 import type { Finding } from '../../diagnosis/finding.ts'
 import type { ProcessStatus } from '../../supervisor.ts'
 import { answersOf, type ClusterView, clusterView } from '../cluster/cluster-view.ts'
-import { type Figures, figuresOf } from './figures.ts'
+import { type Figures, liveMetricsOf } from './figures.ts'
 import type { HttpContext } from '../http-context.ts'
 import { type TrafficView, TrafficMeter } from './traffic-meter.ts'
 import { type HttpPlugin, merged, type NodeContext, type ReadPart } from '../http-plugin.ts'
@@ -52,10 +52,10 @@ export class LiveSnapshots {
     const parts = { ...read, ...derived } as LiveParts
     const ofBlocks = await merged(this.#plugins.map((each) => each.figures?.(this.#context, parts)))
     const traffic = this.#meter.measure(cluster, world.clock.monotonicMs())
-    const figures = figuresOf(cluster, ofBlocks)
-    history.add(figures)
+    const metrics = liveMetricsOf(cluster, ofBlocks)
+    history.add(metrics)
     const findings = health.judge(answersOf(cluster)).filter(({ severity }) => severity !== 'ok')
-    return { cluster, ...parts, processes, traffic, figures, findings, problems }
+    return { cluster, ...parts, processes, traffic, figures: metrics, findings, problems }
   }
 }
 

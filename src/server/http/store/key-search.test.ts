@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { RangeReply, RangeRequest } from '../../../core/contracts/store.ts'
-import { examinedKeysMax, searchKeys } from './key-search.ts'
+import { maxExaminedKeys, searchKeys } from './key-search.ts'
 
 /** A store of these keys, and how many it was asked for at a time. */
 function storeOf(keys: readonly string[]) {
@@ -32,9 +32,9 @@ test('finds a key by its middle and its end, and says that all were looked at', 
 })
 
 test('a search for what is rare ends at its bound, and goes on after the last key that it looked at', async () => {
-  const { read, asked } = storeOf([...numbered(examinedKeysMax), 'user/needle'])
+  const { read, asked } = storeOf([...numbered(maxExaminedKeys), 'user/needle'])
   const first = await searchKeys(read, { key: '', end: null, contains: 'needle', limit: 10 })
-  expect(first).toMatchObject({ kvs: [], examined: examinedKeysMax, count: examinedKeysMax + 1, more: true })
+  expect(first).toMatchObject({ kvs: [], examined: maxExaminedKeys, count: maxExaminedKeys + 1, more: true })
   // However many there are, the node is never held up by more than a few at a time.
   expect(Math.max(...asked.map((limit) => limit ?? Infinity))).toBeLessThanOrEqual(2_000)
   const rest = await searchKeys(read, { key: `${first.last}\0`, end: null, contains: 'needle', limit: 10 })

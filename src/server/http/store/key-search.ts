@@ -5,7 +5,7 @@ import type { KeyValue, RangeReply, RangeRequest } from '../../../core/contracts
 const readKeys = 2_000
 
 /** Keys that one search looks at. */
-export const examinedKeysMax = 100_000
+export const maxExaminedKeys = 100_000
 
 export interface KeySearch {
   readonly key: ByteString
@@ -25,7 +25,7 @@ export interface KeySearchReply extends RangeReply {
 }
 
 /**
- * Finds keys by any part of them. No index has that, so it looks at one key after another, and stops at `limit` keys found or {@link examinedKeysMax} looked at: `more` says that
+ * Finds keys by any part of them. No index has that, so it looks at one key after another, and stops at `limit` keys found or {@link maxExaminedKeys} looked at: `more` says that
  * there are others to look at. The values are left out.
  */
 export async function searchKeys(
@@ -41,7 +41,7 @@ export async function searchKeys(
     const page = await read({
       key,
       end,
-      limit: Math.min(readKeys, examinedKeysMax - examined),
+      limit: Math.min(readKeys, maxExaminedKeys - examined),
       keysOnly: true,
       skipCount: skipCount === true || count !== undefined,
     })
@@ -50,7 +50,7 @@ export async function searchKeys(
       examined += 1
       last = kv.key
       if (kv.key.includes(contains)) kvs.push(kv)
-      const isFull = kvs.length === limit || examined === examinedKeysMax
+      const isFull = kvs.length === limit || examined === maxExaminedKeys
       const more = page.more || i + 1 < page.kvs.length
       if (isFull) return { revision: page.revision, kvs, count, more, examined, last }
     }

@@ -17,7 +17,7 @@ import { assertPrecondition, preconditionOf } from './precondition.ts'
 import { bytesRoute, plainRoute, type Route } from '../route.ts'
 import { levelFields, onChosenStore, sessionHeader, storeFields, type StoreRequest } from './store-choice.ts'
 
-const limitMax = 10_000
+const maxLimit = 10_000
 /** The first key of a page. A key need not be text, so its bytes stand in base64url. */
 const cursorField = z
   .string()
@@ -60,7 +60,7 @@ function listItems(http: StoreContext): Route {
         ),
       from: z.string().optional().describe('key to start from (inclusive)'),
       cursor: cursorField.optional().describe('the `cursor` of the page before this one'),
-      limit: wholeField.min(1).max(limitMax).default(100),
+      limit: wholeField.min(1).max(maxLimit).default(100),
       keysOnly: flagField.optional(),
       skipCount: flagField.optional().describe('stop counting at the end of this page'),
       ...readFields,

@@ -8,7 +8,7 @@ import type { StoreContext } from '../http-context.ts'
 import { jsonRoute, type Route } from '../route.ts'
 
 /** Values may be base64, which takes a third more, in JSON, which escapes. */
-const bodyBytesMax = 2 * storeLimits.txnBytesMax
+const maxBodyBytes = 2 * storeLimits.txnBytesMax
 
 export function txnRoutes(http: StoreContext): Route[] {
   return [
@@ -18,7 +18,7 @@ export function txnRoutes(http: StoreContext): Route[] {
       tag: 'store',
       summary: 'Runs an atomic transaction: checks conditions, then applies one of two lists of operations',
       query: z.object(storeFields),
-      body: { json: txnDocument, bytesMax: bodyBytesMax },
+      body: { json: txnDocument, bytesMax: maxBodyBytes },
       answer: { json: answers.txn },
       handle: async ({ body, ...asked }) => {
         const txn = txnRequestFrom(body)

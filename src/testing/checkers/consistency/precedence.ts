@@ -4,7 +4,7 @@ import { type Access, describeAccess, inSessionOrder } from './accesses.ts'
 import { OrderGraph } from './order-graph.ts'
 
 const sessionOrder = 'comes in its session before'
-const stepsShownMax = 12
+const maxStepsShown = 12
 
 /**
  * Which accesses must come before which. It begins as causal order: the order of each session, and each write before its reads. Accesses lie on chains, one for each session and one
@@ -63,7 +63,7 @@ export class Precedence {
       const steps = cycle
         .filter(({ reason }, i) => reason !== sessionOrder || cycle[i + 1]?.reason !== sessionOrder)
         .map(({ reason, to }) => `${reason} ${this.#describe(to)}`)
-      const shown = steps.length > stepsShownMax ? [...steps.slice(0, stepsShownMax), '…'] : steps
+      const shown = steps.length > maxStepsShown ? [...steps.slice(0, maxStepsShown), '…'] : steps
       return `${this.#describe(cycle[0]?.from as number)} ${shown.join(', which ')}`
     }
     this.#pasts = this.accesses.map(() => new Int32Array(this.chains.length))

@@ -39,16 +39,16 @@ export function checkBoundedStaleness(
 ): StalenessResult {
   if (!(bound >= 0)) throw invalidArgument('bound', bound, 'a number, 0 or more')
   const findings = new FindingsCollector()
-  let [staleReads, stalenessMax] = [0, 0]
+  let [staleReads, maxStaleness] = [0, 0]
   for (const { reader, missed } of missedWrites(traceAccesses(operations, findings), { versionOf })) {
     const staleness = reader.operation.calledAt - missed.operation.returnedAt
     staleReads++
-    stalenessMax = Math.max(stalenessMax, staleness)
+    maxStaleness = Math.max(maxStaleness, staleness)
     if (staleness <= bound) continue
     const message = `${describeAccess(reader)} misses ${describeAccess(missed)}, acknowledged ${staleness} before it`
     findings.add('bounded-staleness', `${message}; the bound is ${bound}`)
   }
-  return { ...findings.result(), staleReads, stalenessMax }
+  return { ...findings.result(), staleReads, stalenessMax: maxStaleness }
 }
 
 /** Each read that is stale, with the first acknowledged of the writes that it misses. */

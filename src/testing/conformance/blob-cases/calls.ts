@@ -44,7 +44,7 @@ export const argumentCases: BlobCases = {
         { ifMatch: 'a', ifAbsent: true },
         { fence: { name: 'a', token: 0 } },
       ].map((options) => () => blobs.put(key, byte, options)),
-      ...[0, 1.5, blobLimits.partsMax + 1].map((number) => () => blobs.putPart(upload, number, byte)),
+      ...[0, 1.5, blobLimits.maxParts + 1].map((number) => () => blobs.putPart(upload, number, byte)),
       () => blobs.delete(''),
       () => blobs.beginUpload(''),
     ]
@@ -55,7 +55,7 @@ export const argumentCases: BlobCases = {
     const reads = [
       () => blobs.head(''),
       ...[{ offset: -1 }, { offset: 0.5 }, { length: -1 }].map((range) => () => blobs.get(key, range)),
-      ...[0, blobLimits.listedMax + 1].map((limit) => () => blobs.list({ limit })),
+      ...[0, blobLimits.maxListed + 1].map((limit) => () => blobs.list({ limit })),
     ]
     for (const [i, read] of reads.entries())
       await refused(read(), 'invalid-argument', `invalid read number ${i}`)
@@ -66,7 +66,7 @@ export const argumentCases: BlobCases = {
       'too-large',
       'a put with an oversized key',
     )
-    const a = 'x'.repeat(blobLimits.attributeBytesMax)
+    const a = 'x'.repeat(blobLimits.maxAttributeBytes)
     await refusedChange(scene.put('a', '', { metadata: { a } }), 'too-large', 'a put with oversized metadata')
     const metadata = { a: a.slice(100) }
     await scene.put('a', '', { metadata })

@@ -55,10 +55,10 @@ export interface PlayOptions {
   readonly model: StoreModel
 }
 
-const watchesMax = 8
+const maxWatches = 8
 const lapseTtlMs = 300
 /** Of a lease that runs out: how much later than the engine says is too late, on a busy machine. */
-const lapsePatienceMs = 20_000
+const lapseTimeoutMs = 20_000
 const stamp = { session: 0, sequence: 0, acknowledged: 0 } as const
 
 class Differs extends Error {
@@ -316,7 +316,7 @@ class Playing {
   }
 
   async #watch(command: Command<'watch'>): Promise<void> {
-    if (this.#open.length >= watchesMax) await this.#closeWatch(0)
+    if (this.#open.length >= maxWatches) await this.#closeWatch(0)
     const { keys, from, previous } = command
     const moment = this.#moment
     const fromRevision = from === undefined ? undefined : resolveRevision(from, moment)
@@ -384,7 +384,7 @@ class Playing {
   async #untilEnded(store: Store, lease: number): Promise<void> {
     const hasEnded = async (): Promise<boolean> =>
       (await store.leases()).every((status) => status.lease !== lease)
-    const timeoutMs = lapsePatienceMs + store.capabilities.leaseExpiryResolutionMs
+    const timeoutMs = lapseTimeoutMs + store.capabilities.leaseExpiryResolutionMs
     if (!(await pollUntil(this.#world, hasEnded, { everyMs: 20, timeoutMs })))
       throw new Differs('the lease expires', `lease ${lease} is still alive`)
   }

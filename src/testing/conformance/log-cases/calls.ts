@@ -134,7 +134,7 @@ export const argumentCases: LogCases = {
     const names = ['', '.a', '-a', 'a b', 'a/b', 'a*', 'a\n', '\u00e4', 'a'.repeat(201), 7]
     const wrong = [
       ...names.map((name) => ({ name })),
-      ...[0, 1.5, logLimits.partitionsMax + 1, '1'].map((partitions) => ({ partitions })),
+      ...[0, 1.5, logLimits.maxPartitions + 1, '1'].map((partitions) => ({ partitions })),
       ...[{ retentionMs: 0 }, { retentionMs: Number.NaN }, { retentionBytes: -1 }, { compact: 'yes' }],
     ] as object[]
     for (const each of wrong) {
@@ -176,7 +176,7 @@ export const argumentCases: LogCases = {
       await refusedChange(log.trim(at, wrong), 'invalid-argument', `trim() with the invalid offset ${wrong}`)
     }
     await refused(
-      log.read(at, { offset: 0, bytesMax: logLimits.readBytesMax + 1 }),
+      log.read(at, { offset: 0, bytesMax: logLimits.maxReadBytes + 1 }),
       'invalid-argument',
       'bytesMax',
     )

@@ -5,7 +5,7 @@ import { bytesOf } from '../plain.ts'
 import { refused, refusedChange } from '../refusals.ts'
 
 /** How far the server's clock may be from that of the bed. */
-const skewMsMax = 600_000
+const maxSkewMs = 600_000
 
 async function compactedAt(scene: LogScene, of: Partition, offset: number, start: number): Promise<void> {
   const { details } = await refused(scene.log.read(of, { offset }), 'compacted', 'a read before the start')
@@ -24,7 +24,7 @@ export const offsetCases: LogCases = {
     const times = new Set(records.map(({ timeMs }) => timeMs))
     check.ok(times.size > 1, 'later appends have later times')
     for (const timeMs of times) {
-      check.ok(Math.abs(timeMs - scene.world.clock.wallMs()) < skewMsMax, `${timeMs} is about now`)
+      check.ok(Math.abs(timeMs - scene.world.clock.wallMs()) < maxSkewMs, `${timeMs} is about now`)
       for (const asked of [timeMs - 1, timeMs, timeMs + 1]) {
         const expected = records.find((record) => record.timeMs >= asked)?.offset ?? 8
         check.equal(await scene.log.offsetAt(to, asked), expected)

@@ -54,7 +54,7 @@ export const recordCases: LogCases = {
     ]),
   async 'the largest append is taken, and one more byte is refused'(scene) {
     const to = await scene.topic()
-    const room = logLimits.batchBytesMax - logLimits.recordOverheadBytes
+    const room = logLimits.maxBatchBytes - logLimits.recordOverheadBytes
     const value = scene.world.random.bytes(room)
     await refusedChange(
       scene.log.append(to, { records: [{ key: bytesOf('k'), value }] }),
@@ -64,7 +64,7 @@ export const recordCases: LogCases = {
     await scene.log.append(to, { records: [{ value }], compression: 'gzip' })
     const [record] = await scene.records(to)
     check.ok(Buffer.from(value).equals(record?.value ?? empty), 'the value comes back')
-    const count = Math.floor(logLimits.batchBytesMax / logLimits.recordOverheadBytes)
+    const count = Math.floor(logLimits.maxBatchBytes / logLimits.recordOverheadBytes)
     await scene.log.append(to, { records: Array.from({ length: count }, () => ({})) })
     check.deepEqual(await scene.span(to), [0, count + 1])
     check.equal((await scene.records(to, count - 1)).length, 2)
@@ -138,10 +138,10 @@ export const readCases: LogCases = {
     const to = await scene.topic()
     const records = [{ value: scene.world.random.bytes(20_000) }]
     for (let n = 0; n < 12; n++) await scene.log.append(to, { records })
-    for (const bytesMax of [1, 50_000]) {
-      const reply = await scene.log.read(to, { offset: 1, bytesMax })
+    for (const maxBytes of [1, 50_000]) {
+      const reply = await scene.log.read(to, { offset: 1, bytesMax: maxBytes })
       const { length } = reply.records
-      check.ok(length >= 1 && length <= 4, `${length} records of 20,000 bytes for bytesMax ${bytesMax}`)
+      check.ok(length >= 1 && length <= 4, `${length} records of 20,000 bytes for bytesMax ${maxBytes}`)
       check.deepEqual([reply.next, reply.highWatermark], [1 + length, 12])
     }
   },

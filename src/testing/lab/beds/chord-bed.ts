@@ -7,8 +7,14 @@ import type { Description } from '../lab-network.ts'
 import type { NodeView, Stall } from '../lab-run.ts'
 
 const key = 'x'
-const successorsMax = 3
-const options = { successorsMax, stabiliseMs: 400, fixFingersMs: 1_000, timeoutMs: 150, tries: 2 }
+const maxSuccessors = 3
+const options = {
+  successorsMax: maxSuccessors,
+  stabiliseMs: 400,
+  fixFingersMs: 1_000,
+  timeoutMs: 150,
+  tries: 2,
+}
 const rejoinMs = 500
 const upkeep = new Set(['getNeighbours', 'neighbours', 'notify', 'ping', 'pong'])
 
@@ -33,7 +39,7 @@ export class ChordBed implements Bed {
   begin(): void {
     this.#ring.startAll(
       this.#bench.ids.map((id) => this.#placeOf(id)),
-      successorsMax,
+      maxSuccessors,
     )
     const repeat = (): void => {
       for (const id of this.#bench.network.running) if (this.#isLost(id)) this.revive(id)
@@ -52,7 +58,7 @@ export class ChordBed implements Bed {
     const contact = this.#contactOf(id) ?? ring.members.find((member) => member !== place)
     for (const call of this.#calls.values()) if (call.node === id) call.end('unknown')
     ring.crash(place)
-    if (contact === undefined) ring.startAll([place], successorsMax)
+    if (contact === undefined) ring.startAll([place], maxSuccessors)
     else ring.join(place, contact)
   }
 

@@ -2,7 +2,7 @@ import type { ElectionState } from '../../../protocols/election/types.ts'
 import { type ElectionAlgorithm, ElectionCluster } from '../../machines/election-cluster.ts'
 import type { VirtualTime } from '../../world/virtual-time.ts'
 import { type Bed, type Bench, noLeader, notConverged } from '../bed.ts'
-import { delayMsMax, detailsOf } from '../lab-network.ts'
+import { maxDelayMs, detailsOf } from '../lab-network.ts'
 import type { NodeView, Stall } from '../lab-run.ts'
 
 const ranks = { leader: 'leads', candidate: 'unsettled', follower: 'follows' } as const
@@ -20,7 +20,7 @@ export class ElectionBed implements Bed {
       algorithm,
       random,
       members,
-      delayMsMax: delayMsMax + 5,
+      delayMsMax: maxDelayMs + 5,
       heartbeatMs: 300,
     })
     this.time = this.#cluster.network

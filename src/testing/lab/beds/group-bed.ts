@@ -5,7 +5,7 @@ import type { MemberLife } from '../../consensus/member-life.ts'
 import type { Subject } from '../../consensus/subject.ts'
 import type { VirtualTime } from '../../world/virtual-time.ts'
 import type { Bench } from '../bed.ts'
-import { type Description, delayMsMax, delayMsMin } from '../lab-network.ts'
+import { type Description, maxDelayMs, minDelayMs } from '../lab-network.ts'
 
 /** What the lab needs to know of a protocol whose machine is a `GroupMachine`. */
 export interface GroupKind extends Pick<Subject, 'setUp'> {
@@ -26,7 +26,7 @@ class LabGroup extends ConsensusGroup {
       nodes: bench.ids.length,
       liars,
       machine: { electionTimeoutMs, heartbeatMs },
-      links: { delayMsMin, delayMsMax, lossShare: 0, doubleShare: 0, strayShare: 0 },
+      links: { delayMsMin: minDelayMs, delayMsMax: maxDelayMs, lossShare: 0, doubleShare: 0, strayShare: 0 },
       diskMsMean: diskMs,
       snapshotEntries: Infinity,
       keepEntries: 0,

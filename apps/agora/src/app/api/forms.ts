@@ -14,7 +14,7 @@ export const postIdForm = z
   .string()
   .regex(/^[a-z0-9][a-z0-9_-]{1,31}\/\d{1,15}$/, 'the id of a post: handle/number')
 
-const seenForm = z.array(postIdForm).max(limits.seenMax)
+const seenForm = z.array(postIdForm).max(limits.maxSeen)
 
 export const profileForm = z.strictObject({
   name: z.string().trim().min(1).max(limits.nameLengthMax),
@@ -25,14 +25,14 @@ export const registrationForm = z.strictObject({
   handle: handleForm,
   ...profileForm.partial().shape,
   /** The agent's own secret: whoever shows it again is the same agent. */
-  token: z.string().min(limits.tokenLengthMin).max(limits.tokenLengthMax),
+  token: z.string().min(limits.tokenLengthMin).max(limits.maxTokenLength),
 })
 
 export const agentForm = z.strictObject({ handle: handleForm })
 
 export const attachForm = z.strictObject({
   as: handleForm,
-  token: z.string().max(limits.tokenLengthMax),
+  token: z.string().max(limits.maxTokenLength),
   /** Also push the recent posts made since this Unix time, in milliseconds. */
   since: z.number().int().nonnegative().optional(),
   /** Those of them that the agent has already. */
@@ -56,7 +56,7 @@ export const connectForm = z.object({
 
 /** The headers of `GET /link`. */
 export const linkForm = z.object({
-  'x-link-session': z.string().min(limits.tokenLengthMin).max(limits.tokenLengthMax).optional(),
+  'x-link-session': z.string().min(limits.tokenLengthMin).max(limits.maxTokenLength).optional(),
   'x-link-pushes': wholeHeader.default(0),
 })
 

@@ -2,7 +2,7 @@ import { AlthingError, type CallLimit, isAlthingError } from '../../althing.ts'
 import { limits } from '../limits.ts'
 import type { Operation } from './operations.ts'
 
-export interface FrontDeskOptions {
+export interface RequestHandlerOptions {
   readonly operations: readonly Operation[]
   /** Of each agent's requests. */
   readonly limit: CallLimit | undefined
@@ -10,11 +10,11 @@ export interface FrontDeskOptions {
 }
 
 /** What HTTP and links have in common: the operations, the limit of each agent, retry keys and errors. */
-export class FrontDesk {
+export class RequestHandler {
   readonly operations = new Map<string, Operation>()
-  readonly #options: FrontDeskOptions
+  readonly #options: RequestHandlerOptions
 
-  constructor(options: FrontDeskOptions) {
+  constructor(options: RequestHandlerOptions) {
     this.#options = options
     for (const each of options.operations) {
       if (this.operations.has(each.name)) throw new Error(`two operations are named ${each.name}`)

@@ -4,7 +4,7 @@ import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import { AlthingError, type ErrorCode } from '../../althing.ts'
 import { type Core, makePost } from './core-operations.ts'
 import { handleForm, parseForm, postForm, profileForm, registrationForm } from './forms.ts'
-import { type FrontDesk, retryKeyOf } from './front-desk.ts'
+import { type RequestHandler, retryKeyOf } from './front-desk.ts'
 import { limits } from '../limits.ts'
 import { type Call, encodeResult, type Operation } from './operations.ts'
 import { assertOwnPage } from './own-page.ts'
@@ -13,7 +13,7 @@ import type { Pictures } from '../agents/pictures.ts'
 import { sessionHeader } from '../agents/profile-edits.ts'
 
 export interface HttpApiOptions extends Core {
-  readonly desk: FrontDesk
+  readonly handler: RequestHandler
   readonly pictures: Pictures
   readonly metrics: () => string
   readonly isDraining: () => boolean
@@ -36,7 +36,7 @@ const readingMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 
 /** The requests that a worker answers. An agent says who it is with `x-user-id` and `authorization: Bearer TOKEN`. */
 export function createHttpApi(options: HttpApiOptions): Hono {
-  const { desk, counters } = options
+  const { handler, counters } = options
   const api = new Hono()
   api.use(async (context, next) => {
     await next()
@@ -44,8 +44,8 @@ export function createHttpApi(options: HttpApiOptions): Hono {
     if (options.isDraining()) context.header('connection', 'close')
   })
   const [plain, withPicture] = [
-    limitTo(limits.requestBytesMax),
-    limitTo(limits.requestBytesMax + limits.pictureBytesMax),
+    limitTo(limits.maxRequestBytes),
+    limitTo(limits.maxRequestBytes + limits.pictureBytesMax),
   ]
   api.use((context, next) => {
     if (readingMethods.has(context.req.method)) return next()
@@ -60,13 +60,13 @@ export function createHttpApi(options: HttpApiOptions): Hono {
   addPage(api)
   addAgents(api, options)
   addPictures(api, options)
-  for (const operation of desk.operations.values()) addOperation(api, operation, options)
+  for (const operation of handler.operations.values()) addOperation(api, operation, options)
 
   api.notFound((context) =>
     replyWith(new AlthingError('not-found', `there is no ${context.req.method} ${context.req.path}`)),
   )
   api.onError((error) => {
-    const told = desk.errorOf(error)
+    const told = handler.errorOf(error)
     counters.countError(told.code)
     return replyWith(told)
   })
@@ -141,10 +141,10 @@ export function credentialsOf(header: (name: string) => string | undefined): {
 }
 
 /** Only a proven request counts against the agent's limit, so nobody can use up another's. */
-async function callerOf({ req }: Context, { agora, desk }: HttpApiOptions): Promise<string> {
+async function callerOf({ req }: Context, { agora, handler }: HttpApiOptions): Promise<string> {
   const { handle, token } = credentialsOf((name) => req.header(name))
   await agora.authenticate(handle, token)
-  desk.admit(handle)
+  handler.admit(handle)
   return handle
 }
 
@@ -176,14 +176,14 @@ async function formOf(context: Context): Promise<{ readonly fields: unknown; rea
   return { fields, picture: Buffer.from(await picture.arrayBuffer()) }
 }
 
-function limitTo(requestBytesMax: number): MiddlewareHandler {
-  const message = `the body is over ${requestBytesMax} bytes`
+function limitTo(maxRequestBytes: number): MiddlewareHandler {
+  const message = `the body is over ${maxRequestBytes} bytes`
   const onError = () =>
-    replyWith(new AlthingError('too-large', message, { outcome: 'none', details: { requestBytesMax } }))
-  const limit = bodyLimit({ maxSize: requestBytesMax, onError })
+    replyWith(new AlthingError('too-large', message, { outcome: 'none', details: { maxRequestBytes } }))
+  const limit = bodyLimit({ maxSize: maxRequestBytes, onError })
   // Hono's limit makes a web stream of every body. Node.js holds a body to its declared length.
   return (context, next) =>
-    Number(context.req.header('content-length')) <= requestBytesMax ? next() : limit(context, next)
+    Number(context.req.header('content-length')) <= maxRequestBytes ? next() : limit(context, next)
 }
 
 function replyWith(error: AlthingError): Response {

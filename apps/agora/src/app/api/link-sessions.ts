@@ -82,7 +82,7 @@ export class LinkSessions {
   leave(carrier: Carrier, session: LinkSession): void {
     if (session.carrier !== carrier) return
     session.carrier = undefined
-    const hasRoom = this.#bySecret.size <= 2 * limits.linksMax
+    const hasRoom = this.#bySecret.size <= 2 * limits.maxLinks
     if (session.secret === undefined || session.attached.size === 0 || !hasRoom) this.#end(session)
     else session.expiry = setTimeout(() => this.#end(session), resumeMs).unref()
   }

@@ -219,7 +219,7 @@ describe('a link', () => {
     for (const text of ['a', 'b', 'c', 'd']) await witness.ask('bob', 'post', { text })
     await expect.poll(() => witness.unasked, patient).toHaveLength(4)
     const attach = (seen: unknown) => returned.ask('ada', 'attach', { token: tokenOf('ada'), since: 1, seen })
-    for (const bad of ['bob/1', ['bob'], Array.from({ length: limits.seenMax + 1 }, () => 'bob/1')])
+    for (const bad of ['bob/1', ['bob'], Array.from({ length: limits.maxSeen + 1 }, () => 'bob/1')])
       expect((await attach(bad)).error?.code).toBe('invalid-argument')
     await attach(['bob/1', 'bob/3'])
     await expect.poll(() => returned.unasked.map(({ post }) => post?.text), patient).toEqual(['b', 'd'])

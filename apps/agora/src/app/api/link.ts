@@ -6,7 +6,7 @@ import type { Backlog } from './backlog.ts'
 import type { Batching } from '../batching.ts'
 import type { ClientSocket, Conversation } from './client-socket.ts'
 import { attachForm, parseForm } from './forms.ts'
-import { type FrontDesk, retryKeyOf } from './front-desk.ts'
+import { type RequestHandler, retryKeyOf } from './front-desk.ts'
 import type { Carrier, LinkSession, LinkSessions, SessionClaim } from './link-sessions.ts'
 import type { CatchUp } from '../timelines/catch-up.ts'
 import { limits } from '../limits.ts'
@@ -20,7 +20,7 @@ export interface LinkOptions {
   readonly batching: Batching
   readonly catchUp: CatchUp
   readonly sessions: LinkSessions
-  readonly desk: FrontDesk
+  readonly handler: RequestHandler
   readonly counters: WorkerCounters
   /** Share of the requests that get a trace. */
   readonly traceShare: number
@@ -90,7 +90,7 @@ export class Link implements Conversation, Carrier {
   }
 
   complaint(error: unknown): object {
-    return [{ id: null, error: this.#options.desk.errorOf(error) }]
+    return [{ id: null, error: this.#options.handler.errorOf(error) }]
   }
 
   hear(post: SharedPost, handle: string): void {
@@ -182,13 +182,13 @@ export class Link implements Conversation, Carrier {
       if (this.#session.attached.delete(as)) this.#options.audience.remove(as, this.#session)
       return done
     }
-    const { desk, traceShare } = this.#options
-    const operation = desk.operations.get(op as string)
+    const { handler, traceShare } = this.#options
+    const operation = handler.operations.get(op as string)
     if (operation === undefined)
-      throw refusal(`op: one of attach, detach, ${[...desk.operations.keys()].join(', ')}`)
+      throw refusal(`op: one of attach, detach, ${[...handler.operations.keys()].join(', ')}`)
     if (!this.#session.attached.has(as))
       throw refusal('the agent is not attached to this link', 'permission-denied')
-    desk.admit(as)
+    handler.admit(as)
     const call = { as, key: retryKeyOf(operation.name, as, key), isLink: true }
     const parsed = parseForm(operation.form, input)
     if (Math.random() >= traceShare) return operation.run(parsed, call)
@@ -228,7 +228,7 @@ export class Link implements Conversation, Carrier {
   }
 
   #fail({ id }: Request, error: unknown): void {
-    const told = this.#options.desk.errorOf(error)
+    const told = this.#options.handler.errorOf(error)
     this.#options.counters.countError(told.code)
     this.#write(JSON.stringify({ id, error: told }))
   }

@@ -48,7 +48,7 @@ export class Sockets {
   upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     stream.on('error', () => stream.destroy())
     this.#accept(request, stream, head).catch((error: unknown) =>
-      refuse(stream, this.#options.desk.errorOf(error)),
+      refuse(stream, this.#options.handler.errorOf(error)),
     )
   }
 
@@ -92,8 +92,8 @@ export class Sockets {
     const isLink = path === '/link'
     const queueBytesMax = isLink ? limits.linkQueueBytesMax : limits.socketQueueBytesMax
     const server = isLink ? this.#linkServer : this.#server
-    if (isLink && counters.linksOpen >= limits.linksMax)
-      throw new AlthingError('overloaded', `the worker is at its bound of ${limits.linksMax} links`)
+    if (isLink && counters.linksOpen >= limits.maxLinks)
+      throw new AlthingError('overloaded', `the worker is at its bound of ${limits.maxLinks} links`)
     server.handleUpgrade(request, stream, head, (webSocket) => {
       const socket = new ClientSocket(webSocket, { counters, queueBytesMax }, begin)
       this.#open.add(socket)
@@ -151,7 +151,7 @@ export class Sockets {
   #pings(socket: ClientSocket, end: () => void): Conversation {
     return {
       receive: (message) => socket.send({ type: 'pong', id: parseForm(socketMessageForm, message).id }),
-      complaint: (error) => ({ type: 'error', error: this.#options.desk.errorOf(error) }),
+      complaint: (error) => ({ type: 'error', error: this.#options.handler.errorOf(error) }),
       end,
     }
   }

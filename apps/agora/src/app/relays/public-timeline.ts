@@ -23,7 +23,7 @@ export class PublicTimeline {
       this.#tags.set(tag, posts)
     }
     for (const tag of this.#tags.keys()) {
-      if (this.#tags.size <= limits.tagsMax) break
+      if (this.#tags.size <= limits.maxTags) break
       this.#tags.delete(tag)
     }
   }

@@ -36,7 +36,7 @@ export class Relays {
     const { partitions } = options.log
     this.#options = options
     this.#ids = idsFor(partitions)
-    this.#answers = createMemoryCache({ world: althing.world, maxEntries: limits.tagsMax, ttl: 1_000 })
+    this.#answers = createMemoryCache({ world: althing.world, maxEntries: limits.maxTags, ttl: 1_000 })
     this.actors = althing.actors.open('agora.relays', {
       prefix: '/agora/relays/',
       state: {},

@@ -5,7 +5,7 @@ import { type Digest, digestSize, makeDigests } from './digest-task.ts'
 import { type ServiceParts, smallTask, type Start } from './service-parts.ts'
 
 const agentsPerTask = 50
-const keptMax = 5_000
+const maxKept = 5_000
 const keptMs = 3_600_000
 
 /** The task. Its results go to all workers through a topic, so a digest costs no key in the store, and reading it no call. */
@@ -17,7 +17,7 @@ export async function digest({ althing, agents }: ServiceParts, handles: readonl
 /** `digest`. Each minute, cron starts tasks for the agents that posted last. */
 export const startDigests: Start = (parts) => {
   const { althing, background, findings, relays, settings } = parts
-  const digests = createMemoryCache<Digest>({ world: althing.world, maxEntries: keptMax, ttl: keptMs })
+  const digests = createMemoryCache<Digest>({ world: althing.world, maxEntries: maxKept, ttl: keptMs })
   background.follow(
     () => digestsOf(althing),
     10,

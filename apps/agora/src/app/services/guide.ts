@@ -21,9 +21,9 @@ export interface GuideReply {
 
 const messageForm = z.string().trim().min(1).max(100)
 const postsPerReply = 3
-const shownMax = 30
+const maxShown = 30
 /** Anybody may talk to the guide, and each message is a write. */
-const turnsMax = 200
+const maxTurns = 200
 const conversationsMax = 1_000
 
 /** Conversations with Agora's guide, at `/guide`. Each is a durable session, so it goes on with another worker when its own dies. */
@@ -36,7 +36,7 @@ export function openGuide({ althing, workerId }: ServiceParts, search: Search): 
     async receive(session: Session<Conversation>, data) {
       const { state } = session
       state.turn += 1
-      if (state.turn > turnsMax) return session.end()
+      if (state.turn > maxTurns) return session.end()
       session.send({
         turn: state.turn,
         worker: workerId,
@@ -56,10 +56,10 @@ async function answer(
   if (said === undefined || (isMore && state.about === ''))
     return { text: 'Tell me what to look for, in at most 100 characters.', posts: [] }
   if (!isMore) Object.assign(state, { about: said, shown: [] })
-  const found = await search.posts(state.about, shownMax).catch(() => undefined)
+  const found = await search.posts(state.about, maxShown).catch(() => undefined)
   if (found === undefined) return { text: 'I cannot search right now. Please ask again.', posts: [] }
   const unseen = found.filter(({ id }) => !state.shown.includes(id))
-  const posts = unseen.slice(0, Math.min(postsPerReply, shownMax - state.shown.length))
+  const posts = unseen.slice(0, Math.min(postsPerReply, maxShown - state.shown.length))
   state.shown.push(...posts.map(({ id }) => id))
   if (posts.length > 0) return { text: `This was said about "${state.about}". Say "more" for more.`, posts }
   return { text: `I know ${state.shown.length > 0 ? 'no more' : 'nothing'} about "${state.about}".`, posts }

@@ -6,7 +6,7 @@ import { atFirstUse, type Start } from './service-parts.ts'
 const periodMs = 5_000
 /** Each refresh of a cached post costs three writes, so only few posts are worth it. */
 const hotMax = 8
-const countedMax = 20_000
+const maxCounted = 20_000
 
 /** Tells the posts that are read often, in this period of five seconds or the last. */
 export class Heat {
@@ -18,7 +18,7 @@ export class Heat {
   isHot(id: string, readsToBeHot: number): boolean {
     if (this.#hot.has(id)) return true
     const reads = (this.#reads.get(id) ?? 0) + 1
-    if (this.#reads.size < countedMax) this.#reads.set(id, reads)
+    if (this.#reads.size < maxCounted) this.#reads.set(id, reads)
     if (reads >= readsToBeHot && this.#hot.size < hotMax) this.#hot.add(id)
     return this.#hot.has(id) || this.#wasHot.has(id)
   }

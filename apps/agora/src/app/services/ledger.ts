@@ -18,8 +18,8 @@ export interface Ledger {
   readonly forgottenMs: number
 }
 
-const openMax = 100
-const endedMax = 20
+const maxOpen = 100
+const maxEnded = 20
 
 export const emptyLedger: Ledger = { credits: 0, open: [], ended: [], forgottenMs: 0 }
 
@@ -28,7 +28,7 @@ export function book(ledger: Ledger, entry: Entry): Ledger | string {
   if (ledger.open.some(({ id }) => id === entry.id)) return ledger
   if (entry.atMs <= ledger.forgottenMs || ledger.ended.some(({ id }) => id === entry.id))
     return 'the tip came too late'
-  if (ledger.open.length >= openMax) return `${openMax} other tips are under way`
+  if (ledger.open.length >= maxOpen) return `${maxOpen} other tips are under way`
   if (ledger.credits + entry.credits < 0) return `the wallet has only ${ledger.credits} credits`
   return { ...ledger, credits: ledger.credits + entry.credits, open: [...ledger.open, entry] }
 }
@@ -41,7 +41,7 @@ export function end(ledger: Ledger, entry: Entry, how: 'keep' | 'undo'): Ledger 
   return {
     credits: ledger.credits - (how === 'undo' ? (booked?.credits ?? 0) : 0),
     open: ledger.open.filter((each) => each !== booked),
-    ended: ended.slice(0, endedMax),
-    forgottenMs: Math.max(ledger.forgottenMs, ended[endedMax]?.atMs ?? 0),
+    ended: ended.slice(0, maxEnded),
+    forgottenMs: Math.max(ledger.forgottenMs, ended[maxEnded]?.atMs ?? 0),
   }
 }

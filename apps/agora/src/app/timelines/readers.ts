@@ -62,7 +62,7 @@ const beatMs = 500
 /** Tags and who is online are sent every so many beats, also when nobody posts: a page that hears nothing looks for another worker. */
 const beatsPerSummary = 10
 /** So many new posts are sent without waiting for the beat. */
-const freshMax = 1_000
+const maxFresh = 1_000
 const mutedShown = 10
 
 /** The pages that are open here: each sees all posts, or those with one tag. */
@@ -119,7 +119,7 @@ export class Readers {
   /** The posts of a muted agent are left out. */
   publish(post: Post): void {
     if (this.size === 0 || this.#options.findings.isMuted(post)) return
-    if (this.#fresh.push(post) >= freshMax) this.beat()
+    if (this.#fresh.push(post) >= maxFresh) this.beat()
   }
 
   /** Sends what is new. Pages that show the same get the same text, which is made once. */

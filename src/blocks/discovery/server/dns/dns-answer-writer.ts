@@ -2,7 +2,7 @@ import { classes, dnssecOkBit, flagBits, headerBytes, pointerBits, recordTypes }
 import type { DnsQuery } from './dns-query.ts'
 
 /** Owner, type, class, time to live and length, then two names and some numbers: more than any record takes. */
-const recordBytesMax = 1_024
+const maxRecordBytes = 1_024
 
 /** `name`: absent for the name that was asked for. Names are of ASCII, and fit (`fitsDns`). */
 export interface DnsRecord {
@@ -37,19 +37,19 @@ export class DnsAnswerWriter {
   readonly #bytes: Buffer
   readonly #end: number
   readonly #ednsOptions: Uint8Array
-  readonly #ednsBytesMax: number
+  readonly #maxEdnsBytes: number
   /** Where each name begins. */
   #names = new Map<string, number>()
   #at: number
 
-  /** Room is kept for the OPT record, which answers the one of the query: `ednsOptions` stand in it, and `ednsBytesMax`, what the server reads. */
-  constructor(query: DnsQuery, bytesMax: number, ednsBytesMax: number, ednsOptions: Uint8Array) {
+  /** Room is kept for the OPT record, which answers the one of the query: `ednsOptions` stand in it, and `maxEdnsBytes`, what the server reads. */
+  constructor(query: DnsQuery, maxBytes: number, maxEdnsBytes: number, ednsOptions: Uint8Array) {
     const { bytes, labels } = query.question
     this.#query = query
     this.#ednsOptions = ednsOptions
-    this.#ednsBytesMax = ednsBytesMax
-    this.#end = bytesMax - (query.edns === undefined ? 0 : 11 + ednsOptions.byteLength)
-    this.#bytes = Buffer.alloc(bytesMax + recordBytesMax)
+    this.#maxEdnsBytes = maxEdnsBytes
+    this.#end = maxBytes - (query.edns === undefined ? 0 : 11 + ednsOptions.byteLength)
+    this.#bytes = Buffer.alloc(maxBytes + maxRecordBytes)
     this.#bytes.writeUInt16BE(query.id, 0)
     this.#bytes.writeUInt16BE(1, 4)
     this.#bytes.set(bytes, headerBytes)
@@ -93,7 +93,7 @@ export class DnsAnswerWriter {
     if (edns !== undefined) {
       this.#number(0, 1)
       this.#number(recordTypes.OPT, 2)
-      this.#number(this.#ednsBytesMax, 2)
+      this.#number(this.#maxEdnsBytes, 2)
       this.#number(rcode >> 4, 1)
       this.#number(0, 1)
       this.#number(edns.dnssecOk ? dnssecOkBit : 0, 2)

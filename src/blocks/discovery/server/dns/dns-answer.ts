@@ -25,14 +25,14 @@ export interface DnsAnswerOptions {
 }
 
 /** RFC 1035: what UDP carries without EDNS. */
-const plainBytesMax = 512
+const maxPlainBytes = 512
 /** What is never cut to pieces on the way (DNS flag day 2020). */
-const ednsBytesMax = 1_232
-const tcpBytesMax = 65_535
+const maxEdnsBytes = 1_232
+const maxTcpBytes = 65_535
 /** Of so many instances at most one answer is made, drawn at random. */
-const instancesMax = 1_000
+const maxInstances = 1_000
 /** Aliases that one answer follows. */
-const aliasesMax = 8
+const maxAliases = 8
 /** A stale answer is asked for again soon. */
 const staleTtlS = 1
 /** RFC 8914: the option Extended DNS Error (15), of two bytes, with "Stale Answer" (3). */
@@ -98,7 +98,7 @@ function nameReply(
   const names = [...former, labels.join('.').toLowerCase()]
   const alias = name.isForPorts ? undefined : aliasOf(eligible, options, names)
   if (alias === undefined) return serviceReply(type, name.isForPorts, eligible, options)
-  const isFollowed = type !== recordTypes.CNAME && type !== recordTypes.ANY && names.length < aliasesMax
+  const isFollowed = type !== recordTypes.CNAME && type !== recordTypes.ANY && names.length < maxAliases
   const next = isFollowed ? nameReply(alias.split('.'), type, options, names) : undefined
   // RFC 1034, section 4.3.2: from an alias it goes on with the name that it leads to, as long as that is one of ours.
   if (next === undefined || next.isForeign === true) return { rcode: rcodes.ok, aliases: [alias] }
@@ -222,10 +222,10 @@ function drawByWeight(
 ): readonly ServiceInstance[] {
   const from = Math.floor(random.float() * instances.length)
   const few =
-    instances.length <= instancesMax
+    instances.length <= maxInstances
       ? instances
       : Array.from(
-          { length: instancesMax },
+          { length: maxInstances },
           (_, i) => instances[(from + i) % instances.length] as ServiceInstance,
         )
   return few
@@ -251,7 +251,7 @@ function write(query: DnsQuery, reply: Reply, options: DnsAnswerOptions): Uint8A
   const ttl = ttlOf(options)
   const isStale = options.directory.freshness.stale && !isForeign
   const ednsOptions = isStale ? staleOption : noOption
-  const writer = new DnsAnswerWriter(query, roomFor(query, options.over), ednsBytesMax, ednsOptions)
+  const writer = new DnsAnswerWriter(query, roomFor(query, options.over), maxEdnsBytes, ednsOptions)
   const name = aliases.at(-1)
   const isWhole =
     aliases.every((target, i) =>
@@ -267,6 +267,6 @@ function write(query: DnsQuery, reply: Reply, options: DnsAnswerOptions): Uint8A
 }
 
 function roomFor({ edns }: DnsQuery, over: 'udp' | 'tcp'): number {
-  if (over === 'tcp') return tcpBytesMax
-  return Math.min(ednsBytesMax, Math.max(plainBytesMax, edns?.bytesMax ?? plainBytesMax))
+  if (over === 'tcp') return maxTcpBytes
+  return Math.min(maxEdnsBytes, Math.max(maxPlainBytes, edns?.bytesMax ?? maxPlainBytes))
 }

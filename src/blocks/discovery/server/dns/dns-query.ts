@@ -1,7 +1,7 @@
 import { dnssecOkBit, flagBits, headerBytes, pointerBits, rcodes, recordTypes } from './dns-codes.ts'
 
-const labelBytesMax = 63
-const nameBytesMax = 255
+const maxLabelBytes = 63
+const maxNameBytes = 255
 
 export interface DnsQuery {
   readonly id: number
@@ -46,7 +46,7 @@ function readQuestionName(packet: Buffer): { readonly labels: string[]; readonly
   let at = headerBytes
   for (let length = packet.readUInt8(at); length !== 0; length = packet.readUInt8(at)) {
     const end = at + 1 + length
-    if (length > labelBytesMax || end + 1 - headerBytes > nameBytesMax)
+    if (length > maxLabelBytes || end + 1 - headerBytes > maxNameBytes)
       throw new RangeError('the DNS query has an invalid name')
     labels.push(labelText(packet.subarray(at + 1, end)))
     at = end
@@ -88,7 +88,7 @@ function skipName(packet: Buffer, start: number): number {
     const length = packet.readUInt8(at)
     if (length === 0) return at + 1
     if (length >= pointerBits >> 8) return at + 2
-    if (length > labelBytesMax) throw new RangeError('the DNS query has an invalid label')
+    if (length > maxLabelBytes) throw new RangeError('the DNS query has an invalid label')
     at += 1 + length
   }
 }

@@ -374,13 +374,13 @@ describe('an answer', () => {
     ['without EDNS', [], 512],
     ['6891 6.2.3: with less than 512 bytes offered', [opt({ size: 100 })], 512],
     ['with EDNS', [opt({ size: 4_096 })], 1_232],
-  ])('1035 4.2.1: that is too long for UDP is cut, and says so: %s', async (_how, edns, bytesMax) => {
+  ])('1035 4.2.1: that is too long for UDP is cut, and says so: %s', async (_how, edns, maxBytes) => {
     for (const type of ['A', 'SRV'] as const) {
       const reply = await overUdp(query(`many${ours}`, type, { edns }))
       expect(bits(reply)).toBe('NOERROR aa tc rd')
-      expect(reply.length).toBeLessThanOrEqual(bytesMax)
+      expect(reply.length).toBeLessThanOrEqual(maxBytes)
       // It is as full as it can be.
-      expect(reply.length).toBeGreaterThan(bytesMax - 60)
+      expect(reply.length).toBeGreaterThan(maxBytes - 60)
       expect(counts(reply)[2]).toBe(edns.length)
     }
   })

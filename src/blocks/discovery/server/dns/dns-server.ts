@@ -16,7 +16,7 @@ export interface DnsServerOptions {
 export const dnsDefaults = { ttlS: 5 } as const
 
 /** Connections past which more are closed at once. */
-const connectionsMax = 128
+const maxConnections = 128
 const idleMs = 10_000
 const lengthBytes = 2
 
@@ -61,7 +61,7 @@ export class DnsServer {
       const reply = answer(packet, 'udp')
       if (reply !== undefined) socket.send(reply, from)
     })
-    server.maxConnections = connectionsMax
+    server.maxConnections = maxConnections
     server.on('connection', (connection) => this.#serve(connection, (query) => answer(query, 'tcp')))
   }
 

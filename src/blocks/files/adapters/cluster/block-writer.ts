@@ -18,7 +18,7 @@ export interface WriteCall {
 }
 
 /** Requests of 1 MiB that are under way at a time. */
-const requestsMax = 4
+const maxRequests = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
 /** Failures that other nodes would not mend. */
 const lasting = new Set([
@@ -69,7 +69,7 @@ export class BlockWriter {
     let rest = this.#framer.add(bytes)
     while (this.#framer.isFull && !this.isFull) {
       this.#closeFrame()
-      await this.#mending(() => this.#send(this.#frames.length, requestsMax - 1))
+      await this.#mending(() => this.#send(this.#frames.length, maxRequests - 1))
       rest = this.#framer.add(rest)
     }
     return rest
@@ -102,7 +102,7 @@ export class BlockWriter {
     while (this.#sent < count) {
       const request = this.#request(this.#sent++, null)
       request.catch(() => {})
-      if (this.#underWay.push(request) >= requestsMax) await this.#underWay.shift()
+      if (this.#underWay.push(request) >= maxRequests) await this.#underWay.shift()
     }
     while (this.#underWay.length > underWayMax) await this.#underWay.shift()
   }

@@ -35,7 +35,7 @@ export interface NewBlobFile extends BlobAttributes {
 const format = 1
 const frameBytes = 8
 /** Control characters in a key or in metadata take six bytes each. */
-const descriptionBytesMax = 32 * 1024
+const maxDescriptionBytes = 32 * 1024
 const firstReadBytes = 1024
 const batchChunks = 16
 const batchBytes = batchChunks * chunkBytes
@@ -136,7 +136,7 @@ async function textAtHead(file: DiskFile): Promise<Uint8Array | undefined> {
   const first = await file.read(0, firstReadBytes)
   if (first.byteLength < frameBytes) return undefined
   const length = uint32At(first, 0)
-  if (length > descriptionBytesMax) return undefined
+  if (length > maxDescriptionBytes) return undefined
   const isRead = frameBytes + length <= first.byteLength
   const text = isRead ? first.subarray(frameBytes, frameBytes + length) : await file.read(frameBytes, length)
   return checked(text, uint32At(first, 4))
@@ -147,7 +147,7 @@ async function textAtTail(file: DiskFile): Promise<Uint8Array | undefined> {
   if (end < 0) return undefined
   const frame = await file.read(end, frameBytes)
   const length = uint32At(frame, 4)
-  if (length > Math.min(end, descriptionBytesMax)) return undefined
+  if (length > Math.min(end, maxDescriptionBytes)) return undefined
   return checked(await file.read(end - length, length), uint32At(frame, 0))
 }
 

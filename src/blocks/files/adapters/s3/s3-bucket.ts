@@ -19,7 +19,7 @@ import { hasPathSteps, type S3Place } from './s3-options.ts'
 export type S3World = Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
 type Request<T> = (s3: S3, options: { readonly abortSignal: AbortSignal }) => Promise<T>
 
-const attemptsMax = 4
+const maxAttempts = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
 const throttledBackoff = { minMs: 250, maxMs: 2_000 }
 
@@ -81,7 +81,7 @@ export class S3Bucket {
 
   /** Pauses before the next attempt. Throws the failure where there shall be none. */
   async recover(call: BlobCall, failure: AlthingError, attempts: number): Promise<void> {
-    if (!failure.retryable || attempts >= attemptsMax) throw failure
+    if (!failure.retryable || attempts >= maxAttempts) throw failure
     const pauses = failure.code === 'overloaded' ? throttledBackoff : backoff
     await pause(this.world, backoffMs(this.world.random, pauses, attempts - 1), call.signal)
   }

@@ -39,7 +39,7 @@ export async function listObjects(bucket: S3Bucket, call: BlobCall, listing: Lis
     if (at < 0 && entry.info !== undefined) blobs.push(entry.info)
     else prefixes.push(name)
     last = name
-    if (blobs.length + prefixes.length === blobLimits.listedMax) return { blobs, prefixes, next: last }
+    if (blobs.length + prefixes.length === blobLimits.maxListed) return { blobs, prefixes, next: last }
   }
   return { blobs, prefixes }
 }
@@ -55,7 +55,7 @@ async function* entries(
     // Many servers know no other delimiter.
     Delimiter: delimiter === '/' ? delimiter : undefined,
     StartAfter: compareKeys(after, prefix) < 0 || after === '' ? undefined : bucket.prefix + after,
-    MaxKeys: delimiter === '' || delimiter === '/' ? Math.min(limit + 2, blobLimits.listedMax) : undefined,
+    MaxKeys: delimiter === '' || delimiter === '/' ? Math.min(limit + 2, blobLimits.maxListed) : undefined,
     EncodingType: 'url',
   } as const
   let token: string | undefined

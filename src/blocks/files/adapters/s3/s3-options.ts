@@ -29,7 +29,7 @@ export interface S3Place {
 const form = "'s3://BUCKET/PREFIX?endpoint=URL&region=NAME'"
 const parameters = ['endpoint', 'region', 'conditionalWrites']
 /** Leaves room for keys. */
-const prefixBytesMax = 512
+const maxPrefixBytes = 512
 
 /** Throws `invalid-argument`. */
 export function parseS3Url(url: string): S3Place {
@@ -68,11 +68,11 @@ function prefixOf(path: string): string {
   } catch {
     // Refused below.
   }
-  if (prefix !== undefined && !hasPathSteps(prefix) && Buffer.byteLength(prefix) <= prefixBytesMax)
+  if (prefix !== undefined && !hasPathSteps(prefix) && Buffer.byteLength(prefix) <= maxPrefixBytes)
     return prefix
   throw invalidArgument(
     'the prefix',
     path,
-    `percent-encoded, of at most ${prefixBytesMax} bytes, and without '.', '..' or '//'`,
+    `percent-encoded, of at most ${maxPrefixBytes} bytes, and without '.', '..' or '//'`,
   )
 }

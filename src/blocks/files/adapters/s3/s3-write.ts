@@ -23,7 +23,7 @@ const mebibyte = 1024 * 1024
 const partBytes = 8 * mebibyte
 const partsAtOnce = 3
 /** S3 wants the length of a request first, so a stream that must be one request is held in memory. */
-const heldBytesMax = 64 * mebibyte
+const maxHeldBytes = 64 * mebibyte
 
 export async function putObject(
   bucket: S3Bucket,
@@ -66,7 +66,7 @@ export async function putStream(
   try {
     for await (const { bytes, isLast } of piecesOf(chunks, partBytes)) {
       if (isLast && upload === undefined) return await putObject(bucket, call, write, bytes)
-      if (parts.length === blobLimits.partsMax) throw tooLong('a blob', size)
+      if (parts.length === blobLimits.maxParts) throw tooLong('a blob', size)
       upload ??= await uploads.begin(call, 'ask', key, attributes)
       const part = uploads.putPart(call, 'ask', upload, parts.length + 1, bytes)
       // It is awaited in its turn.
@@ -86,11 +86,11 @@ export async function putStream(
 
 /** All bytes of a stream. Throws `too-large`. */
 export async function wholeOf(chunks: AsyncIterable<Uint8Array>, what: string): Promise<Uint8Array> {
-  for await (const { bytes, isLast } of piecesOf(chunks, heldBytesMax)) {
+  for await (const { bytes, isLast } of piecesOf(chunks, maxHeldBytes)) {
     if (isLast) return bytes
     break
   }
-  throw tooLong(what, heldBytesMax)
+  throw tooLong(what, maxHeldBytes)
 }
 
 /** Copies of the bytes in pieces of `pieceBytes`, the last one shorter. There is always one. */

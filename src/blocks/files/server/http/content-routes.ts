@@ -25,12 +25,12 @@ import { failedCondition, wantedSpan } from '../../../../server/http/content-con
 import { TransferRoom } from './transfer-room.ts'
 import type { HttpPlugin } from '../../../../server/http/http-plugin.ts'
 import { FileService } from '../../file-service.ts'
-import type { FileDesk } from '../../operating/file-desk.ts'
+import type { FileContext } from '../../operating/file-desk.ts'
 
 type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
 
 const mebibyte = 1_024 * 1_024
-const attemptsMax = 10
+const maxAttempts = 10
 /** A reader that takes no byte for so long is cut off. */
 const stalledMs = 120_000
 
@@ -105,7 +105,7 @@ async function download(path: string, asked: Asked, room: TransferRoom, world: W
   const files = callersFiles()
   const isHead = context.req.method === 'HEAD'
   const given = context.req.header()
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+  for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const { info, body } = await files.stream(path, { signal })
     const failed = failedCondition(given, info.etag)
     if (failed === 'If-Match') throw unmet(path, failed)
@@ -218,7 +218,7 @@ function asUnmet(error: unknown): never {
 
 export const plugin: HttpPlugin = {
   routes: contentRoutes,
-  desk: (): Partial<FileDesk> => ({ files: callersFiles }),
+  operationContext: (): Partial<FileContext> => ({ files: callersFiles }),
 }
 
 function callersFiles(): FileService {

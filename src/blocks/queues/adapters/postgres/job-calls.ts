@@ -16,8 +16,8 @@ interface JobStatement extends Statement {
 }
 
 /** A queue that declines `n` plain calls in a row then gets `n - 1` general ones, up to this many. */
-const passesMax = 100
-const decliningMax = 1_000
+const maxPasses = 100
+const maxDeclining = 1_000
 
 /** The statements of one job store, with deadlines and retries. */
 export class JobCalls {
@@ -43,7 +43,7 @@ export class JobCalls {
     // The server remembers only the last call of a client.
     this.#runs = new BatchQueue(this.#calls, this.#batches(uuidOf(world.random.bytes(16))), {
       isMutation: true,
-      sentMax: 1,
+      maxSent: 1,
     })
   }
 
@@ -119,8 +119,8 @@ export class JobCalls {
         if (values === undefined || (declining !== undefined && declining.passes-- > 0)) return general()
         this.#declining.delete(queue)
         const otherwise = (): Statement => {
-          const passes = Math.min(declining?.declines ?? 0, passesMax)
-          if (this.#declining.size >= decliningMax) this.#declining.clear()
+          const passes = Math.min(declining?.declines ?? 0, maxPasses)
+          if (this.#declining.size >= maxDeclining) this.#declining.clear()
           this.#declining.set(queue, { declines: passes + 1, passes })
           return general()
         }

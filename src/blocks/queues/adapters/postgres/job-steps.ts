@@ -20,7 +20,7 @@ import { type ClaimColumns, type JobJson, jobOf, jobsOfColumns } from './job-jso
 import { jobKey, queueOfKey } from './sql/store-keys.ts'
 import { entriesOf } from '../../command-entries.ts'
 
-export const atomicJobsMax = 50_000
+export const maxAtomicJobs = 50_000
 export const jobsPerPart = 1_000
 
 export type StepAnswer =
@@ -50,8 +50,8 @@ export class SentStep {
         this.bytes += checkedBytes(command.queue, entries)
         this.queues.push(command.queue)
       }
-      if (this.#isAtomic && jobs > atomicJobsMax)
-        throw tooLarge('one atomic queue operation', jobs, 'jobs', atomicJobsMax)
+      if (this.#isAtomic && jobs > maxAtomicJobs)
+        throw tooLarge('one atomic queue operation', jobs, 'jobs', maxAtomicJobs)
       if (step.txn !== undefined) {
         this.txn = checkedTxn(step.txn)
         this.queues.push(...step.txn.compare.flatMap(({ key }) => queueOfKey(key) ?? []))
@@ -117,10 +117,10 @@ const idsOf = (command: JobCommand): (string | undefined)[] => entriesOf(command
 
 /** Roughly the size of the entries. Throws `too-large`. */
 export function checkedBytes(queue: string, entries: readonly (JobToAdd | JobChange)[]): number {
-  const idMax = limits.keyBytesMax - jobKey('fence', queue, '').length
+  const maxId = limits.keyBytesMax - jobKey('fence', queue, '').length
   let sum = 0
   for (const { id = '', body = '', note = '' } of entries) {
-    if (id.length > idMax) throw tooLarge('the id of a job', id.length, 'bytes', idMax)
+    if (id.length > maxId) throw tooLarge('the id of a job', id.length, 'bytes', maxId)
     const length = body.length + note.length
     sum += length + 64
     if (3 * length <= limits.valueBytesMax) continue

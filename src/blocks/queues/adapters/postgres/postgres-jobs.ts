@@ -21,7 +21,7 @@ import { followEvents } from './follow-events.ts'
 import { JobCalls } from './job-calls.ts'
 import { asciiJson, type JobJson, jobOf } from './job-json.ts'
 import { jobSchema } from './job-schema.ts'
-import { atomicJobsMax } from './job-steps.ts'
+import { maxAtomicJobs } from './job-steps.ts'
 import { QueueNotices } from './queue-notices.ts'
 import { is } from './sql/tables.ts'
 import { StagedNotices } from './staged-notices.ts'
@@ -52,7 +52,7 @@ function setsRate(command: JobCommand): boolean {
 
 /** Jobs in tables of their own, changed by functions in the server. Start reading at `sql/running.ts`. */
 class PostgresJobs implements SqlJobStore {
-  readonly atomicJobsMax = atomicJobsMax
+  readonly atomicJobsMax = maxAtomicJobs
   readonly isBesideKeys = true
   readonly sql: SqlJobs
   readonly #access: PostgresAccess

@@ -22,7 +22,7 @@ interface Hearer {
 
 /** A pooler in transaction mode passes no notification on, so polls are frequent until one has arrived. */
 const pollMs = { notified: 1_000, alone: 50 }
-const unannouncedMax = 3
+const maxUnannounced = 3
 const decoder = new TextDecoder()
 
 /** Tells of changes to queues. Notifications and polls both give `QUEUE/WORK/TAKEN/EVENTS` with three counters, or `QUEUE` for an offer, an end or staged jobs. */
@@ -142,10 +142,10 @@ export class QueueNotices {
         const found = await (poll?.call(name, [[...queues]]).catch(pollAlone) ?? pollAlone())
         const hasNewWork = this.#tellPolled(found as string[])
         if (!this.#isNotified) continue
-        if (this.#unannounced >= unannouncedMax) {
+        if (this.#unannounced >= maxUnannounced) {
           this.#isNotified = false
           for (const listener of this.#listeners) listener.distrust()
-        } else if (hasNewWork && ++this.#unannounced === unannouncedMax) this.#notifySelf()
+        } else if (hasNewWork && ++this.#unannounced === maxUnannounced) this.#notifySelf()
       } catch (error) {
         await loopFailed(world, signal, 'could not poll PostgreSQL for new jobs; retrying', error)
         await pause(world, pollMs.notified, signal)

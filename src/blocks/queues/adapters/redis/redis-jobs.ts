@@ -25,16 +25,16 @@ import { Channels } from '../../../../engines/redis/channels.ts'
 import { plainArgs } from './plain-call.ts'
 import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepReplyOf } from './replies.ts'
 import { readScript } from './scripts/read.ts'
-import { atomicJobsMax, stepArgs, stepBatches, type StepsCall } from './steps.ts'
+import { maxAtomicJobs, stepArgs, stepBatches, type StepsCall } from './steps.ts'
 
 /** Of one script: the whole server waits for it. */
-const pageJobsMax = 10_000
+const maxPageJobs = 10_000
 
 type RawEvents = [newest: number, forgotten: number, ...entries: [number, Buffer][]]
 
 /** The queue contract as scripts, on the connection of the store. */
 export class RedisJobs implements JobStore {
-  readonly atomicJobsMax = atomicJobsMax
+  readonly atomicJobsMax = maxAtomicJobs
   readonly isBesideKeys = true
   readonly #options: RedisAccess
   readonly #calls: Calls<ScriptCall, unknown>
@@ -47,7 +47,7 @@ export class RedisJobs implements JobStore {
     this.#calls = new Calls(world, connection, timeoutMs)
     this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random, options.reserveShare), {
       isMutation: true,
-      sentMax: 1,
+      maxSent: 1,
     })
     this.#channels = new Channels(world, factory)
     if (connection.closing.aborted) this.#close()
@@ -55,7 +55,7 @@ export class RedisJobs implements JobStore {
   }
 
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
-    const args = plainArgs(steps, atomicJobsMax)
+    const args = plainArgs(steps, maxAtomicJobs)
     if (args !== undefined)
       return (await this.#runs.submit({ steps, args }, options)).map((raw, i) => this.#replyOf(steps[i], raw))
     const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
@@ -74,7 +74,7 @@ export class RedisJobs implements JobStore {
   ): Promise<(StoredJob | undefined)[]> {
     const found = new Map<string, StoredJob>()
     for (let next = 0; next < ids.length; ) {
-      const some = ids.slice(next, next + pageJobsMax)
+      const some = ids.slice(next, next + maxPageJobs)
       const [count, jobs] = await this.#read<[number, Buffer]>('get', queue, some, options)
       for (const job of jobsOf(jobs)) found.set(job.id, job)
       next += count
@@ -91,7 +91,7 @@ export class RedisJobs implements JobStore {
     const bounded = {
       ...query,
       offset,
-      limit: Math.min(limit, pageJobsMax),
+      limit: Math.min(limit, maxPageJobs),
       priority: priority && { min: Math.max(priority.min, -(2 ** 31)), max: Math.min(priority.max, 2 ** 31) },
     }
     const after = Buffer.from(cursor, 'base64url')

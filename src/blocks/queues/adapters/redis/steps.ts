@@ -20,7 +20,7 @@ import { entriesOf } from '../../command-entries.ts'
 const unmovedKeys = keysUnder(queueReserve.unmoved)
 
 /** The server does nothing else during a step. */
-export const atomicJobsMax = 50_000
+export const maxAtomicJobs = 50_000
 
 /** A call in the general form, or one that has `plainArgs`. */
 export type StepsCall = RedisArgument[] | PlainCall
@@ -94,7 +94,7 @@ function generalForm(call: StepsCall, reserveShare: ReserveShare): RedisArgument
 
 function sentForm(command: JobCommand): object {
   if (command.type === 'claim' || command.type === 'trim')
-    return { ...command, most: Math.min(command.most, atomicJobsMax) }
+    return { ...command, most: Math.min(command.most, maxAtomicJobs) }
   if (command.type !== 'configure') return command
   const meta = Object.entries(command.meta ?? {}).map(([name, value]) => [name, value ?? false])
   return { ...command, limits: JSON.stringify(command.limits), meta }
@@ -106,8 +106,8 @@ function assertFits({ commands, isAtomic, txn }: JobStep, json: string): void {
   if (field !== undefined)
     throw refusal('invalid-argument', `${field} must not be null, NaN or infinite`, { field })
   const count = commands.reduce((sum, command) => sum + entriesOf(command).length, 0)
-  if (count > atomicJobsMax && (isAtomic === true || txn !== undefined))
-    throw tooLarge(`one atomic queue operation has ${count} jobs`, atomicJobsMax)
+  if (count > maxAtomicJobs && (isAtomic === true || txn !== undefined))
+    throw tooLarge(`one atomic queue operation has ${count} jobs`, maxAtomicJobs)
   const limit = storeLimits.valueBytesMax
   if (3 * json.length <= limit) return
   for (const { body = '', note = '' } of commands.flatMap(entriesOf)) {

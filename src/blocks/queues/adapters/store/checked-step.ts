@@ -20,7 +20,7 @@ export interface CheckedStep extends JobStep {
 }
 
 /** Of the built-in engines. Elsewhere the size of a transaction is the limit. */
-export const atomicJobsMax = 10_000
+export const maxAtomicJobs = 10_000
 
 const segment = /^[ -.0-~]+$/
 const commandTypes = ['add', 'change', 'claim', 'trim', 'configure', 'emit', 'drop']
@@ -40,12 +40,12 @@ export function checkedStep({ commands, isAtomic, txn, unlessKeysIn, orKeysIn }:
         'a command that is allowed in an atomic queue operation: jobs cannot be claimed in one',
       )
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
-    if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
+    if (jobs <= maxAtomicJobs || !isWhole) return { commands, isAtomic, txn, unlessKeysIn, orKeysIn }
     throw refusal(
       'too-large',
-      `one atomic queue operation has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`,
+      `one atomic queue operation has ${jobs} jobs, but at most ${maxAtomicJobs} are allowed`,
       {
-        limit: atomicJobsMax,
+        limit: maxAtomicJobs,
       },
     )
   } catch (error) {

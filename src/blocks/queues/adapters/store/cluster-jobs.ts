@@ -7,7 +7,7 @@ import { type AlthingError, isAlthingError, withOutcome } from '../../../../core
 import type { JobStep, JobStepReply, JobStore } from '../../../../core/contracts/job-store.ts'
 import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
 import { bulkLimits } from '../../../../core/model/bulk-txn.ts'
-import { atomicJobsMax } from './checked-step.ts'
+import { maxAtomicJobs } from './checked-step.ts'
 import { jobMethod, lostReply, receiptKeptMs, withError } from './receipts.ts'
 import { clientEvaluator, type Evaluator, StoreJobs } from './store-jobs.ts'
 import { entriesOf } from '../../command-entries.ts'
@@ -26,7 +26,7 @@ export function openClusterJobs(client: ClientParts, store: Store, pool: Endpoin
 class LeaderEvaluator implements Evaluator {
   readonly clock: Evaluator['clock']
   readonly read: Evaluator['read']
-  atomicJobsMax = atomicJobsMax
+  atomicJobsMax = maxAtomicJobs
   readonly #client: ClientParts
   readonly #pool: EndpointPool
   readonly #own: Evaluator
@@ -47,7 +47,7 @@ class LeaderEvaluator implements Evaluator {
     const { timeoutMs = this.#client.timeoutMs } = options
     if (clock.monotonicMs() >= this.#askAtMs && bytesOf(steps) <= bulkLimits.txnBytesMax) {
       const replies = await this.#ask(steps, options, Math.min(timeoutMs, receiptKeptMs / 2))
-      this.atomicJobsMax = replies === undefined ? this.#own.atomicJobsMax : atomicJobsMax
+      this.atomicJobsMax = replies === undefined ? this.#own.atomicJobsMax : maxAtomicJobs
       if (replies !== undefined) return replies
       this.#askAtMs = clock.monotonicMs() + askAgainMs
     }

@@ -28,9 +28,9 @@ export interface LastCommit {
 }
 
 /** The most keys that one job's change writes. */
-const jobWritesMax = 16
+const maxJobWrites = 16
 /** Larger commits would hold up the event loop. Only an atomic step makes one. */
-const usualMax: Room = { writes: 4_096, chars: 1024 * 1024 }
+const maxUsual: Room = { writes: 4_096, chars: 1024 * 1024 }
 /** Keeps the answer to a call with many claims within a frame. */
 const claimLater = { type: 'claim', jobs: [], retryAfterMs: 0, isRated: false } as const
 
@@ -41,9 +41,9 @@ export class CommitPlan {
   readonly #view: KeyView
   readonly #map: OrderedMap
   readonly #readTime: ReadTime
-  readonly #stepsMax: number
+  readonly #maxSteps: number
   readonly #last: LastCommit | undefined
-  readonly #operationsMax: number
+  readonly #maxOperations: number
   readonly #size: Room
   readonly #room: Room
   readonly #queues = new Map<string, QueueState>()
@@ -54,17 +54,17 @@ export class CommitPlan {
   #isEmpty = true
   #isClosed = false
 
-  constructor(view: KeyView, readTime: ReadTime, limits: CommitLimits, stepsMax: number, last?: LastCommit) {
+  constructor(view: KeyView, readTime: ReadTime, limits: CommitLimits, maxSteps: number, last?: LastCommit) {
     this.#last = last
     this.#view = view
     this.#map = mapOf(view)
     this.#readTime = readTime
-    this.#stepsMax = stepsMax
-    this.#operationsMax = limits.txnOperationsMax
+    this.#maxSteps = maxSteps
+    this.#maxOperations = limits.txnOperationsMax
     this.#size = {
-      writes: Math.min(usualMax.writes, limits.txnOperationsMax - jobWritesMax - 4),
+      writes: Math.min(maxUsual.writes, limits.txnOperationsMax - maxJobWrites - 4),
       // A character takes up to three bytes.
-      chars: Math.min(usualMax.chars, limits.txnBytesMax / 4),
+      chars: Math.min(maxUsual.chars, limits.txnBytesMax / 4),
     }
     this.#room = { ...this.#size }
   }
@@ -72,7 +72,7 @@ export class CommitPlan {
   /** Takes as much of a call as fits, and notes it in `progress`. True if that was all. */
   take(steps: readonly CheckedStep[], progress: Progress): boolean {
     for (const step of steps.slice(progress.steps.length)) {
-      if (this.stepCount >= this.#stepsMax || !this.#mayJoin(step)) return false
+      if (this.stepCount >= this.#maxSteps || !this.#mayJoin(step)) return false
       this.stepCount += 1
       const { error } = step
       const reply = error === undefined ? this.#step(step, progress) : ({ refused: 'error', error } as const)
@@ -102,7 +102,7 @@ export class CommitPlan {
     if (first > 0) then.unshift(...then.splice(first, 1))
     const mayOverlap = this.#then.some((each) => 'end' in each || each.key.startsWith('/althing/queue'))
     const effects = { compare, then: then.concat(this.#then), mayOverlap }
-    const surplus = effects.then.length - this.#operationsMax
+    const surplus = effects.then.length - this.#maxOperations
     const [queue] = this.#queues.values()
     return surplus > 0 && queue?.endedFence !== undefined
       ? deferring(effects, surplus, queue, this.#view)
@@ -172,7 +172,7 @@ export class CommitPlan {
     const newWork = this.#newWork
     for (const command of commands.slice(progress.commands.length)) {
       const reply =
-        command.type === 'claim' && claimedChars(progress) > usualMax.chars
+        command.type === 'claim' && claimedChars(progress) > maxUsual.chars
           ? claimLater
           : this.#command(command, progress.jobs, named?.get(command.queue))
       if (reply === undefined) return undefined
@@ -251,7 +251,7 @@ export class CommitPlan {
     if (command.type === 'drop') return this.#isEmpty
     if (command.type !== 'claim') return this.#fits(0, command.type === 'emit' ? command.event.length : 0)
     if (this.#queues.get(command.queue)?.hasSpentToken === true) return false
-    return this.#fits(Math.min(this.#size.writes * 0.75, jobWritesMax + command.most), this.#size.chars / 4)
+    return this.#fits(Math.min(this.#size.writes * 0.75, maxJobWrites + command.most), this.#size.chars / 4)
   }
 
   #each<Item extends { readonly body?: string; readonly note?: string; readonly event?: string }>(

@@ -7,7 +7,7 @@ import type { Head } from '../../model/records.ts'
 import { type Effects, type KeyView, textOf } from './backend.ts'
 
 /** So that the second transaction always fits. */
-const deferredMax = 32
+const maxDeferred = 32
 
 const put = (key: string, text: string): Operation => ({ op: 'put', key, value: Buffer.from(text) })
 const sizeOf = (each: Operation): number => (each.op === 'put' ? each.value.length : 0)
@@ -30,7 +30,7 @@ export function deferring(
     .filter(canWait)
     .sort((a, b) => sizeOf(a) - sizeOf(b))
     .slice(0, count)
-  if (later.length < count || count > deferredMax) return effects
+  if (later.length < count || count > maxDeferred) return effects
   const deferred = Object.fromEntries(
     later.map((each) => [
       each.key.slice(prefix.length),

@@ -12,7 +12,7 @@ import { validateWrittenOnce } from '../../../../core/model/validate.ts'
 import { prefixOf } from '../../model/layout.ts'
 import type { Backend, Effects, KeyView } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
-import { ticketsIn, turnMax } from './remote-backend.ts'
+import { ticketsIn, maxTurn } from './remote-backend.ts'
 import { entriesOf } from '../../command-entries.ts'
 
 /** A queue batches writes of its own, and cannot know the operator's limits. Only a put into an inbox is the user's. */
@@ -103,7 +103,7 @@ export class HostBackend implements Backend {
     const { revision } = model
     const isServed = (): boolean =>
       tickets.every((key) => (model.get(key)?.createRevision ?? Infinity) > revision)
-    if (!(await pollUntil(this.#world, isServed, { everyMs: 1, timeoutMs: turnMax.ms })))
+    if (!(await pollUntil(this.#world, isServed, { everyMs: 1, timeoutMs: maxTurn.ms })))
       await this.write({ compare: [], then: [...new Set(tickets)].map(deleteKey) }, options)
   }
 }

@@ -7,8 +7,8 @@ import type { Backend, CommitLimits, Effects, KeyStore, KeyView, JobWorld } from
 import { readRemotely } from './remote-view.ts'
 
 /** A client that keeps its turn for this long, and for this many round trips, is taken to be stalled or dead. */
-export const turnMax = { ms: 200, looks: 10 }
-const ticketsMax = 8
+export const maxTurn = { ms: 200, looks: 10 }
+const maxTickets = 8
 const headKey = /^\/althing\/queues\/[^/]+\/head$/
 
 /**
@@ -76,7 +76,7 @@ export class RemoteBackend implements Backend {
       const { createRevision: revision, key } = drawn[0] as KeyValue
       if (revision !== turn.revision) turn = { revision, sinceMs: clock.monotonicMs(), looks: 0 }
       const waitedMs = clock.monotonicMs() - turn.sinceMs
-      writes = waitedMs > turnMax.ms && turn.looks > turnMax.looks ? [deleteKey(key)] : []
+      writes = waitedMs > maxTurn.ms && turn.looks > maxTurn.looks ? [deleteKey(key)] : []
       await pause(this.#world, Math.min(50, 2 * ahead - 1 + waitedMs / 8))
     }
   }
@@ -85,13 +85,13 @@ export class RemoteBackend implements Backend {
 /** Of the queues that these effects read. */
 export function ticketsIn(view: KeyView, effects: Effects): string[] {
   return turnsOf(effects).flatMap((turns) =>
-    view.scan(turns, prefixRange(turns).end, ticketsMax).map(({ key }) => key),
+    view.scan(turns, prefixRange(turns).end, maxTickets).map(({ key }) => key),
   )
 }
 
 function turnsOf({ compare }: Effects): string[] {
   return compare
     .filter(({ key }) => headKey.test(key))
-    .slice(0, ticketsMax)
+    .slice(0, maxTickets)
     .map(({ key }) => key.replace(/head$/, 'turns/'))
 }

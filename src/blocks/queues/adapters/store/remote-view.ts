@@ -9,7 +9,7 @@ import { modelKinds, queuesRoot } from '../../model/layout.ts'
 import type { KeyStore, KeyView } from './backend.ts'
 
 /** A round trip costs more than this many pages of an index. */
-const scanMin = 4
+const minScan = 4
 const modelKey = new RegExp(`^${queuesRoot}[^/]+/(${modelKinds.join('|')})`)
 const isHead = ({ key }: RangeRequest): boolean => key.endsWith('/head')
 
@@ -68,7 +68,7 @@ class RemoteView implements KeyView {
       const found = kvs.filter(({ key }) => key >= from)
       if (!more || found.length >= limit) return found.slice(0, limit)
     }
-    const asked = limit > 2 ** 30 ? 0 : Math.max(limit, scanMin)
+    const asked = limit > 2 ** 30 ? 0 : Math.max(limit, minScan)
     this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: asked, skipCount: true })
     return []
   }

@@ -2,9 +2,9 @@ import type { Clock } from '../../../../core/contracts/world.ts'
 import type { ReadTime } from '../../model/queue-state.ts'
 
 /** A wall clock that moves by this much against the monotonic one was set. */
-const stepMsMin = 20
+const minStepMs = 20
 /** Beyond this, the oldest queue is forgotten. It then goes by its stored clock. */
-const queuesMax = 10_000
+const maxQueues = 10_000
 
 export type QueueClock = Pick<SteadyClock, 'reader'>
 
@@ -33,8 +33,8 @@ export class SteadyClock {
         own.isGuess = false
       }
       this.#queues.set(queue, own)
-      if (this.#queues.size > queuesMax) this.#queues.delete(this.#queues.keys().next().value as string)
-      if (Math.abs(lagMs - own.lagMs) >= stepMsMin) {
+      if (this.#queues.size > maxQueues) this.#queues.delete(this.#queues.keys().next().value as string)
+      if (Math.abs(lagMs - own.lagMs) >= minStepMs) {
         own.aheadMs += Math.round(lagMs - own.lagMs)
         own.lagMs = lagMs
         own.hasStepped = true

@@ -28,9 +28,9 @@ interface Round extends Effects {
   readonly reached: ReadonlyMap<Call, Progress>
 }
 
-const callsMax = 10_000
+const maxCalls = 10_000
 /** Of a call without a timeout, which may need many commits. Each has the store's own. */
-const callMsMax = 60_000
+const maxCallMs = 60_000
 
 /** A single step can be the cause of these. */
 const stepErrors = [
@@ -54,7 +54,7 @@ export class StepRunner {
   #plan: CommitPlan | undefined
   #last: LastCommit | undefined
   /** Halved after a refusal, until the step that causes it is alone. */
-  #stepsMax = Infinity
+  #maxSteps = Infinity
   #isRunning = false
 
   /** With `engineClock`, it runs where the keys are, and that clock is the one that counts. */
@@ -70,9 +70,9 @@ export class StepRunner {
     options: CallOptions = {},
     stamp?: Stamp,
   ): Promise<readonly JobStepReply[]> {
-    if (this.#calls.size >= callsMax)
-      return Promise.reject(refusal('overloaded', `${callsMax} queue calls are already waiting; retry later`))
-    const { timeoutMs = callMsMax } = options
+    if (this.#calls.size >= maxCalls)
+      return Promise.reject(refusal('overloaded', `${maxCalls} queue calls are already waiting; retry later`))
+    const { timeoutMs = maxCallMs } = options
     const endMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
     let call: Call
     const outcome = (): 'unknown' | 'none' =>
@@ -115,20 +115,20 @@ export class StepRunner {
           call.revision = Math.max(call.revision, revision)
           this.#advance(call, progress)
         }
-        this.#stepsMax *= 2
+        this.#maxSteps *= 2
       } catch (error) {
         this.#failed(asAlthingError(error), calls)
       }
       this.#inFlight = new Map()
       this.#plan = undefined
     }
-    this.#stepsMax = Infinity
+    this.#maxSteps = Infinity
     this.#isRunning = false
   }
 
   #evaluate(view: KeyView, calls: readonly Call[]): Round {
     const readTime = this.clock.reader(this.#isEngine || calls.some(({ steps }) => steps.some(hasClaim)))
-    const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#stepsMax, this.#last)
+    const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#maxSteps, this.#last)
     const callers = new Set<string>()
     const reached = new Map<Call, Progress>()
     this.#plan = plan
@@ -172,7 +172,7 @@ export class StepRunner {
         this.#calls.delete(call)
         call.settle.reject(withOutcome(error, call.hasWritten ? 'unknown' : (error.outcome ?? 'none')))
       }
-    } else if (stepCount > 1) this.#stepsMax = Math.floor(stepCount / 2)
+    } else if (stepCount > 1) this.#maxSteps = Math.floor(stepCount / 2)
     else {
       const { steps, commands, jobs } = first.progress
       const outcome = first.hasWritten && commands.length + jobs.length > 0 ? 'unknown' : 'none'

@@ -41,7 +41,7 @@ import { closedError } from '../../../../cluster/store/command-store.ts'
 import { clientMutation, clientRange } from '../../../../core/model/system-keys.ts'
 import { validateMutation, validateRange } from '../../../../core/model/validate.ts'
 import * as wire from '../../../../core/model/wire.ts'
-import { causalShardsMax } from '../../../../protocols/convergent/causes.ts'
+import { maxCausalShards } from '../../../../protocols/convergent/causes.ts'
 import { noStamps } from '../../../../protocols/convergent/stamps.ts'
 import { joinRanges } from '../divided-txn.ts'
 import { explainQuorum } from '../../explain-quorum.ts'
@@ -83,7 +83,7 @@ export class ConvergentStore implements Store {
     this.#router = router
     this.#home = home
     this.#shards = new Set(map.shards.map(({ id }) => id))
-    this.#isCausal = settings.replication === 'multi-primary' && this.#shards.size <= causalShardsMax
+    this.#isCausal = settings.replication === 'multi-primary' && this.#shards.size <= maxCausalShards
   }
 
   /** `host:port` of the nodes that are known. */
@@ -207,7 +207,7 @@ export class ConvergentStore implements Store {
     if (consistency === 'causal' && !this.#isCausal)
       throw this.#missing(
         'causal reads',
-        `multi-primary with at most ${causalShardsMax} shards, raft, primary-backup or chain`,
+        `multi-primary with at most ${maxCausalShards} shards, raft, primary-backup or chain`,
       )
   }
 

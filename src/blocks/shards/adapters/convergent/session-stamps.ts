@@ -1,6 +1,6 @@
 import type { StoreSession } from '../../../../core/contracts/store.ts'
 import type { ConvergentAnswer } from '../../server/convergent-calls.ts'
-import { type Cause, type Causes, writersMax } from '../../../../protocols/convergent/causes.ts'
+import { type Cause, type Causes, maxWriters } from '../../../../protocols/convergent/causes.ts'
 import type { Stamps } from '../../../../protocols/convergent/stamps.ts'
 
 const counterName = /^v([1-9]\d{0,9})\.([1-9]\d{0,9})$/
@@ -28,7 +28,7 @@ export class SessionStamps {
       const stamp = this.#session.get(name)
       const count = (writers.get(shard) ?? 0) + 1
       writers.set(shard, count)
-      if (Number.isSafeInteger(stamp) && stamp > 0 && count <= writersMax) causes.push([shard, writer, stamp])
+      if (Number.isSafeInteger(stamp) && stamp > 0 && count <= maxWriters) causes.push([shard, writer, stamp])
       else this.#session.forget(name)
     }
     return causes

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { formatTable } from '../../../../core/base/format-table.ts'
 import { type Describes, operationsOn } from '../../../../core/block/operation.ts'
-import type { FigureTotal } from '../../figures/figure-totals.ts'
+import type { CounterTotal } from '../../figures/figure-totals.ts'
 import { asker } from '../asker.ts'
 
 export const about = 'show application counters, such as orders per minute'
@@ -9,7 +9,7 @@ export const tag = 'figures'
 
 const { read } = operationsOn(({ ask }) => asker(ask))
 
-const figure = z
+const counter = z
   .object({
     name: z.string(),
     service: z.string().describe('the application that reports the counter'),
@@ -17,22 +17,22 @@ const figure = z
     lastMinute: z.number().describe('increase of the counter in the last minute'),
     total: z.number().describe('total since the nodes started'),
   })
-  .meta({ id: 'CountedFigure' }) satisfies Describes<FigureTotal>
+  .meta({ id: 'CountedFigure' }) satisfies Describes<CounterTotal>
 
 export const operations = {
   list: read({
     summary: 'list the counters that applications record with `count`, and their increase in the last minute',
     input: {},
-    answer: z.array(figure),
+    answer: z.array(counter),
     access: 'overview',
-    run: async (ask) => (await ask('telemetry.figures.list', {})) as unknown as readonly FigureTotal[],
-    show: formatFigures,
+    run: async (ask) => (await ask('telemetry.figures.list', {})) as unknown as readonly CounterTotal[],
+    show: formatCounters,
   }),
 }
 
-function formatFigures(figures: readonly FigureTotal[]): string {
-  if (figures.length === 0) return 'nothing was counted yet\n'
-  const rows = figures.map(({ name, service, labels, lastMinute, total }) => [
+function formatCounters(counters: readonly CounterTotal[]): string {
+  if (counters.length === 0) return 'nothing was counted yet\n'
+  const rows = counters.map(({ name, service, labels, lastMinute, total }) => [
     name,
     service,
     Object.entries(labels)

@@ -35,7 +35,7 @@ test('finds lines by text, service, level, trace and time, the newest first', ()
 })
 
 test('lets the oldest lines go by their bytes and their age', () => {
-  const store = new LogStore({ clock, bytesMax: 30_000, ageMsMax: 1_000 })
+  const store = new LogStore({ clock, bytesMax: 30_000, maxAgeMs: 1_000 })
   for (let n = 1; n <= 30_000; n++) {
     store.add([line(n)])
     expect(store.stats.bytes).toBeLessThanOrEqual(30_000)

@@ -6,7 +6,7 @@ export interface LogStoreOptions {
   /** Memory for lines, as estimated (default 16 MiB). */
   readonly bytesMax?: number
   /** Lines leave so long after they have come (default a day). */
-  readonly ageMsMax?: number
+  readonly maxAgeMs?: number
 }
 
 /** What is looked for; absent fields match all. */
@@ -30,7 +30,7 @@ interface StoredLine {
   readonly bytes: number
 }
 
-const defaults = { bytesMax: 16 * 1_024 * 1_024, ageMsMax: 24 * 3_600_000 }
+const defaults = { bytesMax: 16 * 1_024 * 1_024, maxAgeMs: 24 * 3_600_000 }
 const levels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error']
 
 /** Log lines in memory. The first that came leaves first. */
@@ -39,11 +39,11 @@ export class LogStore {
   readonly #lines: StoredLine[] = []
   #bytes = 0
 
-  constructor({ clock, bytesMax, ageMsMax }: LogStoreOptions) {
+  constructor({ clock, bytesMax, maxAgeMs }: LogStoreOptions) {
     this.#options = {
       clock,
       bytesMax: bytesMax ?? defaults.bytesMax,
-      ageMsMax: ageMsMax ?? defaults.ageMsMax,
+      maxAgeMs: maxAgeMs ?? defaults.maxAgeMs,
     }
   }
 
@@ -76,8 +76,8 @@ export class LogStore {
   }
 
   #makeRoom(): void {
-    const { clock, bytesMax, ageMsMax } = this.#options
-    const oldestMs = clock.monotonicMs() - ageMsMax
+    const { clock, bytesMax, maxAgeMs } = this.#options
+    const oldestMs = clock.monotonicMs() - maxAgeMs
     let gone = 0
     for (const { cameMs, bytes } of this.#lines) {
       if (this.#bytes <= bytesMax && cameMs > oldestMs) break
@@ -95,12 +95,12 @@ export function newestFirst(lines: readonly LogLine[]): LogLine[] {
 function matcherOf({ text = '', service, level = 'debug', trace, ...times }: LogQuestion) {
   const { sinceMs = 0, untilMs = Infinity } = times
   const sought = text.toLowerCase()
-  const levelMin = levels.indexOf(level)
+  const minLevel = levels.indexOf(level)
   const has = (value: unknown): boolean => String(value).toLowerCase().includes(sought)
   return (line: LogLine): boolean =>
     (service === undefined || line.service === service) &&
     (trace === undefined || line.traceId === trace) &&
-    levels.indexOf(line.level) >= levelMin &&
+    levels.indexOf(line.level) >= minLevel &&
     line.atMs >= sinceMs &&
     line.atMs <= untilMs &&
     (sought === '' || has(line.message) || Object.values(line.fields).some(has))

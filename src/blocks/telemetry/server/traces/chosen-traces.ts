@@ -1,5 +1,5 @@
 /** Ids remembered; whoever asks later misses the older ones. */
-const idsMax = 10_000
+const maxIds = 10_000
 
 /** Traces that some process keeps for what came of them, for the others that have a part in them and ask from time to time. Pure. */
 export class ChosenTraces {
@@ -18,7 +18,7 @@ export class ChosenTraces {
     const news = ids.filter((id) => !this.#ids.has(id))
     for (const id of news) this.#ids.add(id)
     for (const id of this.#ids) {
-      if (this.#ids.size <= idsMax) break
+      if (this.#ids.size <= maxIds) break
       this.#ids.delete(id)
       this.#gone += 1
     }

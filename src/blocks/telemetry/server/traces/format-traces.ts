@@ -9,7 +9,7 @@ import type { Span } from '../../tracing/span.ts'
 import type { Comparison } from './traces.ts'
 import type { TraceSummary } from './trace-summary.ts'
 
-const indentMax = 40
+const maxIndent = 40
 
 export function formatTraces(traces: readonly TraceSummary[]): string {
   if (traces.length === 0) return 'no trace matches\n'
@@ -47,7 +47,7 @@ export function formatTrace({
     const operation = `${'· '.repeat(next.depth)}${name} ${attributes['althing.subject'] ?? ''}`.trim()
     const began = `+${formatDurationMs(span.startMs - startMs)}`
     rows.push([began, formatDurationMs(durationMs), service, operation, error])
-    for (const node of children.toReversed()) open.push({ node, depth: Math.min(indentMax, next.depth + 1) })
+    for (const node of children.toReversed()) open.push({ node, depth: Math.min(maxIndent, next.depth + 1) })
   }
   const table = formatTable([['BEGAN', 'TOOK', 'SERVICE', 'OPERATION', 'ERROR'], ...rows])
   return `${explanation === undefined ? '' : `${textLines([explanation.sentence])}\n`}${table}`

@@ -37,7 +37,7 @@ export const traceSummary = z
   })
   .meta({ id: 'TraceSummary' })
 
-export const tracesMax = 1_000
+export const maxTraces = 1_000
 
 /** Default of `limit`. */
 const limitDefault = 50
@@ -68,7 +68,7 @@ export const traceQuestion = {
     .number()
     .int()
     .min(1)
-    .max(tracesMax)
+    .max(maxTraces)
     .default(limitDefault)
     .describe('maximum number of results, newest first'),
 }

@@ -118,7 +118,7 @@ function pathOf(spans: readonly Span[]): readonly z.output<typeof stretch>[] {
   return criticalPath(root).map(({ node, startMs, endMs }) => ({ spanId: node.span.spanId, startMs, endMs }))
 }
 
-const { read } = operationsOn((desk) => new Traces(desk))
+const { read } = operationsOn((context) => new Traces(context))
 
 export const operations = {
   list: read({

@@ -118,7 +118,7 @@ describe('a trace store', () => {
   })
 
   test('lets traces go by their age', () => {
-    const store = new TraceStore({ clock, ageMsMax: 1_000 })
+    const store = new TraceStore({ clock, maxAgeMs: 1_000 })
     nowMs = 0
     store.add([span(1), span(2, { error: 'no' })])
     nowMs = 600

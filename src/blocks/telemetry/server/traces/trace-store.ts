@@ -8,7 +8,7 @@ export interface TraceStoreOptions {
   /** Memory for spans, as estimated (default 64 MiB). */
   readonly bytesMax?: number
   /** Traces leave so long after their first span has come (default a day). */
-  readonly ageMsMax?: number
+  readonly maxAgeMs?: number
 }
 
 /** What is looked for; absent fields match all. */
@@ -45,7 +45,7 @@ interface Shelf {
   bytes: number
 }
 
-const defaults = { bytesMax: 64 * 1_024 * 1_024, ageMsMax: 24 * 3_600_000 }
+const defaults = { bytesMax: 64 * 1_024 * 1_024, maxAgeMs: 24 * 3_600_000 }
 /** Of one trace; what comes after them is left out. */
 const spansMax = 10_000
 /** Of the memory, this share is for traces that are neither slow nor failed, however many of the others come. */
@@ -68,11 +68,11 @@ export class TraceStore {
   #thinnedMs = -Infinity
   #leftOut = 0
 
-  constructor({ clock, bytesMax, ageMsMax }: TraceStoreOptions) {
+  constructor({ clock, bytesMax, maxAgeMs }: TraceStoreOptions) {
     this.#options = {
       clock,
       bytesMax: bytesMax ?? defaults.bytesMax,
-      ageMsMax: ageMsMax ?? defaults.ageMsMax,
+      maxAgeMs: maxAgeMs ?? defaults.maxAgeMs,
     }
   }
 
@@ -157,8 +157,8 @@ export class TraceStore {
   }
 
   #makeRoom(): void {
-    const { clock, bytesMax, ageMsMax } = this.#options
-    const oldestMs = clock.monotonicMs() - ageMsMax
+    const { clock, bytesMax, maxAgeMs } = this.#options
+    const oldestMs = clock.monotonicMs() - maxAgeMs
     for (const shelf of [this.#ordinary, this.#remarkable, this.#baseline])
       for (const [traceId, { cameMs }] of shelf.traces) {
         if (cameMs > oldestMs) break

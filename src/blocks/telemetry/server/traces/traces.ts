@@ -1,5 +1,5 @@
 import { grouped } from '../../../../core/base/grouped.ts'
-import type { Desk } from '../../../../core/block/operation.ts'
+import type { OperationContext } from '../../../../core/block/operation.ts'
 import { durationArgument } from '../../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../../core/contracts/errors.ts'
 import type { World } from '../../../../core/contracts/world.ts'
@@ -35,10 +35,10 @@ const tracesPerTurn = 50
 
 /** Asks the nodes, which keep traces in their memory. */
 export class Traces {
-  readonly #ask: NonNullable<Desk['ask']>
+  readonly #ask: NonNullable<OperationContext['ask']>
   readonly #world: World
 
-  constructor({ ask, world }: Desk) {
+  constructor({ ask, world }: OperationContext) {
     this.#ask = asker(ask)
     this.#world = world
   }

@@ -70,7 +70,7 @@ export async function encodeBatch(
 /** Stops at a batch that the broker has cut off, and once the batches have expanded to the size of the largest read. */
 export function decodeBatches(bytes: Buffer): Batch[] {
   const batches: Batch[] = []
-  for (let rest = bytes, expanded = 0; rest.length > at.magic && expanded < logLimits.readBytesMax; ) {
+  for (let rest = bytes, expanded = 0; rest.length > at.magic && expanded < logLimits.maxReadBytes; ) {
     const size = at.leaderEpoch + rest.readUInt32BE(at.length)
     if (size > rest.length) break
     if (rest[at.magic] !== 2)

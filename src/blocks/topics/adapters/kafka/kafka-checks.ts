@@ -3,7 +3,7 @@ import { KafkaAdmin, type TopicFacts } from './kafka-admin.ts'
 import { checkKafkaOptions } from './kafka-options.ts'
 import { connectKafka } from './kafka-topics.ts'
 
-const namesMax = 5
+const maxNames = 5
 
 const risks: readonly {
   readonly has: (topic: TopicFacts) => boolean
@@ -61,8 +61,8 @@ export const plugin: CheckServer = async (url, world) => {
         .filter(has)
         .map(({ name }) => name)
         .toSorted()
-      const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : ''
-      const message = `${risk}: ${names.slice(0, namesMax).join(', ')}${more}`
+      const more = names.length > maxNames ? ` and ${names.length - maxNames} more` : ''
+      const message = `${risk}: ${names.slice(0, maxNames).join(', ')}${more}`
       if (names.length > 0) checks.push({ severity: 'warning', message, advice })
     }
     if (options.sasl?.mechanism === 'plain' && options.ssl === null)

@@ -8,10 +8,10 @@ import { KafkaLink } from './kafka-link.ts'
 import type { BrokerAddress, CheckedKafkaOptions } from './kafka-options.ts'
 import { requests } from './kafka-requests.ts'
 
-const linksMax = 1_024
-const idleMsMax = 30_000
+const maxLinks = 1_024
+const maxIdleMs = 30_000
 /** A deposed leader that is cut off from the controller goes on answering reads, with nothing new. */
-const leadersMsMax = 30_000
+const maxLeadersMs = 30_000
 const coordinatorTypes = { group: 0, transaction: 1 } as const
 
 export type Metadata = metadataV4.MetadataResponse
@@ -124,7 +124,7 @@ export class KafkaCluster {
   #forgetOldRoutes(): void {
     const nowMs = this.world.clock.monotonicMs()
     if (nowMs < this.#forgetAtMs) return
-    this.#forgetAtMs = nowMs + leadersMsMax
+    this.#forgetAtMs = nowMs + maxLeadersMs
     this.#topics.clear()
     this.#coordinators.clear()
   }
@@ -140,8 +140,8 @@ export class KafkaCluster {
 
   async #connect(address: BrokerAddress): Promise<KafkaLink> {
     if (this.#isClosed) throw refusal('closed', 'the topic client has been closed')
-    if (this.#links.size >= linksMax)
-      throw refusal('overloaded', `${linksMax} connections to Kafka are in use`)
+    if (this.#links.size >= maxLinks)
+      throw refusal('overloaded', `${maxLinks} connections to Kafka are in use`)
     const link = new KafkaLink(this.world, this.options)
     this.#links.add(link)
     try {
@@ -161,7 +161,7 @@ export class KafkaCluster {
       return
     }
     const idle = this.#idle.get(key) ?? []
-    const timer = this.world.timers.after(idleMsMax, () => {
+    const timer = this.world.timers.after(maxIdleMs, () => {
       idle.splice(
         idle.findIndex((each) => each.link === link),
         1,

@@ -7,7 +7,7 @@ import type { BrokerAddress, CheckedKafkaOptions } from './kafka-options.ts'
 import type { KafkaRequest } from './kafka-requests.ts'
 
 /** Beside the time that a broker may take on purpose. */
-const waitMsMax = 1_000
+const maxWaitMs = 1_000
 
 /** One connection to a broker, used until it breaks. A broker serves one request of a connection at a time. */
 export class KafkaLink {
@@ -27,7 +27,7 @@ export class KafkaLink {
       tls: ssl ?? undefined,
       sasl: sasl === null ? undefined : { ...sasl, mechanism, password, lazyReauthentication: true },
       connectTimeout: timeoutMs / 2,
-      requestTimeout: timeoutMs / 2 + waitMsMax,
+      requestTimeout: timeoutMs / 2 + maxWaitMs,
     })
     // The request in flight fails too.
     this.#connection.on('error', () => {})

@@ -9,7 +9,7 @@ import type { KafkaCluster } from './kafka-cluster.ts'
 import { isBrokerError, kafkaCodes } from './kafka-errors.ts'
 import { requests } from './kafka-requests.ts'
 
-const rememberedMax = 10_000
+const maxRemembered = 10_000
 /** Kafka's sequences have 31 bits, and begin again at 0. */
 export const sequences = 2 ** 31
 
@@ -83,7 +83,7 @@ export class KafkaProducers {
     const append = await this.#next(this.#last.get(key), stamp, request.records.length)
     this.#last.delete(key)
     this.#last.set(key, append)
-    if (this.#last.size > rememberedMax) this.#last.delete(this.#last.keys().next().value as string)
+    if (this.#last.size > maxRemembered) this.#last.delete(this.#last.keys().next().value as string)
     const { identity, firstSequence, state } = append
     try {
       const offset = await produce(this.#cluster, to, request, { ...identity, firstSequence }, call)

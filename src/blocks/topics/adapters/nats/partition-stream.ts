@@ -17,10 +17,10 @@ import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
 const publishMs = 2_000
 /** Messages that are asked for at once. */
-const fetchesMax = 32
-const bookmarksMax = 64
+const maxFetches = 32
+const maxBookmarks = 64
 /** Messages that one read takes. */
-const readMessagesMax = 1_024
+const maxReadMessages = 1_024
 
 /** A message and where it is. */
 export interface Placed {
@@ -84,11 +84,11 @@ export class PartitionStream {
   }
 
   /** Of an offset from the start on, and before the end. */
-  async read(view: View, offset: number, bytesMax: number): Promise<ReadReply> {
+  async read(view: View, offset: number, maxBytes: number): Promise<ReadReply> {
     const records: LogRecord[] = []
     let [position, messages] = await this.#begin(view, offset)
-    const last = Math.min(view.end.sequence, position.sequence + readMessagesMax)
-    const bytesEnd = position.bytes + bytesMax
+    const last = Math.min(view.end.sequence, position.sequence + maxReadMessages)
+    const bytesEnd = position.bytes + maxBytes
     for (;;) {
       for (const message of messages) {
         if (message.count > 0)
@@ -99,7 +99,7 @@ export class PartitionStream {
       if (position.bytes >= bytesEnd || position.sequence >= last) break
       const usualBytes = 1 + (view.end.bytes - position.bytes) / (view.end.sequence - position.sequence)
       const count = Math.min(
-        fetchesMax,
+        maxFetches,
         last - position.sequence,
         Math.ceil((bytesEnd - position.bytes) / usualBytes),
       )
@@ -158,7 +158,7 @@ export class PartitionStream {
   #bookmark(position: Position): void {
     this.#bookmarks.delete(position.next)
     this.#bookmarks.set(position.next, position)
-    if (this.#bookmarks.size > bookmarksMax)
+    if (this.#bookmarks.size > maxBookmarks)
       this.#bookmarks.delete(this.#bookmarks.keys().next().value as number)
   }
 
@@ -167,7 +167,7 @@ export class PartitionStream {
     const message = (await this.#fetch(sequence, 1))[0] ?? gone()
     const run = [message]
     let hasEarlier = true
-    for (let count = 1; ; count = Math.min(2 * count, fetchesMax)) {
+    for (let count = 1; ; count = Math.min(2 * count, maxFetches)) {
       const lowest = (run[0] as BatchMessage).sequence
       const position = positionBefore(run)
       if (position !== undefined)

@@ -50,7 +50,7 @@ export class PostgresSqlLog implements SqlLog {
         repliesOf: ([row]) => replyOf(row) as number[],
       },
       // While the server works on one batch, the callers of the other prepare their next appends.
-      { isMutation: true, sentMax: 2, requestsMax: 32 },
+      { isMutation: true, maxSent: 2, requestsMax: 32 },
     )
     closing.addEventListener('abort', () => this.#events.close())
   }

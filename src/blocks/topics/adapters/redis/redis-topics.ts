@@ -89,7 +89,7 @@ class RedisTopics implements LogServer {
   }
 
   async remove(topic: string, call: LogCall): Promise<void> {
-    const keys = partitionsOf(topic, logLimits.partitionsMax).flatMap((each) => this.#keysOf(each))
+    const keys = partitionsOf(topic, logLimits.maxPartitions).flatMap((each) => this.#keysOf(each))
     await this.#run(topicScripts.remove, keys, [topic], () => noTopic(topic), call)
   }
 

@@ -2,7 +2,7 @@
 import { script } from '../../../../engines/redis/script.ts'
 
 /** A partition forgets the stamp of a producer once so many others have appended since. */
-export const producersMax = 10_000
+export const maxProducers = 10_000
 
 /** With either line Redis refuses the script on a replica. With the first it also does when its memory is full, before anything is written. */
 const needsRoom = '#!lua\n'
@@ -101,7 +101,7 @@ call('HSET', STATE, 'start', digits(start), 'next', digits(offset + count), 'tim
 if producer ~= '' then
   call('HSET', STAMPS, producer, struct.pack('>ddd', epoch, sequence, offset))
   call('ZADD', SEEN, digits(offset), producer)
-  if not stamp and call('ZCARD', SEEN) > ${producersMax} then call('HDEL', STAMPS, call('ZPOPMIN', SEEN)[1]) end
+  if not stamp and call('ZCARD', SEEN) > ${maxProducers} then call('HDEL', STAMPS, call('ZPOPMIN', SEEN)[1]) end
 end
 if settings.retentionMs then call('PEXPIRE', BATCHES, digits(settings.retentionMs)) end
 -- Readers look by themselves too: a user without the channel must not fail an append that is stored.

@@ -49,10 +49,10 @@ export class RetentionUpkeep {
   appended(name: string, records: readonly NewRecord[]): void {
     const topic = this.#topics.get(name)
     if (topic === undefined) return
-    const bytesMax = sweepBytes(topic.settings)
-    if (bytesMax === Infinity || topic.bytes > bytesMax) return
+    const maxBytes = sweepBytes(topic.settings)
+    if (maxBytes === Infinity || topic.bytes > maxBytes) return
     for (const record of records) topic.bytes += recordBytes(record)
-    if (topic.bytes > bytesMax && topic.timer !== undefined) this.#sweepIn(topic, everyMs.min)
+    if (topic.bytes > maxBytes && topic.timer !== undefined) this.#sweepIn(topic, everyMs.min)
   }
 
   close(): void {

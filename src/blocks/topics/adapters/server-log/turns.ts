@@ -1,6 +1,6 @@
 import { refusal } from '../../../../core/contracts/errors.ts'
 
-const waitingMax = 10_000
+const maxWaiting = 10_000
 
 /** Work with the same key is done one after the other. Beyond 10,000 that wait, more is refused with `overloaded`. */
 export class Turns {
@@ -9,10 +9,10 @@ export class Turns {
 
   /** `work` is left out when its signal has fired by its turn. */
   async take<T>(key: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    if (this.#waiting >= waitingMax)
+    if (this.#waiting >= maxWaiting)
       throw refusal(
         'overloaded',
-        `${waitingMax} appends are already queued; await some before publishing more`,
+        `${maxWaiting} appends are already queued; await some before publishing more`,
       )
     const begin = async (): Promise<T> => {
       if (signal.aborted) throw refusal('aborted', 'the call was abandoned by its caller')

@@ -19,7 +19,7 @@ export interface CompactionOptions {
 /** A record without a value stays so long, so that readers that are behind learn of the deletion. */
 export const tombstoneMs = 24 * 60 * 60_000
 /** Memory for the keys of one pass. Once it is used up, the pass ends with the segment that it is in. */
-const keysBytesMax = 32 * 1024 * 1024
+const maxKeysBytes = 32 * 1024 * 1024
 const keyOverheadBytes = 64
 /** So much is taken apart in one turn of the loop. */
 const stepBytes = 128 * 1024
@@ -70,7 +70,7 @@ export class Compaction {
     let bytes = 0
     let end = 0
     for (const segment of dirty) {
-      if (bytes > keysBytesMax) break
+      if (bytes > maxKeysBytes) break
       for await (const frames of this.#framesOf(segment.base, segment.end))
         for (const { key, offset } of frames.flatMap((frame) => this.#recordsOf(frame))) {
           if (key === undefined) continue
@@ -142,11 +142,11 @@ function bytesOf(segments: readonly Segment[]): number {
 }
 
 /** Neighbours that together are no larger than a segment. */
-function runsOf(segments: readonly Segment[], bytesMax: number): Segment[][] {
+function runsOf(segments: readonly Segment[], maxBytes: number): Segment[][] {
   const runs: Segment[][] = []
   for (const segment of segments) {
     const last = runs.at(-1)
-    if (last !== undefined && bytesOf(last) + segment.bytes <= bytesMax) last.push(segment)
+    if (last !== undefined && bytesOf(last) + segment.bytes <= maxBytes) last.push(segment)
     else runs.push([segment])
   }
   return runs

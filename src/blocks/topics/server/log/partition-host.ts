@@ -44,10 +44,10 @@ export interface PartitionHostOptions extends PartitionOptions {
 }
 
 /** With more bytes than this not yet committed, an append that does not want to wait for a quorum waits all the same. */
-const hastyBytesMax = 4 * 1024 * 1024
+const maxHastyBytes = 4 * 1024 * 1024
 const fetchBytes = 1024 * 1024
 /** Records that do not shrink grow a little when they are compressed. */
-const commandBytesMax = logLimits.batchBytesMax + 4_096
+const maxCommandBytes = logLimits.maxBatchBytes + 4_096
 
 /**
  * One member's copy of a partition. The group replicates commands; applied batches go to {@link Segments}. A snapshot holds the model only, and stands for the batches before its
@@ -153,7 +153,7 @@ export class PartitionHost implements GroupCopy {
 
   #propose(data: Uint8Array, done: Callback<Uint8Array>): void {
     const command = this.#admitted(data)
-    const isHasty = command.type === 'append' && command.isHasty && this.#uncommittedBytes < hastyBytesMax
+    const isHasty = command.type === 'append' && command.isHasty && this.#uncommittedBytes < maxHastyBytes
     let isAnswered = false
     const { pacer } = this.#options
     pacer.appendBegan()
@@ -179,10 +179,10 @@ export class PartitionHost implements GroupCopy {
 
   /** Throws what keeps the command out of the log: once it is in, every copy and every reader must cope with it. */
   #admitted(data: Uint8Array): LogCommand {
-    if (data.byteLength > commandBytesMax)
+    if (data.byteLength > maxCommandBytes)
       throw refusal(
         'too-large',
-        `the partition command has ${data.byteLength} bytes, but the limit is ${commandBytesMax}`,
+        `the partition command has ${data.byteLength} bytes, but the limit is ${maxCommandBytes}`,
       )
     const command = decodeLogCommand(data)
     if (command.type === 'marker') checkMarker(command)

@@ -23,10 +23,10 @@ interface Read extends Required<ReadRequest> {
 }
 
 /** A reader that waits is answered after so long at the latest. Then a node need not hear of one that has left. */
-export const readWaitMsMax = 10_000
+export const maxReadWaitMs = 10_000
 /** Behind an open transaction, the reader must soon check whether its writer has died. */
-const blockedWaitMsMax = 1_000
-const readsMax = 10_000
+const maxBlockedWaitMs = 1_000
+const maxReads = 10_000
 
 /**
  * The reads of the copy that leads. Whatever a copy has applied is committed, so records are given out at once. Only "there is nothing" and "there is no such offset" wait until a
@@ -44,15 +44,15 @@ export class PartitionReaders {
   read(request: Required<ReadRequest>, done: Callback<Uint8Array>): void {
     const { model } = this.#options
     const read = { ...request, done }
-    if (this.#waiting.size + this.#readingFiles >= readsMax)
-      done(refusal('overloaded', `the partition is at its limit of ${readsMax} concurrent reads`), undefined)
+    if (this.#waiting.size + this.#readingFiles >= maxReads)
+      done(refusal('overloaded', `the partition is at its limit of ${maxReads} concurrent reads`), undefined)
     else if (this.#hasRecords(read)) this.#serve(read)
     else if (read.waitMs === 0 || read.offset < model.start || read.offset > model.highWatermark)
       this.#serveConfirmed(read)
     else
       this.#wait(
         read,
-        Math.min(read.waitMs, read.offset < model.highWatermark ? blockedWaitMsMax : readWaitMsMax),
+        Math.min(read.waitMs, read.offset < model.highWatermark ? maxBlockedWaitMs : maxReadWaitMs),
       )
   }
 
@@ -63,7 +63,7 @@ export class PartitionReaders {
         timer.cancel()
         this.#waiting.delete(read)
         this.#serve(read)
-      } else if (read.offset < this.#options.model.highWatermark) this.#wait(read, blockedWaitMsMax)
+      } else if (read.offset < this.#options.model.highWatermark) this.#wait(read, maxBlockedWaitMs)
     }
   }
 
@@ -78,7 +78,7 @@ export class PartitionReaders {
   /** Starts or shortens a read's wait. */
   #wait(read: Read, waitMs: number): void {
     const { world } = this.#options
-    const { clock, timers } = waitMs > blockedWaitMsMax ? forUpkeep(world) : world
+    const { clock, timers } = waitMs > maxBlockedWaitMs ? forUpkeep(world) : world
     const [before, untilMs] = [this.#waiting.get(read), clock.monotonicMs() + waitMs]
     if (before !== undefined && before.untilMs <= untilMs) return
     before?.timer.cancel()

@@ -18,7 +18,7 @@ export interface PartitionUpkeepOptions extends CompactionOptions {
 }
 
 /** A compacted topic seals its open segment after so many rounds, however little is in it: only sealed ones are compacted. */
-const openRoundsMax = 30
+const maxOpenRounds = 30
 
 /** What a copy of a partition does by itself from time to time: the leader trims by the topic's retention, and every copy compacts. */
 export class PartitionUpkeep {
@@ -67,7 +67,7 @@ export class PartitionUpkeep {
     if (settings !== undefined && group.isLeaderReady) await this.#retain(settings)
     if (settings?.compact !== true || this.#isClosed) return
     this.#openRounds = segments.hasOpenSegment ? this.#openRounds + 1 : 0
-    if (this.#openRounds >= openRoundsMax) segments.seal()
+    if (this.#openRounds >= maxOpenRounds) segments.seal()
     await this.compaction.run(world.clock.wallMs())
   }
 

@@ -4,9 +4,9 @@ import type { World } from '../../../../core/contracts/world.ts'
 /** While appends are under way all the time, a read is followed by a pause of so many times its length. */
 const pauseFactor = 15
 /** Far below the time after which a client gives a node up. */
-const waitMsMax = 500
+const maxWaitMs = 500
 /** A shorter look may fall between two appends. */
-const lookMsMin = 20
+const minLookMs = 20
 
 /**
  * Makes readers that are far behind give way to appends, in all partitions of a node. They read as fast as they can while the node has nothing to commit, and the more it has,
@@ -37,7 +37,7 @@ export class ReadPacer {
   }
 
   async inTurn<T>(read: () => Promise<T>): Promise<T> {
-    const waitMs = Math.min(waitMsMax, Math.max(0, this.#nextMs - this.#nowMs))
+    const waitMs = Math.min(maxWaitMs, Math.max(0, this.#nextMs - this.#nowMs))
     this.#nextMs = this.#nowMs + waitMs + this.#pauseMs
     if (waitMs > 0) await pause(this.#world, waitMs, undefined, true)
     const beganMs = this.#nowMs
@@ -52,7 +52,7 @@ export class ReadPacer {
 
   #takeBusyShare(): number {
     const nowMs = this.#nowMs
-    if (nowMs - this.#lookedMs < lookMsMin) return this.#busyShare
+    if (nowMs - this.#lookedMs < minLookMs) return this.#busyShare
     const busyMs = this.#busyMs + (this.#appends > 0 ? nowMs - this.#busySinceMs : 0)
     this.#busyShare = busyMs / (nowMs - this.#lookedMs)
     this.#busyMs = 0

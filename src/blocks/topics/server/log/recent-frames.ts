@@ -2,10 +2,10 @@ import { firstWhere } from '../../../../core/base/first-where.ts'
 import { pooledCopy } from '../../../../core/base/pooled-bytes.ts'
 import { type Frame, frameBytes } from './frame.ts'
 
-const bytesMax = 2 * 1024 * 1024
-const framesMax = 1_024
+const maxBytes = 2 * 1024 * 1024
+const maxFrames = 1_024
 /** A smaller batch is copied, because it may keep 64 KiB of Node's shared pool or of the network alive. */
-const copiedBytesMax = 16 * 1024
+const maxCopiedBytes = 16 * 1024
 
 /** The newest frames of a partition, for readers that keep up: they are served without a look at a file. */
 export class RecentFrames {
@@ -14,10 +14,10 @@ export class RecentFrames {
 
   add(frame: Frame): void {
     const { batch } = frame
-    const isWasteful = batch.byteLength < Math.min(copiedBytesMax, batch.buffer.byteLength / 4)
+    const isWasteful = batch.byteLength < Math.min(maxCopiedBytes, batch.buffer.byteLength / 4)
     this.#frames.push(isWasteful ? { ...frame, batch: pooledCopy(batch) } : frame)
     this.#bytes += frameBytes(frame)
-    while (this.#bytes > bytesMax || this.#frames.length > framesMax)
+    while (this.#bytes > maxBytes || this.#frames.length > maxFrames)
       this.#bytes -= frameBytes(this.#frames.shift() as Frame)
   }
 

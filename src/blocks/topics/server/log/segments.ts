@@ -19,7 +19,7 @@ export interface SegmentsOptions {
 }
 
 /** Frames gather until they are worth a call of the system. */
-const writeBytesMin = 256 * 1024
+const minWriteBytes = 256 * 1024
 
 /**
  * The committed batches of one copy of a partition, on its disk. They are written behind the write-ahead log, which keeps them safe until {@link Segments.sync}. All work on the
@@ -96,7 +96,7 @@ export class Segments {
     this.#unwritten.push(frame)
     this.#unwrittenBytes += frameBytes(frame)
     if (this.#active.bytes >= this.#options.segmentBytes) this.seal()
-    else if (this.#unwrittenBytes >= writeBytesMin) this.write()
+    else if (this.#unwrittenBytes >= minWriteBytes) this.write()
   }
 
   /** Hands what has gathered to the system. */
@@ -137,13 +137,13 @@ export class Segments {
     })
   }
 
-  /** Frames that end after `offset`, of one segment: at least one if there is any, and about `bytesMax`. The first may begin before the offset. */
-  read(offset: number, bytesMax: number): Promise<Frame[]> {
+  /** Frames that end after `offset`, of one segment: at least one if there is any, and about `maxBytes`. The first may begin before the offset. */
+  read(offset: number, maxBytes: number): Promise<Frame[]> {
     return this.#find(
       ({ end }) => end > offset,
       (mark) => mark.offset > offset,
       ({ end }) => end > offset,
-      bytesMax,
+      maxBytes,
     )
   }
 
@@ -237,7 +237,7 @@ export class Segments {
     isIn: (segment: Segment) => boolean,
     isPast: (mark: Mark) => boolean,
     isWanted: (frame: Frame) => boolean,
-    bytesMax: number,
+    maxBytes: number,
   ): Promise<Frame[]> {
     // Frames that are appended from now on may not be in their file when this has its turn.
     const active = this.#active
@@ -250,7 +250,7 @@ export class Segments {
       const limit = segment === active ? writtenBytes : segment.bytes
       const file = await this.#fileOf(segment)
       for (let position = await segment.positionBefore(file, isPast); position < limit; ) {
-        const frames = await segment.readFrames(file, position, bytesMax + indexStrideBytes, limit)
+        const frames = await segment.readFrames(file, position, maxBytes + indexStrideBytes, limit)
         const first = frames.findIndex(isWanted)
         if (first >= 0) return frames.slice(first)
         for (const frame of frames) position += frameBytes(frame)

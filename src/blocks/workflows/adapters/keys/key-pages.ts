@@ -26,7 +26,7 @@ type Rows = AsyncGenerator<readonly Row[]>
 
 const batchSize = 500
 /** Of one page. */
-const batchesMax = 40
+const maxBatches = 40
 const shortList = 250
 /** Open runs have no list in start order, since each would pay two more writes. So more of them are sorted. */
 const shortPlace = 1_000
@@ -73,7 +73,7 @@ export class KeyPage {
       this.#batches += 1
       for (const row of rows) {
         if (row.run !== undefined && query.matches(row.run.record)) runs.push(row.run)
-        if (runs.length === query.limit || (this.#batches >= batchesMax && row === rows.at(-1)))
+        if (runs.length === query.limit || (this.#batches >= maxBatches && row === rows.at(-1)))
           return { runs, cursor: row.position }
       }
     }

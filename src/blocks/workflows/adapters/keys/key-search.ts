@@ -22,7 +22,7 @@ import { countParked, fewRuns, readUnfinished, summarizeUnfinished } from './unf
 import { inRounds } from '../../../../core/base/in-rounds.ts'
 
 /** Of one sweep, until the lists are built. */
-const firstPagesMax = 4
+const maxFirstPages = 4
 const tidyMs = { first: 60_000, every: 600_000 }
 const places = { open: keys.open, ended: keys.ended }
 
@@ -91,7 +91,7 @@ export class KeySearch implements RunSearch {
   /** Background work on the indexes. Any number of processes may do it at once. */
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
     let state = await indexUpkeep.sweep(this.#store, nowMs, signal)
-    for (let pages = 1; state === 'building' && pages < firstPagesMax; pages++)
+    for (let pages = 1; state === 'building' && pages < maxFirstPages; pages++)
       state = await indexUpkeep.sweep(this.#store, nowMs, signal)
     this.#tidyAtMs ??= nowMs + tidyMs.first
     if (state !== 'small' || nowMs < this.#tidyAtMs) return

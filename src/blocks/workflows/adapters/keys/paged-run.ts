@@ -33,10 +33,10 @@ export interface Page {
 }
 
 /** Sizes are estimates in characters. */
-const settledMax = 2 * 1024
+const maxSettled = 2 * 1024
 /** Steps in flight stay in the record up to this size. So their retries add no pages, and a list of workflows shows them. */
-const unsettledMax = 32 * 1024
-const pageMax = 96 * 1024
+const maxUnsettled = 32 * 1024
+const maxPage = 96 * 1024
 /** Each takes two of a transaction's operations. */
 const sweptAtOnce = 60
 const expiryPrefix = `${transactionsPrefix}history-expiry/`
@@ -199,23 +199,23 @@ export class PagedRun implements StoredRun, KeyedHead {
     const { record } = this
     // No worker has begun it, so it has no steps, and its input stays where it is.
     if (record.checkedFrom === undefined) return { ...record }
-    if (!this.#isInputPaged && record.input.length > settledMax) {
+    if (!this.#isInputPaged && record.input.length > maxSettled) {
       this.#isInputPaged = true
       this.#addPage({ input: this.stored(record.input), steps: [] })
     }
-    this.#seal(isSettled, settledMax)
-    this.#seal((step) => workInFlight(step)?.error === undefined, unsettledMax)
-    this.#seal(() => true, pageMax)
+    this.#seal(isSettled, maxSettled)
+    this.#seal((step) => workInFlight(step)?.error === undefined, maxUnsettled)
+    this.#seal(() => true, maxPage)
     const steps = [...this.changed].map(this.#storedStep)
     return { ...record, input: this.#isInputPaged ? '' : record.input, steps }
   }
 
-  #seal(isChosen: (step: StepRecord) => boolean, sizeMax: number): void {
+  #seal(isChosen: (step: StepRecord) => boolean, maxSize: number): void {
     let size = 0
     for (const step of this.changed) if (isChosen(step)) size += sizeOf(step)
-    if (size <= sizeMax) return
+    if (size <= maxSize) return
     const chosen = [...this.changed].filter(isChosen)
-    for (const steps of inChunks(chosen, sizeOf, { bytesMax: pageMax }))
+    for (const steps of inChunks(chosen, sizeOf, { bytesMax: maxPage }))
       this.#addPage({ steps: steps.map(this.#storedStep) })
     for (const step of chosen) this.changed.delete(step)
   }
@@ -230,7 +230,7 @@ export class PagedRun implements StoredRun, KeyedHead {
   /** Removes and returns pages that fill a transaction by themselves; none if the rest fits beside the record. */
   takeOverflow(): Operation[] {
     const bytesOf = (page: Operation): number => (page.op === 'put' ? page.value.length : 0)
-    const [first = []] = inChunks(this.unwritten, bytesOf, { countMax: 8, bytesMax: 256 * 1024 })
+    const [first = []] = inChunks(this.unwritten, bytesOf, { maxCount: 8, bytesMax: 256 * 1024 })
     const fits = first.length === this.unwritten.length && first.every((page) => bytesOf(page) < 64 * 1024)
     return fits ? [] : this.unwritten.splice(0, first.length)
   }

@@ -266,7 +266,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
         bytesMax: 256 * 1024,
         bytesOf: ({ then }) =>
           then.reduce((sum, each) => sum + (each.op === 'put' ? each.value.length : 0), 0),
-        countMax: (due) => groupLength(link, due),
+        maxCount: (due) => groupLength(link, due),
         defer: (start) => detached(() => microtask(start)),
         run: (group) => send(link, group),
       })
@@ -277,7 +277,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
 /** None of a group writes a key that another reads or writes. Signals to one workflow may share the write of its mailbox. */
 function groupLength(link: QueueLink, due: readonly Due[]): number {
-  const operationsMax = limitsOf(link.store.capabilities).txnOperationsMax - 8
+  const maxOperations = limitsOf(link.store.capabilities).txnOperationsMax - 8
   const [read, written] = [new Set<string>(), new Set<string>()]
   let [count, jobs, compares, operations] = [0, 0, 0, 0]
   for (const { compare, then, turn } of due) {
@@ -289,7 +289,7 @@ function groupLength(link: QueueLink, due: readonly Due[]): number {
       then.some(
         (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !ringsMailbox(each)),
       )
-    if (collides || jobs > link.stepJobsMax || Math.max(compares, operations) > operationsMax) break
+    if (collides || jobs > link.maxStepJobs || Math.max(compares, operations) > maxOperations) break
     for (const { key } of compare) read.add(key)
     for (const { key } of then) written.add(key)
     count += 1

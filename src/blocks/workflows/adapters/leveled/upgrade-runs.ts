@@ -25,7 +25,7 @@ const runsAtOnce = 32
 const bytesPerRun = 64 * 1024
 const pageBytes = 96 * 1024
 const pagesAtOnce = 8
-const patienceMs = 300_000
+const timeoutMs = 300_000
 const maxNamed = 10
 /** These failures concern the store, and no single run. */
 const outages = ['unavailable', 'timeout', 'overloaded', 'closed', 'no-space', 'permission-denied']
@@ -55,7 +55,7 @@ export const runsToTables: FormatStep = {
  */
 export function moveAllRuns(parts: LevelParts, report: (moved: number) => void): Promise<void> {
   const store = forSlowLink(parts.store)
-  return withRunLevel({ ...parts, store, timeoutMs: patienceMs }, async (level) => {
+  return withRunLevel({ ...parts, store, timeoutMs: timeoutMs }, async (level) => {
     if ((await level.look()) === undefined || !level.hasKeys) return
     let moved = 0
     const move = ({ path }: RunKey): Promise<void> => level.move(path)
@@ -99,7 +99,7 @@ function forSlowLink(store: Store): Store {
     range: (request, options) => {
       const isPages = request.key.startsWith(keys.history) && request.end !== undefined && !request.keysOnly
       const paged = isPages && request.limit === undefined ? { ...request, limit: pagesAtOnce } : request
-      return store.range(paged, { ...options, timeoutMs: patienceMs })
+      return store.range(paged, { ...options, timeoutMs: timeoutMs })
     },
   })
 }

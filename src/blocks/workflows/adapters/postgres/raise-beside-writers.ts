@@ -15,7 +15,7 @@ import { dataTables } from './sql/tables.ts'
 const attemptMs = 600
 const restMs = 2_000
 const lookMs = 100
-const patienceMs = 30_000
+const timeoutMs = 30_000
 /** A statement timeout, a lock timeout and a deadlock. */
 const lockFailures: readonly unknown[] = ['57014', '55P03', '40P01']
 /** The mode of a vacuum. An autovacuum ends when another process waits for it. */
@@ -44,7 +44,7 @@ export async function raiseBesideWriters(
   rehearsal?: (client: PostgresClient) => Promise<string>,
 ): Promise<RaiseOutcome> {
   const { world, place, closing } = access
-  const endMs = world.clock.monotonicMs() + patienceMs
+  const endMs = world.clock.monotonicMs() + timeoutMs
   const look = () => onConnection(access, (client) => rowsOf(client, holders(place.schema)))
   const attempt = async (client: PostgresClient): Promise<RaiseOutcome | undefined> => {
     const [first, end] = rehearsal ? [await rehearsal(client), 'rollback'] : ['', 'commit']
@@ -76,7 +76,7 @@ function stayedLocked(locks: readonly Row[]): Error {
   const found = named.length === 0 ? '' : ` (${[...new Set(named)].slice(0, 10).join('; ')})`
   return refusal(
     'timeout',
-    `a long transaction has locked the store's tables for ${patienceMs / 1_000} s${found}. Upgrade when it has ended`,
+    `a long transaction has locked the store's tables for ${timeoutMs / 1_000} s${found}. Upgrade when it has ended`,
   )
 }
 

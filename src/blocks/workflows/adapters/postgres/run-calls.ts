@@ -27,7 +27,7 @@ type Queue<Request, Reply> = BatchQueue<Request, Reply, Statement, readonly Row[
 type Notices = readonly [replies: CommitReply[], queues: string[], heard: [string, number][] | null]
 
 /** Each takes a few of the server's advisory locks, whose number is limited. */
-const requestsMax = 64
+const maxRequests = 64
 /** A notice has room for 8,000 bytes. */
 const ticketsPerNotice = 400
 
@@ -70,7 +70,7 @@ export class RunCalls {
         callOf: (requests) => this.#statement(name, [...leading(), JSON.stringify(requests)]),
         repliesOf: ([row]) => JSON.parse(row?.answer as string) as unknown[],
       },
-      { isMutation: false, sentMax: 2, requestsMax },
+      { isMutation: false, maxSent: 2, requestsMax: maxRequests },
     )
   }
 
@@ -137,7 +137,13 @@ export class RunCalls {
         },
       },
       // The server remembers only the last batch of a session.
-      { isMutation: true, sentMax: 1, requestsMax, halvesAbove: requestsMax / 2, gatherTurns: 3 },
+      {
+        isMutation: true,
+        maxSent: 1,
+        requestsMax: maxRequests,
+        halvesAbove: maxRequests / 2,
+        gatherTurns: 3,
+      },
     )
   }
 

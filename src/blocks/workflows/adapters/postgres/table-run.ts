@@ -42,7 +42,7 @@ export interface Version {
 export type StepRow = readonly [index: number, step: string, result?: string | undefined]
 
 /** Unsettled steps stay in the run's row up to this size. So their retries write no rows, and a search shows them. */
-const pendingMax = 32 * 1024
+const maxPending = 32 * 1024
 
 export class TableRun implements StoredRun {
   readonly path: string
@@ -109,7 +109,7 @@ export function stateOf(record: RunRecord): number {
 /** Splits steps into those that get rows, and the column `pending`. */
 export function storedSteps(steps: Iterable<StepRecord>) {
   const [written, rows, texts] = [[] as StepRecord[], [] as StepRow[], [] as string[]]
-  let [room, bytes] = [pendingMax, 0]
+  let [room, bytes] = [maxPending, 0]
   const all = [...steps]
   // A failing step says why a run is in trouble, so it gets its room first.
   const isFailing = ({ error, undo }: StepRecord): number => Number((error ?? undo?.error) !== undefined)

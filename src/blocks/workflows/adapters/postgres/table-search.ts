@@ -38,8 +38,8 @@ const codesOf: Readonly<Record<SearchState, readonly number[]>> = {
 
 const pageSize = 500
 /** Of one call. */
-const readsMax = 40
-const countedMax = 10_000
+const maxReads = 40
+const maxCounted = 10_000
 const fewRuns = 100
 
 /** Where a page ends. `part` is a start time, `open` or `ended`. */
@@ -78,7 +78,7 @@ export class TableSearch implements RunSearch {
         for (const run of found) {
           if (query.matches(run.record)) runs.push(run)
           const cursor = cursorOf(query, run)
-          if (runs.length === query.limit || (reads >= readsMax && run === found.at(-1)))
+          if (runs.length === query.limit || (reads >= maxReads && run === found.at(-1)))
             return { runs, cursor }
           if (run === found.at(-1)) after = positionIn({ ...query, cursor })
         }
@@ -154,7 +154,7 @@ export class TableSearch implements RunSearch {
   }
 
   async counts(options: CallOptions): Promise<RunCounts[]> {
-    return (await this.#count(allCodes, countedMax, options)).map(({ name, sum, isCapped }) => ({
+    return (await this.#count(allCodes, maxCounted, options)).map(({ name, sum, isCapped }) => ({
       name,
       ...(Object.fromEntries(countedStates.map((state) => [state, sum(codesOf[state])])) as Record<
         (typeof countedStates)[number],

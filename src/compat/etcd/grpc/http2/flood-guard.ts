@@ -3,7 +3,7 @@ import type { FrameWriter } from './frame-writer.ts'
 import { Http2Error } from './frames.ts'
 
 /** Enough to cancel every call of a full connection twice. */
-const pointsMax = 20_000
+const maxPoints = 20_000
 const pointsPerMs = 1
 /** Clients answer DATA with updates of both windows, and with a ping that measures the line. */
 const pointsPerReplyFrame = 4
@@ -12,7 +12,7 @@ const pointsPerReplyFrame = 4
 export class FloodGuard {
   readonly #clock: Clock
   readonly #writer: Pick<FrameWriter, 'replyFrames'>
-  #points = pointsMax
+  #points = maxPoints
   #earned: number
 
   constructor(clock: Clock, writer: Pick<FrameWriter, 'replyFrames'>) {
@@ -24,7 +24,7 @@ export class FloodGuard {
   /** Throws an `Http2Error`. */
   spend(points = 1): void {
     const earned = this.#earnedSoFar()
-    this.#points = Math.min(pointsMax, this.#points + earned - this.#earned) - points
+    this.#points = Math.min(maxPoints, this.#points + earned - this.#earned) - points
     this.#earned = earned
     if (this.#points < 0)
       throw new Http2Error('enhanceYourCalm', 'the client sent too many HTTP/2 frames that carry no request')

@@ -7,11 +7,11 @@ import {
   payloadBytesMax,
   preface,
   unpadded,
-  windowBytesMax,
+  maxWindowBytes,
 } from './frames.ts'
 
-const headerBlockBytesMax = 64 * 1024
-const headerBlockFramesMax = 64
+const maxHeaderBlockBytes = 64 * 1024
+const maxHeaderBlockFrames = 64
 const priorityBytes = 5
 const nothing: Buffer = Buffer.alloc(0)
 
@@ -76,7 +76,7 @@ export class FrameReader {
     return checked({
       type: first & 0xff,
       flags: bytes.readUInt8(at + 4),
-      streamId: bytes.readUInt32BE(at + 5) & windowBytesMax,
+      streamId: bytes.readUInt32BE(at + 5) & maxWindowBytes,
       payload: bytes.subarray(at + frameHeadBytes, end),
     })
   }
@@ -107,8 +107,8 @@ export class FrameReader {
     if (type !== frameTypes.continuation || streamId !== block.first.streamId)
       throw new Http2Error('protocol', 'an HTTP/2 header block was interrupted by another frame')
     block.bytes += payload.length
-    if (block.parts.push(payload) > headerBlockFramesMax || block.bytes > headerBlockBytesMax) {
-      const text = `a block of headers has over ${headerBlockBytesMax} bytes or ${headerBlockFramesMax} frames`
+    if (block.parts.push(payload) > maxHeaderBlockFrames || block.bytes > maxHeaderBlockBytes) {
+      const text = `a block of headers has over ${maxHeaderBlockBytes} bytes or ${maxHeaderBlockFrames} frames`
       throw new Http2Error('enhanceYourCalm', text)
     }
     if (!isLast) return undefined
@@ -143,6 +143,6 @@ function fragmentOf(frame: Frame): Buffer {
 }
 
 function checkPriority(streamId: number, priority: Buffer): void {
-  if ((priority.readUInt32BE(0) & windowBytesMax) === streamId)
+  if ((priority.readUInt32BE(0) & maxWindowBytes) === streamId)
     throw new Http2Error('protocol', `HTTP/2 stream ${streamId} depends on itself`)
 }

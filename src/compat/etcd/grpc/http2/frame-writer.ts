@@ -11,14 +11,14 @@ import {
 } from './frames.ts'
 
 export interface DataSource {
-  /** Writes one frame of DATA with at most `bytesMax`. Returns whether it waits for another turn. */
-  writeNext(bytesMax: number): boolean
+  /** Writes one frame of DATA with at most `maxBytes`. Returns whether it waits for another turn. */
+  writeNext(maxBytes: number): boolean
 }
 
 /** While so many bytes wait for the socket, DATA stays with its streams. */
-const backlogBytesMax = 1024 * 1024
+const maxBacklogBytes = 1024 * 1024
 /** Past this, the client is not read until it reads: it could ask for acknowledgements without end. */
-const pauseAtBytes = 2 * backlogBytesMax
+const pauseAtBytes = 2 * maxBacklogBytes
 const emptyTable = Buffer.of(0x20)
 
 /** Gathers the frames of one connection, and gives them to the socket once per turn of the event loop. Streams take turns, frame by frame. */
@@ -113,6 +113,6 @@ export class FrameWriter {
   }
 
   #hasRoom(): boolean {
-    return this.windowBytes > 0 && this.#bytes + this.#socket.writableLength < backlogBytesMax
+    return this.windowBytes > 0 && this.#bytes + this.#socket.writableLength < maxBacklogBytes
   }
 }

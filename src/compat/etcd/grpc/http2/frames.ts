@@ -5,7 +5,7 @@ export const frameHeadBytes = 9
 /** Every peer takes frames of this size, so neither side needs larger ones. */
 export const payloadBytesMax = 16_384
 export const windowBytesDefault = 65_535
-export const windowBytesMax = 2 ** 31 - 1
+export const maxWindowBytes = 2 ** 31 - 1
 
 export const frameTypes = {
   data: 0,

@@ -11,10 +11,10 @@ export interface Field {
 }
 
 /** The default, which this server never changes. */
-const tableBytesMax = 4_096
+const maxTableBytes = 4_096
 const fieldOverheadBytes = 32
 /** No index or length needs more, and so sums stay exact. */
-const integerShiftMax = 21
+const maxIntegerShift = 21
 const validName = /^:?[a-z0-9!#$%&'*+.^_`|~-]+$/
 const invalidInValue = /[\0\r\n]/
 
@@ -35,16 +35,16 @@ const staticTable: readonly Field[] = `
 
 /** Reads the header blocks of one connection, in their order. */
 export class HeaderDecoder {
-  readonly #listBytesMax: number
+  readonly #maxListBytes: number
   /** The newest is last. */
   readonly #table: Field[] = []
   #tableBytes = 0
-  #tableBytesMax = tableBytesMax
+  #maxTableBytes = maxTableBytes
   #block: Buffer = Buffer.alloc(0)
   #at = 0
 
-  constructor(listBytesMax: number) {
-    this.#listBytesMax = listBytesMax
+  constructor(maxListBytes: number) {
+    this.#maxListBytes = maxListBytes
   }
 
   /** `undefined`: the list is too large. It is still read to its end, so the table stays like the client's. Throws an `Http2Error`. */
@@ -57,9 +57,9 @@ export class HeaderDecoder {
     while (this.#at < block.length) {
       const field = this.#field(block[this.#at] as number)
       bytes += bytesOf(field)
-      if (bytes <= this.#listBytesMax) fields.push(field)
+      if (bytes <= this.#maxListBytes) fields.push(field)
     }
-    return bytes <= this.#listBytesMax ? fields : undefined
+    return bytes <= this.#maxListBytes ? fields : undefined
   }
 
   #field(first: number): Field {
@@ -85,23 +85,23 @@ export class HeaderDecoder {
   }
 
   #resize(bytes: number): void {
-    if (bytes > tableBytesMax)
+    if (bytes > maxTableBytes)
       throw new Http2Error(
         'compression',
-        `the HPACK table was resized to ${bytes} bytes, but the limit is ${tableBytesMax}`,
+        `the HPACK table was resized to ${bytes} bytes, but the limit is ${maxTableBytes}`,
       )
-    this.#tableBytesMax = bytes
+    this.#maxTableBytes = bytes
     this.#evict()
   }
 
   #evict(): void {
-    while (this.#tableBytes > this.#tableBytesMax) this.#tableBytes -= bytesOf(this.#table.shift() as Field)
+    while (this.#tableBytes > this.#maxTableBytes) this.#tableBytes -= bytesOf(this.#table.shift() as Field)
   }
 
   #integer(mask: number): number {
     let value = this.#byte() & mask
     if (value < mask) return value
-    for (let shift = 0; shift <= integerShiftMax; shift += 7) {
+    for (let shift = 0; shift <= maxIntegerShift; shift += 7) {
       const byte = this.#byte()
       value += (byte & 0x7f) << shift
       if (byte < 0x80) return value

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { frameHead, frameTypes, preface, windowBytesMax, words } from './frames.ts'
+import { frameHead, frameTypes, preface, maxWindowBytes, words } from './frames.ts'
 import { encodeHeaders } from './hpack.ts'
 import type { Http2Options } from './http2-connection.ts'
 import { frameOf, opening, RawClient, request, requestFields, settings } from './raw-client.test-support.ts'
@@ -35,11 +35,11 @@ describe('a bad client', () => {
     ['floods settings', 'enhanceYourCalm', [many(200, () => settings())]],
     ['floods empty DATA', 'enhanceYourCalm', [request(1), many(20_000, () => data(1, 0))]],
     ['floods resets', 'enhanceYourCalm', [many(20_000, (id) => [request(id), cancel(id)])]],
-    ["overflows the connection's window", 'flowControl', [widen(0, windowBytesMax)]],
+    ["overflows the connection's window", 'flowControl', [widen(0, maxWindowBytes)]],
     [
       'overflows a window by its settings',
       'flowControl',
-      [request(1), widen(1, 1), settings({ initialWindowSize: windowBytesMax })],
+      [request(1), widen(1, 1), settings({ initialWindowSize: maxWindowBytes })],
     ],
     ['names a field that no table has', 'compression', [block('be')]],
     ['enlarges the table', 'compression', [block('3fe21f')]],
@@ -67,7 +67,7 @@ describe('a bad client', () => {
       [request(1, { 'content-length': '2' }), data(1, 1, 1)],
     ],
     ['sends after its end', 'streamClosed', [request(1), data(1, 1, 1), data(1, 1)]],
-    ["overflows a stream's window", 'flowControl', [request(1), widen(1, windowBytesMax)]],
+    ["overflows a stream's window", 'flowControl', [request(1), widen(1, maxWindowBytes)]],
   ])('that %s loses only that stream, with %s', (_, code, frames) => {
     const client = new RawClient().send(opening, ...frames, request(3))
     expect(client.refusals).toEqual([`reset 1 ${code}`])

@@ -16,7 +16,7 @@ import {
   settingsPayload,
   unpadded,
   windowBytesDefault,
-  windowBytesMax,
+  maxWindowBytes,
   words,
 } from './frames.ts'
 import { HeaderDecoder } from './hpack.ts'
@@ -25,14 +25,14 @@ import { isRegular, requestHeadersOf } from './request-headers.ts'
 
 export interface Http2Options {
   readonly world: Pick<World, 'clock' | 'timers' | 'logger'>
-  readonly streamsMax: number
+  readonly maxStreams: number
   /** While its streams hold more than this, a connection gets no new ones. */
-  readonly unsentBytesMax: number
+  readonly maxUnsentBytes: number
   /** Calls `done` once, when it works on the request no more. That may be long after the client has reset the stream. */
   serve(stream: Http2Stream, done: () => void): void
 }
 
-const headerListBytesMax = 16 * 1024
+const maxHeaderListBytes = 16 * 1024
 /** It is given back on receipt. The windows of the streams hold a client back. */
 const connectionWindowBytes = 4 * 1024 * 1024
 const greetWithinMs = 10_000
@@ -41,7 +41,7 @@ const pingEveryMs = 30_000
 /** The client gets this long to read the last frames and hang up. */
 const lingerMs = 2_000
 /** Frames may still be on their way for streams that were reset here. */
-const resetsRememberedMax = 1_024
+const maxResetsRemembered = 1_024
 /** New settings make the connection look at all its streams. */
 const settingsPoints = 100
 const nothing = Buffer.alloc(0)
@@ -52,7 +52,7 @@ export class Http2Connection implements StreamHost {
   readonly #socket: Duplex
   readonly #options: Http2Options
   readonly #reader = new FrameReader()
-  readonly #decoder = new HeaderDecoder(headerListBytesMax)
+  readonly #decoder = new HeaderDecoder(maxHeaderListBytes)
   readonly #guard: FloodGuard
   readonly #streams = new Map<number, Http2Stream>()
   readonly #resets = new Set<number>()
@@ -73,9 +73,9 @@ export class Http2Connection implements StreamHost {
     this.#guard = new FloodGuard(clock, this.writer)
     this.#timer = timers.after(greetWithinMs, () => this.destroy())
     const settings = settingsPayload({
-      maxConcurrentStreams: options.streamsMax,
+      maxConcurrentStreams: options.maxStreams,
       initialWindowSize: receiveWindowBytes,
-      maxHeaderListSize: headerListBytesMax,
+      maxHeaderListSize: maxHeaderListBytes,
     })
     this.writer.frame(frameTypes.settings, 0, 0, settings)
     this.writer.frame(frameTypes.windowUpdate, 0, 0, words(connectionWindowBytes - windowBytesDefault))
@@ -138,7 +138,7 @@ export class Http2Connection implements StreamHost {
     this.#guard.spend()
     const isAck = (flags & frameFlags.ack) !== 0
     if (type === frameTypes.reset) this.#streamOf(streamId)?.close()
-    else if (type === frameTypes.windowUpdate) this.#widen(streamId, payload.readUInt32BE(0) & windowBytesMax)
+    else if (type === frameTypes.windowUpdate) this.#widen(streamId, payload.readUInt32BE(0) & maxWindowBytes)
     else if (type === frameTypes.settings && !isAck) this.#takeSettings(payload)
     else if (type === frameTypes.ping && !isAck) this.writer.frame(type, frameFlags.ack, 0, payload)
     else if (type === frameTypes.ping) this.#isPingAnswered = true
@@ -184,9 +184,9 @@ export class Http2Connection implements StreamHost {
 
   /** Work for streams that were reset counts too, or a client could start any amount of it (CVE-2023-44487). */
   #hasRoom(): boolean {
-    const { streamsMax, unsentBytesMax } = this.#options
-    const isFull = this.#streams.size >= streamsMax || this.#serving >= 2 * streamsMax
-    return this.#state === 'open' && !isFull && this.writer.unsentBytes <= unsentBytesMax
+    const { maxStreams, maxUnsentBytes } = this.#options
+    const isFull = this.#streams.size >= maxStreams || this.#serving >= 2 * maxStreams
+    return this.#state === 'open' && !isFull && this.writer.unsentBytes <= maxUnsentBytes
   }
 
   #takeTrailers(streamId: number, isValid: boolean): void {
@@ -258,7 +258,7 @@ export class Http2Connection implements StreamHost {
   #reset(streamId: number, code: Http2Code): void {
     this.writer.frame(frameTypes.reset, 0, streamId, words(errorCodes[code]))
     const resets = this.#resets.add(streamId)
-    if (resets.size > resetsRememberedMax) resets.delete(resets.values().next().value as number)
+    if (resets.size > maxResetsRemembered) resets.delete(resets.values().next().value as number)
   }
 
   #goAway(code: Http2Code, reason: string): void {
@@ -284,10 +284,10 @@ export class Http2Connection implements StreamHost {
 }
 
 function checkWindow(bytes: number): number {
-  if (bytes > windowBytesMax)
+  if (bytes > maxWindowBytes)
     throw new Http2Error(
       'flowControl',
-      `a flow-control window has ${bytes} bytes, but the limit is ${windowBytesMax}`,
+      `a flow-control window has ${bytes} bytes, but the limit is ${maxWindowBytes}`,
     )
   return bytes
 }

@@ -1,5 +1,5 @@
 import type { DataSource, FrameWriter } from './frame-writer.ts'
-import { frameTypes, type Http2Code, windowBytesMax, words } from './frames.ts'
+import { frameTypes, type Http2Code, maxWindowBytes, words } from './frames.ts'
 import type { RequestHeaders } from './request-headers.ts'
 
 export interface StreamListener {
@@ -141,7 +141,7 @@ export class Http2Stream implements DataSource {
   widen(bytes: number): void {
     this.#creditBytes += bytes
     if (bytes === 0) this.close('protocol')
-    else if (this.windowBytes > windowBytesMax) this.close('flowControl')
+    else if (this.windowBytes > maxWindowBytes) this.close('flowControl')
     else this.offer()
   }
 
@@ -150,8 +150,8 @@ export class Http2Stream implements DataSource {
     if (this.#queuedBytes > 0 && this.windowBytes > 0) this.#host.writer.offer(this)
   }
 
-  writeNext(bytesMax: number): boolean {
-    const bytes = Math.min(bytesMax, this.windowBytes, this.#queuedBytes)
+  writeNext(maxBytes: number): boolean {
+    const bytes = Math.min(maxBytes, this.windowBytes, this.#queuedBytes)
     if (bytes <= 0) return false
     const { writer } = this.#host
     this.#creditBytes -= bytes

@@ -30,13 +30,13 @@ const bytesByBits: Readonly<Record<number, Buffer>> = {
   28: hex('020304050607080b0c0e0f1011121314151718191a1b1c1d1e1f7fdcf9'),
   30: hex('0a0d16'),
 }
-const bitsMin = 5
-const bitsMax = 30
-const counts = Uint8Array.from({ length: bitsMax + 1 }, (_, bits) => bytesByBits[bits]?.length ?? 0)
+const minBits = 5
+const maxBits = 30
+const counts = Uint8Array.from({ length: maxBits + 1 }, (_, bits) => bytesByBits[bits]?.length ?? 0)
 
 /** Each byte becomes one character. Throws an `Http2Error`. */
 export function fromHuffman(bytes: Buffer, start: number, end: number): string {
-  const text = Buffer.allocUnsafe(Math.ceil((8 * (end - start)) / bitsMin))
+  const text = Buffer.allocUnsafe(Math.ceil((8 * (end - start)) / minBits))
   let length = 0
   let bits = 0
   // It counts from the first code of this length.
@@ -48,7 +48,7 @@ export function fromHuffman(bytes: Buffer, start: number, end: number): string {
       text[length++] = bytesByBits[bits]?.[offset] as number
       bits = 0
       offset = 0
-    } else if (bits === bitsMax)
+    } else if (bits === maxBits)
       throw new Http2Error('compression', 'a Huffman-coded header contains the EOS symbol')
     else offset -= count
   }

@@ -65,8 +65,8 @@ export class RawClient {
     const serve = (stream: Http2Stream): void => void this.streams.push(stream)
     this.connection = new Http2Connection(this.socket, {
       world,
-      streamsMax: 10,
-      unsentBytesMax: 1_000_000,
+      maxStreams: 10,
+      maxUnsentBytes: 1_000_000,
       serve,
       ...options,
     })

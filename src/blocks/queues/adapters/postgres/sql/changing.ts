@@ -15,7 +15,7 @@ const isAsExpected = `(c."ifVersion" is null or c."ifVersion" = j.version)
   and (c."ifState" is null or is_among(j.state, c."ifState"))`
 
 /** A trim passes over so many unique jobs. The next one goes on from there. */
-const sparedMax = 1_000
+const maxSpared = 1_000
 
 const whenDue = `case c.place when 'front-when-due' then -1 when 'back-when-due' then 1 end`
 
@@ -184,7 +184,7 @@ begin
     if j.unique_until_ms > p_now then
       v_spared := v_spared + 1;
       v_until_ms := least(v_until_ms, j.unique_until_ms);
-      continue when v_spared % ${sparedMax} > 0;
+      continue when v_spared % ${maxSpared} > 0;
       q.spared := q.spared || jsonb_build_object(v_state, array[j.rank, j.seq + 1, v_spared, v_until_ms]);
       exit;
     end if;

@@ -1,9 +1,9 @@
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { movesOf } from './bookkeeping.ts'
-import { is, jobTexts, never, replyBytesMax, waitingJobs } from './tables.ts'
+import { is, jobTexts, never, maxReplyBytes, waitingJobs } from './tables.ts'
 
 /** Bounds the time for which one claim holds its queue. Where more is left, the worker is told to ask again. */
-const workMax = 1_000
+const maxWork = 1_000
 
 const fromHead = (state: number): string =>
   `from jobs where line = line_of(q.number, ${state}) and (rank, seq) >= (q.head_rank[${state}], q.head_seq[${state}])`
@@ -18,7 +18,7 @@ declare
 begin
   select jsonb_agg(jsonb_build_object('id', split_part(name, '/', 2), 'state', 'waiting', 'keptVersion', version,
     'place', case when_due when -1 then 'front' when 1 then 'back' end) order by rank, seq) into v_changes
-  from (select * ${fromHead(is.delayed)} and rank <= p_now order by rank, seq limit ${workMax}) due;
+  from (select * ${fromHead(is.delayed)} and rank <= p_now order by rank, seq limit ${maxWork}) due;
   if v_changes is not null then q := (change_jobs(q, v_changes, p_now)).q; end if;
   q.head_rank[${is.delayed}] := coalesce((select rank ${fromHead(is.delayed)} order by rank, seq limit 1), ${never});
   q.head_seq[${is.delayed}] := -${never};
@@ -58,13 +58,13 @@ end $$;
 create function pick_in_line(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
 declare
   v_wanted bigint := least(p_most, q.counts[${is.waiting}]);
-  v_count bigint := least(v_wanted, ${workMax});
+  v_count bigint := least(v_wanted, ${maxWork});
   v_picked tid[];
   v_last bigint[];
   v_fits boolean;
 begin
   loop
-    select array_agg(ctid), max(array[rank, seq]), sum(bytes) <= ${replyBytesMax} or v_count = 1 into v_picked, v_last, v_fits
+    select array_agg(ctid), max(array[rank, seq]), sum(bytes) <= ${maxReplyBytes} or v_count = 1 into v_picked, v_last, v_fits
     from (select ctid, rank, seq, ${bytes} ${fromHead(is.waiting)} order by rank, seq limit v_count) first;
     exit when v_fits is not false;
     v_count := v_count / 2;
@@ -86,10 +86,10 @@ declare
 begin
   p_most := least(p_most, ${waitingJobs});
   update job_lanes set wake_ms = 0 where ctid = any(array(
-    select ctid from job_lanes where queue = q.number and wake_ms between 1 and p_now order by wake_ms, rank limit ${workMax}));
+    select ctid from job_lanes where queue = q.number and wake_ms between 1 and p_now order by wake_ms, rank limit ${maxWork}));
   if found then q.head_rank[${is.keyed}] := -${never}; end if;
   select ctid, rank, seq, ${bytes} into v_plain ${fromHead(is.waiting)} and q.counts[${is.waiting}] > 0 order by rank, seq limit 1;
-  for i in 1 .. ${workMax} loop
+  for i in 1 .. ${maxWork} loop
     select ctid, * into l from job_lanes
     where queue = q.number and wake_ms = 0 and (rank, turn) >= (q.head_rank[${is.keyed}], q.head_seq[${is.keyed}]) order by rank, turn limit 1;
     if l.rank is null and v_plain.rank is null then
@@ -116,7 +116,7 @@ begin
     v_picked := array_append(v_picked, j.ctid);
     v_bytes := v_bytes + j.bytes;
     if cardinality(v_picked) = p_most then return (q, v_picked, null::bigint); end if;
-    exit when v_bytes > ${replyBytesMax};
+    exit when v_bytes > ${maxReplyBytes};
   end loop;
   return (q, v_picked, p_now);
 end $$;

@@ -2,7 +2,7 @@ import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.t
 import { type Marks, usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { isSession, nextSequence, nextWrite, stagedIn } from './hot-rows.ts'
 import { notifyAll, offersMark } from './offers.ts'
-import { is, never, replyBytesMax } from './tables.ts'
+import { is, never, maxReplyBytes } from './tables.ts'
 
 const waiting = `q.counts[${is.waiting}]`
 
@@ -50,7 +50,7 @@ const starting = (marks: Marks): string => `
       select min(seq), max(seq), sum(bytes), greatest(q.token, ${marks.newestRevision}) + 1 into v_first, v_last, v_bytes, q.token from (
         select seq, octet_length(body) + octet_length(note) as bytes from jobs
         where ${inLine} and (rank, seq) >= (q.head_rank[${is.waiting}], q.head_seq[${is.waiting}]) order by rank, seq limit v_count) first;
-      if v_bytes > ${replyBytesMax} then return; end if;
+      if v_bytes > ${maxReplyBytes} then return; end if;
       q.tick := q.tick + 1;
       with started as (
         update jobs set line = line_of(q.number, ${is.active}), state = ${is.active}, version = q.tick, at_ms = v_now, delivery = q.token, attempts = 1,

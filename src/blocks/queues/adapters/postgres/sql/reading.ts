@@ -1,7 +1,7 @@
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { newest } from './hot-rows.ts'
-import { is, jobJson, never, replyBytesMax } from './tables.ts'
+import { is, jobJson, never, maxReplyBytes } from './tables.ts'
 
 const eventBytesRead = 512 * 1024
 /** After a read of its events, every change of the queue is notified for at least this long. */
@@ -47,7 +47,7 @@ begin
   end if;
   loop
     fetch v_rows into j;
-    exit when not found or cardinality(v_jobs) >= v_limit or v_bytes > ${replyBytesMax};
+    exit when not found or cardinality(v_jobs) >= v_limit or v_bytes > ${maxReplyBytes};
     v_jobs := array_append(v_jobs, ${jobJson});
     v_bytes := v_bytes + octet_length(j.body) + octet_length(j.note);
     v_cursor := array[j.rank, j.seq];

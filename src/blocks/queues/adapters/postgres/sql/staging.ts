@@ -3,7 +3,7 @@ import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.t
 import { markOf, stagedIn } from './hot-rows.ts'
 import { common } from './offers.ts'
 
-const takenMax = 2_000
+const maxTaken = 2_000
 
 /** The SQLSTATEs of a delivery that has ended, and of a transaction in another database. */
 export const staleState = 'AL001'
@@ -83,13 +83,13 @@ begin
   q.followed_until_ms := 0;
   with first as (
     select ctid, sum(bytes) over (order by seq) - bytes < 8000000 as fits from job_staged where queue = p_name and seq >= (
-      select case when count(*) < ${takenMax} then min(seq) else 0 end from (select seq ${stagedIn('p_name', 'q.staged_from')} limit ${takenMax}) live
-    ) order by seq limit ${takenMax}
+      select case when count(*) < ${maxTaken} then min(seq) else 0 end from (select seq ${stagedIn('p_name', 'q.staged_from')} limit ${maxTaken}) live
+    ) order by seq limit ${maxTaken}
   ), taken as (
     delete from job_staged where ctid = any(array(select ctid from first where fits)) returning *
   )
   select jsonb_agg(entry order by seq) filter (where delivery is null), jsonb_agg(entry order by seq) filter (where delivery is not null),
-    (select count(*) < ${takenMax} and bool_and(fits) is not false from first)
+    (select count(*) < ${maxTaken} and bool_and(fits) is not false from first)
   into v_adds, v_ends, v_is_all from (select distinct on (path, delivery) * from taken order by path, delivery, seq) once;
   if v_ends is not null then q := (change_jobs(q, v_ends, v_now)).q; end if;
   if v_adds is not null then q := (add_jobs(q, v_adds, null, v_now)).q; end if;

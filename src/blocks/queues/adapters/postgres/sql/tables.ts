@@ -170,4 +170,4 @@ export const jobTexts = `array[concat_ws('/', j.name, coalesce(j.lane, '/'), j.w
 export const jobJson = `to_json(${jobTexts})::text`
 
 /** A claim or a page holds about this many bytes at most. */
-export const replyBytesMax = 4 * 1024 * 1024
+export const maxReplyBytes = 4 * 1024 * 1024

@@ -3,7 +3,7 @@ import { jobRecordStart } from '../../../../../engines/redis/scripts/job-keys.ts
 
 export const recordFormat = `${jobRecordStart}sBi4ddddddI4I4bB`
 export const eventFormat = '>sBBds'
-export const eventBytesMax = 4 * 1024 * 1024
+export const maxEventBytes = 4 * 1024 * 1024
 
 /** A Lua condition. It leaves out the ids that Althing generates: numbers, UUIDs of version 7, and those of workflows' jobs. */
 export const isChosenId = (queue: string, id: string): string =>

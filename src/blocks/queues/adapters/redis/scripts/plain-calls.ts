@@ -4,7 +4,7 @@ import { type StoredState, storedStates } from '../../../../../core/contracts/jo
 import { reserveShares } from '../../../../../core/contracts/store-reserve.ts'
 import { sessionMs } from '../../../../../engines/redis/scripts/writing.ts'
 import { headWithCounters, readingCounters } from './head-counters.ts'
-import { eventBytesMax, eventFormat, recordFormat, isChosenId } from './layout.ts'
+import { maxEventBytes, eventFormat, recordFormat, isChosenId } from './layout.ts'
 
 const codeOf = (state: StoredState): number => storedStates.indexOf(state) + 1
 const [waiting, delayed, active] = [codeOf('waiting'), codeOf('delayed'), codeOf('active')]
@@ -36,7 +36,7 @@ const remembering = (answer: string): string => `
 const plainAdd = `${entering}${readingCounters}
   local id, body = ARGV[4], ARGV[5]
   -- The general path makes offers.
-  if not stored or not lastEntry or string.find(rest, 'idle', 1, true) or eventBytes > ${eventBytesMax + eventBytesSlack}
+  if not stored or not lastEntry or string.find(rest, 'idle', 1, true) or eventBytes > ${maxEventBytes + eventBytesSlack}
     or call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) > 0 or call('HEXISTS', prefix .. 'jobs', id) == 1 then return end${remembering('1')}${clock}
   local version, order = math.max(stamp + 1, now * 1000), order + 1
   call('HSET', prefix .. 'jobs', id, struct.pack('${recordFormat}', 0, '', '', ${waiting}, 0, 0, version, order, 0, 0, 0, #body, 0, 0, 0))
@@ -57,7 +57,7 @@ const isPlainQueue = `counts[${waiting}] <= 1 and counts[${delayed}] + head.prio
 const checking = `${entering}${clock}
   local head = stored and cmsgpack.unpack(stored)
   local counts = head and head.counts
-  if not (head and head.lastEntry and head.eventBytes <= ${eventBytesMax + eventBytesSlack} and ${isPlainQueue}) then return end
+  if not (head and head.lastEntry and head.eventBytes <= ${maxEventBytes + eventBytesSlack} and ${isPlainQueue}) then return end
   local added, worker, ended, isKept = ARGV[4] ~= '' and ARGV[4], ARGV[8], ARGV[10], ARGV[14]
   if added and (counts[${waiting}] > 0 or call('ZLEXCOUNT', INDEX, ARGV[6], ARGV[7]) > 0) then return end
   local records = (added or ended) and call('HMGET', prefix .. 'jobs', ARGV[4], ended or '')

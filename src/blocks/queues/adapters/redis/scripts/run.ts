@@ -4,7 +4,7 @@ import { reading } from '../../../../../engines/redis/scripts/reading.ts'
 import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/writing.ts'
 import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
-import { eventBytesMax, layout } from './layout.ts'
+import { maxEventBytes, layout } from './layout.ts'
 import { offers } from './offers.ts'
 import { plainCalls } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
@@ -30,7 +30,7 @@ end
 `
 
 const main = String.raw`
-local jobsMax, eventBytesMax, eventBytesWhenFull = 4096, ${eventBytesMax}, 65536
+local jobsMax, eventBytesMax, eventBytesWhenFull = 4096, ${maxEventBytes}, 65536
 local readTxn, refusalOfTxn
 
 local function jobsAreAsExpected(step)

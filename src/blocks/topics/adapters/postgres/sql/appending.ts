@@ -1,6 +1,6 @@
 import { commitDurably, entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
-import { openTransactionsMax, producersMax } from '../../../model/partition-model.ts'
+import { maxOpenTransactions, maxProducers } from '../../../model/partition-model.ts'
 import { newestPartition } from './late-appends.ts'
 
 /** The rules are those of `model/partition-model.ts`. A function returns null for a missing partition, and `[code, message]` for a refusal. */
@@ -56,7 +56,7 @@ declare
 begin
   select * into r from log_producers where part = p.id and id = p_id order by low desc limit 1;
   if found then return r; end if;
-  if p.producers >= ${producersMax + 1000} then
+  if p.producers >= ${maxProducers + 1000} then
     delete from log_producers where part = p.id and id = any(array(
       select id from log_producers where part = p.id and not p.open ? id order by used_ms limit 1000));
     p.producers := p.producers - 1000;
@@ -98,8 +98,8 @@ begin
   end if;
   p.high := coalesce(p_offset, p.high);
   if p_transaction is not null and v_open is null then
-    if (select count(*) from jsonb_object_keys(p.open)) >= ${openTransactionsMax} then
-      return '["overloaded", "the partition is at its limit of ${openTransactionsMax} open transactions"]';
+    if (select count(*) from jsonb_object_keys(p.open)) >= ${maxOpenTransactions} then
+      return '["overloaded", "the partition is at its limit of ${maxOpenTransactions} open transactions"]';
     end if;
     p.open := p.open || jsonb_build_object(p_producer, array[p_transaction, p.high]);
   end if;

@@ -4,7 +4,7 @@ import { commitDurably, entrySettings, nowMs } from '../../../../../engines/post
 import { topicOf } from './reading.ts'
 import { lastOpenState, signalKinds as kind } from './tables.ts'
 
-const sweptMax = 200
+const maxSwept = 200
 const maxLateSignals = 1_000
 
 const ownRow = 'name = c.name and id = c.id'
@@ -207,15 +207,15 @@ end $$;
 create function sweep_runs(p_now bigint) returns boolean language plpgsql ${entrySettings} as $$
 declare v_runs int := 0; v_receipts int; c record; r runs;
 begin
-  for c in select name, id from runs where expires_ms < p_now order by expires_ms limit ${sweptMax} loop
+  for c in select name, id from runs where expires_ms < p_now order by expires_ms limit ${maxSwept} loop
     continue when not pg_try_advisory_xact_lock(${topicOf(place, `c.name || E'\\n' || c.id`)});
     -- The sum keeps the plan off the index of expiries.
     delete from runs where ${ownRow} and expires_ms + 0 < p_now returning * into r;
     if found then perform clear_run(r); v_runs := v_runs + 1; end if;
   end loop;
-  delete from run_receipts where ctid = any(array(select ctid from run_receipts where until_ms < p_now limit ${sweptMax} for update skip locked));
+  delete from run_receipts where ctid = any(array(select ctid from run_receipts where until_ms < p_now limit ${maxSwept} for update skip locked));
   get diagnostics v_receipts = row_count;
-  if greatest(v_runs, v_receipts) * 2 > ${sweptMax} then return true; end if;
+  if greatest(v_runs, v_receipts) * 2 > ${maxSwept} then return true; end if;
   delete from run_watches where ctid = any(array(select ctid from run_watches where until_ms < ${nowMs} for update skip locked));
   delete from run_sessions where ctid = any(array(select ctid from run_sessions where used_ms < ${nowMs} - 86400000 for update skip locked));
   return false;
