@@ -11,7 +11,7 @@ export {
   isAlthingError,
   type Outcome,
 } from './core/contracts/errors.ts'
-export { count, type FigureLabels } from './core/contracts/figures.ts'
+export { count, type FigureLabels } from './core/contracts/counters.ts'
 export type * from './core/contracts/store.ts'
 export { type AttributeValue, annotate } from './core/contracts/tracing.ts'
 export type { UnfinishedWork } from './core/block/shutdown-budget.ts'

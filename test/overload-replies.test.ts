@@ -7,7 +7,7 @@ import { GivenLiveSet } from '../src/blocks/gateway/balancing/given-live-set.tes
 import { instanceOf } from '../src/blocks/gateway/sim/instance-of.ts'
 import { createGateway } from '../src/blocks/gateway/gateway.ts'
 import { openJobs } from '../src/blocks/queues/adapters/open-jobs.ts'
-import { EndpointFixture } from '../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../src/compat/endpoints/endpoint-fixture.test-support.ts'
 import { WireClient } from '../src/compat/etcd/wire-client.test-support.ts'
 import { startEndpoint } from '../src/compat/s3/s3-endpoint.test-support.ts'
 import { Inbox } from '../src/compat/zookeeper/inbox.ts'

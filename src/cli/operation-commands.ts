@@ -7,7 +7,7 @@ import type { Operation } from '../core/block/operation.ts'
 import { declaredOperations } from '../server/declared-operations.ts'
 import { checkedDocument } from '../core/block/checked-document.ts'
 import { kindOf, typedText } from '../server/typed-text.ts'
-import { runOperation } from './command-desk.ts'
+import { runOperation } from './command-context.ts'
 import { readTextInput } from './read-input.ts'
 import { type TargetOptions, withTargetOptions } from './target.ts'
 

@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bytesFromText } from '../../src/core/base/bytes.ts'
-import { EndpointFixture } from '../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../src/compat/endpoints/endpoint-fixture.test-support.ts'
 import { addWatchModes, type Request, type Step } from '../../src/compat/zookeeper/records.ts'
 import { digestIdentity, openAcl } from '../../src/compat/zookeeper/znodes-acl.ts'
 import { type WatcherEvent, ZooKeeperClient } from '../../src/compat/zookeeper/zookeeper-client.ts'

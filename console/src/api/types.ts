@@ -29,12 +29,12 @@ export type {
 export type { Explanation, Wait, WaitKind } from '../../../src/blocks/telemetry/analysis/bottleneck.ts'
 export type { LogLine } from '../../../src/blocks/telemetry/logs/log-line.ts'
 export type { RouteReport, ServiceLink } from '../../../src/blocks/telemetry/analysis/routes.ts'
-export type { CounterTotal } from '../../../src/blocks/telemetry/figures/figure-totals.ts'
+export type { CounterTotal } from '../../../src/blocks/telemetry/counters/counter-totals.ts'
 export type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
 export type { TraceSummary } from '../../../src/blocks/telemetry/server/traces/trace-summary.ts'
 export type { PolicySummary } from '../../../src/blocks/resilience/cluster/policy-overview.ts'
 export type { SessionWorker } from '../../../src/blocks/sessions/session-overview.ts'
-export type { Figures } from '../../../src/server/http/live/figures.ts'
+export type { Figures } from '../../../src/server/http/live/live-metrics.ts'
 export type { LockExplanation, LockParty } from '../../../src/blocks/locks/lock-types.ts'
 export type {
   PermitParty,

@@ -43,7 +43,7 @@ export const files = {
   http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
   operationContext: {
     claimBlobs: async (operationContext: BlobAccess): Promise<void> =>
-      (await import('./operating/file-desk.ts')).claimBlobs(operationContext),
+      (await import('./operating/file-context.ts')).claimBlobs(operationContext),
     pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}),
   },
   findings: { files: (members) => blockFindings(members) },

@@ -20,7 +20,7 @@ import {
   withBlobs,
   withBlockAdmin,
   withFiles,
-} from './operating/file-desk.ts'
+} from './operating/file-context.ts'
 import { formatEntry, formatScrub, formatSettings, formatUsage } from './operating/format-files.ts'
 
 export const about = 'copy, list, move and check files; show storage usage and health'

@@ -7,7 +7,7 @@ import type { MemberRecord } from './claims/membership.ts'
 import { catchUp } from './inbox.ts'
 import { openStates } from './job-finder.ts'
 import { headerIn, headerOf, type JobHeader } from './job-record.ts'
-import type { QueueCounts } from './queue-figures.ts'
+import type { QueueCounts } from './queue-meter.ts'
 import type { QueueLink } from './queue-link.ts'
 
 /** A queue's job counts and rates. */

@@ -5,7 +5,7 @@ export const telemetry = {
   data: {},
   operations: {
     traces: () => import('./server/traces/trace-operations.ts'),
-    figures: () => import('./server/figures/figure-operations.ts'),
+    figures: () => import('./server/counters/counter-operations.ts'),
     logs: () => import('./server/logs/log-operations.ts'),
   },
   background: { telemetry: (): ServerModule => import('./server/telemetry-plugin.ts') },

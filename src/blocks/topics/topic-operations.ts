@@ -13,7 +13,7 @@ import {
 import { counted } from '../../core/base/counted.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 import { letterOf } from './dead-letters.ts'
-import { TopicOperator } from './operating/topic-desk.ts'
+import { TopicOperator } from './operating/topic-operator.ts'
 import { positionForm } from './operating/typed-position.ts'
 
 export const about = 'inspect topics and consumer groups; publish, trim and reset offsets'

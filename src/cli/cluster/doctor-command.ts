@@ -33,7 +33,7 @@ import { withSlowProgress } from '../progress.ts'
 import { commandWorld, targetUrl } from '../target.ts'
 import { declared } from '../../blocks/declared.ts'
 import { processFindings, workFindings } from '../../server/diagnosis/work-findings.ts'
-import { withContext } from '../command-desk.ts'
+import { withContext } from '../command-context.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { commandOptions } from '../../core/contracts/format-level.ts'
 

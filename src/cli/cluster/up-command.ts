@@ -7,7 +7,7 @@ import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
 import { untilStopped } from '../until-stopped.ts'
-import { endpointLines, endpointPortsFrom, localEndpointsForm } from './local-doors.ts'
+import { endpointLines, endpointPortsFrom, localEndpointsForm } from './local-endpoints.ts'
 import { protocolForm } from './protocol-arguments.ts'
 import { delaysAbout } from './run-node.ts'
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import type { Method } from '../../engines/etcd/messages.ts'
 import { methods } from '../../engines/etcd/messages.ts'
 import { hasOpenssl, TestAuthority } from '../../world/certificates.test-support.ts'
-import { EndpointFixture, rootPassword } from '../endpoints/door-bed.test-support.ts'
+import { EndpointFixture, rootPassword } from '../endpoints/endpoint-fixture.test-support.ts'
 import {
   authMethods as auth,
   clusterMethods,

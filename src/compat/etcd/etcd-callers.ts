@@ -2,7 +2,7 @@ import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import { parseToken } from '../../cluster/access/token.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { EndpointHost } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import { etcdError } from './etcd-status.ts'
 import { SignInTokens } from './sign-in-tokens.ts'
 

@@ -5,7 +5,7 @@ import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { ownGroup } from '../../cluster/groups/group-host.ts'
 import { NodeStores } from '../../server/node-stores.ts'
-import type { EndpointHost } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { adminName, Operator } from './operator.ts'
 

@@ -2,7 +2,7 @@ import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
 import type { CallOptions, KeyValue, LeaseId, WatchBatch } from '../../core/contracts/store.ts'
 import { allUnder } from '../../cluster/node/system-store.ts'
 import type { Watcher } from '../../cluster/store/watch-hub.ts'
-import type { EndpointHost } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import { caughtUpCopy } from './own-copy.ts'
 
 /** A lease of the store has the id `assignedFrom + lease`, far from the small numbers that clients choose. */

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { verifyBackup } from '../../server/backup/verify-backup.ts'
 import { methods } from '../../engines/etcd/messages.ts'
-import { EndpointFixture } from '../endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../endpoints/endpoint-fixture.test-support.ts'
 import {
   alarmAction,
   alarmType,

@@ -1,6 +1,6 @@
 import type { ReadOptions } from '../../core/contracts/store.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
-import type { EndpointHost } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import type { EtcdCall } from './etcd-call.ts'
 
 const leaderWaitMs = 1_000

@@ -4,7 +4,7 @@ import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { SystemStore } from '../../cluster/node/system-store.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
-import type { EndpointHost } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 
 /** The public keys with which one node has signed, newest first, in base64url. */
 interface SignerRecord {

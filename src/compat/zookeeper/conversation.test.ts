@@ -5,7 +5,7 @@ import { connect as connectTls } from 'node:tls'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { hasOpenssl, TestAuthority } from '../../world/certificates.test-support.ts'
-import { rootPassword } from '../endpoints/door-bed.test-support.ts'
+import { rootPassword } from '../endpoints/endpoint-fixture.test-support.ts'
 import { addWatchModes, watcherTypes } from './records.ts'
 import { dial, openBed, patient, sayWord, WireClient } from './wire-client.test-support.ts'
 

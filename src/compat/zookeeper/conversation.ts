@@ -1,6 +1,6 @@
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { Caller } from './caller.ts'
-import type { EndpointParts } from './door-parts.ts'
+import type { EndpointParts } from './endpoint-parts.ts'
 import type { Call, Inbox } from './inbox.ts'
 import type { Jute } from './jute.ts'
 import type { Outbox } from './outbox.ts'

@@ -4,7 +4,7 @@ import { parseAddress } from '../../core/contracts/address.ts'
 import { nodesPrefix } from '../../blocks/tree/tree-path.ts'
 import { version } from '../../core/base/version.ts'
 import type { Connection } from './connection.ts'
-import type { EndpointParts } from './door-parts.ts'
+import type { EndpointParts } from './endpoint-parts.ts'
 import { sessionsPrefix, maxSessionTimeoutMs, minSessionTimeoutMs } from './session.ts'
 import type { Traffic } from './traffic.ts'
 

@@ -1,6 +1,6 @@
 import { isPath } from '../../blocks/tree/tree-path.ts'
 import type { Caller } from './caller.ts'
-import type { EndpointParts } from './door-parts.ts'
+import type { EndpointParts } from './endpoint-parts.ts'
 import {
   addWatchModes,
   errorNumbers,

@@ -1,6 +1,6 @@
 import { refusal } from '../../core/contracts/errors.ts'
 import { isPath } from '../../blocks/tree/tree-path.ts'
-import type { EndpointParts } from './door-parts.ts'
+import type { EndpointParts } from './endpoint-parts.ts'
 import { errorNumbers, eventTypes, type RequestOf } from './records.ts'
 import { type WatchOwner, WatchTable, watchKinds } from './watch-table.ts'
 import { changesOf, znodeKeys } from './znodes.ts'

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers'
 import { onTestFinished } from 'vitest'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
-import { EndpointFixture, type EndpointFixtureOptions } from '../endpoints/door-bed.test-support.ts'
+import { EndpointFixture, type EndpointFixtureOptions } from '../endpoints/endpoint-fixture.test-support.ts'
 import { FrameSplitter, type Jute, JuteReader, type JuteValue, JuteWriter } from './jute.ts'
 import {
   type ConnectRequest,

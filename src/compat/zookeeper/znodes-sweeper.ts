@@ -4,7 +4,7 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { encodeLeft, isSpent, isSwept, nodeFrom } from '../../blocks/tree/tree-node.ts'
 import { containerKey, containersPrefix, nodeKey, nodesPrefix, noteKey } from '../../blocks/tree/tree-path.ts'
-import type { EndpointStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/endpoint-store.ts'
 import { pathOfNode, type TreeCopy } from './znodes-copy.ts'
 import type { TreeWriter } from './znodes-writer.ts'
 

@@ -1,7 +1,7 @@
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import type { Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { AclEntry } from '../../blocks/tree/tree-node.ts'
-import type { EndpointStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/endpoint-store.ts'
 import { errorNumbers, type ReplyOf, type Request, type Step, type StepResult } from './records.ts'
 
 /** Who a connection is for ACLs: `digest` with `user:hash`, `ip` with its address, `x509` with its subject. */

@@ -6,7 +6,7 @@ import type { PathRead } from '../../blocks/tree/tree-node.ts'
 import { parentOf } from '../../blocks/tree/tree-path.ts'
 import { type StepResult, TreePlan, type TreePlanOptions } from '../../blocks/tree/tree-plan.ts'
 import { transactionOf, type TreeTransaction } from '../../blocks/tree/tree-transaction.ts'
-import type { EndpointStore } from '../endpoints/door-store.ts'
+import type { EndpointStore } from '../endpoints/endpoint-store.ts'
 import type { TreeCopy } from './znodes-copy.ts'
 import { ZnodeRefusal } from './znodes-types.ts'
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
 import { runCommand } from '../../cli/command-run.test-support.ts'
-import { EndpointFixture } from '../../compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../compat/endpoints/endpoint-fixture.test-support.ts'
 import { WireClient } from '../../compat/etcd/wire-client.test-support.ts'
 import { methods } from '../../engines/etcd/messages.ts'
 import { openHttpTestBed } from '../../server/http/http-test-bed.test-support.ts'

@@ -1,7 +1,7 @@
 import type { Message, NodeId, SnapshotMeta } from '../raft/types.ts'
 import type { Member } from './member.ts'
 import type { MessageOf, Request } from './messages.ts'
-import type { ElectionTimer } from './patience.ts'
+import type { ElectionTimer } from './election-timer.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 

@@ -2,7 +2,7 @@ import type { NodeId } from '../raft/types.ts'
 import { ballotAbove } from './ballot.ts'
 import type { Member } from './member.ts'
 import type { MessageOf } from './messages.ts'
-import type { ElectionTimer } from './patience.ts'
+import type { ElectionTimer } from './election-timer.ts'
 import { PhaseOne, type Recovered, requestOf } from './phase-one.ts'
 
 /** A member's way to the lead: it canvasses, draws a ballot above all that it has heard of, and runs phase 1. */

@@ -19,7 +19,7 @@ import { Campaign } from './campaign.ts'
 import { Leader } from './leader.ts'
 import { Member } from './member.ts'
 import { decodeMessage, type PaxosMessage } from './messages.ts'
-import { ElectionTimer } from './patience.ts'
+import { ElectionTimer } from './election-timer.ts'
 
 const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
 

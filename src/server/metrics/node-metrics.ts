@@ -7,7 +7,7 @@ import {
   processMetrics,
   upkeepMetrics,
 } from './cluster-metrics.ts'
-import { EndpointMeter } from './door-meter.ts'
+import { EndpointMeter } from './endpoint-meter.ts'
 import { registerTable } from '../../core/metrics/metric-table.ts'
 import { OperationMeter } from './operation-meter.ts'
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type EtcdWatchResponse, methods } from '../../../src/engines/etcd/messages.ts'
-import { EndpointFixture } from '../../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../../src/compat/endpoints/endpoint-fixture.test-support.ts'
 import { healthMethods } from '../../../src/compat/etcd/health-service.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { Migration } from '../../../src/server/migration/migration.ts'

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { type EtcdEvent, type Method, methods } from '../../../src/engines/etcd/messages.ts'
-import { EndpointFixture } from '../../../src/compat/endpoints/door-bed.test-support.ts'
+import { EndpointFixture } from '../../../src/compat/endpoints/endpoint-fixture.test-support.ts'
 import { jsonMethods } from '../../../src/compat/etcd/gateway/json-gateway.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'

@@ -14,7 +14,7 @@ import { ServerProcess } from '../../engines/servers/server-process.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { packageFolder } from '../support/package-folder.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
-import { bareEnvironment, startEndpointCluster } from './door-cluster.ts'
+import { bareEnvironment, startEndpointCluster } from './endpoint-cluster.ts'
 
 const cached = join(packageFolder, '.cache/kubernetes-server/bin/kube-apiserver')
 const command = isOnPath('kube-apiserver') ? 'kube-apiserver' : existsSync(cached) ? cached : undefined

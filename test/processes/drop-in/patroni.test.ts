@@ -15,7 +15,7 @@ import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { ServerProcess } from '../../engines/servers/server-process.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
-import { bareEnvironment, startEndpointCluster } from './door-cluster.ts'
+import { bareEnvironment, startEndpointCluster } from './endpoint-cluster.ts'
 
 /** Patroni needs all of PostgreSQL's programs, and PATH may link to only a few. */
 function binaries(): string {

@@ -11,7 +11,7 @@ import { Child } from '../support/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { timeout } from '../support/node-cluster.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
-import { bareEnvironment, startEndpointCluster } from './door-cluster.ts'
+import { bareEnvironment, startEndpointCluster } from './endpoint-cluster.ts'
 
 const secret = 'a-secret-of-the-tests'
 

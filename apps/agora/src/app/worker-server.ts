@@ -9,7 +9,7 @@ import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } f
 import { Backlog } from './api/backlog.ts'
 import { type Core, coreOperations } from './api/core-operations.ts'
 import { Findings } from './services/findings.ts'
-import { RequestHandler } from './api/front-desk.ts'
+import { RequestHandler } from './api/request-handler.ts'
 import { createHttpApi } from './api/http-api.ts'
 import { LinkSessions } from './api/link-sessions.ts'
 import { limits } from './limits.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { answerOf, withContext } from '../../../cli/command-desk.ts'
+import { answerOf, withContext } from '../../../cli/command-context.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
 import { type TargetOptions, withTargetOptions } from '../../../cli/target.ts'

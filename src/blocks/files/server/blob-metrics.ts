@@ -2,7 +2,7 @@ import type { BlobGauges } from '../../../cluster/operating/operations-status.ts
 import type { BlockNodeStatus } from '../../../core/contracts/block-admin.ts'
 import type { MetricTable, Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
-import { withBucket } from '../operating/file-desk.ts'
+import { withBucket } from '../operating/file-context.ts'
 import { assertRightBlobs } from '../wrong-blobs.ts'
 
 interface Source {

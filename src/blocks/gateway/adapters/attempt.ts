@@ -4,7 +4,7 @@ import type { Timers } from '../../../core/contracts/world.ts'
 import { headText, UnfitHeadError } from './http-message-head.ts'
 import type { ConnectionUser, InstanceConnection } from './connection.ts'
 import type { ConnectionWaiter, Instance } from './instances.ts'
-import { WaitTimer } from './patience.ts'
+import { WaitTimer } from './wait-timer.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 export interface AttemptBounds {

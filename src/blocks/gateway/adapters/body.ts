@@ -2,7 +2,7 @@ import type { Timers } from '../../../core/contracts/world.ts'
 import type { Attempt } from './attempt.ts'
 import type { IncomingRequest } from './client.ts'
 import { type Overrides, trailersOf } from './headers.ts'
-import { WaitTimer } from './patience.ts'
+import { WaitTimer } from './wait-timer.ts'
 
 export class BodyTooLargeError extends Error {
   override readonly name = 'BodyTooLargeError'

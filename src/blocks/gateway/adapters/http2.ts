@@ -12,7 +12,7 @@ import { admit, type Verdict } from './admission.ts'
 import type { Exchanges, Origin } from './exchanges.ts'
 import { headTooLarge, noForwardProxy, maxRequestHeadBytes } from './http1.ts'
 import { Http2Reply, Http2Request } from './http2-messages.ts'
-import { WaitTimer } from './patience.ts'
+import { WaitTimer } from './wait-timer.ts'
 import { refuseRequest } from './refusal.ts'
 import { StreamClient } from './tunnel-client.ts'
 

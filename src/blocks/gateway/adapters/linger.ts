@@ -1,6 +1,6 @@
 import type { Timers } from '../../../core/contracts/world.ts'
 import type { IncomingRequest, OutgoingReply } from './client.ts'
-import { WaitTimer } from './patience.ts'
+import { WaitTimer } from './wait-timer.ts'
 
 const lingerMs = 30_000
 const silenceMs = 2_000

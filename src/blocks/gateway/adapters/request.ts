@@ -17,7 +17,7 @@ import { Hedge, type HedgeOwner } from './hedge.ts'
 import { fieldOf, instanceHeaders, passOnHeaders, trailersOf } from './headers.ts'
 import type { InstanceConnections } from './instances.ts'
 import { endReply } from './linger.ts'
-import { WaitTimer } from './patience.ts'
+import { WaitTimer } from './wait-timer.ts'
 import { refuseRequest } from './refusal.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 

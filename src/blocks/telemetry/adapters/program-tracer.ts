@@ -11,7 +11,7 @@ import { traceStore } from '../tracing/store-calls.ts'
 import { sampledShare, Tracer } from '../tracing/tracer.ts'
 import type { TlsOptions } from '../../../world/tls-options.ts'
 import { backEndOf } from './otlp-receiver.ts'
-import { ProcessCounters } from './program-figures.ts'
+import { ProcessCounters } from './process-counters.ts'
 import { SpanSink } from './span-sink.ts'
 
 /** Configures tracing. Pass it to `open()` as `traces`. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { operations as counterOperations } from '../server/figures/figure-operations.ts'
+import { operations as counterOperations } from '../server/counters/counter-operations.ts'
 import { operations as logOperations } from '../server/logs/log-operations.ts'
 import { operations } from '../server/traces/trace-operations.ts'
 import { registerOperation } from '../../../cli/operation-commands.ts'

@@ -1,5 +1,5 @@
 import { mapValues } from '../../../core/base/map-values.ts'
-import type { CounterSeries } from '../figures/figure-totals.ts'
+import type { CounterSeries } from '../counters/counter-totals.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
 import type { ReceivedMetrics, SentMetrics } from './otlp-messages.ts'

@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { type Increment, takeCounts } from '../../../core/contracts/figures.ts'
+import { type Increment, takeCounts } from '../../../core/contracts/counters.ts'
 import type { TraceContext } from '../../../core/contracts/trace-context.ts'
 import {
   type AttributeValue,

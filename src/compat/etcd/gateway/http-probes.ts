@@ -1,6 +1,6 @@
 /** etcd's `GET /health` and `GET /version`, which load balancers and Kubernetes ask at the clients' port without signing in. */
 import { settledWithin } from '../../../core/contracts/waiting.ts'
-import type { EndpointHost } from '../../endpoints/doorway.ts'
+import type { EndpointHost } from '../../endpoints/endpoint-host.ts'
 import { etcdVersion, isFull } from '../maintenance-service.ts'
 
 const quorumWithinMs = 3_000

@@ -25,7 +25,7 @@ import { failedCondition, wantedSpan } from '../../../../server/http/content-con
 import { TransferRoom } from './transfer-room.ts'
 import type { HttpPlugin } from '../../../../server/http/http-plugin.ts'
 import { FileService } from '../../file-service.ts'
-import type { FileContext } from '../../operating/file-desk.ts'
+import type { FileContext } from '../../operating/file-context.ts'
 
 type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
 

@@ -1,4 +1,4 @@
-import type { Figures } from './figures.ts'
+import type { Figures } from './live-metrics.ts'
 
 const keptMs = 5 * 60_000
 /** Those who ask more often are given the same. */

@@ -5,13 +5,13 @@ import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import { parseAddress } from '../../core/contracts/address.ts'
-import { advertisedEndpoint } from '../../cluster/members/member-doors.ts'
-import { EndpointMeter } from '../../server/metrics/door-meter.ts'
+import { advertisedEndpoint } from '../../cluster/members/member-endpoints.ts'
+import { EndpointMeter } from '../../server/metrics/endpoint-meter.ts'
 import { type CertificateFiles, hasOpenssl, TestAuthority } from '../../world/certificates.test-support.ts'
 import { assertEndpointsMayListen } from '../../server/exposure.ts'
-import { EndpointFixture, type EndpointFixtureOptions } from './door-bed.test-support.ts'
-import { EndpointListener } from './door-listener.ts'
-import { EndpointHost, type EndpointHostOptions } from './doorway.ts'
+import { EndpointFixture, type EndpointFixtureOptions } from './endpoint-fixture.test-support.ts'
+import { EndpointListener } from './endpoint-listener.ts'
+import { EndpointHost, type EndpointHostOptions } from './endpoint-host.ts'
 
 const patient = { timeout: 30_000 }
 

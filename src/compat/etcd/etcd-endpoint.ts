@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { RequestGate } from '../../core/admission/request-gate.ts'
-import type { EndpointHost, EndpointServer } from '../endpoints/doorway.ts'
+import type { EndpointHost, EndpointServer } from '../endpoints/endpoint-host.ts'
 import { authService } from './auth-service.ts'
 import { clusterService } from './cluster-service.ts'
 import { concurrencyService } from './concurrency-service.ts'

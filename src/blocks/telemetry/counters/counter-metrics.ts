@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client'
 import { type MetricValue, registerMetric } from '../../../core/metrics/metric-table.ts'
-import type { CounterTotals } from './figure-totals.ts'
+import type { CounterTotals } from './counter-totals.ts'
 
 /** The node says these itself. */
 const ownLabels: readonly string[] = ['cluster', 'node', 'service']

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CounterTotals } from './figure-totals.ts'
+import { CounterTotals } from './counter-totals.ts'
 
 test('labels and names beyond the bound are counted together', () => {
   const totals = new CounterTotals({ monotonicMs: () => 0 }, 10)

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from 'vitest'
-import { count } from '../../../core/contracts/figures.ts'
+import { count } from '../../../core/contracts/counters.ts'
 import { open } from '../../althing.ts'
 import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
 

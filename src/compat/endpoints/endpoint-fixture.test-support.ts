@@ -11,7 +11,7 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { NodeTimers } from '../../world/timers.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../server/node-server.ts'
-import type { EndpointName } from './front-doors.ts'
+import type { EndpointName } from './node-endpoints.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
 
 export interface EndpointFixtureOptions {

@@ -1,5 +1,5 @@
 import type { TokenBucket } from '../../core/base/token-bucket.ts'
-import type { EndpointHost } from '../endpoints/doorway.ts'
+import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { Sessions } from './sessions.ts'
 import type { Traffic } from './traffic.ts'

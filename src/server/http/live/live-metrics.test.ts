@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { GatewayMetrics } from '../../../blocks/gateway/gateway-metrics.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { liveMetricsOf } from './figures.ts'
-import { MetricsHistory } from './figures-history.ts'
+import { liveMetricsOf } from './live-metrics.ts'
+import { MetricsHistory } from './metrics-history.ts'
 import { liveGatewayMetrics, errorsIn } from '../../../blocks/gateway/server/gateway-stats.ts'
 
 const member = (id: number, reads: number | undefined, diskSyncP99Ms: number) => ({

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { checkedDocument } from '../../../../core/block/checked-document.ts'
 import type { OperatorCalls, Plain } from '../../../../cluster/operating/operator-calls.ts'
-import { counterKey, type CounterTotal, type CounterTotals } from '../../figures/figure-totals.ts'
+import { counterKey, type CounterTotal, type CounterTotals } from '../../counters/counter-totals.ts'
 import { decodeCounters } from '../../otlp/otlp-codec.ts'
 import { otlpBody } from '../otlp-body.ts'
 import type { OtherMembers } from '../other-members.ts'

@@ -1,5 +1,5 @@
 import { type EndpointStatus, endpointNames } from '../../cluster/node/node-status.ts'
-import { EndpointHost, type EndpointHostOptions, type EndpointServer } from './doorway.ts'
+import { EndpointHost, type EndpointHostOptions, type EndpointServer } from './endpoint-host.ts'
 
 /** `host:port` of each protocol that a node speaks beside its own. */
 export interface EndpointAddresses {
@@ -15,9 +15,9 @@ const starters: Record<
   (endpointHost: EndpointHost, listen: string) => Promise<EndpointServer>
 > = {
   etcd: async (endpointHost, listen) =>
-    (await import('../etcd/etcd-door.ts')).startEtcdEndpoint(endpointHost, listen),
+    (await import('../etcd/etcd-endpoint.ts')).startEtcdEndpoint(endpointHost, listen),
   zookeeper: async (endpointHost, listen) =>
-    (await import('../zookeeper/zookeeper-door.ts')).startZooKeeperEndpoint(endpointHost, listen),
+    (await import('../zookeeper/zookeeper-endpoint.ts')).startZooKeeperEndpoint(endpointHost, listen),
 }
 
 /** The front doors of one node. */

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { formatTable } from '../../../../core/base/format-table.ts'
 import { type Describes, operationsOn } from '../../../../core/block/operation.ts'
-import type { CounterTotal } from '../../figures/figure-totals.ts'
+import type { CounterTotal } from '../../counters/counter-totals.ts'
 import { asker } from '../asker.ts'
 
 export const about = 'show application counters, such as orders per minute'

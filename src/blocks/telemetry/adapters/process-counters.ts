@@ -1,6 +1,6 @@
-import { takeCounts } from '../../../core/contracts/figures.ts'
+import { takeCounts } from '../../../core/contracts/counters.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
-import { counterKey, CounterTotals } from '../figures/figure-totals.ts'
+import { counterKey, CounterTotals } from '../counters/counter-totals.ts'
 import { metrics } from '../otlp/otlp-messages.ts'
 import type { Origin } from '../otlp/otlp-resource.ts'
 import { type CounterGrowth, toOtlpSums } from '../otlp/otlp-sums.ts'

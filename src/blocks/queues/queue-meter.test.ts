@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { QueueMeter } from './queue-figures.ts'
+import { QueueMeter } from './queue-meter.ts'
 
 describe('the meter of a queue', () => {
   test('tells the rates of the last ten seconds', () => {

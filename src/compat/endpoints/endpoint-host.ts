@@ -7,13 +7,13 @@ import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
-import { advertisedEndpoint } from '../../cluster/members/member-doors.ts'
+import { advertisedEndpoint } from '../../cluster/members/member-endpoints.ts'
 import type { EndpointName, EndpointStatus } from '../../cluster/node/node-status.ts'
-import type { EndpointMeter } from '../../server/metrics/door-meter.ts'
+import type { EndpointMeter } from '../../server/metrics/endpoint-meter.ts'
 import type { CallerStores } from '../../server/http/access/caller-stores.ts'
 import { NodeStores } from '../../server/node-stores.ts'
-import { EndpointListener, type EndpointTls } from './door-listener.ts'
-import type { EndpointStore } from './door-store.ts'
+import { EndpointListener, type EndpointTls } from './endpoint-listener.ts'
+import type { EndpointStore } from './endpoint-store.ts'
 
 /** A server of another system's protocol on a node. */
 export interface EndpointServer {
