@@ -276,7 +276,8 @@ async function memberKeysOf(
   if (!protocolCapabilities[protocol].toleratesLiars) return undefined
   const keys: string[] = []
   for (const { id } of places) {
-    const [folder, file] = [join(dataFolder, `node-${id}`), secretFileOf(dataFolder, id)]
+    const folder = join(dataFolder, `node-${id}`)
+    const file = secretFileOf(dataFolder, id)
     await makeDataFolder(folder)
     const hasData = existsSync(join(folder, storeDirectory))
     const secret = hasData ? readMemberSecret(file) : ensureMemberSecret(file, world.random).secret

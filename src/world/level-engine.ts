@@ -77,7 +77,8 @@ export class LevelEngine implements StorageEngine {
   /** A snapshot would not do: LevelDB would keep the records in its last level, which it never compacts again. */
   async drop(prefix: string, from: number, end: number): Promise<boolean> {
     for (const { epoch } of this.#epochs) if (from <= epoch && epoch < end) return false
-    const [gte, lt] = [bytesOf(prefix), bytesOf(prefixEnd(prefix) ?? '}')]
+    const gte = bytesOf(prefix)
+    const lt = bytesOf(prefixEnd(prefix) ?? '}')
     await this.#inTurn(async () => {
       await this.#level.clear({ gte, lt })
       await this.#compact(gte, lt)

@@ -32,7 +32,8 @@ export class NodePresence implements Presence {
   }
 
   async announce(): Promise<OwnPresence | undefined> {
-    const [id, secret] = [randomBytes(8).toString('hex'), randomBytes(16).toString('hex')]
+    const id = randomBytes(8).toString('hex')
+    const secret = randomBytes(16).toString('hex')
     const tries = this.#folders.map((folder) => this.#place(folder, `${id}-${secret}-${process.pid}`))
     const placed = (await Promise.allSettled(tries)).flatMap((each) => ('value' in each ? each.value : []))
     if (placed.length === 0) return undefined

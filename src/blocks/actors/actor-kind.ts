@@ -169,7 +169,8 @@ export class ActorKind {
 
   /** Throws `invalid-argument` for a target that cannot report endings. */
   ownedPort(kind: WorkPort['kind'], name: string): WorkPort {
-    const [target, port] = [this.target(kind, name), this.portOf(kind, name)]
+    const target = this.target(kind, name)
+    const port = this.portOf(kind, name)
     if (port !== undefined) return port
     throw invalidArgument(
       'targets',

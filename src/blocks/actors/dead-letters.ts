@@ -94,7 +94,8 @@ async function resolve(
     keys.data(partition, actor, `dead\t${order}`),
   ]
   const found = await locator.txn(partition, { then: both.map((key) => ({ op: 'range', key })) }, call)
-  const [[summary], [record]] = [kvsOf(found), kvsOf(found, 1)]
+  const [summary] = kvsOf(found)
+  const [record] = kvsOf(found, 1)
   if (summary === undefined || record === undefined) return false
   const then = both.map(deleteKey)
   if (action === 'replay')

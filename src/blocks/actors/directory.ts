@@ -94,7 +94,8 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
   const schema = stored && { version: 1, parts: [], ...objectFromBytes<SchemaRecord>(stored.value) }
   const homes = homesIn(byKey.get(keys.homes))
   const listed = [...hosts.values()]
-  const [hasMover, hasRelays] = [byKey.has(keys.mover), byKey.has(keys.relays)]
+  const hasMover = byKey.has(keys.mover)
+  const hasRelays = byKey.has(keys.relays)
   return { hosts: listed, owners, ownerKeys, schema, pins, finishing, homes, hasMover, hasRelays, byKey }
 }
 

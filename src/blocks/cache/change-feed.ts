@@ -61,7 +61,8 @@ export class ChangeFeed {
     while (this.#isUsed && !signal.aborted) {
       this.#isUsed = false
       const atMs = world.clock.monotonicMs()
-      const [following, heard] = [this.#following, [...this.#heard]]
+      const following = this.#following
+      const heard = [...this.#heard]
       try {
         const newest = await source.newest({ signal, timeoutMs: this.#everyMs * 2 })
         if (following !== undefined && following === this.#following) {

@@ -64,7 +64,8 @@ export class PlainChanges implements ChangeSource {
   }
 
   async follow(follower: ChangeFollower, signal: AbortSignal): Promise<void> {
-    const [listening, ended] = [createDeferred<boolean>(), createDeferred<void>()]
+    const listening = createDeferred<boolean>()
+    const ended = createDeferred<void>()
     const early: PlainNotices[] = []
     let heard: number[] | undefined
     const hear = (message: PlainNotices): void => {

@@ -204,7 +204,8 @@ export class Flight<Value> {
     try {
       let canClaim = this.#canLoad && !isRefresh && shared.expectsMiss === true
       while (this.#nowMs() < endMs) {
-        const [asOfMs, epoch] = [this.#nowMs(), feed.epoch]
+        const asOfMs = this.#nowMs()
+        const epoch = feed.epoch
         const timeoutMs = Math.ceil(endMs - asOfMs)
         this.#hasChanged = false
         this.#changedInLookAt = 0
@@ -419,7 +420,8 @@ export class Flight<Value> {
   ): Promise<void> {
     const { world, settings, feed, shared, local, wait } = this.#parts
     const { key } = this.#request
-    const [asOfMs, epoch] = [this.#nowMs(), feed.epoch]
+    const asOfMs = this.#nowMs()
+    const epoch = feed.epoch
     const found = { value, ageMs: 0, ttlMs: entry.ttlMs }
     const keepAlone = (): void => {
       if (this.#changedAt === 0 && !this.#isDoubtful) local.putAlone(key, value, entry.ttlMs, startedMs)

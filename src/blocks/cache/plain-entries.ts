@@ -245,7 +245,8 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
 
   /** Deletes an entry that one of its tags does not list. */
   async #isListed(key: string, revision: number, tags: string[], call?: CallOptions): Promise<boolean> {
-    const [partition, entry] = [this.#keys.partitionOf(key), this.#entry(key)]
+    const partition = this.#keys.partitionOf(key)
+    const entry = this.#entry(key)
     const listed = await Promise.all(
       tags.map((tag) => this.#keys.hasMember(partition, this.#tag(tag), key, call)),
     )
@@ -280,7 +281,8 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     steps: readonly PlainStep[],
     call?: WriteOptions,
   ): Promise<PlainReply> {
-    const [partition, load] = [this.#keys.partitionOf(key), this.#load(key)]
+    const partition = this.#keys.partitionOf(key)
+    const load = this.#load(key)
     for (;;) {
       const seen = (await this.#keys.get(partition, load, call))?.revision ?? 0
       const stands = seen > 0 && (await this.#keys.hasMember(partition, this.#claims, key, call))

@@ -63,7 +63,8 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
 
   /** To load the value: if the entry is still as it was seen (0: there was none) and nobody else is at it. */
   async claimLoad(key: string, seen: number, call?: WriteOptions): Promise<KeyClaim | Reading<Value>> {
-    const [entry, load] = [this.keys.entry(key), this.keys.load(key)]
+    const entry = this.keys.entry(key)
+    const load = this.keys.load(key)
     return await this.#onLease(call, async (lease) => {
       const { succeeded, revision, replies } = await writeTxn(
         this.#parts.store,
@@ -168,7 +169,8 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
       }
       // A later write is on its way.
       if (pending !== job) return
-      const [compare, unmark] = [writtenAt(kv.key, kv.modRevision), deleteKey(this.keys.unsaved(key))]
+      const compare = writtenAt(kv.key, kv.modRevision)
+      const unmark = deleteKey(this.keys.unsaved(key))
       if ((await this.#put(key, entry, [compare], undefined, [unmark])) !== undefined) return
     }
   }

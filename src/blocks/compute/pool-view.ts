@@ -250,7 +250,8 @@ async function readWithTasks(
   named: readonly string[],
   options: CallOptions,
 ): Promise<KeyValue[]> {
-  const [live, tasks] = [prefixRange(keys.live), prefixRange(keys.tasks)]
+  const live = prefixRange(keys.live)
+  const tasks = prefixRange(keys.tasks)
   const spans = [
     { ...live, end: tasks.key, revision },
     { ...live, key: tasks.end, revision },

@@ -142,7 +142,9 @@ export class CronRunner {
   async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd> {
     const { shifts, clock } = options.world
     if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })
-    const [sinceMs, late, end] = [clock.monotonicMs(), new AbortController(), createDeferred<CronEnd>()]
+    const sinceMs = clock.monotonicMs()
+    const late = new AbortController()
+    const end = createDeferred<CronEnd>()
     const cut = (): void => {
       const { id, attempt, uncounted = 0 } = options.active
       const reason = refusal('closed', 'the call of work() is out of time')

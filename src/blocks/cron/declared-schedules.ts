@@ -109,7 +109,8 @@ export class Declarer {
   /** Acts on what two looks in a row have shown, since a process writes a schedule before it declares it. */
   async #review(signal: AbortSignal): Promise<void> {
     const { world } = this.#parts
-    let [outdated, logged] = [new Map<string, number>(), new Set<string>()]
+    let outdated = new Map<string, number>()
+    let logged = new Set<string>()
     for (;;) {
       await pause(forUpkeep(world), lookMs, signal)
       if (signal.aborted) return
@@ -119,7 +120,8 @@ export class Declarer {
         const found = stuckSchedules(view, world.clock.wallMs())
         for (const each of found) if (!logged.has(each.subject)) logStuck(world, each)
         logged = new Set(found.map(({ subject }) => subject))
-        const [before, now] = [outdated, this.#outdated(view)]
+        const before = outdated
+        const now = this.#outdated(view)
         outdated = new Map(now.map(({ name, hash }) => [name, hash]))
         for (const stored of now)
           if (before.get(stored.name) === stored.hash)

@@ -89,7 +89,8 @@ export class OwnEntry {
   }
 
   async #write(): Promise<void> {
-    const [hold, entry] = [this.#hold, this.wanted]
+    const hold = this.#hold
+    const entry = this.wanted
     if (hold === undefined || !this.#isBehind) return
     const { key } = hold.fence
     this.#stored = undefined

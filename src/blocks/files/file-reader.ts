@@ -58,7 +58,8 @@ export class FileReader {
   async *extents(extents: readonly Extent[], span: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     let at = 0
     for (const extent of extents) {
-      const [start, end] = [Math.max(0, span.start - at), Math.min(extent.length, span.end - at)]
+      const start = Math.max(0, span.start - at)
+      const end = Math.min(extent.length, span.end - at)
       at += extent.length
       if (start >= end) continue
       if ('slot' in extent) yield await this.#packed(extent.upload, extent.slot, { start, end }, signal)

@@ -345,7 +345,8 @@ export class FileService extends Service {
    * @throws `not-found` if the source is missing, or `conflict` if the target exists and cannot be replaced.
    */
   async rename(from: string, to: string, options: RenameFileOptions = {}): Promise<void> {
-    const [source, target] = [parseInnerPath('from', from), parseInnerPath('to', to)]
+    const source = parseInnerPath('from', from)
+    const target = parseInnerPath('to', to)
     checkOptions(options, [], ['replace'])
     if (target.length > source.length && isWithin(target, source))
       throw invalidArgument('to', to, `a path that is not below ${from}`)

@@ -128,7 +128,8 @@ export class FileWrites {
 
 /** The last extents, as far back as none is much larger than all that follow it. */
 function tailToJoin(extents: readonly Extent[], maxBytes: number): readonly Extent[] {
-  let [count, bytes] = [0, 0]
+  let count = 0
+  let bytes = 0
   for (const { length } of extents.toReversed()) {
     if (count > 0 && (length > 2 * bytes || bytes + length > maxBytes)) break
     count++

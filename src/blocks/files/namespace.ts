@@ -62,7 +62,8 @@ const maxExtents = 10_000
 export function infoOf(path: Path, entry: FileEntry): FileInfo
 export function infoOf(path: Path, entry: Entry): EntryInfo
 export function infoOf(path: Path, entry: Entry): EntryInfo {
-  const [text, name] = [pathText(path), path.at(-1) ?? '']
+  const text = pathText(path)
+  const name = path.at(-1) ?? ''
   if (entry.kind === 'directory') return { kind: 'directory', path: text, name, createdMs: entry.createdMs }
   const { etag, modifiedMs, extents } = entry
   return { kind: 'file', path: text, name, size: sizeOf(extents), etag, modifiedMs }
@@ -198,7 +199,8 @@ export function renameEntry(draft: Draft, from: Path, to: Path, replace: boolean
     if (!replace || entry.kind !== 'file' || target.entry.kind !== 'file') throw exists(to)
     removeEntry(draft, to, { recursive: false, ifMatch: undefined, look: undefined })
   }
-  const [left, entered] = [countedOnlyAbove(source, target), countedOnlyAbove(target, source)]
+  const left = countedOnlyAbove(source, target)
+  const entered = countedOnlyAbove(target, source)
   if (left.length + entered.length > 0) {
     const totals = totalsOf(draft, entry)
     charge(draft, left, negated(totals))

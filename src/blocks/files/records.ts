@@ -90,8 +90,11 @@ export function encodeEntry(entry: Entry): Uint8Array {
 export function decodeEntry(value: Uint8Array): Entry {
   return decode(value, 'the entry of a file', [tags.file, tags.directory], (reader, tag): Entry => {
     if (tag === tags.directory) {
-      const [id, createdMs, flags] = [reader.text(), reader.uint(), reader.byte()]
-      const [isCounted, role] = [flags % 2 === 1, roles[flags >> 1]]
+      const id = reader.text()
+      const createdMs = reader.uint()
+      const flags = reader.byte()
+      const isCounted = flags % 2 === 1
+      const role = roles[flags >> 1]
       return { kind: 'directory', id, createdMs, isCounted, role, attributes: readAttributes(reader) }
     }
     const file = { etag: reader.text(), modifiedMs: reader.uint(), extents: readList(reader, readExtent) }
@@ -165,6 +168,8 @@ function writeExtent(writer: BinaryWriter, extent: Extent): void {
 }
 
 function readExtent(reader: BinaryReader): Extent {
-  const [upload, length, blockBytes] = [reader.text(), reader.uint(), reader.uint()]
+  const upload = reader.text()
+  const length = reader.uint()
+  const blockBytes = reader.uint()
   return blockBytes === 0 ? { upload, length, slot: reader.uint() } : { upload, length, blockBytes }
 }

@@ -20,7 +20,8 @@ export async function countBelow(
   { signal, revision }: WalkOptions,
   maxNames = Infinity,
 ): Promise<Totals> {
-  let [bytes, names] = [0, 0]
+  let bytes = 0
+  let names = 0
   const limit = Math.min(maxNames + 1, 1_000)
   for (const left = [directory]; left.length > 0 && names <= maxNames; ) {
     const count = async (id: string): Promise<void> => {

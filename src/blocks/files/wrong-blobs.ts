@@ -53,7 +53,8 @@ async function someFile(store: Store, signal: AbortSignal): Promise<Witness | un
     for (const kv of (
       await store.range({ ...fileKeys.entries(next.id), limit: maxEntries, skipCount: true }, { signal })
     ).kvs) {
-      const [entry, path] = [decodeEntry(kv.value), [...next.path, kv]]
+      const entry = decodeEntry(kv.value)
+      const path = [...next.path, kv]
       if (entry.kind === 'directory') left.push({ id: entry.id, path })
       else if (entry.extents[0] !== undefined) return { path, extent: entry.extents[0] }
     }

@@ -33,7 +33,8 @@ let made: Tables | undefined
 
 /** Fills its table on demand: all 65,536 strings would prolong every full garbage collection of a program that makes few IDs. */
 function cachedHex(): Tables['hex'] {
-  const [texts, textOf] = [Array.from<string | undefined>({ length: 65_536 }), hexOf(4)]
+  const texts = Array.from<string | undefined>({ length: 65_536 })
+  const textOf = hexOf(4)
   return (word) => (texts[word] ??= textOf(word))
 }
 
@@ -76,7 +77,8 @@ export class Uuids {
 
   /** Returns a random UUID. Outside the simulator, its 122 random bits are cryptographically secure. */
   v4(): string {
-    const [pool, hex] = [this.#pool, this.#hex]
+    const pool = this.#pool
+    const hex = this.#hex
     const version = 0x4000 | (pool.word() & 0x0fff)
     const variant = 0x8000 | (pool.word() & 0x3fff)
     const head = `${hex(pool.word())}${hex(pool.word())}-`
@@ -89,7 +91,8 @@ export class Uuids {
   v7(): string {
     if (this.#time.advance()) this.#seed()
     else if (++this.#counterLow > 0xffff) this.#carry()
-    const [pool, hex] = [this.#pool, this.#hex]
+    const pool = this.#pool
+    const hex = this.#hex
     // The three together are short enough that the engine copies them; only the last step makes a rope.
     const tail = hex(this.#counterLow) + hex(pool.word()) + hex(pool.word())
     return this.#prefix + tail
@@ -101,8 +104,11 @@ export class Uuids {
   ulid(): string {
     if (this.#ulidTime.advance()) this.#seedUlid()
     else if (++this.#ulidLow >= 2 ** 20) this.#carryUlid()
-    const [pool, base32] = [this.#pool, this.#base32]
-    const [a, b, c] = [pool.word(), pool.word(), pool.word()]
+    const pool = this.#pool
+    const base32 = this.#base32
+    const a = pool.word()
+    const b = pool.word()
+    const c = pool.word()
     const counter = `${base32[this.#ulidLow >>> 10]}${base32[this.#ulidLow & 1_023]}`
     const random = `${base32[a >>> 6]}${base32[b >>> 6]}${base32[c >>> 6]}${base32[((a & 31) << 5) | (b & 31)]}`
     return this.#ulidPrefix + counter + random

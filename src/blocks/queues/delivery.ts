@@ -226,7 +226,8 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
 
   readonly complete = async (transaction: SqlTransaction, result?: unknown): Promise<void> => {
     if (this.compare.length + this.operations.length > 0) throw refusal('invalid-argument', twoEnds)
-    const [link, { job }] = [this.#link, this.#claim]
+    const link = this.#link
+    const { job } = this.#claim
     this.stagedResult = resultText(result, link)
     const { ifVersion: _, ...change } = completion(link, job, this.#settings, this.stagedResult).change
     this.staged = link.jobs.sql.end(transaction, link.queue, { ...change, ifDelivery: job.delivery })

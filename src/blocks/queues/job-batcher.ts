@@ -121,7 +121,8 @@ export class JobBatcher {
   #takeGroups(): Group[] {
     const groups: Group[] = []
     const changed = new Set<string>()
-    let [count, chars] = [0, 0]
+    let count = 0
+    let chars = 0
     for (const caller of this.#waiting) {
       const { kind, value } = caller.request
       chars += kind === 'step' ? charsOfStep(value) : charsOf(value)
@@ -179,7 +180,8 @@ export class JobBatcher {
   #stepOf(group: Group): JobStep {
     const { kind, value } = group[0].request
     if (kind === 'step') return value
-    const [queue, values] = [this.#queue, group.map(({ request }) => request.value)]
+    const queue = this.#queue
+    const values = group.map(({ request }) => request.value)
     return {
       commands: [
         kind === 'add'

@@ -181,7 +181,8 @@ export async function findJobsInAllStates(
 
 export function detailsOf(job: StoredJob, nowMs: number): JobDetails {
   const { failure, progress, result } = noteOf(job)
-  const [id, state] = [nameOfSegment(job.id), stateOf(job, nowMs)]
+  const id = nameOfSegment(job.id)
+  const state = stateOf(job, nowMs)
   const endedAtMs = hasEnded(job) ? job.atMs : undefined
   if (job.body === '') return { id, state, key: decodeURIComponent(job.key) || undefined, endedAtMs, result }
   const {

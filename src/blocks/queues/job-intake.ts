@@ -134,7 +134,9 @@ export class JobIntake {
   /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */
   #stepLength(waiting: readonly Pick<Adding, 'addition'>[], isFenced: boolean): number {
     const maxAtomic = this.#link.maxStepJobs
-    let [count, isAtomic, hasIds] = [0, isFenced, false]
+    let count = 0
+    let isAtomic = isFenced
+    let hasIds = false
     for (const { addition } of waiting) {
       isAtomic ||= addition.then.length > 0
       hasIds ||= hasOwnId(addition)

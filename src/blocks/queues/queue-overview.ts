@@ -308,7 +308,8 @@ export class QueueOverview {
     use: (link: QueueLink, call: CallOptions) => Promise<T>,
   ): Promise<T> {
     return this.#using(async (links) => {
-      const [link, call] = [links.to(queue), { signal, timeoutMs }]
+      const link = links.to(queue)
+      const call = { signal, timeoutMs }
       const refused = await catchUp(link, call)
         .then((unmoved) => (unmoved > 0 ? emptyInbox(link, call) : undefined))
         .catch((error: unknown) => {

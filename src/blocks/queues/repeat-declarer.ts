@@ -12,7 +12,8 @@ export function repeatDeclarer(link: QueueLink, parts: Parts, signal: AbortSigna
   const { store, world, keys } = link
   const seen: Partial<Record<'repeats' | 'declared', RangeState['kvs']>> = {}
   for (const kind of ['repeats', 'declared'] as const) {
-    const [range, onState] = [keys.range(kind), ({ kvs }: RangeState) => void (seen[kind] = kvs)]
+    const range = keys.range(kind)
+    const onState = ({ kvs }: RangeState) => void (seen[kind] = kvs)
     followRange({ store, world, range, signal, onState, survivesDenial: true }).catch((error: unknown) => {
       delete seen[kind]
       if (!signal.aborted) reportFailure(world, 'could not watch repeating jobs', error, { queue: keys.name })

@@ -36,7 +36,8 @@ export class SilentJobs {
 
   #report(claim: Claim, forMs: number): void {
     const { store, world, keys } = this.#link
-    const [id, report] = [nameOfSegment(claim.job.id), new AbortController()]
+    const id = nameOfSegment(claim.job.id)
+    const report = new AbortController()
     const work = {
       subject: `job ${keys.segment}/${claim.job.id} (silent)`,
       message: `the job '${id}' of the queue '${keys.name}' has shown no sign of life for over ${formatDurationMs(stuckAfterMs)}`,

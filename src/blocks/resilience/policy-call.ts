@@ -175,7 +175,9 @@ export class PolicyCall {
 
   async #untilAllowed(tokens: RateLimit, waitMs: number): Promise<void> {
     const { name, world } = this.#policy
-    const [{ limit, midwayWaitMs }, sinceMs, budgetMs] = [this.#rules, this.#nowMs(), this.#leftMs()]
+    const { limit, midwayWaitMs } = this.#rules
+    const sinceMs = this.#nowMs()
+    const budgetMs = this.#leftMs()
     const { skip }: SkippingClock = world.clock
     for (let leftMs = waitMs; leftMs > 0; leftMs = tokens.take(this.#nowMs())) {
       const stop = this.#work?.passed.has(tokens) ? this.#work.owner.signal : undefined

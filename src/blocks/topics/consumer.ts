@@ -303,7 +303,8 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 function spanOf(work: GroupMessage<unknown> | GroupBatch<unknown>): Span {
   const isOfGroup = typeof work === 'object' && work?.lost instanceof AbortSignal
   const messages = !isOfGroup ? [] : 'messages' in work ? work.messages : [work]
-  const [first, last] = [messages[0]?.offset, messages.at(-1)?.offset]
+  const first = messages[0]?.offset
+  const last = messages.at(-1)?.offset
   const timeMs = messages.at(-1)?.timeMs
   if (typeof first === 'number' && typeof last === 'number')
     return { first, last, anchor: timeMs === undefined ? undefined : [last, timeMs] }

@@ -55,7 +55,8 @@ export class MessageHandlers<Data> {
     this.#parts = parts
     this.#letters = new DeadLetters(store, keys)
     this.#refusals = new RefusalLog(world)
-    const [range, onState] = [this.#letters.range('replays'), (state: RangeState) => this.#learn(state)]
+    const range = this.#letters.range('replays')
+    const onState = (state: RangeState) => this.#learn(state)
     followRange({ store, world, range, signal, onState, survivesDenial: true }).catch(parts.fail)
   }
 

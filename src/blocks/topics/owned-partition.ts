@@ -211,7 +211,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   /** Reads an earlier message again. `undefined` if the log no longer has it, or the tenure has ended. */
   async reread(message: TopicMessage<Data>): Promise<TopicMessage<Data> | undefined> {
     const { world, log, of, format } = this.#parts
-    const [{ offset, timeMs }, { signal }] = [message, this.#ended]
+    const { offset, timeMs } = message
+    const { signal } = this.#ended
     const reply = await throughOutages(world, signal, () =>
       log.read(of, { offset, bytesMax: 1, waitMs: 0 }, { signal }),
     )
@@ -399,7 +400,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
       await this.#workEnded
     }
     this.#isOver = true
-    const [position, movedTo] = [this.#position(), this.#movedTo]
+    const position = this.#position()
+    const movedTo = this.#movedTo
     if (position < this.#handed || this.#isAtWork) {
       const limit =
         settings.handOverMs === undefined

@@ -133,7 +133,9 @@ async function ownTopic(
     if (log.shared !== undefined || (await find())?.partitions !== old.partitions) return 'other'
     for (const partition of allPartitions(old)) {
       const endIn = async (each: Log) => (await each.state({ topic, partition }, call)).highWatermark
-      const [before, end, after] = [await endIn(log), await endIn(own), await endIn(log)]
+      const before = await endIn(log)
+      const end = await endIn(own)
+      const after = await endIn(log)
       if (end < before || end > after) return 'other'
     }
     return 'same'

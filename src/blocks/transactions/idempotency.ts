@@ -120,7 +120,8 @@ export class IdempotentCall {
       request: this.#request,
       ...answerOf(await work({ signal: lease.lost })),
     }
-    const [key, answerKey] = [runningPrefix + this.#id, answersPrefix + this.#id]
+    const key = runningPrefix + this.#id
+    const answerKey = answersPrefix + this.#id
     const then = storedAnswers.put(this.#id, entry, world.clock.wallMs() + this.#keepMs)
     const write = (request: TxnRequest) =>
       insist(world, lease.lost, () => store.txn(request)).catch((cause: unknown) => {

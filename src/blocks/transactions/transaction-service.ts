@@ -240,7 +240,8 @@ export class TransactionService extends WorkflowService {
     assertKnownOptions(options, ['table', 'consumer', 'keepFor'])
     const { consumer = 'default', keepFor = '7d' } = options
     const table = this.#table(database, 'inbox', { table: options.table })
-    const [name, keepMs] = [checkedName('consumer', consumer), durationArgument('keepFor', keepFor, 1_000)]
+    const name = checkedName('consumer', consumer)
+    const keepMs = durationArgument('keepFor', keepFor, 1_000)
     await table.create(inboxColumns)
     return new Inbox(table, name, keepMs, await table.qualified())
   }

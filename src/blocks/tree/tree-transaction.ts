@@ -75,7 +75,8 @@ export function transactionOf(plan: TreePlan, { commutes, drawsNumbers = false }
     numbered: new Set(),
   }
   for (const draft of plan.drafts.values()) {
-    const [compared, written] = [txn.compare.length, txn.then.length]
+    const compared = txn.compare.length
+    const written = txn.then.length
     guardNode(txn, draft)
     const { path, node, stored } = draft
     if (isSwept(node) && !isSwept(stored))

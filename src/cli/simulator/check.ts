@@ -126,7 +126,8 @@ export async function runCheck(
     const judge = judgeOf(file, options, terminal)
     const judgement = await judgeFile(file, options, judge)
     for (const kind of drawings) {
-      const [path, drawing] = [options[kind], judgement[kind]]
+      const path = options[kind]
+      const drawing = judgement[kind]
       if (path !== undefined && drawing !== undefined) await writeFile(path, drawing)
     }
     terminal.out(
@@ -183,7 +184,8 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
 }
 
 function assertOfModel(name: string, operations: readonly Operation[]): void {
-  const [own, first] = [ownOperations[name], operations[0]]
+  const own = ownOperations[name]
+  const first = operations[0]
   if (own === undefined || first === undefined || operations.some(({ op }) => own.includes(op))) return
   const message = `the history has no operation of the model ${name} (${own.join(', ')}), only others such as "${first.op}". Choose another --model`
   throw new AlthingError('invalid-argument', message)

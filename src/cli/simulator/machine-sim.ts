@@ -94,7 +94,9 @@ export async function runMachineSim(
   const hashes = { chord: await createChordHash(), key: await createKeyHash() }
   const startedMs = clock.monotonicMs()
   const failed: MachineReport[] = []
-  let [seeds, virtualMs, messages] = [0, 0, 0]
+  let seeds = 0
+  let virtualMs = 0
+  let messages = 0
   for (let seed = first; seed <= last; seed++) {
     const report = sim.run({ seed, nodes, seconds, faults }, hashes)
     seeds += 1

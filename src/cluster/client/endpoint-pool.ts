@@ -346,7 +346,8 @@ export class EndpointPool {
 
   #opened(connection: RpcConnection, startMs: number): void {
     const nowMs = this.#nowMs
-    const [own, { region }] = [this.#options.greeting?.region, connection.welcome]
+    const own = this.#options.greeting?.region
+    const { region } = connection.welcome
     const isDistant = own !== undefined && region !== undefined && own !== region
     const load = new NodeLoad(nowMs - startMs, nowMs, isDistant)
     if (!connection.isClosed)

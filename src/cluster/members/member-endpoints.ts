@@ -30,7 +30,8 @@ export class MemberEndpoints {
   readonly calls: Readonly<Record<string, OperatorCall>> = {
     'member.doors': async (argument) => {
       const fields = fieldsOf(argument, ['id', 'doors'])
-      const [key, endpoints] = [keyOf(requiredWhole(fields, 'id')), endpointsFrom(fields['doors'])]
+      const key = keyOf(requiredWhole(fields, 'id'))
+      const endpoints = endpointsFrom(fields['doors'])
       return await this.#options.system.change([
         { key, value: endpoints.length === 0 ? undefined : endpoints },
       ])

@@ -137,7 +137,8 @@ export class CheckpointReader {
     if (kind === kinds.header) {
       reader.text()
       reader.uint()
-      const [number, flushes] = [reader.uint(), reader.uint()]
+      const number = reader.uint()
+      const flushes = reader.uint()
       this.#header = { number, flushes, sums: new KeySums(reader.uint(), [reader.uint(), reader.uint()]) }
     } else if (kind === kinds.added || kind === kinds.updated) {
       const kv = readKeyValue(reader)

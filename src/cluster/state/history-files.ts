@@ -65,7 +65,8 @@ export class HistoryFiles {
   dueRevision(history: History): number {
     const share = history.stored.pages.length > 0 ? cacheShares.spilledHistory : cacheShares.history
     const keptBytes = share * this.#options.cacheBytes
-    let [bytes, due] = [0, 0]
+    let bytes = 0
+    let due = 0
     for (const { revision, events, removals } of history.records().toReversed()) {
       for (const event of events) bytes += wholeEventBytes(event)
       if (bytes > keptBytes || removals !== undefined) due ||= revision

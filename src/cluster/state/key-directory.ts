@@ -47,13 +47,17 @@ export class KeyDirectory {
       throw damaged(
         `the store's key files have format version ${found}, but this program reads 1 and ${format}`,
       )
-    const [flushes, parts, isConverted] = [head.uint(), head.uint(), readFlag(head)]
+    const flushes = head.uint()
+    const parts = head.uint()
+    const isConverted = readFlag(head)
     const directory = new KeyDirectory(flushes, Segments.read(head))
     directory.isConverted = isConverted
     for (let part = 0; part < parts; part++) {
       const [name, seed] = directory.#part(part)
       for (const reader = readerOf(checked(index.get(name), seed)); !reader.isAtEnd; ) {
-        const [firstKey, keyCount, address] = [reader.byteString(), reader.uint(), reader.uint()]
+        const firstKey = reader.byteString()
+        const keyCount = reader.uint()
+        const address = reader.uint()
         directory.add({ firstKey, keyCount, address, cached: undefined }, asBuffer(reader.bytes()))
       }
     }

@@ -99,7 +99,8 @@ export class KeyFlush {
 
   *#moveOutOf(victims: Uint8Array, at: number): Generator<void> {
     const { segments } = this.directory
-    const [section, patches] = [this.#old.section(at), this.#patches[at] as Buffer]
+    const section = this.#old.section(at)
+    const patches = this.#patches[at] as Buffer
     for (const row of section.rowsInto(victims, patches)) {
       const address = section.address(row, patches)
       if (victims[slotOf(address)] !== 1 || this.#newRows.has(row)) continue

@@ -71,7 +71,8 @@ export class Section {
   find(page: number, fingerprint: number): number {
     let found = noRow
     const { record } = this
-    const [low, end] = [fingerprint & 0xff, this.firstRow(page + 1)]
+    const low = fingerprint & 0xff
+    const end = this.firstRow(page + 1)
     for (
       let row = this.firstRow(page), at = this.#rowsAt + row * addressBytes;
       row < end;

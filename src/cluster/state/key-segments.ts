@@ -69,7 +69,12 @@ export class Segments {
     const next = (): number => reader.uint()
     segments.#nextSerial = next()
     for (let left = reader.count(); left > 0; left--) {
-      const [slot, serial, from, records, bytes, liveBytes] = [next(), next(), next(), next(), next(), next()]
+      const slot = next()
+      const serial = next()
+      const from = next()
+      const records = next()
+      const bytes = next()
+      const liveBytes = next()
       segments.#bySlot.set(slot, { serial, prefix: segmentPrefix(serial), from, records, bytes, liveBytes })
     }
     segments.dead = new Set(

@@ -98,7 +98,8 @@ export class PeerLink {
 
   /** The peer has called: it is there now. An attempt under way may have begun before, and hang; it is not waited for, nor is the next one. */
   called(): void {
-    const [beforeMs, nowMs] = [this.#calledMs, this.#world.clock.monotonicMs()]
+    const beforeMs = this.#calledMs
+    const nowMs = this.#world.clock.monotonicMs()
     this.#calledMs = nowMs
     if (nowMs - (beforeMs ?? nowMs) > callsApartMs) this.#replaceAgeMs = minReplaceAgeMs
     if (this.#connection !== undefined) {

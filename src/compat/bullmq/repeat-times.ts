@@ -44,7 +44,8 @@ export interface Repeat extends RepeatOptions {
 
 export function checkedRepeat(options: RepeatOptions, nowMs: number): Repeat {
   const { pattern, every, immediately } = options
-  const [startDate, endDate] = [msOf(options, 'startDate'), msOf(options, 'endDate')]
+  const startDate = msOf(options, 'startDate')
+  const endDate = msOf(options, 'endDate')
   const refuse = (what: string): Error =>
     badOption('repeat', options, `${what} defined for this repeatable job`)
   if (endDate !== undefined && endDate < nowMs)

@@ -208,7 +208,8 @@ function grantedRangeOf(asked: { readonly key: string; readonly rangeEnd: string
 
 /** None for a grant that says nothing about the keys of the default store. */
 function permissionsOf({ rights, key, end, group }: Grant): Sent<typeof permission>[] {
-  const [reads, writes] = [rights.includes('read'), rights.includes('write')]
+  const reads = rights.includes('read')
+  const writes = rights.includes('write')
   if ((group !== undefined && group !== '*') || !(reads || writes)) return []
   const type = writes ? (reads ? permissionType.readWrite : permissionType.write) : permissionType.read
   return [{ type, key: key === '' ? '\0' : key, rangeEnd: end === null ? '\0' : end }]

@@ -133,7 +133,8 @@ function overlap(a: KeyRange, b: KeyRange): boolean {
 /** In the order of the keys. */
 function without(range: KeyRange, hole: KeyRange): KeyRange[] {
   if (!overlap(range, hole)) return [range]
-  const [end, holeEnd] = [rangeEnd(range), rangeEnd(hole)]
+  const end = rangeEnd(range)
+  const holeEnd = rangeEnd(hole)
   const before = range.key < hole.key ? [{ key: range.key, end: hole.key }] : []
   const after = holeEnd !== null && (end === null || holeEnd < end) ? [{ key: holeEnd, end }] : []
   return [...before, ...after]

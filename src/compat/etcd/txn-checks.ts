@@ -68,7 +68,8 @@ function writesOfOne({ put, delete: deletion, txn }: ReceivedOperation): Writes 
       deletes: deletion === undefined ? [] : [keyRangeOf(deletion)],
     }
   // Only one of its branches will run.
-  const [success, failure] = [writesOf(txn.success), writesOf(txn.failure)]
+  const success = writesOf(txn.success)
+  const failure = writesOf(txn.failure)
   return {
     puts: new Set([...success.puts, ...failure.puts]),
     deletes: [...success.deletes, ...failure.deletes],

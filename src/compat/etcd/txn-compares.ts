@@ -26,7 +26,8 @@ const missingKey: KeyValue = {
 /** The same comparison in the store's terms, if it has one. */
 export function storeCompareOf(asked: AskedCompare): Compare | undefined {
   const { key } = asked
-  const [op, target] = [ops.get(asked.result), targets.get(asked.target)]
+  const op = ops.get(asked.result)
+  const target = targets.get(asked.target)
   if (asked.rangeEnd !== '' || op === undefined || target === undefined) return undefined
   if (target === 'value') return { target, key, op, value: asked.value }
   // Leases have other ids in the store, and in another order.

@@ -48,7 +48,8 @@ async function runPlain(
   txn: ReceivedTxn,
   compare: readonly Compare[],
 ): Promise<SentTxnResponse> {
-  const [success, failure] = [await Branch.of(call, txn.success), await Branch.of(call, txn.failure)]
+  const success = await Branch.of(call, txn.success)
+  const failure = await Branch.of(call, txn.failure)
   const all = [...txn.success, ...txn.failure]
   const isSerializable = all.length > 0 && all.every(({ range }) => range?.serializable)
   const run = (options: ReadOptions): Promise<TxnReply> =>

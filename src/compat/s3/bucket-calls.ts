@@ -9,7 +9,8 @@ const maxListed = 10_000
 
 export async function listBuckets({ buckets, query }: S3Call): Promise<S3Reply> {
   const limit = wholeIn('max-buckets', query.get('max-buckets') ?? String(maxListed), 1, maxListed)
-  const [prefix, after] = [query.get('prefix'), byteStringFromText(query.get('continuation-token') ?? '')]
+  const prefix = query.get('prefix')
+  const after = byteStringFromText(query.get('continuation-token') ?? '')
   const found: Xml[] = []
   let next: Xml[string]
   for await (const { key, modifiedMs } of buckets.all()) {

@@ -83,7 +83,8 @@ function crcOf(bytes: number, polynomial: bigint): Crc {
 }
 
 function advance(table: Int32Array, words: Int32Array, bytes: Uint8Array): void {
-  let [low, high] = [words[0] as number, words[1] as number]
+  let low = words[0] as number
+  let high = words[1] as number
   for (let i = 0; i < bytes.length; i++) {
     const at = ((low ^ (bytes[i] as number)) & 0xff) << 1
     low = ((low >>> 8) | (high << 24)) ^ (table[at] as number)
@@ -98,7 +99,8 @@ function timesX(polynomial: bigint, value: bigint): bigint {
 
 /** The highest bit stands for x^0. */
 function product({ bytes, polynomial }: Crc, a: bigint, b: bigint): bigint {
-  let [sum, term] = [0n, b]
+  let sum = 0n
+  let term = b
   for (let bit = 1n << BigInt(8 * bytes - 1); bit > 0n; bit >>= 1n) {
     if ((a & bit) !== 0n) sum ^= term
     term = timesX(polynomial, term)

@@ -103,7 +103,9 @@ export async function deleteObject({ buckets, bucket, key, headers, query }: S3C
 export async function deleteObjects(call: S3Call): Promise<S3Reply> {
   const request = await readXml(call.payload().data, 'Delete')
   const objects = (request?.all('Object') ?? []).map((each) => {
-    const [key, version, etag] = [each.text('Key'), each.text('VersionId'), each.text('ETag')]
+    const key = each.text('Key')
+    const version = each.text('VersionId')
+    const etag = each.text('ETag')
     if (key === undefined) throw malformedXml('has an Object without a Key')
     const other = each.names.find((name) => !['Key', 'VersionId', 'ETag'].includes(name))
     if (other !== undefined) throw notOffered(`the condition ${other}`)
@@ -121,7 +123,8 @@ export async function deleteObjects(call: S3Call): Promise<S3Reply> {
   const results = await call.buckets.remove(call.bucket, objects)
   const [deleted, failed]: [Xml[], Xml[]] = [[], []]
   for (const [i, { key, version }] of objects.entries()) {
-    const [result, name] = [results[i], { Key: key, VersionId: version }]
+    const result = results[i]
+    const name = { Key: key, VersionId: version }
     const error = result?.status === 'rejected' ? asS3Error(result.reason) : undefined
     if (error !== undefined) failed.push({ ...name, Code: error.code, Message: error.message })
     else if (!isQuiet) deleted.push(name)

@@ -36,7 +36,8 @@ export function describing(headers: Iterable<readonly [string, string]>): Attrib
       .trim() ?? ''
   if (codings === '') kept.delete('content-encoding')
   else kept.set('content-encoding', codings)
-  let [metadataBytes, contentBytes] = [0, 0]
+  let metadataBytes = 0
+  let contentBytes = 0
   for (const [name, value] of kept) {
     if (name.startsWith(metadataPrefix)) metadataBytes += name.length - metadataPrefix.length + value.length
     else contentBytes += value.length
@@ -86,7 +87,8 @@ export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''
     const sinceMs = parseHttpDate(headers.get(prefix + name) ?? '')
     return sinceMs === undefined ? undefined : object.modifiedMs >= sinceMs + 1_000
   }
-  const [match, noneMatch] = [headers.get(`${prefix}if-match`), headers.get(`${prefix}if-none-match`)]
+  const match = headers.get(`${prefix}if-match`)
+  const noneMatch = headers.get(`${prefix}if-none-match`)
   if (match === undefined ? isModifiedSince('if-unmodified-since') === true : !isAmong(object, match))
     throw preconditionFailed()
   return noneMatch === undefined
@@ -96,7 +98,8 @@ export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''
 
 /** The conditions of a change. */
 export function preconditionOf(key: string, headers: Headers): Precondition {
-  const [match, noneMatch] = [headers.get('if-match'), headers.get('if-none-match')]
+  const match = headers.get('if-match')
+  const noneMatch = headers.get('if-none-match')
   if (headers.has('if-unmodified-since')) throw notOffered('If-Unmodified-Since for changes')
   return (current) => {
     if (current === undefined) {

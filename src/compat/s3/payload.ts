@@ -28,7 +28,8 @@ export function measured(bytes: AsyncIterable<Uint8Array>, claims: Claims): Payl
   const { checksum } = claims
   const attributes: Record<string, string> = {}
   async function* data(): AsyncGenerator<Uint8Array> {
-    const [md5, digester] = [createHash('md5'), checksum && digesterOf(checksum)]
+    const md5 = createHash('md5')
+    const digester = checksum && digesterOf(checksum)
     for await (const chunk of bytes) {
       md5.update(chunk)
       digester?.update(chunk)
@@ -38,7 +39,8 @@ export function measured(bytes: AsyncIterable<Uint8Array>, claims: Claims): Payl
     assertDigest('Content-MD5', claims.md5, digest.toString('base64'))
     attributes['etag'] = digest.toString('hex')
     if (checksum === undefined || digester === undefined) return
-    const [header, value] = [checksumHeader(checksum), digester.digest().toString('base64')]
+    const header = checksumHeader(checksum)
+    const value = digester.digest().toString('base64')
     assertDigest(header, claims.checksumValue?.(), value)
     attributes[header] = value
   }

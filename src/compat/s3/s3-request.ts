@@ -22,7 +22,8 @@ export function parseRequest(method: string, url: string, rawHeaders: readonly s
   }
   const headers = new Map<string, string>()
   for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
-    const [name, value] = [String(rawHeaders[i]).toLowerCase(), String(rawHeaders[i + 1])]
+    const name = String(rawHeaders[i]).toLowerCase()
+    const value = String(rawHeaders[i + 1])
     headers.set(name, headers.has(name) ? `${headers.get(name)},${value}` : value)
   }
   return { method, path: decoded(path), query, headers }
@@ -30,7 +31,8 @@ export function parseRequest(method: string, url: string, rawHeaders: readonly s
 
 /** A presigned URL carries its `x-amz-` headers as parameters. This puts them back, and drops the signature. */
 export function withHoistedHeaders(request: S3Request): S3Request {
-  const [query, headers] = [new Map<string, string>(), new Map(request.headers)]
+  const query = new Map<string, string>()
+  const headers = new Map(request.headers)
   for (const [given, value] of request.query) {
     const name = given.toLowerCase()
     if (!name.startsWith('x-amz-')) query.set(given, value)

@@ -117,7 +117,8 @@ function claimInUrl({ headers, query }: S3Request, nowMs: number): Claim {
     return value
   }
   if (field('Algorithm') !== algorithm) throw new S3Error(malformed, `X-Amz-Algorithm must be ${algorithm}`)
-  const [atMs, seconds] = [parseCompactTime(field('Date')), field('Expires')]
+  const atMs = parseCompactTime(field('Date'))
+  const seconds = field('Expires')
   if (atMs === undefined) throw new S3Error(malformed, 'X-Amz-Date must be a time such as 20260131T120000Z')
   if (!/^\d+$/.test(seconds) || Number(seconds) > maxValidSeconds)
     throw new S3Error(malformed, `X-Amz-Expires must be a number of seconds up to ${maxValidSeconds}`)

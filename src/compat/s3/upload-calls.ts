@@ -114,10 +114,8 @@ export async function completeMultipartUpload(call: S3Call): Promise<S3Reply> {
     .digest('hex')}-${etags.length}`
   const choose: Choice = (upload, parts) => {
     const chosen = chosenParts(named, parts)
-    const [size, stated] = [
-      chosen.reduce((sum, part) => sum + part.size, 0),
-      call.headers.get('x-amz-mp-object-size'),
-    ]
+    const size = chosen.reduce((sum, part) => sum + part.size, 0)
+    const stated = call.headers.get('x-amz-mp-object-size')
     if (stated !== undefined && stated !== String(size))
       throw new S3Error('InvalidRequest', `the parts have ${size} bytes, not ${stated}`)
     const own = { etag, upload: name.id, ...checksumOf(call, upload, chosen) }

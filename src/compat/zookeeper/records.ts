@@ -161,7 +161,8 @@ function stepList<Of extends Table, Which extends Side>(
   }
 }
 
-const [stepRequests, stepResults] = [stepList(steps, 'request'), stepList(stepsAndError, 'reply')]
+const stepRequests = stepList(steps, 'request')
+const stepResults = stepList(stepsAndError, 'reply')
 
 export const operations = {
   ...steps,

@@ -59,7 +59,8 @@ export class BurstTracker {
 
   answered(number: number): void {
     if (!this.isInBurst(number)) return
-    const [marks, atMs] = [this.#marks, this.world.clock.monotonicMs()]
+    const marks = this.#marks
+    const atMs = this.world.clock.monotonicMs()
     while ((marks.at(-1)?.number ?? 0) >= number) marks.pop()
     const last = marks.at(-1)
     if (last !== undefined && Math.floor(last.atMs / markMs) === Math.floor(atMs / markMs)) last.atMs = atMs

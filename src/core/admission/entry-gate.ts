@@ -24,7 +24,9 @@ export class EntryGate {
     const arrivedMs = clock.monotonicMs()
     const turn = this.#slots.enter()
     if (turn !== undefined) await turn
-    const [askedMs, served, failure] = [clock.monotonicMs(), this.#served, turn && this.#failure]
+    const askedMs = clock.monotonicMs()
+    const served = this.#served
+    const failure = turn && this.#failure
     let isServed = false
     try {
       if (failure !== undefined && arrivedMs <= failure.arrivedByMs) throw failure.error

@@ -90,7 +90,8 @@ type Reading = ReturnType<typeof compared>
 /** `now` has the newer generation, with the present incarnations. The store is `lead` generations ahead. */
 function compared(state: PairState) {
   const { store, part, atMs } = state
-  const [ours, theirs] = [store.record?.generation ?? 0, part.record?.generation ?? 0]
+  const ours = store.record?.generation ?? 0
+  const theirs = part.record?.generation ?? 0
   const { runs, former } = part.record ?? {}
   const isStranger = isUnknown(runs?.store, store)
   const isFormer = former !== undefined && !isUnknown(former.run, store) && ours >= former.generation - 1

@@ -109,8 +109,10 @@ export class Pairing {
   }
 
   async #read(): Promise<Record<'store' | 'part', SideState>> {
-    const [store, part] = [await this.#options.store(), await this.#options.part()]
-    const [ours, theirs] = [store.record?.generation ?? 0, part.record?.generation ?? 0]
+    const store = await this.#options.store()
+    const part = await this.#options.part()
+    const ours = store.record?.generation ?? 0
+    const theirs = part.record?.generation ?? 0
     // Another process may have renewed between the two reads.
     const isTorn = theirs > ours && ((await this.#options.store()).record?.generation ?? 0) !== ours
     return isTorn ? await this.#read() : { store, part }

@@ -67,7 +67,8 @@ async function askStarters(
   { signal, timeoutMs }: CallOptions,
   urgency: Urgency,
 ): Promise<boolean> {
-  const [{ kind, name, id }, call] = [work, { signal, timeoutMs }]
+  const { kind, name, id } = work
+  const call = { signal, timeoutMs }
   const failed = (error: unknown): true => {
     // The caller still hears that nothing was found. An outage of an actor's home must not fail its call.
     reportFailure(world, 'could not check whether an actor is about to start this work', error, { name, id })

@@ -57,7 +57,9 @@ export class SharedWrites {
 
   #takeGroup(): readonly DueWrite[] {
     const keys = new Set<string>()
-    let [compares, operations, bytes] = [0, 0, 0]
+    let compares = 0
+    let operations = 0
+    let bytes = 0
     const fits = ({ compare, then }: DueWrite): boolean => {
       compares += compare.length
       operations += then.length

@@ -40,7 +40,8 @@ export function mergeStated<Options extends object>(
   const programsByValue = new Map<string, Map<string, string>>()
   for (const { program, options: stated } of statements)
     for (const name of Object.keys(stated) as (keyof Options & string)[]) {
-      const [older, newer] = [options[name], stated[name]]
+      const older = options[name]
+      const newer = stated[name]
       if (newer === undefined) continue
       const choose = older === undefined || older === null || newer === null ? undefined : safer[name]
       options[name] = choose === undefined ? newer : choose(older as never, newer as never)

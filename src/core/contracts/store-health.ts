@@ -213,7 +213,9 @@ export class StoreHealth implements HealthView {
 
   #log(): void {
     const { clock, logger } = this.#world
-    const [outage, store, sinceMs] = [this.refusal(true), this.name, this.#outageSinceMs]
+    const outage = this.refusal(true)
+    const store = this.name
+    const sinceMs = this.#outageSinceMs
     if ((outage === undefined) === (sinceMs === undefined)) return
     for (const each of this.#loggers) muteOutage(each, this, outage !== undefined)
     this.#outageSinceMs = outage && clock.monotonicMs()

@@ -68,13 +68,13 @@ export function beginsWithPut(keys: RegExp, operations: readonly Operation[]): b
 export function reserveShareBy(blocks: readonly ReservedKeys[]): ReserveShare {
   const keysOf = (...kinds: readonly (keyof ReservedKeys)[]): RegExp =>
     keysUnder(blocks.flatMap((block) => kinds.flatMap((kind) => block[kind] ?? [])))
-  const [runs, inFlight, newWork] = [keysOf('runs'), keysOf('runs', 'inFlight'), keysOf('newWork')]
-  const [unmoved, moved, start, upkeep] = [
-    keysOf('unmoved'),
-    keysOf('moved'),
-    keysOf('start'),
-    keysOf('upkeep'),
-  ]
+  const runs = keysOf('runs')
+  const inFlight = keysOf('runs', 'inFlight')
+  const newWork = keysOf('newWork')
+  const unmoved = keysOf('unmoved')
+  const moved = keysOf('moved')
+  const start = keysOf('start')
+  const upkeep = keysOf('upkeep')
 
   const movesWork = (operations: readonly Operation[]): boolean =>
     beginsWithPut(moved, operations) && operations.some(({ op, key }) => op !== 'range' && unmoved.test(key))

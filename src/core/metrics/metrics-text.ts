@@ -14,7 +14,8 @@ export async function metricsText(registry: Registry, accept = ''): Promise<Metr
 }
 
 function prefersOpenMetrics(accept: string): boolean {
-  let [open, plain] = [0, 0]
+  let open = 0
+  let plain = 0
   for (const part of accept.toLowerCase().split(',')) {
     const [media = '', ...parameters] = part.split(';').map((text) => text.trim())
     const q = Number(parameters.find((text) => text.startsWith('q='))?.slice(2) ?? 1)

@@ -161,7 +161,8 @@ export class KeySpace {
     const current = this.#current
     if (!(current instanceof LayeredVersions)) return 0
     const maxBytes = Math.max(this.largeDeleteBytes - this.#readBytes, this.largeDeleteBytes / 16)
-    let [count, bytes] = [0, 0]
+    let count = 0
+    let bytes = 0
     for (const kv of current.walk(span, false, keys)) {
       bytes += versionBytes(kv)
       this.#readBytes += versionBytes(kv)

@@ -6,7 +6,8 @@ import { eventKey, type KeySpan } from './key-span.ts'
 
 const flags = { put: 1, previous: 2 } as const
 /** Fewer events save too little, and more would stall the event loop. */
-const [minEvents, maxEvents] = [8, 20_000]
+const minEvents = 8
+const maxEvents = 20_000
 /** On average. Packing copies the values, which must take less memory than the objects that it frees. */
 const maxValueBytes = 128
 
@@ -54,7 +55,8 @@ export class PackedEvents {
   within({ key, end }: KeySpan): WatchEvent[] {
     const keys = this.#keys
     const placeOf = (bound: ByteString) => firstWhere(keys.length, (at) => (keys[at] as ByteString) >= bound)
-    const [from, to] = [placeOf(key), end === null ? keys.length : placeOf(end)]
+    const from = placeOf(key)
+    const to = end === null ? keys.length : placeOf(end)
     if (from >= to) return []
     const reader = new BinaryReader(this.#bytes, 'a revision of the history')
     reader.narrow(this.#offsets[from] as number, this.#bytes.length)

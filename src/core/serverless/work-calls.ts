@@ -77,7 +77,8 @@ export class WorkCalls implements Shifts {
   }
 
   async tell(): Promise<void> {
-    const [world, atMs] = [this.#world, this.#dueMs]
+    const world = this.#world
+    const atMs = this.#dueMs
     this.#dueMs = Infinity
     this.#soon?.cancel()
     this.#soon = undefined

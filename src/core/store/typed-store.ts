@@ -356,7 +356,8 @@ export class TypedStore<Value = unknown> {
     options: StoreWriteOptions = {},
   ): Promise<Value | undefined> {
     options = callOptions(options, writeOptionNames)
-    const [clock, timers] = [this.#clock, this.#timers]
+    const clock = this.#clock
+    const timers = this.#timers
     this.#updates ??= clock && timers && new BurstTracker({ clock, timers })
     const update = (pending?: PendingCall): Promise<Value | undefined> => {
       const remaining = this.#withinTime(key, options, pending)

@@ -61,7 +61,10 @@ export class LeaseTimer {
   /** A short-lived client never sees a whole TTL pass. It trusts the log's stamps, but the two longest gaps may be steps of the servers' clocks. */
   abandoned(): LeaseId[] {
     const { machine } = this.#options
-    let [sumMs, longestMs, secondMs, at] = [0, 0, 0, this.#gaps.length]
+    let sumMs = 0
+    let longestMs = 0
+    let secondMs = 0
+    let at = this.#gaps.length
     const over: LeaseId[] = []
     for (const [lease, term] of machine.terms().toSorted(([, a], [, b]) => b.sequence - a.sequence)) {
       for (let gap; (gap = this.#gaps[at - 1]) !== undefined && gap.sequence > term.sequence; at--) {

@@ -49,7 +49,8 @@ export class SessionCommands {
     }
     const data = encodeMutation(mutation, noStamp)
     const turn = this.#slots.enter()
-    let [hasSlot, isOver] = [turn === undefined, false]
+    let hasSlot = turn === undefined
+    let isOver = false
     const leave = (): void => {
       if (isOver) return
       if (hasSlot) this.#slots.leave()

@@ -30,7 +30,8 @@ where relkind = 'r' and relpersistence <> 't' and relnamespace <> to_regnamespac
   )`
 
 export async function openDumpSource(world: World, url: string): Promise<DumpSource> {
-  const [opened, closing] = [createDeferred<DumpSource>(), createDeferred<void>()]
+  const opened = createDeferred<DumpSource>()
+  const closing = createDeferred<void>()
   const closed: Promise<void> = withPrimary(world, { url }, (client, _, { schema }) => {
     const query = (text: string) =>
       client.query({ text }).catch((error: unknown) => Promise.reject(postgresError(error)))

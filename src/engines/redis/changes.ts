@@ -64,7 +64,8 @@ export class ChangesReader {
   ): Promise<Map<ByteString, number>> {
     const before = new Map<ByteString, number>()
     const query = { epoch: '', after: at, ranges: [range], previous: false }
-    let [after, position] = [at, 1]
+    let after = at
+    let position = 1
     while (after < to) {
       const found = await this.#script(attempt, query, { after, position, withValues: false })
       const { page, cut, changes } = found

@@ -27,7 +27,8 @@ export function activeTrace(): string | undefined {
 
 /** Spans that `work` starts join this trace. */
 export function inTrace<T>(traceparent: string | undefined, work: () => T): T {
-  const [manager, [, traceId, spanId, flags]] = [contexts(), traceparent?.split('-') ?? []]
+  const manager = contexts()
+  const [, traceId, spanId, flags] = traceparent?.split('-') ?? []
   if (manager === undefined || traceId === undefined || activeTrace()?.includes(traceId)) return work()
   const spanContext = () => ({ traceId, spanId, traceFlags: Number(flags), isRemote: true })
   return manager.with(manager.active().setValue(spanKey, { spanContext }), work)

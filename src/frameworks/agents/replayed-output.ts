@@ -86,7 +86,9 @@ export class ReplayedOutput<Chunk> {
   async #writeAll(): Promise<void> {
     try {
       do {
-        const [from, to, isRevised] = [this.#sent, this.#added.length, this.#isRevised]
+        const from = this.#sent
+        const to = this.#added.length
+        const isRevised = this.#isRevised
         this.#sent = to
         this.#isRevised = false
         await this.#pass.stored()
@@ -106,7 +108,8 @@ export class ReplayedOutput<Chunk> {
     await this.#writer?.close()
     const { token, over: signal } = this.#pass
     const owner = { token, signal, [firstChunks]: [...this.#kept, ...added] }
-    const [opened, closing] = [createDeferred<LiveOutput<Chunk>>(), createDeferred<void>()]
+    const opened = createDeferred<LiveOutput<Chunk>>()
+    const closing = createDeferred<void>()
     const work = async (output: LiveOutput<Chunk>): Promise<void> => {
       output.signal.addEventListener('abort', () => closing.resolve())
       opened.resolve(output)

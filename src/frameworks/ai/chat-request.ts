@@ -94,11 +94,13 @@ export async function storeMessages(
   messages: UIMessage[],
   streamAt: (at: number) => LiveStream,
 ): Promise<TurnInput['messages']> {
-  const [text, streamChars] = [JSON.stringify(messages), sliceChars * slicesPerStream]
+  const text = JSON.stringify(messages)
+  const streamChars = sliceChars * slicesPerStream
   if (text.length <= streamChars) return text
   const count = Math.ceil(text.length / streamChars)
   for (let at = 0; at < count; at++) {
-    const [live, end] = [streamAt(at), Math.min(text.length, (at + 1) * streamChars)]
+    const live = streamAt(at)
+    const end = Math.min(text.length, (at + 1) * streamChars)
     // A repeated request must not replace what its turn is reading.
     if ((await live.read())?.state === 'ended') continue
     await live.produce({}, ({ write }) => {

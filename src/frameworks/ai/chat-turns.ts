@@ -142,7 +142,8 @@ export class ChatTurns {
 
   async #take(workflow: WorkflowContext, input: TurnInput): Promise<void> {
     const { answer, onError, onEnd } = this.#options
-    const [{ id }, pass] = [workflow, passOf(workflow)]
+    const { id } = workflow
+    const pass = passOf(workflow)
     if (pass !== undefined) pass.trace ??= input.trace
     const request = await requestOf(input, this.#messageStreams(id))
     const options = { live: this.output(id), messages: request.messages, onError }

@@ -172,8 +172,10 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     arrivedMs: number,
   ): Promise<Response> {
     const retryKey = request.headers.get('idempotency-key')
-    const [key, answers] = [this.#keyOf(user, sent.chatId), answeredIn(sent)]
-    const [latest, digest] = [await this.#latest(key), shortDigest([sent, retryKey])]
+    const key = this.#keyOf(user, sent.chatId)
+    const answers = answeredIn(sent)
+    const latest = await this.#latest(key)
+    const digest = shortDigest([sent, retryKey])
     // An approval names its turn, so that two tabs cannot run its tool twice.
     const tags = answers.length === 0 ? [] : [`answers:${shortDigest(answers)}`]
     let id = shortDigest([
@@ -200,7 +202,8 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     if (earlier !== undefined && earlier.tags?.[0] !== tags[0])
       return refused(409, 'This approval already has another answer')
     if (latest?.id !== id && (earlier?.state ?? 'running') === 'running') {
-      const [continues, message] = [continuedBy(sent.messages) !== undefined, sent.messages.at(-1)?.id]
+      const continues = continuedBy(sent.messages) !== undefined
+      const message = sent.messages.at(-1)?.id
       await this.#put(key, { id, request: digest, continues, message })
       // Stop writes its note before it reads the latest turn, so one of the two requests sees the other.
       if (await isOvertaken()) await this.#turns.stop(id, 'the user stopped it')
@@ -229,7 +232,8 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     sent: Sent,
     arrivedMs: number,
   ): Promise<boolean> {
-    const [stop, last] = [await this.#read<EarlyStop>(`${key}/stop`), sent.messages.at(-1) as UIMessage]
+    const stop = await this.#read<EarlyStop>(`${key}/stop`)
+    const last = sent.messages.at(-1) as UIMessage
     if (stop === undefined || stop.after !== latest?.id || (stop.message ?? last.id) !== last.id) return false
     // The same message comes again if the user regenerates after a Stop.
     const isAwaited = stop.message !== undefined && stop.message !== latest?.message

@@ -89,7 +89,8 @@ export class PageStream implements PassWatcher {
 
   /** An error chunk ends the page's response, so a retry is a transient data part. */
   #noticeOf({ state: actual, error: thrown, retryAtMs }: Trouble): Chunk {
-    const [error, kind] = [thrownBy(thrown), failureKind(thrown)]
+    const error = thrownBy(thrown)
+    const kind = failureKind(thrown)
     // The attempts go on, but only an operator can make one succeed. The page must not wait for that.
     const state = actual === 'retrying' && (kind === 'credentials' || kind === 'credit') ? 'parked' : actual
     let text = usualErrorText

@@ -21,7 +21,9 @@ const withText = (chunk: Chunk, text: string): Chunk =>
 
 /** Makes one chunk of two deltas of the same part. */
 export function joined(first: Chunk, second: Chunk): Chunk | undefined {
-  const [text, a, b] = [textOf(first), first as Fields, second as Fields]
+  const text = textOf(first)
+  const a = first as Fields
+  const b = second as Fields
   const isSamePart = first.type === second.type && a.id === b.id && a.toolCallId === b.toolCallId
   return text === undefined || !isSamePart
     ? undefined
@@ -122,7 +124,8 @@ export class ShownChunks {
 
   #match(entry: Entry, chunk: Chunk): void {
     const [field, kind] = idOf(chunk)
-    const [own, known] = [(chunk as Fields)[field], (entry.chunk as Fields)[field]]
+    const own = (chunk as Fields)[field]
+    const known = (entry.chunk as Fields)[field]
     entry.matched = 1
     if (own !== undefined && known !== undefined) this.#ids.set(`${kind} ${own}`, known)
   }
@@ -160,7 +163,8 @@ function consume(entries: readonly Entry[], length: number): number {
 
 /** A replay makes its errors again, if they still hold. The steps of merged streams overlap, and cannot be told apart. */
 function separable(chunks: readonly Chunk[]): Chunk[] {
-  let [open, cut] = [-1, Infinity]
+  let open = -1
+  let cut = Infinity
   for (const [at, { type }] of chunks.entries()) {
     if (type === 'start-step' && open !== -1) cut = Math.min(cut, open)
     if (type === 'start-step' || type === 'finish-step') open = type === 'start-step' ? at : -1

@@ -52,7 +52,8 @@ export class ToolApprovals {
       // The application may have changed a field since.
       const field = ownOf<Rule<ToolApprovalStatus>>(Object.fromEntries(Object.entries(decide)), toolName)
       const isGiven = field === ownOf(fields, toolName)
-      const [rule, tool] = [isGiven ? ownOf(policy, toolName) : field, ownOf(question.tools, toolName)]
+      const rule = isGiven ? ownOf(policy, toolName) : field
+      const tool = ownOf(question.tools, toolName)
       const needs = rule === undefined || rule === null ? tool?.needsApproval : undefined
       const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
       const given = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
@@ -101,7 +102,8 @@ export class ToolApprovals {
   }
 
   async #verdictFor(call: ToolCall): Promise<Verdict> {
-    const [name, { toolCallId }] = [nameOf(call), call]
+    const name = nameOf(call)
+    const { toolCallId } = call
     const { workflow, onApproval, approvalTimeout = '1d' } = this.#turn
     const reason = this.#asked.get(name)
     const { token, expiresAtMs, wait } = await workflow.createToken<unknown>(`approval of ${name}`, {

@@ -22,7 +22,8 @@ export class UiChunks {
 
   add(part: Part): void {
     if (part.type === 'raw') return
-    const [last, pattern] = [this.#last as Words, this.#pattern]
+    const last = this.#last as Words
+    const pattern = this.#pattern
     if (pattern !== undefined && isWords(part) && part.type === last.type && part.id === last.id)
       return this.#onChunk({ ...pattern, delta: part.delta })
     this.#last = part

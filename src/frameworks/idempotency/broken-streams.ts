@@ -53,7 +53,9 @@ let pipelineSites: ReadonlySet<string> | undefined
 
 /** Where this runtime's `pipeline` reads `closed` as it refuses. Empty if it does not refuse. */
 function probePipeline(): ReadonlySet<string> {
-  const [source, target, sites] = [new PassThrough(), new PassThrough(), new Set<string>()]
+  const source = new PassThrough()
+  const target = new PassThrough()
+  const sites = new Set<string>()
   onClosedRead(target, (site) => sites.add(site))
   try {
     pipeline(source.end(), target, () => {})
@@ -65,7 +67,8 @@ function probePipeline(): ReadonlySet<string> {
 
 function onClosedRead(stream: object, listener: (site: string) => void): void {
   const get = (): boolean => {
-    const [trace, limit] = [{ stack: '' }, Error.stackTraceLimit]
+    const trace = { stack: '' }
+    const limit = Error.stackTraceLimit
     Reflect.set(Error, 'stackTraceLimit', 1)
     Error.captureStackTrace(trace, get)
     Reflect.set(Error, 'stackTraceLimit', limit)

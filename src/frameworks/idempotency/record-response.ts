@@ -74,7 +74,8 @@ function writersOf({ writeHead, write, end }: Writers): Writers {
 /** Sends `reply` past the recorder. The handler keeps a response that looks unsent. Returns writers that go nowhere. */
 function divert(response: ServerResponse, client: Writers, reply: WebReply): Writers {
   const { statusCode } = response
-  const [recorder, fields] = [writersOf(response), fieldMethods(response, response.getHeaders())]
+  const recorder = writersOf(response)
+  const fields = fieldMethods(response, response.getHeaders())
   const emit = response.emit.bind(response)
   const mark = (name: 'headersSent' | 'writableEnded', value: boolean) =>
     Object.defineProperty(response, name, { value, configurable: true })

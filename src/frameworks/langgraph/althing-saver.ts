@@ -95,10 +95,8 @@ export class AlthingSaver extends BaseCheckpointSaver {
   /** Lists checkpoints. Those of one thread and namespace come newest first. */
   async *list(config: RunnableConfig, options: ListOptions = {}): AsyncGenerator<CheckpointTuple> {
     const { thread_id, checkpoint_ns, checkpoint_id } = config.configurable ?? {}
-    const [filter, before] = [
-      Object.entries(options.filter ?? {}),
-      options.before?.configurable?.['checkpoint_id'],
-    ]
+    const filter = Object.entries(options.filter ?? {})
+    const before = options.before?.configurable?.['checkpoint_id']
     let left = options.limit ?? Infinity
     for await (const threadId of thread_id === undefined ? this.#threads.ids() : [thread_id]) {
       const thread = this.#threads.get(threadId)
@@ -228,7 +226,8 @@ async function writesUnder(thread: Thread, prefix: string): Promise<PendingWrite
   for (const [at, { about }] of records.entries())
     for (const [position, channel] of about.channels.entries()) {
       const index = replaced.includes(channel) ? -1 - replaced.indexOf(channel) : position
-      const [key, order] = [`${about.task} ${index}`, Buffer.from(`${about.path}\0${about.task}`)]
+      const key = `${about.task} ${index}`
+      const order = Buffer.from(`${about.path}\0${about.task}`)
       if (index < 0 || !found.has(key))
         found.set(key, { order, index, write: [about.task, channel, values[at]?.[position]] })
     }

@@ -60,7 +60,8 @@ export class GraphAttempt {
 
   /** Fences all earlier attempts, and returns how far they got. Tokens order only the attempts of one run. */
   async claim(isRunning: () => Promise<boolean>): Promise<Progress | undefined> {
-    const [{ thread }, [run, token, attempt]] = [this.#place, this.#owner]
+    const { thread } = this.#place
+    const [run, token, attempt] = this.#owner
     await thread.commit([], async (owner) => {
       const isNewest = owner?.[0] === run ? (token - owner[1] || attempt - owner[2]) >= 0 : await isRunning()
       return isNewest ? this.#owner : Promise.reject(replaced())

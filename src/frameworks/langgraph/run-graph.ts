@@ -35,7 +35,8 @@ interface Place {
 export const chunkSerializer = new MemorySaver().serde
 
 export async function runGraph(place: Place, workflow: WorkflowContext, request: Request): Promise<Outcome> {
-  const [{ graph, threads, runs, live, budget }, { threadId }] = [place, request]
+  const { graph, threads, runs, live, budget } = place
+  const { threadId } = request
   const callOf = async () => (await threads.parts.codec.join(request.call)) as [Config, ...unknown[]]
   const findInterrupts = async (): Promise<string[]> => {
     const { tasks } = await graph.getState((await callOf())[0])
@@ -116,10 +117,8 @@ function meterOf(budget: Budget, during: RunningStep): CallbackHandlerMethods {
   const methods: CallbackHandlerMethods = {
     handleChatModelStart: (_model, messages, id) =>
       new Promise<void>((begin, refuse) => {
-        const [ended, input] = [
-          createDeferred<AIMessage['usage_metadata']>(),
-          messages.flat().map(({ content }) => content),
-        ]
+        const ended = createDeferred<AIMessage['usage_metadata']>()
+        const input = messages.flat().map(({ content }) => content)
         calls.set(id, ended)
         const call = () => (begin(), untilAborted(ended.promise, during.signal))
         Budget.callModel(budget, { input, during, tokensOf }, call).catch(refuse)

@@ -175,7 +175,8 @@ export class Thread {
     const { heaps } = this
     const folder = (heap: string): string => `${this.prefix}v/${encodeURIComponent(heap)}/`
     for (let spans = heaps.missing(trees); spans.length > 0; spans = heaps.missing(trees)) {
-      const [some, { chars }] = [spans.slice(0, maxOperations), heaps]
+      const some = spans.slice(0, maxOperations)
+      const { chars } = heaps
       const found = await this.find(
         ...some.map(([heap, segment, , to]) => ({
           key: folder(heap) + sortable(segment),
@@ -218,8 +219,10 @@ export class Thread {
     if (this.#seen.read === 0) await (parent ? this.read(parent) : this.find())
     if (this.#hasExpired && !(await this.#replaceHead(undefined))) return false
     const { world, keepMs } = this.#parts
-    const [former, { heaps }] = [this.#head, this]
-    let [owner, { written }] = [former?.owner, this.#seen]
+    const former = this.#head
+    const { heaps } = this
+    let owner = former?.owner
+    let { written } = this.#seen
     for (const due of batch)
       try {
         if (due.admit !== undefined) owner = await due.admit(owner)
@@ -228,7 +231,8 @@ export class Thread {
         due.done.reject(error)
       }
     if (batch.size === 0) return true
-    const [commits, lengths] = [(former?.commits ?? 0) + 1, new Map(former?.lengths)]
+    const commits = (former?.commits ?? 0) + 1
+    const lengths = new Map(former?.lengths)
     const { pack, segments } = heaps.packer(lengths)
     const changes = [...batch].flatMap((due) => due.changes)
     // A node's writes can then point to the items of the checkpoint that follows them.
@@ -255,7 +259,8 @@ export class Thread {
 
   /** Without a head, it deletes the thread. */
   async #replaceHead(head: Head | undefined, operations: readonly Operation[] = []): Promise<boolean> {
-    const [{ created, written }, formerMs] = [this.#seen, this.#head?.dueMs]
+    const { created, written } = this.#seen
+    const formerMs = this.#head?.dueMs
     const own = head ? putJson(this.#headKey, head) : deleteKey(this.#headKey)
     const then = [own, ...operations]
     if (head === undefined) then.push({ op: 'delete', ...prefixRange(this.prefix) })

@@ -46,11 +46,9 @@ function create(context: RuleContext): Record<string, (node: Node) => void> {
   }
   const visitCall = (node: Node): void => {
     const [callee, args = []] = [node.callee as Node, node.arguments]
-    const [text, origin, owner] = [
-      sourceCode.getText(callee),
-      originOf(context, callee),
-      enclosingFunction(node),
-    ]
+    const text = sourceCode.getText(callee)
+    const origin = originOf(context, callee)
+    const owner = enclosingFunction(node)
     if (definesWorkflow.test(text)) workflows.add(functionOf(context, args[1]))
     const definition = callsContext.test(text) ? definitionOf(context, callee.object as Node) : undefined
     if (definition?.type === 'Parameter') workflows.add(definition.node)

@@ -36,9 +36,11 @@ export function durableModel(model: Model): Model {
 async function* streamOf(turn: Turn, model: Model, request: ModelRequest): AsyncGenerator<StreamEvent> {
   let out!: ReadableStreamDefaultController<StreamEvent>
   const stream = new ReadableStream<StreamEvent>({ start: (controller) => void (out = controller) })
-  let [passed, isSpoiled] = [0, false]
+  let passed = 0
+  let isSpoiled = false
   const attempt: Attempt<StreamEvent[]> = async (sent, step) => {
-    const [reply, life] = [[] as StreamEvent[], (step as WithStepLife)[stepLife]?.()]
+    const reply = [] as StreamEvent[]
+    const life = (step as WithStepLife)[stepLife]?.()
     let usage: Partial<Usage> | undefined
     turn.onAttempt()
     try {

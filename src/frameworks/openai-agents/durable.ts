@@ -73,7 +73,8 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
   assertKnownOptions(options, ['runner', 'live', 'budget', 'modelStep', 'approvalTimeout'])
   const { runner = new Runner(), live, budget, modelStep, approvalTimeout = '1d' } = options
   if (runner?.config === undefined) throw invalidArgument('runner', typeof runner, 'a Runner')
-  const [page, { config }] = [pageOf(pass, live as LiveStream<unknown> | undefined), runner]
+  const page = pageOf(pass, live as LiveStream<unknown> | undefined)
+  const { config } = runner
   const counts = eventCounts.get(pass) ?? new Map<string, number>()
   eventCounts.set(pass, counts)
   pass.verdicts.add(isVerdict)
@@ -134,7 +135,8 @@ function pageOf(pass: FunctionPass, live: LiveStream<unknown> | undefined) {
   const output = live && new ReplayedOutput(pass, live, () => undefined)
   if (output !== undefined)
     pass.watchers.set(live?.name ?? '', { stepEnding: async () => {}, resting: () => output.close() })
-  let [kept, at] = [undefined as readonly unknown[] | undefined, 0]
+  let kept = undefined as readonly unknown[] | undefined
+  let at = 0
   const cut = (): void => {
     if (kept !== undefined && at < kept.length) output?.revise((kept = kept.slice(0, at)))
   }

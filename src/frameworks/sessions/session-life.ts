@@ -38,7 +38,8 @@ export function endMsOf(expires: SessionCookie['expires']): number {
 
 /** `express-session` computes `originalMaxAge` again from the clock at each request, so it drifts a little. */
 export function isSameLife(one: SessionCookie, other: SessionCookie): boolean {
-  const [a, b] = [one.originalMaxAge, other.originalMaxAge]
+  const a = one.originalMaxAge
+  const b = other.originalMaxAge
   if (typeof a === 'number' && typeof b === 'number') return Math.abs(a - b) < 500
   return Object.is(endMsOf(one.expires), endMsOf(other.expires))
 }

@@ -356,7 +356,8 @@ export class Pbft implements GroupMachine {
   }
 
   #tell(): void {
-    const [told, state] = [this.#told, this.#state]
+    const told = this.#told
+    const state = this.#state
     if (told.role === state.role && told.term === state.term && told.leader === state.leader) return
     this.#told = state
     this.#replica.emit({ type: 'stateChanged', ...state })

@@ -36,8 +36,10 @@ export function jumpHash(key: number | bigint, buckets: number): number {
 
 /** The upper 32 bits of the product of two numbers of 32 bits. */
 function highOfProduct(a: number, b: number): number {
-  const [aHigh, aLow] = [a >>> 16, a & 0xffff]
-  const [bHigh, bLow] = [b >>> 16, b & 0xffff]
+  const aHigh = a >>> 16
+  const aLow = a & 0xffff
+  const bHigh = b >>> 16
+  const bLow = b & 0xffff
   const middle = aHigh * bLow + ((aLow * bLow) >>> 16)
   const other = aLow * bHigh + (middle & 0xffff)
   return aHigh * bHigh + Math.floor(middle / 65_536) + Math.floor(other / 65_536)

@@ -33,7 +33,8 @@ export function wantedSpan(
     // No `Content-Range` can describe the end of an empty file.
     return size === 0 ? undefined : { start: Math.max(0, size - Number(last)), end: size }
   }
-  const [start, end] = [Number(first), last === '' ? Number.POSITIVE_INFINITY : Number(last) + 1]
+  const start = Number(first)
+  const end = last === '' ? Number.POSITIVE_INFINITY : Number(last) + 1
   if (last !== '' && Number(last) < start) return undefined
   return start >= size ? 'unsatisfiable' : { start, end: Math.min(end, size) }
 }

@@ -160,7 +160,8 @@ export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
 
 /** A group that goes takes its counts along: the sum may go back, a counter may not. */
 function neverFalling(read: (now: OperationsStatus) => number): (now: OperationsStatus) => number {
-  let [total, last] = [0, 0]
+  let total = 0
+  let last = 0
   return (now) => {
     total += Math.max(0, read(now) - last)
     last = read(now)

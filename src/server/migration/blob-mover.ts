@@ -76,7 +76,8 @@ export class BlobMover {
   }
 
   async lost(): Promise<string[]> {
-    const [from, to] = [await this.#open('from'), await this.#open('to')]
+    const from = await this.#open('from')
+    const to = await this.#open('to')
     return from === undefined || to === undefined ? [] : lostCapabilities(from.capabilities, to.capabilities)
   }
 
@@ -149,7 +150,8 @@ export class BlobMover {
   async #deleteGone(staying: number, signal: AbortSignal | undefined): Promise<number> {
     const { to: store } = this.#options
     if ((await this.#receipts()) <= staying) return 0
-    const [from, to] = [await this.#open('from'), await this.#open('to')]
+    const from = await this.#open('from')
+    const to = await this.#open('to')
     let deleted = 0
     for (let key = receiptsPrefix, more = true; more; ) {
       const page = await this.#patiently(() =>

@@ -224,7 +224,8 @@ export class Migration {
     const { from, range } = options
     const survey = new KeySurvey()
     for await (const kv of keysIn(from, rangeOf(options))) survey.see(kv)
-    const [topicMover, blobMover] = [topicMoverOf(options), blobMoverOf(options)]
+    const topicMover = topicMoverOf(options)
+    const blobMover = blobMoverOf(options)
     const topics = topicMover ? await endingWith(topicMover.topics(), () => topicMover.rest()) : []
     const blobs = blobMover
       ? await endingWith(blobMover.count(), () => blobMover.rest())
@@ -235,7 +236,8 @@ export class Migration {
     const blocks = [...new Set([...survey.durable.keys(), ...(expiring?.keys() ?? [])])]
       .sort()
       .map((name) => {
-        const [plain, timed] = [survey.durable.get(name) ?? none, expiring?.get(name) ?? none]
+        const plain = survey.durable.get(name) ?? none
+        const timed = expiring?.get(name) ?? none
         return { name, keys: plain.keys + timed.keys, bytes: plain.bytes + timed.bytes, expiring: timed.keys }
       })
     const stays = [...unlisted, ...(await leftBehind(from, { range, survey, topics, blobs: blobs.count }))]
@@ -338,7 +340,8 @@ export class Migration {
 
   async #cutOver(copiedTopics: TopicsPass | undefined): Promise<MigrationReport> {
     const { from, range } = this.#options
-    const [queues, workflows] = [jobMoverOf(this.#options), runMoverOf(this.#options)]
+    const queues = jobMoverOf(this.#options)
+    const workflows = runMoverOf(this.#options)
     let topics = copiedTopics
     for (let passes = 1; passes <= maxPasses; passes++) {
       const revision = await this.#newestRevision()

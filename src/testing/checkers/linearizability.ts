@@ -187,7 +187,8 @@ function spend<State, Op>(part: Part<State, Op>, budget: number, limits: Limits)
   const { search } = part
   let verdict: SearchVerdict = 'running'
   for (let spent = 0; spent < budget && verdict === 'running'; spent += sliceSteps) {
-    const [steps, words] = [search.steps, search.memoryWords]
+    const steps = search.steps
+    const words = search.memoryWords
     verdict = search.run(sliceSteps)
     limits.spent(search.steps - steps, search.memoryWords - words)
     if (verdict !== 'running') limits.partDone()

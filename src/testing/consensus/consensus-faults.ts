@@ -141,7 +141,8 @@ export class ConsensusFaults {
 
   /** A connection breaks: its owner knows, and may wrongly think that the other process is gone. */
   #reset(): (() => void) | undefined {
-    const [owner, peer] = [this.#victim(), this.#victim().id]
+    const owner = this.#victim()
+    const peer = this.#victim().id
     if (owner.id === peer) return undefined
     owner.life?.step({ type: 'peerUnreachable', peer, isGone: this.#random.chance(0.2) })
     const mend = this.#group.network.cut((from, to) => from === owner.id && to === peer)
@@ -188,7 +189,8 @@ export class ConsensusFaults {
 
   /** Any of the members may stay, go or change its part, and new ones may come. */
   #targetOf({ machine, member }: MemberLife): Configuration {
-    const [group, random] = [this.#group, this.#random]
+    const group = this.#group
+    const random = this.#random
     const { voters, learners = [] } = machine.configuration
     const room = Math.min(random.pick([0, 1, 1, 2, 4]), maxMembers - group.members.size)
     const fresh = Array.from({ length: room }, () => group.add())

@@ -117,7 +117,8 @@ function tracing(
 ): (step: MachineStep) => void {
   const last = new WeakMap<GroupMachine, RaftStatus>()
   return ({ id, life, machine, ...step }) => {
-    const [before, after] = [last.get(machine), machine.status()]
+    const before = last.get(machine)
+    const after = machine.status()
     last.set(machine, after)
     stepped({ ...step, member: { id, life }, before, after, kindOf: (message) => subject.kindOf(message) })
   }

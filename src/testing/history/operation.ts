@@ -101,7 +101,8 @@ class Pairing {
       )
     }
     for (const field of ['op', 'key', 'id'] as const) {
-      const [asked, answered] = [call.event[field], event[field]]
+      const asked = call.event[field]
+      const answered = event[field]
       if (answered === undefined || asked === answered || (field === 'id' && asked === undefined)) continue
       const message = `${show(answered)} does not match the call at ${this.#locate(call.position)}, where it is ${asked === undefined ? 'absent' : show(asked)}`
       throw this.#error(position, field, message)

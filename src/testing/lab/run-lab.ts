@@ -90,7 +90,8 @@ class Lab {
   }
 
   #perform(place: number, action: Action, nodes: readonly number[]): void {
-    const [bed, network] = [this.#bed, this.#network]
+    const bed = this.#bed
+    const network = this.#network
     const [node = 0, peer] = nodes
     const isMeant = (from: number, to: number): boolean =>
       node === 0 || (from === node && (peer ?? to) === to)

@@ -27,7 +27,8 @@ export class StateRecorder {
   noteAll(): void {
     const network = this.#network
     for (const [i, states] of this.states.entries()) {
-      const [id, last] = [i + 1, states.at(-1)]
+      const id = i + 1
+      const last = states.at(-1)
       const isDown = network.down.has(id)
       const cutFrom = network.cutFrom(id)
       const isCut = cutFrom.length === this.states.length - 1

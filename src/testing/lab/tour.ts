@@ -15,7 +15,8 @@ type Finder = (run: LabRun, fromMs: number) => Moment | undefined
 const action =
   (place: number): Finder =>
   ({ scenario, actions }) => {
-    const [atMs, node] = [scenario.actions[place]?.atMs, actions[place]?.nodes[0] ?? 1]
+    const atMs = scenario.actions[place]?.atMs
+    const node = actions[place]?.nodes[0] ?? 1
     return atMs === undefined ? undefined : { atMs, node }
   }
 

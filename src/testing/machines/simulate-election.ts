@@ -98,7 +98,9 @@ function injectFaults(
 function judge({ changes }: ElectionCluster) {
   const leading = new Set<NodeId>()
   const leaderOf = new Map<number, NodeId>()
-  let [elections, doubleMs, sinceMs] = [0, 0, 0]
+  let elections = 0
+  let doubleMs = 0
+  let sinceMs = 0
   let firstDouble: string | undefined
   let firstShared: string | undefined
   for (const { timeMs, node, isLeader, term } of changes) {

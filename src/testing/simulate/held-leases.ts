@@ -11,11 +11,9 @@ export class HeldLeases {
 
   /** Listens to the calls of `store` from now on. */
   constructor(store: Store) {
-    const [grant, revoke, txn] = [
-      store.grantLease.bind(store),
-      store.revokeLease.bind(store),
-      store.txn.bind(store),
-    ]
+    const grant = store.grantLease.bind(store)
+    const revoke = store.revokeLease.bind(store)
+    const txn = store.txn.bind(store)
     store.grantLease = (...call) => {
       const granting = grant(...call)
       granting.then(({ lease, ttlMs }) => this.#leases.set(lease, { ttlMs })).catch(() => {})

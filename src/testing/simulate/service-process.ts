@@ -180,7 +180,8 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
   /** Faults like to strike between two calls of a store. */
   #exposed(world: World, store: Store): Store {
     this.#held.push(new HeldLeases(store))
-    const [range, txn] = [store.range.bind(store), store.txn.bind(store)]
+    const range = store.range.bind(store)
+    const txn = store.txn.bind(store)
     store.range = (...call) => {
       this.#expose('store', 'during a read of the store')
       return this.#afterRead(world, range(...call), 'after a read of the store')

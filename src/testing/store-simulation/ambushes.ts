@@ -119,7 +119,8 @@ export class Ambushes {
   /** For long enough that the others can elect a leader and serve. */
   #cut(from: readonly NodeId[], to: readonly NodeId[], isBothWays: boolean): void {
     const { simulation } = this.#injector
-    const [a, b] = [this.#hostsOf(from), this.#hostsOf(to)]
+    const a = this.#hostsOf(from)
+    const b = this.#hostsOf(to)
     const undo = isBothWays ? simulation.network.partition(a, b) : simulation.network.blockOneWay(a, b)
     const durationMs = Math.ceil(this.#electionMs * this.#random.between(1.5, 4))
     this.#injector.note(isBothWays ? 'partition' : 'one-way', a.join(), `from ${b.join()}`)

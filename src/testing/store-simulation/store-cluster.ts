@@ -316,7 +316,8 @@ export class StoreCluster {
   #acceptExit(id: NodeId, { error }: ProcessExit): boolean {
     this.#nodes.delete(id)
     if (isDiskFailure(error)) return true
-    const [damage, corruption] = [this.#damaged.get(id), causeOf(error, 'corrupt')]
+    const damage = this.#damaged.get(id)
+    const corruption = causeOf(error, 'corrupt')
     if (damage !== undefined && corruption !== undefined) {
       this.#refused(judgeRefusal(corruption, damage))
       return true

@@ -291,10 +291,8 @@ export class SkippingJobs implements KeyedJobs {
         return
     // A caller that has its reply, or whose saga has ended, is about to go on.
     if (!isIdle() || records.slice(0, this.#callers.size).includes(undefined)) return
-    const [jobMs, timerMs] = [
-      next?.dueMs ?? Infinity,
-      Math.min(this.#clock.nextMs, this.#repeats.nextMs(this.#hasWorker)),
-    ]
+    const jobMs = next?.dueMs ?? Infinity
+    const timerMs = Math.min(this.#clock.nextMs, this.#repeats.nextMs(this.#hasWorker))
     const dueMs = Math.min(jobMs, timerMs)
     if (sleeper !== undefined && sleeper.dueMs <= this.#nowMs && sleeper.dueMs < dueMs) {
       this.#sleepers.delete(sleeper)

@@ -90,7 +90,8 @@ async function runOnce(
   const clock = new TestClock(real)
   const jobs = new SkippingJobs(await openLocalStore({ world: clock.world }), real, clock, crash)
   if (mistakes) jobs.inTask = (task) => mistakesOfTest.run(mistakes, task)
-  const [{ store }, { world }] = [jobs, clock]
+  const { store } = jobs
+  const { world } = clock
   void keepingAlive(real, ended.promise)
   const althing = new Althing(store, world, { accept: ['durable'] })
   const eraseStream: EraseStream = (name, call) => althing.bus.live(name).erase(call)

@@ -75,7 +75,8 @@ function install(): void {
 
 /** Calls `before` ahead of each call. If it says `handled`, the call returns true instead. */
 function intercept(owner: object, key: string, before: (args: unknown[], self?: unknown) => unknown): void {
-  const [real, isOwn] = [Reflect.get(owner, key) as unknown, Object.hasOwn(owner, key)]
+  const real = Reflect.get(owner, key) as unknown
+  const isOwn = Object.hasOwn(owner, key)
   if (typeof real !== 'function') return
   const proxy = new Proxy(real, {
     apply: (_, self, args) =>
@@ -92,7 +93,8 @@ function intercept(owner: object, key: string, before: (args: unknown[], self?: 
 }
 
 function note(call: string, kind: keyof typeof advice): void {
-  const [turn, mistakes] = [currentTurn(), mistakesOfTest.getStore()]
+  const turn = currentTurn()
+  const mistakes = mistakesOfTest.getStore()
   if (turn === undefined || mistakes === undefined || isLooking) return
   isLooking = true
   const place = callerOf(callSites())

@@ -72,7 +72,8 @@ export class Packer {
     const texts = packed.split(separator)
     texts.forEach((text, index) => {
       if (text === '') return
-      const [field, value] = [this.#fields[index] as string, parseExactJson(text)]
+      const field = this.#fields[index] as string
+      const value = parseExactJson(text)
       state[field] = text.includes('\t')
         ? this.#parts.kind.dates.own(frozenJson(field, value))
         : deeplyFrozen(value)

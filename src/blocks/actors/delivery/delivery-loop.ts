@@ -291,7 +291,8 @@ export class DeliveryLoop {
     for (const [index, queue] of queues.entries()) {
       // The pass may have begun in another home, whose revisions mean nothing here.
       if (queue.pass?.epoch !== queue.partition.store.epoch) [queue.pass, queue.isDirty] = [undefined, true]
-      const [reply, pass] = [replies[index], queue.pass]
+      const reply = replies[index]
+      const pass = queue.pass
       if (reply?.op !== 'range' || pass === undefined || !this.#mayDeliver(queue)) continue
       if (pass.revision === undefined) queue.completeAt = revision
       const hasMore = this.#takePage(queue, pass, this.#inTurn(reply.kvs)) && reply.more

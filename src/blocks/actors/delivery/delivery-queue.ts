@@ -125,7 +125,8 @@ export class DeliveryQueue {
 
   /** Call it between passes. Returns the letters that a pass would add, or `undefined` if only a pass can tell. */
   takeArrivals(): KeyValue[] | undefined {
-    const [arrived, { completeAt }] = [this.#arrived, this]
+    const arrived = this.#arrived
+    const { completeAt } = this
     this.#arrived = []
     this.#arrivedBytes = 0
     if (this.isDirty || completeAt === undefined || this.partition.elsewhere.size > 0) return undefined

@@ -36,7 +36,8 @@ export async function deliverStart(
 ): Promise<void> {
   const { input, onEnd, atMs } = record
   const [type, name] = [record.type === 'job' ? 'job' : 'workflow', record.target] as const
-  const [handle, port] = [kind.target(type, name), kind.portOf(type, name)]
+  const handle = kind.target(type, name)
+  const port = kind.portOf(type, name)
   const ownership: Ownership = {
     startedBy: { kind: 'actor', name: kind.name, id: record.id },
     owner: { start, hook: onEnd && hookOf(kind), method: onEnd?.method },
@@ -75,7 +76,8 @@ export async function deliverPendingStarts(
     for (const home of only === undefined ? new Set(homes?.of ?? [mainHome]) : [homeOf(homes, only)])
       for await (const kv of keysIn(await locator.open(home), range, call)) {
         everyMs = Math.min(hostWait.maxEveryMs, everyMs + hostWait.msPerEffect)
-        const [record, start] = [upgradeEffect(recordIn<EffectRecord>(kv)), orderOf(kv.key)]
+        const record = upgradeEffect(recordIn<EffectRecord>(kv))
+        const start = orderOf(kv.key)
         const partition = Number.parseInt(kv.key.slice(root.length), 10)
         const { id = start }: ActorJobSettings = record.settings ?? {}
         if (homeOf(homes, partition) !== home || !isWanted(record, id)) continue

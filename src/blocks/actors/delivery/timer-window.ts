@@ -47,7 +47,9 @@ export class TimerWindow {
 
   /** Call it every second. Letters that have been here for a whole one leave. */
   tick(): void {
-    const [last, atMs, idleMs] = [this.#lastTick, this.#clock.monotonicMs(), this.#clock.idleMs?.()]
+    const last = this.#lastTick
+    const atMs = this.#clock.monotonicMs()
+    const idleMs = this.#clock.idleMs?.()
     if (idleMs !== undefined) {
       this.#isSaturated = last !== undefined && idleMs - last.idleMs < minIdleShare * (atMs - last.atMs)
       this.#lastTick = { atMs, idleMs }

@@ -75,7 +75,8 @@ export async function assertFit(main: Store, store: Store, layout: Layout, name:
   for (const prefix of layout.parts.map((part) => `${layout.prefix}${part}/`))
     if (await hasKeys(store, prefixRange(byteStringFromText(prefix))))
       throw unfit(`it already has keys under '${prefix}'`)
-  const [has, needs] = [limitsOf(store.capabilities).valueBytesMax, limitsOf(main.capabilities).valueBytesMax]
+  const has = limitsOf(store.capabilities).valueBytesMax
+  const needs = limitsOf(main.capabilities).valueBytesMax
   if (has < needs) throw unfit(`its values are limited to ${has} bytes, and the main store's to ${needs}`)
 }
 

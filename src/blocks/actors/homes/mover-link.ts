@@ -63,7 +63,8 @@ export class MoverLink {
   /** Takes as many transactions as it needs. */
   async write(operations: readonly Operation[]): Promise<void> {
     const { txnOperationsMax, txnBytesMax } = limitsOf(this.store.capabilities)
-    let [some, bytes] = [[] as Operation[], 0]
+    let some = [] as Operation[]
+    let bytes = 0
     for (const operation of operations) {
       if (
         some.length === txnOperationsMax - 1 ||

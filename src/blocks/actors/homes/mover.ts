@@ -91,7 +91,8 @@ export class Mover implements MoverContext {
     const reply = await briefly(this, () =>
       this.parts.store.txn({ compare, then: [{ op: 'put', key, value }], else: reads }),
     )
-    const [[stored], [lock]] = [kvsOf(reply), kvsOf(reply, 1)]
+    const [stored] = kvsOf(reply)
+    const [lock] = kvsOf(reply, 1)
     const wasApplied =
       lock?.lease === this.#lease.id && stored !== undefined && equalBytes(stored.value, value)
     if (reply.succeeded || wasApplied) return after
@@ -105,7 +106,8 @@ export class Mover implements MoverContext {
     if (before.move !== undefined || partitions.some((each) => before.of[each] !== from)) throw superseded()
     const homes = await this.save(before, { ...before, epoch: before.epoch + 1, move })
     try {
-      const [source, target] = [await this.#link(homes, from), await this.#link(homes, to)]
+      const source = await this.#link(homes, from)
+      const target = await this.#link(homes, to)
       await new PartitionCopy(this, { layout, partitions, source, target, copied }).run()
       if ((await this.layout()).parts.some((part) => !layout.parts.includes(part)))
         throw refusal('unavailable', 'a deploy added a state field during the move; try again')

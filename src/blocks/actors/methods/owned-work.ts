@@ -45,7 +45,8 @@ export async function recordEnding(
   draft: Draft,
   { kind, name, id, key, state, owner, mark, atMs, token = 0 }: Notice,
 ): Promise<boolean> {
-  const [start, recordKey] = [owner?.start ?? '', draft.key(workRecord)]
+  const start = owner?.start ?? ''
+  const recordKey = draft.key(workRecord)
   const entryKey = draft.key(workEntries + start)
   const [record, entry] = await Promise.all([
     draft.record(recordKey) as Promise<WorkRecord | undefined>,

@@ -70,7 +70,8 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     const length = next - first + pushed.length
     const position = (index: number): number =>
       first + Math.max(0, Math.min(length, index < 0 ? length + index : index))
-    const [from, to] = [position(start), position(end)]
+    const from = position(start)
+    const to = position(end)
     const range = { key: this.#keyAt(from), end: this.#keyAt(Math.min(to, next)) }
     const stored = range.key < range.end ? await this.#draft.read(range) : []
     const own = pushed.slice(Math.max(0, from - next), Math.max(0, to - next))
@@ -84,7 +85,8 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     if (first === before + 1) write.put(this.#keyAt(before), undefined)
     else if (first > before) write.clear({ key: this.#keyAt(before), end: this.#keyAt(first) })
     if (first > before && large >= before) write.clear({ key: this.#partsAt(0), end: this.#partsAt(first) })
-    let [position, lastLarge] = [next, large]
+    let position = next
+    let lastLarge = large
     for (const value of this.#pushed) {
       const isLarge = this.#isLarge(value)
       if (isLarge) lastLarge = position
@@ -119,7 +121,8 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
 
   async #snapshot() {
     if (this.#draft.owner.changes()?.clears(this.recordKey) === true) return { first: 0, next: 0, pushed: [] }
-    const [pushed, kept] = [[...this.#pushed], this.#kept]
+    const pushed = [...this.#pushed]
+    const kept = this.#kept
     const [first, next] = ((await this.#draft.record(this.recordKey)) ?? [0, 0]) as Bounds
     return { first: Math.max(first, next - kept), next, pushed }
   }

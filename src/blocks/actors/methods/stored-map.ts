@@ -32,7 +32,8 @@ export class StoredMap<Value> implements ActorMap<Value> {
   }
 
   set(name: string, value: Value): void {
-    const [key, bytes] = [this.#keyOf(name), this.#draft.encode(`a value of ${this.#what}`, value)]
+    const key = this.#keyOf(name)
+    const bytes = this.#draft.encode(`a value of ${this.#what}`, value)
     this.#draft.changeCollection(this.#what).put(key, bytes)
   }
 
@@ -69,7 +70,8 @@ export class StoredMap<Value> implements ActorMap<Value> {
       return this.#root + byteStringFromText(text)
     }
     const { key, end } = prefixRange(bound('prefix', prefix))
-    const [from, to] = [`${bound('after', after)}\0`, before === undefined ? end : bound('before', before)]
+    const from = `${bound('after', after)}\0`
+    const to = before === undefined ? end : bound('before', before)
     return { key: from > key ? from : key, end: to < end ? to : end }
   }
 

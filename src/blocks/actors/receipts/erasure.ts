@@ -53,10 +53,8 @@ async function eraseIn(place: Place, { actor, silo, owner }: Draft): Promise<voi
         await rewrite(place, kv, (text) => text.split('\n').map(eraseLine).join('\n'))
     return page
   }
-  const [mask, slices] = [
-    partitionMask([actor.partition], silo.view.owners.length),
-    new TimeSlices(silo.world),
-  ]
+  const mask = partitionMask([actor.partition], silo.view.owners.length)
+  const slices = new TimeSlices(silo.world)
   for (const root of place.receipts)
     await new ReceiptReader({ root, wanted: new Map(), mask, slices, range }).read(prefixRange(root))
   const index = prefixRange(place.results + keptIndexOf(actor.id))

@@ -29,7 +29,8 @@ export function partsOfResult(
 ): { readonly parts: readonly Write[]; readonly reference: string } | undefined {
   if (json.length < shortChars || (16 * json.length < room.receiptBytes && 2 * write.bytes < room.bytes))
     return undefined
-  const [result, isKept] = [Buffer.from(json), keptKeyOf(kind, request) !== undefined]
+  const result = Buffer.from(json)
+  const isKept = keptKeyOf(kind, request) !== undefined
   // A receipt also has the call's name.
   const receiptBytes = result.length + Buffer.byteLength(receiptName(request)) + 8
   const size = { operations: 0, bytes: (isKept ? 2 : 1) * (receiptBytes + 512), receiptBytes }
@@ -37,7 +38,8 @@ export function partsOfResult(
   const name = digestOf(receiptName(request))
   const partBytes = Math.floor(Math.min(room.receiptBytes, room.bytes / 2))
   const parts = Array.from({ length: Math.ceil(result.length / partBytes) }, (_, i) => {
-    const [part, key] = [new Write(write.actor), `${kind.keys.results}${name}.${i}`]
+    const part = new Write(write.actor)
+    const key = `${kind.keys.results}${name}.${i}`
     part.put(key, result.subarray(i * partBytes, (i + 1) * partBytes))
     part.put(indexKeyOf(kind, request.id, key), new Uint8Array())
     part.isPart = true

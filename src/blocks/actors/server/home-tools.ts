@@ -61,7 +61,8 @@ async function findings(access: HomeAccess): Promise<Finding[]> {
 
 /** Compares the partitions that a home serves with those that the directory assigns to it. */
 async function examine(locator: Locator, type: string, home: string): Promise<Finding> {
-  const [title, about] = [titleOf(home, type), { subject: `${type}/${home}` }]
+  const title = titleOf(home, type)
+  const about = { subject: `${type}/${home}` }
   try {
     const { served, wrong } = await compareFences(locator, await locator.open(home), home)
     if (wrong.length === 0) return ok('store', `${title} serves ${counted(served, 'partition')}`, about)

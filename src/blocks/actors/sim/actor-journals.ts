@@ -170,7 +170,8 @@ export class ActorJournals {
   }
 
   #checkParts(id: string): void {
-    const [inJournal, inHead] = [this.#journals.get(id)?.length, this.#heads.get(id)?.length]
+    const inJournal = this.#journals.get(id)?.length
+    const inHead = this.#heads.get(id)?.length
     if (inJournal !== inHead)
       throw new InvariantViolation(
         'parts-together',

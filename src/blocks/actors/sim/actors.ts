@@ -238,7 +238,8 @@ class ActorWorkload extends Workload {
   /** Awaits a tell, and then sends the same actor another change. */
   async #tellAndGoOn(user: User, actors: Journals, id: string): Promise<void> {
     const plain = (): Change => ({ number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false })
-    const [earlier, later] = [plain(), plain()]
+    const earlier = plain()
+    const later = plain()
     if (!(await succeeded(user, () => actors.tell(id, 'change', earlier)))) return
     this.counts.awaitedTells++
     this.#journals.follows(earlier.number, later.number)

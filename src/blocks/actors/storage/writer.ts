@@ -82,7 +82,9 @@ export class Writer {
   /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
   keep(write: Write, request: Request, value: unknown): Answer {
     const { receipts } = write.actor.partition
-    const [{ room }, { kind }, { mailKey, key }] = [this, this.#silo, request]
+    const { room } = this
+    const { kind } = this.#silo
+    const { mailKey, key } = request
     let [json, receipt]: [string, string | undefined] = ['', undefined]
     if (mailKey === undefined) json = messageJson('the result', value)
     else write.put(mailKey, undefined)

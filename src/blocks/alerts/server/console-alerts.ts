@@ -9,7 +9,9 @@ import { AlertWatch } from './alert-watch.ts'
 const key = '/althing/alerts/evaluator'
 const ttlMs = 30_000
 /** In place of the node ids that `AlertWatch` compares. */
-const [nobody, thisConsole, anotherConsole] = [0, 1, 2]
+const nobody = 0
+const thisConsole = 1
+const anotherConsole = 2
 
 /** One of a store's consoles evaluates the rules. While the store is unreachable, each tells the webhook of that. */
 export async function startConsoleAlerts(host: ConsoleHost): Promise<{ close(): Promise<void> } | undefined> {

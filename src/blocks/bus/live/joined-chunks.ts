@@ -10,7 +10,9 @@ const flatStart = /^\{[^{[\t]*":$/
 
 /** Takes and returns JSON, without the list's brackets. `undefined` if groups would be no shorter. */
 export function joinedChunks(chunks: readonly string[]): string | undefined {
-  let [json, start, saved] = ['', '', 0]
+  let json = ''
+  let start = ''
+  let saved = 0
   for (const chunk of chunks) {
     const at = lastTextAt(chunk)
     if (at === start.length && chunk.startsWith(start)) {

@@ -72,7 +72,8 @@ export class LiveOpening {
   /** Safe to repeat after an unknown outcome. */
   async open(): Promise<Opened> {
     const { store, reads } = this.#parts
-    const [{ key, owner }, signal] = [this.#attempt, this.#signal]
+    const { key, owner } = this.#attempt
+    const signal = this.#signal
     for (;;) {
       const [stored] = await reads.read([key])
       const opened = await this.#follow(stored)
@@ -89,7 +90,8 @@ export class LiveOpening {
 
   /** `undefined` if the head has changed. */
   async #follow(stored: KeyValue | undefined): Promise<Opened | undefined> {
-    const [{ key, owner, part }, token] = [this.#attempt, this.#token]
+    const { key, owner, part } = this.#attempt
+    const token = this.#token
     const former = stored && headIn(stored)
     // An erasure fails the running attempt, whose retry would write the same data again.
     if (former?.erasedMs !== undefined && (this.#origin?.startedMs ?? 0) < former.erasedMs)
@@ -109,7 +111,8 @@ export class LiveOpening {
         ? await this.#keptOf(stored, part)
         : await this.#copy(first?.map(textOf) ?? [], { former: former?.id, parts: [] }, stored)
     const { id, start, tail, lease, index } = base
-    const [attempt, writer] = [(former?.attempt ?? 0) + 1, part && randomId(this.#parts.world)]
+    const attempt = (former?.attempt ?? 0) + 1
+    const writer = part && randomId(this.#parts.world)
     const isHeld = former?.isHeld || undefined
     const head = { id, attempt, token: token ?? 0, state: 'open', writer, start, isHeld } as const
     const step = this.#origin?.tag
@@ -132,7 +135,8 @@ export class LiveOpening {
 
   /** Keeps every part, except an unfinished one, those of this work's earlier attempts, and those that a restart repeats. */
   async #keptOf(stored: KeyValue, { name, run }: Pick<Part, 'name' | 'run'>): Promise<Base> {
-    const [{ store, reads }, signal] = [this.#parts, this.#signal]
+    const { store, reads } = this.#parts
+    const signal = this.#signal
     const former = headIn(stored)
     const [found] = await reads.read([indexKey(former.id)])
     const index: Index = found ? recordIn(found) : { parts: [] }
@@ -165,7 +169,8 @@ export class LiveOpening {
   }
 
   async #copy(texts: readonly string[], index: Index, stored: KeyValue | undefined): Promise<Base> {
-    const [{ store, world }, signal] = [this.#parts, this.#signal]
+    const { store, world } = this.#parts
+    const signal = this.#signal
     const id = randomId(world)
     const { lease, ttlMs } = await (stored && headIn(stored).isHeld
       ? store.keepLeaseAlive(stored.lease, { signal })

@@ -141,7 +141,8 @@ export class LiveStream<Chunk = string> {
    */
   async erase(options: CallOptions = {}): Promise<void> {
     options = callOptions(options, callNames)
-    const [{ store, world, closing }, key] = [this.#parts, this.#key]
+    const { store, world, closing } = this.#parts
+    const key = this.#key
     closing.throwIfAborted()
     const [stored] = await readKeys(store, [key], options)
     if (stored === undefined) return
@@ -189,7 +190,9 @@ export class LiveStream<Chunk = string> {
    */
   follow(options: LiveFollowOptions = {}): AsyncIterable<LiveEvent<Chunk>> {
     assertKnownOptions(options, ['after', 'signal'])
-    const [parts, key, cursor] = [this.#parts, this.#key, cursorOf(options.after)]
+    const parts = this.#parts
+    const key = this.#key
+    const cursor = cursorOf(options.after)
     return eachWithAnySignal([options.signal, parts.closing], async function* (signal) {
       if (cursor === endId) return
       for await (const events of new LiveFollower(parts, key, cursor, signal).batches())

@@ -89,7 +89,8 @@ class BusWorkload extends Workload {
 
   async #route(user: User, exchange: Exchange): Promise<void> {
     const { random } = user
-    const [queue, pattern] = [random.pick(queues), random.pick(patterns)]
+    const queue = random.pick(queues)
+    const pattern = random.pick(patterns)
     const change = random.chance(0.5) ? exchange.bind(queue, pattern) : exchange.unbind(queue, pattern)
     if ((await tried(user, () => change, ['conflict'])) === true) this.counts.bound++
     const routed = await tried(user, () => exchange.publish(random.pick(subjects), 0))

@@ -36,7 +36,8 @@ export function checkWriters(
   for (const event of log.commands.flatMap(({ change }) => change?.events ?? [])) {
     if (event.type === 'delete') current.delete(event.key)
     else if (event.kv.key.startsWith(liveHeadsPrefix)) {
-      const [{ key }, { token }] = [event.kv, recordIn<Head>(event.kv)]
+      const { key } = event.kv
+      const { token } = recordIn<Head>(event.kv)
       if (token < (current.get(key) ?? 0))
         return violated(
           `a replaced producer with fencing token ${token} wrote ${key} after the newer producer with token ${current.get(key)}`,

@@ -60,7 +60,8 @@ class LiveWorkload extends Workload {
   }
 
   async #produce({ world, random }: User, bus: BusService, name: string): Promise<void> {
-    const [token, count] = [++this.#tokens, random.integer(1, 12)]
+    const token = ++this.#tokens
+    const count = random.integer(1, 12)
     const work = async ({ write }: LiveOutput<NumberedChunk>): Promise<void> => {
       for (let index = 0; index < count; index++) {
         write({ token, index, count, padding: 'x'.repeat(random.integer(0, 300)) })
@@ -85,7 +86,8 @@ class LiveWorkload extends Workload {
     const wanted = new Map<string, string>()
     try {
       for (let attempt = 1; attempt <= 4; attempt++) {
-        const [append, text] = [user.random.pick(['a', 'b', 'c']), `${attempt}`.repeat(400)]
+        const append = user.random.pick(['a', 'b', 'c'])
+        const text = `${attempt}`.repeat(400)
         const deltas = [0, 100, 200, 300].map((at) => ({ delta: text.slice(at, at + 100) }))
         await live.produce({}, ({ write }) => deltas.forEach(write), { append })
         wanted.delete(append)

@@ -88,7 +88,8 @@ function requestLike(request: IncomingMessage & { originalUrl?: string }, load: 
   const client = request.socket as TLSSocket
   const { remoteAddress, remotePort, encrypted, authorized } = client
   // The client may have left when the handler asks.
-  const [certificate, x509] = [client.getPeerCertificate?.(true), client.getPeerX509Certificate?.()]
+  const certificate = client.getPeerCertificate?.(true)
+  const x509 = client.getPeerX509Certificate?.()
   const tls = certificate && {
     authorized,
     getPeerCertificate: () => certificate,

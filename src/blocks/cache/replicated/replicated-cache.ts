@@ -232,7 +232,8 @@ export class ReplicatedCache<V, Read = V> {
   /** The cache's counters in this process. */
   get stats(): ReplicatedCacheStats {
     const { size, bytes, left } = this.#replica
-    const [conflicts, lost] = [this.#conflicts, this.#lost]
+    const conflicts = this.#conflicts
+    const lost = this.#lost
     return { entries: size, bytes, members: this.#links.dialled.length, conflicts, lost, ...left }
   }
 

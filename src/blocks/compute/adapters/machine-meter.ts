@@ -56,7 +56,8 @@ export class MachineMeter {
   }
 
   measure(warden: Warden, idleMemory: number): Measured {
-    const [before, now] = [this.#last, counters(this.#clock, this.#sharesCpu)]
+    const before = this.#last
+    const now = counters(this.#clock, this.#sharesCpu)
     this.#last = now
     const passedMs = Math.max(1_000, now.atMs - before.atMs)
     const perSecond = (name: keyof typeof now): number =>

@@ -63,7 +63,8 @@ export class ChunkWriter {
   }
 
   async flush(): Promise<void> {
-    const [keys, values] = [this.#keys, this.#values]
+    const keys = this.#keys
+    const values = this.#values
     this.#keys = []
     this.#values = []
     for (let at = 0; at < keys.length; ) {

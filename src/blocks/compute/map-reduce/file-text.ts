@@ -16,7 +16,8 @@ type Decode = (bytes?: Uint8Array) => string
 export class Undecodable extends Error {}
 
 const headBytes = 4_096
-const [lf, cr] = [0x0a, 0x0d]
+const lf = 0x0a
+const cr = 0x0d
 const marks = [
   ['efbbbf', 'utf-8'],
   ['fffe', 'utf-16le'],

@@ -258,7 +258,8 @@ export class JobRun {
       try {
         let seen = 0
         for await (const chunk of readSegment((file, index) => this.#shelf.fetch(file, index), segment)) {
-          const [from, length] = [given - seen, lengthOf(chunk.keys)]
+          const from = given - seen
+          const length = lengthOf(chunk.keys)
           if (from <= 0) yield chunk
           else if (from < length)
             yield { keys: copyItems(chunk.keys, [], from), values: copyItems(chunk.values, [], from) }

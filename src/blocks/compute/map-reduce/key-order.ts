@@ -51,7 +51,8 @@ function pack(keys: readonly Key[]): Packed | undefined {
 }
 
 function packNumbers(keys: readonly number[]): Packed | undefined {
-  let [low, high] = [Infinity, -Infinity]
+  let low = Infinity
+  let high = -Infinity
   for (const key of keys) [low, high] = [Math.min(low, key), Math.max(high, key)]
   const isWhole = high - low < maxLead && keys.every((key) => Number.isSafeInteger(key))
   const scale = isWhole ? 1 : (maxLead - 2) / (high - low)
@@ -64,7 +65,9 @@ function packNumbers(keys: readonly number[]): Packed | undefined {
 /** Each character is a digit in the smallest base that holds those in use. 0 is the end of a key. */
 function packTexts(keys: readonly string[]): Packed {
   const from = commonLength(keys)
-  let [low, high, longest] = [0xffff, 0, 0]
+  let low = 0xffff
+  let high = 0
+  let longest = 0
   for (const key of keys) {
     if (key.length > longest) longest = key.length
     for (let at = from, end = Math.min(key.length, from + leadChars); at < end; at++) {
@@ -101,7 +104,8 @@ function commonLength(keys: readonly string[]): number {
 function radixOrder(leads: Uint32Array): Uint32Array {
   const { length } = leads
   const mask = 2 ** digitBits - 1
-  let [order, next] = [new Uint32Array(length), new Uint32Array(length)]
+  let order = new Uint32Array(length)
+  let next = new Uint32Array(length)
   let used = 0
   for (let at = 0; at < length; at++) {
     order[at] = at

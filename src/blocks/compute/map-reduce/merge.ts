@@ -42,7 +42,8 @@ function nextRound(cursors: readonly Cursor[]): Pairs {
   const values: unknown[] = []
   let runs = 0
   for (const [rank, cursor] of cursors.entries()) {
-    const [chunk, from] = [cursor.chunk as Chunk, cursor.at]
+    const chunk = cursor.chunk as Chunk
+    const from = cursor.at
     cursor.at = endOf(chunk.keys, from, bound, rank <= bounding)
     copyItems(chunk.keys, keys, from, cursor.at)
     copyItems(chunk.values, values, from, cursor.at)

@@ -27,7 +27,8 @@ export class SortBuffer {
   constructor(job: AnyJob, partitions: number) {
     this.#job = job
     this.#dealt = Array.from({ length: partitions }, () => [])
-    const [{ keys, values }, places] = [this.#fresh, this.#places]
+    const { keys, values } = this.#fresh
+    const places = this.#places
     const combine = job.combine?.bind(job)
     const append = (key: Key, value: unknown): number => {
       if (typeof key !== 'string' && !Number.isFinite(key))

@@ -83,7 +83,8 @@ export function splitBlocks(blocks: readonly StoredBlock[], splitBytes: number):
     }
   }
   return splits.map((parts) => {
-    const [hosts, zones] = [holdingMost(parts, 'hosts'), holdingMost(parts, 'zones')]
+    const hosts = holdingMost(parts, 'hosts')
+    const zones = holdingMost(parts, 'zones')
     return { ranges: joined(parts), near: hosts.length === 0 ? undefined : { hosts, zones } }
   })
 }

@@ -48,7 +48,8 @@ export async function listKeys(
   listing: Listing,
   signal: AbortSignal,
 ): Promise<ObjectList> {
-  const [prefix, after] = [byteStringFromText(listing.prefix), byteStringFromText(listing.after)]
+  const prefix = byteStringFromText(listing.prefix)
+  const after = byteStringFromText(listing.after)
   const walk = new KeyWalk(store, after < prefix ? prefix : `${after}\u0000`, signal)
   const aside = new AsideWalk(store, after < prefix ? listing.prefix : listing.after, signal)
   const objects: StoredObject[] = []

@@ -119,7 +119,8 @@ export function asideOf(draft: Draft, bucket: string): DirectoryEntry | undefine
 }
 
 export function objectAt(draft: Draft, target: Target): StoredObject | undefined {
-  const [aside, inTree] = [objectAside(draft, target), objectInTree(draft, target)]
+  const aside = objectAside(draft, target)
+  const inTree = objectInTree(draft, target)
   return prefersAside(target.key) ? (aside ?? inTree) : (inTree ?? aside)
 }
 

@@ -75,7 +75,8 @@ export class BlobReads {
   ): Generator<() => Promise<Uint8Array[]>> {
     let blockStart = 0
     for (const [suffix, size] of blocks) {
-      const [from, to] = [Math.max(0, start - blockStart), Math.min(size, end - blockStart)]
+      const from = Math.max(0, start - blockStart)
+      const to = Math.min(size, end - blockStart)
       blockStart += size
       for (
         let first = Math.floor(from / chunkBytes);

@@ -10,7 +10,8 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 const blockSize = 512
 const quota = { bytes: 1_500, names: 4 }
 const wholeFiles = ['/top/one', '/top/二', '/top/quota/three', '/top/quota/four']
-const [journal, sharedLog] = ['/top/journal', '/top/log']
+const journal = '/top/journal'
+const sharedLog = '/top/log'
 /** Directories that users move into each other, and in and out of the quota. */
 const movers = ['a', 'b', 'c']
 const homes = ['/top/free', '/top/quota']

@@ -136,7 +136,8 @@ export class StickyCookie {
   /** The nonce follows from the id, so this needs no randomness. */
   #sealed(clientId: string): string {
     if (!clientId.startsWith(namedMark)) return clientId
-    const [key, secret] = [this.#keys[0] as Buffer, this.#config.secrets[0] as string]
+    const key = this.#keys[0] as Buffer
+    const secret = this.#config.secrets[0] as string
     const nonce = createHmac('sha256', secret).update(`nonce ${clientId}`).digest().subarray(0, nonceBytes)
     const sealed = cipher.seal(key, nonce, Buffer.from(sessionOfClientId(clientId)), nothing)
     return sealedMark + Buffer.concat([nonce, sealed]).toString('base64url')
@@ -182,6 +183,7 @@ function instanceCode(secret: string, instanceId: string): string {
 }
 
 function isSame(given: string, right: string): boolean {
-  const [a, b] = [Buffer.from(given), Buffer.from(right)]
+  const a = Buffer.from(given)
+  const b = Buffer.from(right)
   return a.length === b.length && timingSafeEqual(a, b)
 }

@@ -62,7 +62,8 @@ function withoutWorker(queue: QueueSummary, nowMs: number): StuckWork | undefine
 }
 
 function crashed(queue: string, job: StoredJob): StuckWork | undefined {
-  const [id, { crashes, failure }] = [nameOfSegment(job.id), noteOf(job)]
+  const id = nameOfSegment(job.id)
+  const { crashes, failure } = noteOf(job)
   const named = `the job '${id}' of the queue '${queue}'`
   if (job.state === 'dead' && failure?.reason === 'worker-lost')
     return {

@@ -8,7 +8,8 @@ export const plugin = blockMetrics({
   read: async () => undefined,
   table: {},
   async examine({ store, world, timeoutMs }) {
-    const [call, found] = [{ timeoutMs }, [] as Finding[]]
+    const call = { timeoutMs }
+    const found = [] as Finding[]
     for (const name of await storedNames(store, queuesPrefix, call)) {
       const keys = new QueueKeys(name)
       const { kvs } = await store.range({ ...keys.range('repeats'), limit: 1_000, skipCount: true }, call)

@@ -131,7 +131,8 @@ export class BudgetLink {
 
   #pump(): void {
     if (this.#parts.closing.aborted) return
-    const [share, nowMs] = [this.#share, this.#nowMs]
+    const share = this.#share
+    const nowMs = this.#nowMs
     for (let call = share.serve(nowMs); call !== undefined; call = share.serve(nowMs)) {
       this.#fresh.delete(call)
       call.grant()
@@ -176,7 +177,8 @@ export class BudgetLink {
 
   /** False if another process has written first. */
   async #write(): Promise<boolean> {
-    const [{ store, leases, bounds }, key] = [this.#parts, this.#key]
+    const { store, leases, bounds } = this.#parts
+    const key = this.#key
     // By then the bucket is full again.
     return await leases.write(3 * bounds().everyMs + maxPauseMs, 1, async (lease) => {
       const sync = this.#share.sync(this.#record, this.#nowMs, this.#lifeMs)
@@ -205,7 +207,9 @@ export class BudgetLink {
   }
 
   #startWatching(): AbortController {
-    const [{ store, world, closing }, key, watch] = [this.#parts, this.#key, new AbortController()]
+    const { store, world, closing } = this.#parts
+    const key = this.#key
+    const watch = new AbortController()
     followRange({
       store,
       world,

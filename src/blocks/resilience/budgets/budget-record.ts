@@ -76,10 +76,12 @@ function heldAt(peers: readonly Peer[], atMs: number): Amounts {
 
 /** Refills the bucket, and forgets the processes that have fallen silent. */
 export function advanced(record: BudgetRecord, bounds: Bounds, nowMs: number): BudgetRecord {
-  const [peers, rates] = [Object.values(record.peers), ratesOf(record, bounds)]
+  const peers = Object.values(record.peers)
+  const rates = ratesOf(record, bounds)
   const startMs = Math.min(nowMs, Math.max(record.atMs, record.pausedUntilMs))
   const lapses = peers.map(({ heldUntilMs }) => heldUntilMs).filter((ms) => ms > startMs && ms < nowMs)
-  let [level, fromMs] = [record.level, startMs]
+  let level = record.level
+  let fromMs = startMs
   for (const toMs of [...lapses.sort((a, b) => a - b), nowMs]) {
     const refill = amountsOf((i) => rates[i] * (toMs - fromMs))
     level = least(plus(level, refill), minus(bounds.sizes, heldAt(peers, fromMs)))

@@ -139,14 +139,19 @@ export class BudgetShare<Item extends Waiter> {
 
   /** `lifeMs`: how long a chunk may be spent after it is ready. */
   sync(stored: BudgetRecord, nowMs: number, lifeMs: number): Sync {
-    const [id, bounds] = [this.#id, this.#bounds()]
+    const id = this.#id
+    const bounds = this.#bounds()
     let record = this.see(stored, nowMs)
-    const [pausedUntilMs, wasThrottled] = [this.#pausedUntilMs, this.#isThrottled]
+    const pausedUntilMs = this.#pausedUntilMs
+    const wasThrottled = this.#isThrottled
     if (wasThrottled) record = throttled(record, pausedUntilMs)
     const demand = nowMs >= this.#bookMs ? this.#demand : undefined
     const obstacle = demand && obstacleTo(record, bounds, id, demand)
     if (obstacle !== undefined || nowMs >= this.#lapseMs) this.giveBack(nowMs)
-    const [pool, unused, owed, own] = [this.#pool, this.#unused, this.#owed, record.peers[id]]
+    const pool = this.#pool
+    const unused = this.#unused
+    const owed = this.#owed
+    const own = record.peers[id]
     // Once the others no longer count a chunk, the refill has replaced it.
     record = settled(record, bounds, own && own.heldUntilMs > nowMs ? least(unused, own.held) : nothing, owed)
     record = { ...record, level: least(record.level, minus(roomFor(record, bounds, id), pool)) }
@@ -199,7 +204,8 @@ export class BudgetShare<Item extends Waiter> {
     const { queue } = this
     const first = queue.peek()
     if (first === undefined) return undefined
-    const [{ priority }, head] = [first, least(first.cost, this.#bounds().sizes)]
+    const { priority } = first
+    const head = least(first.cost, this.#bounds().sizes)
     return { head, priority, keys: queue.keysAt(priority), total: queue.total, count: queue.waiters.size }
   }
 

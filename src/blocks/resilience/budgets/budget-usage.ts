@@ -78,7 +78,8 @@ export class UsageWindow {
   }
 
   read(waiters: ReadonlySet<Waiter>, nowMs: number, everyMs: number): Omit<BudgetUsage, 'name' | 'limit'> {
-    const [now, before] = [this.#at(nowMs, everyMs), this.#before]
+    const now = this.#at(nowMs, everyMs)
+    const before = this.#before
     const weight = 1 - (nowMs - this.#startMs) / everyMs
     const sum = (read: (period: Period) => number): number => Math.round(read(now) + weight * read(before))
     const waiting = grouped([...waiters], ({ key }) => key)

@@ -33,7 +33,8 @@ export class Budget {
     request: ModelRequest<Reply>,
     call: () => Promise<Reply>,
   ): Promise<Reply> {
-    const [{ estimates }, { during, signal }] = [budget.#shared, request]
+    const { estimates } = budget.#shared
+    const { during, signal } = request
     const guess = tokensIn(request.input)
     return budget.run(
       { tokens: estimates.estimate(guess, request.maxOutputTokens), during, signal },

@@ -67,7 +67,8 @@ export class SharedBudget {
   }
 
   get report(): BudgetReport {
-    const [{ name, world }, { sizes, everyMs }] = [this.parts, this.#bounds]
+    const { name, world } = this.parts
+    const { sizes, everyMs } = this.#bounds
     const limit = { tokens: sizes[0], requests: this.#rates.requests && Math.floor(sizes[1]), everyMs }
     return {
       id: this.link.id,
@@ -140,7 +141,8 @@ export class SharedBudget {
   async #take(waiter: Waiter, wait: CallWait): Promise<void> {
     const { clock } = this.parts.world
     await this.#turn(waiter, wait, () => wait.begin())
-    const [grantedMs, resumed] = [clock.monotonicMs(), wait.resume()]
+    const grantedMs = clock.monotonicMs()
+    const resumed = wait.resume()
     if (resumed === undefined) return
     await resumed
     if (!wait.signal.aborted && clock.monotonicMs() - grantedMs <= maxSlotWaitMs) return

@@ -221,7 +221,8 @@ export class SharedLimit implements RateLimit {
     const { clock } = this.#parts.world
     // Those who call in the same turn are counted.
     await Promise.resolve()
-    const [unused, nowMs] = [this.#dropChunk(), clock.monotonicMs()]
+    const unused = this.#dropChunk()
+    const nowMs = clock.monotonicMs()
     const wanted = this.#wanted(nowMs)
     const request = {
       calls: this.#calls,

@@ -34,7 +34,9 @@ class BudgetWorkload extends Workload {
   }
 
   async use(user: User): Promise<void> {
-    const [service, stop, served] = [serviceOf(user), sharedAbortController(), { hog: 0 }]
+    const service = serviceOf(user)
+    const stop = sharedAbortController()
+    const served = { hog: 0 }
     const budget = service.budget('model', rules)
     this.#users.add(user.name.split('.')[0] as string)
     const hog = async (): Promise<void> => {
@@ -65,7 +67,9 @@ class BudgetWorkload extends Workload {
 
   async #callModestly(user: User, budget: Budget, served: { readonly hog: number }): Promise<void> {
     const { random, world } = user
-    const [estimate, before, fromMs] = [random.integer(50, tokens.maxModest), served.hog, user.nowMs()]
+    const estimate = random.integer(50, tokens.maxModest)
+    const before = served.hog
+    const fromMs = user.nowMs()
     const caller = { key: user.name, priority: Number(random.float() < 0.2) }
     const cancel = new AbortController()
     const timer = random.float() < 0.1 ? world.timers.after(100, () => cancel.abort()) : undefined

@@ -138,7 +138,8 @@ export class ShardRun {
 
   #judge(): Judgement {
     const { configuration } = this.bed
-    const [registers, ledger] = [this.registers.calls.all, this.ledger.calls.all]
+    const registers = this.registers.calls.all
+    const ledger = this.ledger.calls.all
     const judgements = [
       ...judgeLevels(this.registers, configuration),
       judgeTransactions('strictly-serializable', ledger),

@@ -31,7 +31,8 @@ function unfinished(view: JobView, stage: StageRecord, topic: string, input: num
 
 function slowestOf(all: readonly SourcePartition[]): SlowestPartition | undefined {
   const sorted = all.toSorted((a, b) => a.watermarkMs - b.watermarkMs)
-  const [slowest, fastest] = [sorted[0], sorted.at(-1)]
+  const slowest = sorted[0]
+  const fastest = sorted.at(-1)
   if (slowest === undefined || fastest === undefined || slowest.watermarkMs === fastest.watermarkMs)
     return undefined
   const { topic, partition, watermarkMs } = slowest

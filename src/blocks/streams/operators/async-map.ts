@@ -84,7 +84,8 @@ class AsyncMap implements WaitingStep {
 
   async #call({ data, key, timeMs }: StreamEvent, givenUp: AbortSignal): Promise<Outcome> {
     const { change, timeoutMs } = this.#calls
-    const [stop, ended] = [new AbortController(), createDeferred<Outcome>()]
+    const stop = new AbortController()
+    const ended = createDeferred<Outcome>()
     const expire = (): void => {
       const error = refusal('failed', `the mapAsync function took more than ${timeoutMs} ms`)
       ended.resolve({ error })

@@ -10,7 +10,8 @@ type Slice = readonly [left: Waiting[], right: Waiting[]]
 type Combine = (left: never, right: never) => unknown
 
 /** An outer join has slices and timers, whose keys must differ. */
-const [sliceMark, timerMark] = ['s', 't']
+const sliceMark = 's'
+const timerMark = 't'
 
 /**
  * Events of both sides wait in slices of time, each a timed entry that goes when no partner can come any more. A slice is wider than the reach of an event, which so meets two

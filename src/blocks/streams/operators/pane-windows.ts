@@ -105,7 +105,9 @@ export function windowsOfPanes(
   // A queue of two stacks merges each pane twice, however many windows hold it. `older[i]` totals the panes from i to `split`.
   const older: unknown[] = []
   let newer: unknown
-  let [first, split, next] = [0, 0, 0]
+  let first = 0
+  let split = 0
+  let next = 0
   return [...oldest, ...newest.toReversed()].map((endMs) => {
     for (; (startsMs[next] ?? endMs) < endMs; next++) newer = join(newer, totals[next])
     while ((startsMs[first] as number) < endMs - sizeMs) first++

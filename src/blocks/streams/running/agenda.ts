@@ -22,7 +22,8 @@ export class Agenda {
     if (this.news.length > 0)
       for (const entry of this.news.splice(0)) if (isBefore(entry, this.until)) this.#added.push(entry)
     for (;;) {
-      const [found, added] = [this.#found[this.#at], this.#added.peek()]
+      const found = this.#found[this.#at]
+      const added = this.#added.peek()
       const entry = added === undefined || (found !== undefined && isBefore(found, added)) ? found : added
       if (entry === undefined || !isBefore(entry, before)) return undefined
       if (entry === added) this.#added.pop()

@@ -61,7 +61,8 @@ export class HeldEvents {
     const isNeeded = (chunk: Chunk): boolean =>
       chunk.event.clockMs < untilMs && (last === undefined || order(chunk, last) < 0)
     await this.#load(this.#chunks.slice(0, chunksAtOnce).filter(isNeeded))
-    const [all, [stored]] = [this.#inMemory, this.#chunks]
+    const all = this.#inMemory
+    const [stored] = this.#chunks
     const isLater = (held: Held): boolean =>
       held.event.clockMs >= untilMs || (stored !== undefined && order(stored, held) < 0)
     const count = firstWhere(Math.min(max, all.length), (i) => isLater(all[i] as Held))
@@ -142,7 +143,8 @@ function bare({ timeMs, clockMs, origin: from, count }: KeyedEvent, key: string,
 }
 
 function order(a: Held, b: Held): number {
-  const [x, y] = [a.event, b.event]
+  const x = a.event
+  const y = b.event
   return x.clockMs - y.clockMs || originOrder(x.origin, y.origin) || a.arrival - b.arrival
 }
 

@@ -166,7 +166,8 @@ export class Instance {
       stage: { operator },
       settings,
     } = this.#parts
-    const [state, i] = [this.#state, this.#inputs.indexOf(input)]
+    const state = this.#state
+    const i = this.#inputs.indexOf(input)
     this.#hasUncommitted = true
     const events = await this.#gather(input)
     const { reads } = state
@@ -238,7 +239,9 @@ export class Instance {
   }
 
   async #fireAndCommit(): Promise<void> {
-    const [work, state, outputs] = [this.#work, this.#state, this.#outputs]
+    const work = this.#work
+    const state = this.#state
+    const outputs = this.#outputs
     const untilMs = this.#nowMs + this.#parts.settings.commitEveryMs
     if (work.isBehind)
       do await work.catchUp().then(() => outputs.settle(0))
@@ -248,7 +251,8 @@ export class Instance {
 
   async #commit(): Promise<void> {
     const { view, commits, runs: stack } = this.#parts
-    const [state, beganMs] = [this.#state, this.#nowMs]
+    const state = this.#state
+    const beganMs = this.#nowMs
     const { watermarkMs, latestMs, firedAheadMs, firstFormatUntilMs, held, progress } = this.#work
     this.#hasUncommitted = false
     const inputs = this.#inputs.map((input) => input.checkpoint())

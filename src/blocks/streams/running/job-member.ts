@@ -200,8 +200,10 @@ export class JobMember {
 
   async #fail(id: InstanceId, error: unknown): Promise<void> {
     const { store, world, keys } = this.#parts
-    const [instance, cause] = [instanceName(id), error instanceof UserFailure ? error.cause : error]
-    const [message, event] = [errorText(error), error instanceof UserFailure ? error.event : undefined]
+    const instance = instanceName(id)
+    const cause = error instanceof UserFailure ? error.cause : error
+    const message = errorText(error)
+    const event = error instanceof UserFailure ? error.event : undefined
     const failure = {
       instance,
       message: message.slice(0, 3_000),

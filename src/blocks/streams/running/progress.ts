@@ -47,10 +47,8 @@ export class JointProgress {
   }
 
   of(all: readonly Progress[], wallMs: number): Progress {
-    const [active, idle] = [
-      all.filter(({ quietMs }) => quietMs === 0),
-      all.filter(({ quietMs }) => quietMs > 0),
-    ]
+    const active = all.filter(({ quietMs }) => quietMs === 0)
+    const idle = all.filter(({ quietMs }) => quietMs > 0)
     const activeMs = lowest(active, 'watermarkMs')
     const quietMs = lowest(idle, 'quietMs')
     let watermarkMs = Math.max(this.#watermarkMs, lowest(all, 'watermarkMs'))

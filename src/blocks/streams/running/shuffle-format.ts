@@ -20,7 +20,11 @@ export interface Shuffled {
 
 const formatMark = 127
 const maxEventBytes = 900_000
-const [hasClock, hasCount, hasNewPlace, isMade, hasOwnData] = [1, 2, 4, 8, 16]
+const hasClock = 1
+const hasCount = 2
+const hasNewPlace = 4
+const isMade = 8
+const hasOwnData = 16
 const nowhere: MessagePlace = { topic: '', partition: -1, offset: 0 }
 
 export class RecordWriter {
@@ -46,7 +50,8 @@ export class RecordWriter {
         'too-large',
         `an event has ${packed.byteLength} bytes, but keyBy allows at most ${maxEventBytes}`,
       )
-    const [rest, last] = [this.#rest, this.#place]
+    const rest = this.#rest
+    const last = this.#place
     const place = typeof origin === 'string' ? undefined : origin
     const isElsewhere =
       place !== undefined && (place.topic !== last.topic || place.partition !== last.partition)
@@ -119,7 +124,9 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
   const keys = reader.text()
   const sequence = unpackSequence(reader.bytes())
   const events: KeyedEvent[] = []
-  let [keyAt, dataAt, timeMs] = [0, 0, 0]
+  let keyAt = 0
+  let dataAt = 0
+  let timeMs = 0
   let { topic, partition, offset } = nowhere
   while (!reader.isAtEnd) {
     const key = keys.slice(keyAt, (keyAt += reader.uint()))

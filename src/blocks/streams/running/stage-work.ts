@@ -110,7 +110,8 @@ export class StageWork implements InstanceTime {
 
   /** `isDirect`: the events come straight from the user's functions. */
   async accept(events: readonly StreamEvent[], side: number, isDirect: boolean): Promise<void> {
-    const [operator, { watermarkMs }] = [this.#operator, this]
+    const operator = this.#operator
+    const { watermarkMs } = this
     if (operator === undefined) {
       this.eventsIn += events.length
       for (const event of events) this.#parts.outputs.results(event)

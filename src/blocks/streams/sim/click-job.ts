@@ -70,7 +70,8 @@ export function clickJob(topics: ClickTopics, { branches, readsDirectly }: Click
     const prices = flow.from(topics.prices, timed).filter(isReal)
     const fresh = clicks.keyBy(({ id }) => id).distinct('fresh', { within: 1 })
     fresh.late.map(({ id }) => `late ${id}`).to(results)
-    const [byUser, byPage] = [fresh.keyBy(({ user }) => user), fresh.keyBy(({ page }) => page)]
+    const byUser = fresh.keyBy(({ user }) => user)
+    const byPage = fresh.keyBy(({ page }) => page)
     if (branches.includes('windows')) {
       const counts = byUser.window('counts', { size: spansMs.tumbling }, aggregates.count())
       counts.map(as('count')).to(results)

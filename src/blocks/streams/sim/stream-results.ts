@@ -59,7 +59,8 @@ export function checkStreamResults(
 }
 
 function batchResults(history: JobHistory, branches: readonly Branch[]): string[] {
-  const [clicks, prices] = [history.clicks.flatMap(arrived), history.prices.flatMap(arrived)]
+  const clicks = history.clicks.flatMap(arrived)
+  const prices = history.prices.flatMap(arrived)
   const fresh = [...new Map(clicks.filter(({ isLate }) => !isLate).map((each) => [each.id, each])).values()]
   const results: Record<Branch, () => string[]> = {
     windows: () => windows(fresh),

@@ -208,10 +208,8 @@ class StreamWorkload extends Workload {
         const shelf = `${id}-${stages.indexOf(instance.stage)}-${instance.partition}`
         return view.checkpointOf(instance)?.runs.map(({ name }) => `${shelf}/${name}`) ?? []
       })
-      const [stray, gone] = [
-        stored.filter((run) => !named.includes(run)),
-        named.filter((run) => !stored.includes(run)),
-      ]
+      const stray = stored.filter((run) => !named.includes(run))
+      const gone = named.filter((run) => !stored.includes(run))
       problem = `no checkpoint names the runs [${stray.join()}], and [${gone.join()}] are missing`
       return stray.length + gone.length === 0
     }

@@ -131,7 +131,8 @@ export class KeyedState implements Expiry {
     const cells = this.#unknown
     this.#unknown = []
     if (this.#runs.all.length === 0) return
-    let [timeMs, prefix] = [Number.NaN, '']
+    let timeMs = Number.NaN
+    let prefix = ''
     const wanted = cells.map((cell) => {
       if (cell.bucket.timeMs !== timeMs) prefix = prefixOf((timeMs = cell.bucket.timeMs))
       const key = prefix + cell.key
@@ -210,7 +211,8 @@ export class KeyedState implements Expiry {
   /** Without those that have a young cell. */
   async #storedDue(from: Position, untilMs: number, max: number): Promise<Due> {
     const entries: DueEntry[] = []
-    const [first, end] = [timedKey(from.timeMs, from.key), prefixOf(Math.min(untilMs, this.#completeFromMs))]
+    const first = timedKey(from.timeMs, from.key)
+    const end = prefixOf(Math.min(untilMs, this.#completeFromMs))
     const visit: Visit = (entry) => {
       const stored = entry.key
       if (stored >= end) return false

@@ -65,7 +65,8 @@ export class RunWriter {
   }
 
   async write(): Promise<void> {
-    const [position, pieces] = [this.#writtenBytes, this.#pieces]
+    const position = this.#writtenBytes
+    const pieces = this.#pieces
     this.#writtenBytes = this.#bytes
     this.#pieces = []
     await this.#shelf.write(this.#name, position, pieces)

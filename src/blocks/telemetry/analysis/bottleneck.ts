@@ -155,10 +155,8 @@ function waitsOnOthers(span: Span): boolean {
 
 /** The size of a response that takes a process noticeable time to parse. */
 export function largeResponseOf({ kind, attributes }: Span): string | undefined {
-  const [rows, bytes] = [
-    numberIn(attributes['db.response.returned_rows']),
-    numberIn(attributes[bytesAttribute]),
-  ]
+  const rows = numberIn(attributes['db.response.returned_rows'])
+  const bytes = numberIn(attributes[bytesAttribute])
   if (kind !== 'client') return undefined
   return rows >= 1_000 ? `${rows} rows` : bytes >= 250_000 ? `${Math.round(bytes / 1_000)} kB` : undefined
 }

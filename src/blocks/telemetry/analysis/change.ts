@@ -58,7 +58,8 @@ export function changeOf(shift: Shift): Omit<Change, 'sentence'> {
 }
 
 function typical(side: Side): Pick<Measure, 'ms' | 'calls'> {
-  const [times, calls] = [side.map(({ ms }) => ms), side.map((each) => each.calls)]
+  const times = side.map(({ ms }) => ms)
+  const calls = side.map((each) => each.calls)
   return { ms: quantile(times, 0.5), calls: quantile(calls, 0.5) }
 }
 

@@ -67,7 +67,8 @@ export function findChanges(earlier: Window, later: Window): Change[] {
   const uses = new Map(tally([...earlier.observations, ...later.observations].map(({ key }) => key)))
   const keyOf = ({ key, subject }: Observation): string =>
     Number(uses.get(key)) > 2 ? key : key.slice(0, key.length - subject.length)
-  const [before, after] = [new Profile(earlier, keyOf), new Profile(later, keyOf)]
+  const before = new Profile(earlier, keyOf)
+  const after = new Profile(later, keyOf)
   const drift = driftOf(before, after)
   const shifts = [...after.causes].flatMap(([key, seen]) => {
     const first = seen[0] as Observation

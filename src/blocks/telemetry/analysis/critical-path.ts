@@ -128,7 +128,8 @@ function pathWithin(
   const hasGivenUp = node.span.error !== undefined || abandonedAttribute in node.span.attributes
   let cursorMs = toMs
   for (const part of parts.sort((a, b) => b.endMs - a.endMs)) {
-    const [startMs, endMs] = [Math.max(part.startMs, fromMs), Math.min(part.endMs, cursorMs)]
+    const startMs = Math.max(part.startMs, fromMs)
+    const endMs = Math.min(part.endMs, cursorMs)
     // The last part of a span that failed is often the call that it gave up on.
     const isCutOff = cursorMs === toMs && hasGivenUp && part.node.span.kind !== 'consumer'
     const lateMs = part.endMs - (cursorMs === toMs ? Math.max(toMs, endOf(node) + aheadMs) : cursorMs)

@@ -66,7 +66,8 @@ export function routeReports(
 }
 
 function metricsOf(count: WorkCount) {
-  const [p50Ms, p99Ms] = [percentileMs(count, 0.5), percentileMs(count, 0.99)]
+  const p50Ms = percentileMs(count, 0.5)
+  const p99Ms = percentileMs(count, 0.99)
   return { requests: count.total, failed: count.failed, p50Ms, p99Ms, isSampled: false }
 }
 

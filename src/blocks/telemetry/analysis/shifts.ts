@@ -118,7 +118,8 @@ export function moreCalls(sides: Sides, drift: Drift): Shift | undefined {
 
 export function moreErrors(sides: Sides, drift: Drift): Shift | undefined {
   const failedIn = (side: Side) => side.filter(({ errors }) => errors.length > 0)
-  const [affected, affectedBefore] = [failedIn(sides.after), failedIn(sides.before).length]
+  const affected = failedIn(sides.after)
+  const affectedBefore = failedIn(sides.before).length
   const shift: Shift = {
     ...sides,
     test: 'errors',
@@ -151,7 +152,8 @@ function isSpread(affected: Side, all: Side): boolean {
 
 /** The most observations that do not overlap in time. */
 function episodesOf(observations: readonly Observation[]): number {
-  let [count, endMs] = [0, -Infinity]
+  let count = 0
+  let endMs = -Infinity
   for (const { span, ms } of observations.toSorted((a, b) => a.span.startMs - b.span.startMs)) {
     if (span.startMs < endMs) continue
     count += 1

@@ -10,7 +10,8 @@ export async function* readAhead<Item>(
   maxBytes: number,
 ): AsyncGenerator<Item[]> {
   const held = { items: [] as Item[], bytes: 0, isOver: false }
-  let [arrived, taken] = [createDeferred<void>(), createDeferred<void>()]
+  let arrived = createDeferred<void>()
+  let taken = createDeferred<void>()
   const pump = async (): Promise<void> => {
     for await (const item of source) {
       held.items.push(item)

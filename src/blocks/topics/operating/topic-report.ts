@@ -122,7 +122,8 @@ export class TopicReporter {
     const { log, world } = this.#source
     const isBefore = async (timeMs: number): Promise<boolean> =>
       (await log.offsetAt(of, timeMs, this.#brief)) > offset
-    let [low, high] = [0, Math.max(0, Math.floor(world.clock.wallMs()) - heldUpMs)]
+    let low = 0
+    let high = Math.max(0, Math.floor(world.clock.wallMs()) - heldUpMs)
     if (!(await isBefore(high))) return undefined
     while (high - low > 1_000) {
       const middle = Math.floor((low + high) / 2)

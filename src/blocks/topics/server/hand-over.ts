@@ -223,7 +223,8 @@ async function* pagesOf(
 }
 
 function* batchesOf(records: readonly NewRecord[]): Generator<readonly NewRecord[]> {
-  let [first, bytes] = [0, 0]
+  let first = 0
+  let bytes = 0
   for (const [i, record] of records.entries()) {
     bytes += recordBytes(record)
     if (bytes <= logLimits.maxBatchBytes) continue

@@ -37,7 +37,8 @@ export class PartitionMover {
     const trimsItself = retentionMs !== undefined || retentionBytes !== undefined
     if (target.start > source.start && !trimsItself) return false
     if (last < target.start) return true
-    const [original, copy] = [await this.#recordAt(this.#from, last), await this.#recordAt(this.#to, last)]
+    const original = await this.#recordAt(this.#from, last)
+    const copy = await this.#recordAt(this.#to, last)
     if (original === undefined) return copy === undefined || compact
     if (copy === undefined) return compact && original.value === undefined
     return original.timeMs === copy.timeMs && equalBytes(original.value ?? nothing, copy.value ?? nothing)

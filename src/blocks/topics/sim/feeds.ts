@@ -9,7 +9,8 @@ import { insisted, rest, succeeded, type User } from '../../../testing/recipe-si
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const topic = 'changes'
-const [source, copy] = ['/data/', '/copy']
+const source = '/data/'
+const copy = '/copy'
 const keys = ['a', 'b', 'c', 'd'].map((name) => source + name)
 
 interface Change {
@@ -80,7 +81,8 @@ class FeedWorkload extends Workload {
 
   /** Notes the gaps in watches of the source. */
   #watchOf(store: Store): Store['watch'] {
-    const [gaps, counts] = [this.#gaps, this.counts]
+    const gaps = this.#gaps
+    const counts = this.counts
     return (request) => {
       const watch = store.watch(request)
       if (request.key !== source) return watch
@@ -98,7 +100,8 @@ class FeedWorkload extends Workload {
 
   /** Writes a last key, waits until the sink has everything up to it, and reads the topic. */
   async #untilCopied(user: User, service: TopicService): Promise<void> {
-    const [key, value] = [`${source}last`, ++this.#values]
+    const key = `${source}last`
+    const value = ++this.#values
     const changes = service.open<number | undefined>(topic, { create: false })
     await insisted(user, () => user.store.txn({ then: [putJson(key, value)] }))
     const isCopied = async (): Promise<boolean> => {

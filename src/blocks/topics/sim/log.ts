@@ -96,7 +96,8 @@ class LogWorkload extends Workload {
 
   override reached(): Readonly<Record<string, number>> {
     const [, keyed, bounded] = this.#partitions
-    const [compacted, expired] = [keyed?.history.passedOver ?? 0, bounded?.history.known.start ?? 0]
+    const compacted = keyed?.history.passedOver ?? 0
+    const expired = bounded?.history.known.start ?? 0
     return { ...this.counts, recordsCompactedOrAborted: compacted, recordsPastRetention: expired }
   }
 
@@ -190,7 +191,8 @@ class LogWorkload extends Workload {
 
   async #follow(own: LogUser, partition: WatchedPartition): Promise<void> {
     const { user } = own
-    let [offset, movedMs] = [0, user.nowMs()]
+    let offset = 0
+    let movedMs = user.nowMs()
     while (!user.isClosing()) {
       offset = Math.max(offset, partition.history.known.start)
       const reply = await own.read(partition, offset, 500)

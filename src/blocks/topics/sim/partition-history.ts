@@ -175,7 +175,8 @@ export class PartitionHistory {
 
   #shown(record: LogRecord): void {
     const { offset, timeMs, headers = {} } = record
-    const [append, index] = [this.#appends.get(headers['append'] ?? ''), Number(headers['index'])]
+    const append = this.#appends.get(headers['append'] ?? '')
+    const index = Number(headers['index'])
     const sent = append?.records[index]
     if (append === undefined || sent === undefined || !isSame(sent, record))
       throw this.#violation('one-record-an-offset', `no producer sent the record at offset ${offset}`)
@@ -245,7 +246,8 @@ function keyAt({ records, offset: first = 0 }: Append, offset: number): string {
 
 function isSame(a: NewRecord, b: NewRecord): boolean {
   return (['key', 'value'] as const).every((field) => {
-    const [one, other] = [a[field], b[field]]
+    const one = a[field]
+    const other = b[field]
     return one === undefined || other === undefined ? one === other : equalBytes(one, other)
   })
 }

@@ -57,7 +57,8 @@ export function checkOncePerMessage(
   return firstViolation('exactly-once', partitions, (partition) => {
     const idsOf = (messages: readonly FoundMessage[]): string[] =>
       messages.filter((each) => each.partition === partition).map(({ id }) => id)
-    const [wanted, got] = [idsOf(input), idsOf(results)]
+    const wanted = idsOf(input)
+    const got = idsOf(results)
     const at = (wanted.length > got.length ? wanted : got).findIndex((_, i) => wanted[i] !== got[i])
     return at < 0
       ? undefined

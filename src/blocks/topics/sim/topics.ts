@@ -171,7 +171,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
   async #openLog(user: User): Promise<Log> {
     const { world, random, configuration } = user
     const log = (await user.store.openLog?.()) as Required<Log>
-    const [append, endTransaction] = [log.append.bind(log), log.endTransaction.bind(log)]
+    const append = log.append.bind(log)
+    const endTransaction = log.endTransaction.bind(log)
     const sometimes = async (count: 'pausesBeforeDecisions' | 'deathsBeforeMarkers', pauseMs?: number) => {
       if (!random.chance(0.02) || !this.stage.strike(user, pauseMs)) return
       this.counts[count]++

@@ -139,7 +139,8 @@ class TransactionWorkload extends Workload {
   }
 
   async #signal(user: User, tally: Workflow): Promise<void> {
-    const [id, key] = [user.random.pick(['a', 'b']), String(user.random.integer(1, 2 ** 40))]
+    const id = user.random.pick(['a', 'b'])
+    const key = String(user.random.integer(1, 2 ** 40))
     const send = () => tally.signalWithStart(id, 'credit', key, { key })
     await send()
     this.#sent.add(key)

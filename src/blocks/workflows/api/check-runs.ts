@@ -65,7 +65,8 @@ export class RunCheck {
   }
 
   async #replay(head: RunHead, replay: DryReplay): ReturnType<DryReplay> {
-    const [{ runs, world }, { path }] = [this.#parts, head]
+    const { runs, world } = this.#parts
+    const { path } = head
     // Workers go on meanwhile, so the run may have been replaced, or have ended.
     const record = ((await runs.load(head)) ?? (await runs.read(path)))?.record
     if (record === undefined || hasEnded(record)) return {}

@@ -47,10 +47,8 @@ export async function listDefinitions(parts: HandleParts, call: CallOptions): Pr
     queuesByName.set(name, [...(queuesByName.get(name) ?? []), queue])
   }
   const definitions = [...queuesByName].map(async ([name, own]) => {
-    const [runs, workers] = [
-      stored.find((each) => each.name === name),
-      await workersOf(parts.store, own, call),
-    ]
+    const runs = stored.find((each) => each.name === name)
+    const workers = await workersOf(parts.store, own, call)
     return runs === undefined && workers.length === 0 ? [] : [{ name, ...noRuns, ...runs, workers }]
   })
   return (await Promise.all(definitions)).flat().sort((a, b) => (a.name < b.name ? -1 : 1))

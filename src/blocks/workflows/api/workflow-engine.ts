@@ -157,7 +157,8 @@ export class WorkflowEngine {
   }
 
   #replied(path: string, id: string, signal: AbortSignal): Promise<UpdateReply | undefined> {
-    const [{ runs }, over] = [this.parts, new AbortController()]
+    const { runs } = this.parts
+    const over = new AbortController()
     const either = anySignal([signal, over.signal])
     const end = runs.ended(path, either).then(() => undefined)
     return Promise.race([runs.replied(id, either), end]).finally(() => over.abort())

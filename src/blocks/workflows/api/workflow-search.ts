@@ -120,7 +120,8 @@ function checkedQuery(query: WorkflowQuery, world: World): RunQuery {
   const isExact = index !== state || state === 'running' || state === 'compensating'
   if (order !== undefined) checkOneOf('order', order, ['newest'])
   if (key !== undefined) checkedName('key', key)
-  const [tags, parent] = [checkedTags(query.tags), parentPathOf(query.parent)]
+  const tags = checkedTags(query.tags)
+  const parent = parentPathOf(query.parent)
   const toMs = olderThan === undefined ? Infinity : nowMs - durationArgument('olderThan', olderThan)
   const fromMs = newerThan === undefined ? -Infinity : nowMs - durationArgument('newerThan', newerThan)
   const endedMs = endedWithin === undefined ? -Infinity : nowMs - durationArgument('endedWithin', endedWithin)

@@ -260,7 +260,8 @@ export class Workflow<Input = unknown, Result = unknown> {
    */
   async repeat(id: string, input: Input, options: RepeatedStartOptions): Promise<void> {
     assertKnownOptions(options, [...repeatOptionNames, ...runOptionNames])
-    const [{ store, world }, schedules] = [this.#parts, this.#schedules()]
+    const { store, world } = this.#parts
+    const schedules = this.#schedules()
     const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const owned = ownershipIn(world, options)

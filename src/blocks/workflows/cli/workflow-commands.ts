@@ -77,7 +77,8 @@ async function check(
     { [dryStartKey]: true } as object,
   )
   const { checked, failed } = found
-  const [problems, warnings] = [[...found.problems.values()], [...found.warnings.values()]]
+  const problems = [...found.problems.values()]
+  const warnings = [...found.warnings.values()]
   const lacksCode = !isLoaded && problems.some(({ name }) => !definitions.has(name))
   const text = textLines([
     ...problems.flatMap((each) => linesOf(each, '')),

@@ -40,7 +40,8 @@ export async function keepPeriod(
   fence?: Fence,
   options?: CallOptions,
 ): Promise<RunChange[]> {
-  const [text, untilMs] = [JSON.stringify(record), (record.endMs ?? 0) + record.keepMs]
+  const text = JSON.stringify(record)
+  const untilMs = (record.endMs ?? 0) + record.keepMs
   const count = Math.ceil(text.length / partChars)
   const changeOf = (part: number): RunChange => {
     const value = (part === 0 ? `${count} ` : '') + text.slice(part * partChars, (part + 1) * partChars)

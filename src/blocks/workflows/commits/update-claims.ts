@@ -32,7 +32,8 @@ export function claimOf(update: QueuedUpdate, nowMs: number): RunCommit {
 
 /** Idempotent. */
 export function withdrawalOf(update: QueuedUpdate, nowMs: number): RunCommit {
-  const [{ run, entry, id }, untilMs] = [update, keptUntilMs(update, nowMs)]
+  const { run, entry, id } = update
+  const untilMs = keptUntilMs(update, nowMs)
   return {
     expect: [{ is: 'no-receipt', id: claimedId(id) }],
     changes: [

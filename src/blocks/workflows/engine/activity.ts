@@ -95,7 +95,9 @@ export class Activity {
   }
 
   async run(): Promise<void> {
-    const [execution, step, work] = [this.#execution, this.#step, this.#work]
+    const execution = this.#execution
+    const step = this.#step
+    const work = this.#work
     const { scheduler, lifecycle, record, world, journal } = execution
     const isOpen = (): boolean => work.state === 'open'
     const mayStart = (): boolean => work !== step || execution.goesOn()
@@ -138,7 +140,8 @@ export class Activity {
 
   async #attempt(): Promise<void> {
     const { scheduler, lifecycle } = this.#execution
-    const [work, { run, isAtomic, isRepeatable, shutOut }] = [this.#work, this.#options]
+    const work = this.#work
+    const { run, isAtomic, isRepeatable, shutOut } = this.#options
     this.#startedMs = this.#execution.world.clock.wallMs()
     try {
       this.#assertNotCrashing()
@@ -193,7 +196,9 @@ export class Activity {
   }
 
   #succeed(result: unknown): void {
-    const [execution, step, work] = [this.#execution, this.#step, this.#work]
+    const execution = this.#execution
+    const step = this.#step
+    const work = this.#work
     try {
       if (work === step)
         execution.lifecycle.complete(step, jsonText('its result', result, payloadBytesMax, execution.dialect))
@@ -205,7 +210,9 @@ export class Activity {
   }
 
   async #fail(error: unknown, lateCommit: AttemptFailure['lateCommit']): Promise<void> {
-    const [execution, step, work] = [this.#execution, this.#step, this.#work]
+    const execution = this.#execution
+    const step = this.#step
+    const work = this.#work
     const { lifecycle, scheduler, definition, record, world } = execution
     // Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes.
     const isPatient = work === step && record.isFinal !== true && isWorkflow(record)
@@ -253,7 +260,9 @@ export class Activity {
   }
 
   #log(verdict: Verdict, error: unknown, isPatient: boolean): void {
-    const [execution, step, work] = [this.#execution, this.#step, this.#work]
+    const execution = this.#execution
+    const step = this.#step
+    const work = this.#work
     const hint = isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
     const message = work === step ? 'a workflow step failed' : 'a workflow compensation failed'
     // The function may catch it. If it does not, the run logs the error.
@@ -266,7 +275,8 @@ export class Activity {
 
   async #commitAtomically(): Promise<void> {
     const { journal, scheduler, lifecycle, world, record, dialect } = this.#execution
-    const [step, work] = [this.#step, this.#work]
+    const step = this.#step
+    const work = this.#work
     for (let conflicts = 0; conflicts < maxConflicts; conflicts++) {
       const data = journal.parts.newStoreChanges()
       const value = await this.#invoke((context) => this.#options.run(context, data))
@@ -286,7 +296,9 @@ export class Activity {
 
   async #invoke<Result>(run: (context: RunningStep) => Result): Promise<Awaited<Result>> {
     const { world, record, attempts, draws, journal } = this.#execution
-    const [step, work, options] = [this.#step, this.#work, this.#options]
+    const step = this.#step
+    const work = this.#work
+    const options = this.#options
     // The participants of a commit refuse late calls, so nothing waits for those.
     const limits = isCommit(record) ? { timeoutMs: options.timeoutMs } : options
     const attempt = new Attempt(world, limits, () => nameIfSlow(journal, step, work !== step))
@@ -310,7 +322,9 @@ export class Activity {
   }
 
   #contextOf(attempt: Attempt): RunningStep & WithStepOrigin & WithStepLife & WithWorkWait {
-    const [execution, step, work] = [this.#execution, this.#step, this.#work]
+    const execution = this.#execution
+    const step = this.#step
+    const work = this.#work
     const { record, journal, lifecycle } = execution
     return {
       key: stepKeyOf(record, step, work !== step),
@@ -379,7 +393,8 @@ export class Activity {
 
   /** Notes what the compensation needs to know of an attempt that has timed out or lost a race. */
   #keepLateOutcome({ hasStopped, returned }: Attempt): void {
-    const [{ lifecycle }, step] = [this.#execution, this.#step]
+    const { lifecycle } = this.#execution
+    const step = this.#step
     if (!hasStopped) lifecycle.noteStep(step, { isAbandoned: true })
     if (returned === undefined || step.undo === undefined) return
     try {

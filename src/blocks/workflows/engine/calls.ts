@@ -94,7 +94,8 @@ export class Calls {
     const origin = this.#originOf(given)
     this.lastMessage = undefined
     this.hasNewFailure = false
-    const [name, drawn] = [replay.reach(given), draws.takeRecent()]
+    const name = replay.reach(given)
+    const drawn = draws.takeRecent()
     const known = journal.history.get(name)
     const isProbed = plan.kind === 'wait' && (known?.state ?? 'open') === 'open'
     const pending: Pending = {

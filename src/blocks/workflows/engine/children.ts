@@ -164,7 +164,8 @@ export class Children {
 
   async #inTurn<T>(call: () => Promise<T>): Promise<T> {
     const { journal, scheduler } = this.#execution
-    const [slots, { over }] = [(this.#slots ??= new Slots(maxCalls)), scheduler]
+    const slots = (this.#slots ??= new Slots(maxCalls))
+    const { over } = scheduler
     const turn = slots.enter()
     try {
       if (turn !== undefined) await turn

@@ -12,7 +12,8 @@ export function dryReplayOf(world: World, definition: WorkflowDefinition): DryRe
     const record = given as RunRecord
     const version = record.quirks?.neededVersion
     if (version !== undefined) return { problem: `it needs Althing ${version} or later` }
-    const [wasUnchecked, wasRaw] = [record.isInputUnchecked, record.isInputRaw]
+    const wasUnchecked = record.isInputUnchecked
+    const wasRaw = record.isInputRaw
     const run = new WorkflowRun(new Journal({ world } as RunParts, unstoredRun(path, record)), definition)
     const problem = await run.check(signal)
     const warning =

@@ -253,7 +253,8 @@ export class Journal {
   async #commit(change: RunChange, more: RunCommit = {}): Promise<Outcome> {
     const { run, path, inbox, timeouts } = this
     const staysRunning = this.record.state === 'running'
-    const [taken, timedOut] = [inbox.taken.length, timeouts.length]
+    const taken = inbox.taken.length
+    const timedOut = timeouts.length
     const expect: RunCondition[] = [{ is: 'unchanged', run }]
     if (this.#isRunning) expect.push({ is: 'not-cancelled', path })
     expect.push(...(more.expect ?? []))

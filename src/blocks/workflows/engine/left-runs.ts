@@ -30,7 +30,8 @@ export class LeftRuns {
 
   async leave(path: string, setting: string): Promise<never> {
     const { runs, world } = this.#parts
-    const [{ name, id }, atMs] = [placeOf(path), world.clock.wallMs()]
+    const { name, id } = placeOf(path)
+    const atMs = world.clock.wallMs()
     const message = `a workflow needs Althing ${setting} or later; leaving it to a newer worker`
     if (atMs >= (this.#reportedMs.get(name) ?? -Infinity) + reportEveryMs) {
       this.#reportedMs.set(name, atMs)

@@ -21,7 +21,8 @@ export async function isNoticed(
   const after = (ended: readonly StepRecord[]): Promise<string> => {
     const firstOrder = record.steps.reduce((next, { order = -1 }) => Math.max(next, order + 1), 0)
     const steps = record.steps.map((step): StepRecord => {
-      const [at, result] = [ended.indexOf(step), step === wait ? value : undefined]
+      const at = ended.indexOf(step)
+      const result = step === wait ? value : undefined
       return at === -1 ? step : { ...step, state: 'done', order: firstOrder + at, result }
     })
     return courseOf(structuredClone({ ...record, steps }))
@@ -36,7 +37,8 @@ export function hasLateSignal({ lateSignal, state }: StepRecord): boolean {
 
 /** The signals that losers have taken, and without which a function that has ended would have done the same. */
 export async function unnoticedSignals(courseOf: CourseOf, record: RunRecord): Promise<string[]> {
-  const [course, names] = [await courseOf(structuredClone(record)), [] as string[]]
+  const course = await courseOf(structuredClone(record))
+  const names = [] as string[]
   for (const wait of record.steps.filter(hasLateSignal).slice(-maxEndTrials)) {
     const open: StepRecord = { ...wait, state: 'open', order: undefined, result: undefined }
     const steps = record.steps.with(record.steps.indexOf(wait), open)

@@ -295,7 +295,9 @@ export class RunDriver {
     definition: WorkflowDefinition,
     shares: KeyShares,
   ): Promise<void> {
-    const [{ runs, jobs }, path, signalId] = [this.parts, job.data, signalOfJob(firstIdOf(job))]
+    const { runs, jobs } = this.parts
+    const path = job.data
+    const signalId = signalOfJob(firstIdOf(job))
     const start = await runs.beginTask(path, signalId)
     const { head, cancel } = start
     if (head === undefined && start.hasInbox) return await startNextRun(this.parts, path)
@@ -345,7 +347,9 @@ export class RunDriver {
     isCancelled: boolean,
   ): Promise<boolean> {
     const { runs, jobs, world } = this.parts
-    const [{ queue, turn, priority }, deadlineMs, nowMs] = [record, deadlineOf(record), world.clock.wallMs()]
+    const { queue, turn, priority } = record
+    const deadlineMs = deadlineOf(record)
+    const nowMs = world.clock.wallMs()
     const { atMs } = record.run ?? record
     if (turn === undefined || job.id === turn.job) return false
     if (!this.#needsTurn(record, definition, isCancelled)) {

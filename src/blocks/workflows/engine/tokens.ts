@@ -71,7 +71,8 @@ export async function resolveToken(
   value: string,
   options?: CallOptions,
 ): Promise<TokenOutcome> {
-  const [{ runs, world }, path] = [parts, pathIn(token)]
+  const { runs, world } = parts
+  const path = pathIn(token)
   if (path === undefined) return 'unknown'
   const { signal: name, used, expired } = namesOf(path, token)
   const record = (await runs.read(path, options))?.record

@@ -46,10 +46,12 @@ export async function sendUpdate(
 ): Promise<unknown> {
   const { world, jobs, runs } = parts
   const timeoutMs = wholeNumber('timeoutMs', options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1)
-  const [name, key] = [updatePrefix + update.name, update.key ?? jobs.newId()]
+  const name = updatePrefix + update.name
+  const key = update.key ?? jobs.newId()
   const untilMs = world.clock.wallMs() + timeoutMs
   const firstId = sentIdOf(path, name, key)
-  const [workflow, what] = [Object.values(placeOf(path)).join(' '), `update "${update.name}"`]
+  const workflow = Object.values(placeOf(path)).join(' ')
+  const what = `update "${update.name}"`
   const send = async (id: string): Promise<void> => {
     const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
     const signal = { ...update, name, value, key, untilMs, sentId: id }

@@ -92,7 +92,8 @@ export class WorkflowRun {
    * `onMisfit` is called if this code cannot replay the run, before that is stored or logged. It may end the task by throwing.
    */
   async drive(onMisfit?: () => Promise<void>): Promise<void> {
-    const [execution, context] = [this.#execution, this.#context]
+    const execution = this.#execution
+    const context = this.#context
     const { journal, record, scheduler } = execution
     const { outputName } = this.definition
     if (outputName) journal.lifecycle.note({ hasOutput: true, outputName: outputName(journal.path) })
@@ -147,7 +148,8 @@ export class WorkflowRun {
   }
 
   #logStateChange(): void {
-    const [field, logged] = [this.stateChange?.field, this.definition.changedFields]
+    const field = this.stateChange?.field
+    const logged = this.definition.changedFields
     if (field === undefined || logged === undefined || logged.has(field)) return
     if (logged.size === maxChangedFields) return
     logged.add(field)
@@ -342,7 +344,8 @@ export class WorkflowRun {
 
   /** The function has thrown directly after an update. Unless that is its verdict on the run, only the update fails. */
   #refusesUpdate(error: unknown): boolean {
-    const [execution, last] = [this.#execution, this.#lastMessage]
+    const execution = this.#execution
+    const last = this.#lastMessage
     const id = updateIdIn(last?.step.result)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
     if (last === undefined || id === undefined || isOfStep || retryHintOf(error).reason === 'rejected')

@@ -436,7 +436,8 @@ export class Lifecycle {
 
   /** A result beyond the limit is kept, since the step has happened. Returns what takes back a refused commit. */
   complete(step: StepRecord, result?: string, work: Attempts = step): () => void {
-    const [{ unended }, { parked }] = [work, this.#record]
+    const { unended } = work
+    const { parked } = this.#record
     const bytes = Buffer.byteLength(result ?? '')
     const parks = this.#record.state === 'running' && parked === undefined && this.#exceedsResults(result)
     if (parks) Object.assign(this.#record, { parked: resultsTooLarge, parkedAt: undefined, isOverfull: true })

@@ -525,7 +525,8 @@ export const operations = {
       const unknown = found.length === 0 ? await unknownName(runs, query.name, call) : undefined
       if (unknown !== undefined) throw unknown
       const plans: RerunPlan[] = []
-      let [changed, refused] = [0, 0]
+      let changed = 0
+      let refused = 0
       const act = async ({ name, id }: WorkflowStatus): Promise<void> => {
         try {
           // A cancellation is somebody's decision, which only a resume by id overrides.

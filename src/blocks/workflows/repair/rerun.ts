@@ -48,7 +48,8 @@ export async function replaceRun(
   guards: RunCommit = {},
   options?: CallOptions,
 ): Promise<boolean> {
-  const [{ runs, jobs, world }, { path, record }] = [parts, run]
+  const { runs, jobs, world } = parts
+  const { path, record } = run
   if (successor.resumed && record.hasKeptSignals) await runs.restoreSignals(run)
   if (successor.resumed) await repeatRefusedSignals(parts, run, successor.choices)
   const isNewWork = hasEnded(record)

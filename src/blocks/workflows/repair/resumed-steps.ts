@@ -27,7 +27,8 @@ export interface ResumedSteps extends Pick<RunRecord, 'expected' | 'cleanups'> {
 const maxCleanups = 50
 
 export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeChoices): ResumedSteps {
-  const [repeat, keep] = [new Set(choices.repeat), new Set(choices.keep)]
+  const repeat = new Set(choices.repeat)
+  const keep = new Set(choices.keep)
   const undecided: string[] = []
   const isRepeated = ({ name }: StepRecord, isInDoubt: boolean): boolean => {
     if (repeat.has(name) || keep.has(name) || !isInDoubt) return repeat.has(name)

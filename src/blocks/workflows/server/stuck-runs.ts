@@ -48,7 +48,8 @@ export class StuckRuns {
   async #blocking(name: string): Promise<StuckWork[]> {
     const parked = await this.#runs('parked', { name, limit: maxParked })
     const found = parked.map(async ({ path, record }): Promise<StuckWork[]> => {
-      const [{ id }, key] = [placeOf(path), record.turn?.key]
+      const { id } = placeOf(path)
+      const key = record.turn?.key
       if (!holdsTurn(record)) return []
       const isBehind = ({ turn, job }: RunRecord): boolean => turn?.key === key && job === queuedJob
       const [next] = await this.#runs('running', { name, key, limit: 1 }, isBehind)

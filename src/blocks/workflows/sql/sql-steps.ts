@@ -104,7 +104,8 @@ export class SqlSteps<Connection> {
 
   /** `undefined`: the row is new. Waits for a transaction that is adding it. */
   async #lock(connection: Connection, key: string): Promise<Row | undefined> {
-    const [table, id] = [this.#table, digestOf(key)]
+    const table = this.#table
+    const id = digestOf(key)
     if (await table.addNew(connection, { id, due_ms: table.inMs(rowKeptMs) })) return undefined
     const [row] = (await table.query<Row>(connection, 'select result from TABLE where id = ?', id)).rows
     if (row === undefined)

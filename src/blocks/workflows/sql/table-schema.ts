@@ -26,7 +26,8 @@ export async function placeTable<Connection>(
   definition: string,
 ): Promise<string | undefined> {
   const { schema = 'althing' } = database
-  const [home, isChosen] = [`"${schema}".${name}`, database.schema !== undefined]
+  const home = `"${schema}".${name}`
+  const isChosen = database.schema !== undefined
   // A name of the user's could clash with a table of the store.
   const startsAtHome = isChosen || name.startsWith('althing_')
   const inspect = async (connection: Connection): Promise<Found> =>

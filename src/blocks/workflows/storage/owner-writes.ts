@@ -27,7 +27,8 @@ export function ownerNotice(
   ended: RunRecord,
 ): Write {
   if (ended.owner === undefined) return { compare: [], then: [] }
-  const [work, outcome] = [workOf(run.path, ended), runOutcome(ended, end.result)]
+  const work = workOf(run.path, ended)
+  const outcome = runOutcome(ended, end.result)
   const isFirst = mayShortcut === true && ended.run === undefined && !wasRerun(ended)
   const direct = isFirst ? shortcutWrites(world, jobs.shortcuts, work, outcome) : undefined
   return direct ?? { compare: [], then: noticeWrites(world, work, outcome) }

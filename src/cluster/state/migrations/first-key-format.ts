@@ -46,15 +46,14 @@ function* pagesOf(values: EngineView, index: EngineView, partIds: readonly numbe
 
 /** A flush that was cut short also leaves values that fail. Its repetition replaces them before anyone reads them. */
 function versionOf(values: EngineView, index: EngineView, key: ByteString): KeyValue {
-  const [record, checksum] = [values.get(`v${key}`), index.get(`c${key}`)]
+  const record = values.get(`v${key}`)
+  const checksum = index.get(`c${key}`)
   if (record === undefined || checksum?.length !== checksumBytes) return lostVersion(key)
   if (asBuffer(checksum).readUInt32LE() !== crc32(record, crc32(key))) return lostVersion(key)
   const reader = new BinaryReader(record, 'a value on disk')
-  const [createRevision, modRevision, version, lease] = [
-    reader.uint(),
-    reader.uint(),
-    reader.uint(),
-    reader.uint(),
-  ]
+  const createRevision = reader.uint()
+  const modRevision = reader.uint()
+  const version = reader.uint()
+  const lease = reader.uint()
   return { key, value: reader.rest(), createRevision, modRevision, version, lease }
 }

@@ -33,7 +33,8 @@ export function countEnd(
   atMs: number,
   maxPoints: number,
 ): Promise<void> {
-  const [metaKey, pointsKey] = [keys.of('metrics', type, 'meta'), keys.of('metrics', type, 'points')]
+  const metaKey = keys.of('metrics', type, 'meta')
+  const pointsKey = keys.of('metrics', type, 'points')
   return editor.run(
     async (edit) => {
       const { count = 0, prevTS = atMs, prevCount = 0 } = (await edit.read<Metrics['meta']>(metaKey)) ?? {}

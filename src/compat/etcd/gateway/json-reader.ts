@@ -5,7 +5,9 @@ import type { JsonMessage } from './json-message.ts'
 
 /** Three levels for each of the 128 transactions that etcd lets nest, and some more. */
 const maxDepth = 400
-const [quote, backslash, space] = [0x22, 0x5c, 0x20]
+const quote = 0x22
+const backslash = 0x5c
+const space = 0x20
 
 /** Cuts a body into JSON objects, which follow each other with or without white space, and translates them. */
 export class JsonReader {

@@ -51,7 +51,8 @@ export function commonForm(known: JsonSchema, declared: JsonSchema, field = ''):
 }
 
 function commonKeyword(known: JsonSchema, declared: JsonSchema, field: string, keyword: string): Part {
-  const [before, now] = [own(known, keyword), own(declared, keyword)]
+  const before = own(known, keyword)
+  const now = own(declared, keyword)
   // Which fields are required is compared with the fields.
   if (notes.has(keyword) || keyword === 'required') return now ?? before
   if (keyword === 'properties') return commonFields(known, declared, field)
@@ -67,8 +68,10 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
   return Object.fromEntries(
     [...names].map((name) => {
       const place = field === '' ? name : `${field}.${name}`
-      const [old, given] = [own(before, name), own(now, name)]
-      const [wasRequired, isRequired] = [requires(known, name), requires(declared, name)]
+      const old = own(before, name)
+      const given = own(now, name)
+      const wasRequired = requires(known, name)
+      const isRequired = requires(declared, name)
       if (old !== undefined && given !== undefined) {
         if (wasRequired !== isRequired)
           throw broken(
@@ -90,7 +93,8 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
 }
 
 function commonDefinitions(before: Part, now: Part, field: string): JsonSchema {
-  const [known, declared] = [objectOf(before), objectOf(now)]
+  const known = objectOf(before)
+  const declared = objectOf(now)
   const shared = Object.keys(known).filter((name) => Object.hasOwn(declared, name))
   const common = shared.map((name) => [name, commonPart(known[name], declared[name], field, name)])
   return { ...known, ...declared, ...(Object.fromEntries(common) as JsonSchema) }

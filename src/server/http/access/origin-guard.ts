@@ -25,7 +25,8 @@ export function assertOwnPage(request: Request, changesState: boolean, isProtect
  */
 export function assertSameOrigin({ headers }: Request, changesState: boolean): void {
   if (!changesState && headers.get('sec-fetch-mode') === 'navigate') return
-  const [site, origin] = [headers.get('sec-fetch-site'), headers.get('origin')]
+  const site = headers.get('sec-fetch-site')
+  const origin = headers.get('origin')
   if (site !== null && site !== 'same-origin' && site !== 'none')
     throw refused('cross-origin requests are not allowed')
   if (site === null && origin !== null && !isOriginOf(origin, headers.get('host') ?? ''))

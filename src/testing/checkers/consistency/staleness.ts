@@ -39,7 +39,8 @@ export function checkBoundedStaleness(
 ): StalenessResult {
   if (!(bound >= 0)) throw invalidArgument('bound', bound, 'a number, 0 or more')
   const findings = new FindingsCollector()
-  let [staleReads, maxStaleness] = [0, 0]
+  let staleReads = 0
+  let maxStaleness = 0
   for (const { reader, missed } of missedWrites(traceAccesses(operations, findings), { versionOf })) {
     const staleness = reader.operation.calledAt - missed.operation.returnedAt
     staleReads++
@@ -93,7 +94,8 @@ function acknowledgedWrites(
   )
   for (const writes of byKey.values())
     for (let i = writes.length - 2; i >= 0; i--) {
-      const [write, next] = [writes[i] as Write, writes[i + 1] as Write]
+      const write = writes[i] as Write
+      const next = writes[i + 1] as Write
       if (next.first.operation.returnedAt < write.first.operation.returnedAt) write.first = next.first
     }
   return byKey

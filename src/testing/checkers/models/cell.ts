@@ -142,7 +142,8 @@ function argument(model: string, operation: Operation): JsonValue {
 function compareAndSet(model: string, operation: Operation): readonly [JsonValue, JsonValue] {
   const { input } = operation
   if (Array.isArray(input) && input.length === 2) return [input[0] as JsonValue, input[1] as JsonValue]
-  const [expected, value] = [memberOf(input, 'expected'), memberOf(input, 'value')]
+  const expected = memberOf(input, 'expected')
+  const value = memberOf(input, 'value')
   if (expected !== undefined && value !== undefined) return [expected, value]
   const allowed = '[expected, new] or {"expected": …, "value": …}'
   throw malformedOperation(

@@ -124,7 +124,8 @@ export const readCases: BlobCases = {
     await refused(scene.blobs.get(scene.key(), { ifMatch: old.etag }), 'conflict', 'a get of an old version')
   },
   async 'a body never mixes two versions'(scene) {
-    const [old, other] = [patterned(2_500_000, 1), patterned(2_500_000, 2)]
+    const old = patterned(2_500_000, 1)
+    const other = patterned(2_500_000, 2)
     for (const isBegun of [false, true]) {
       await scene.blobs.put(scene.key(), old)
       const { body } = await scene.blobs.get(scene.key())

@@ -67,7 +67,8 @@ export const broadcastCases: Cases = {
   'an addressed message reaches only its addressee, in order with broadcasts': needing(async (scene) => {
     const { store, prefix } = scene
     const other = await scene.open()
-    const [sender, addressee] = [await listening(scene, store), await listening(scene, other)]
+    const sender = await listening(scene, store)
+    const addressee = await listening(scene, other)
     await reached(scene, store, other)
     const { address: to } = broadcastOf(other)
     const sent = ['first', 'x'.repeat(20_000), 'last']

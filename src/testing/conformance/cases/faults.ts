@@ -73,7 +73,8 @@ export const faultCases: Cases = {
       const older = await scene.put('a', '2')
       await scene.delete('b')
       const revision = await scene.put('c', '1', grant.lease)
-      const [before, past] = [await scene.list(), await scene.list({ revision: older })]
+      const before = await scene.list()
+      const past = await scene.list({ revision: older })
       await scene.restart()
       check.deepEqual(await scene.list(), before)
       check.deepEqual(

@@ -140,7 +140,8 @@ export const leaseTimingCases = proving('server-time', {
   'a renewed lease lives on, and ends after the last renewal': renewing(async (scene, stopwatch, askedMs) => {
     const { lease, ttlMs } = await scene.grant(askedMs)
     await scene.put(`a${askedMs}`, '1', lease)
-    let [startMs, ackMs] = [0, 0]
+    let startMs = 0
+    let ackMs = 0
     for (let round = 0; round < 4; round++) {
       await scene.sleep(ttlMs / 3)
       startMs = scene.nowMs()

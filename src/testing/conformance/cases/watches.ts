@@ -47,7 +47,8 @@ export const watchCases: Cases = {
     const at = await scene.revision()
     const watch = await scene.watching()
     check.deepEqual(watch.batches[0], { kind: 'created', revision: at })
-    const [first, second] = [await scene.put('a', '1'), await scene.put('a', '2')]
+    const first = await scene.put('a', '1')
+    const second = await scene.put('a', '2')
     const third = await scene.delete('a')
     const fourth = await scene.put('a', '3')
     await watch.count(4)
@@ -349,7 +350,8 @@ export const watchEndCases: Cases = {
     check.equal(late.state, 'ended')
   },
   async 'one that is closed does not concern another'(scene) {
-    const [first, second] = [scene.watch(), scene.watch()]
+    const first = scene.watch()
+    const second = scene.watch()
     await first.created()
     await second.created()
     first.close()

@@ -145,7 +145,8 @@ export const nativeCases: LogCases = {
     proves: 'native-transactions',
     async play(scene) {
       const from = await scene.topic({ partitions: 2 })
-      const [b, c] = [await scene.topic({ name: 'b' }), await scene.topic({ name: 'c' })]
+      const b = await scene.topic({ name: 'b' })
+      const c = await scene.topic({ name: 'c' })
       const writer = await writerOf(scene, from)
       check.equal(writer.committed, undefined)
       const appends = [b, c, b].map((to, n) => ({ ...to, records: recordsOf(`${n}${n}`) }))
@@ -186,7 +187,8 @@ export const nativeCases: LogCases = {
   'a commit that is given up at any moment is all or nothing, as its outcome and the next writer tell': {
     proves: 'native-transactions',
     async play(scene) {
-      const [a, b] = [await scene.topic(), await scene.topic({ name: 'b' })]
+      const a = await scene.topic()
+      const b = await scene.topic({ name: 'b' })
       let expected = ''
       let writer = await writerOf(scene, a)
       for (const [n, letter] of 'abcdefghijklmnop'.split('').entries()) {

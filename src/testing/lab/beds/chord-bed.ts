@@ -54,7 +54,8 @@ export class ChordBed implements Bed {
 
   /** It joins through a member that it reaches. Where no other node is in a ring, it begins one. */
   revive(id: number): void {
-    const [ring, place] = [this.#ring, this.#placeOf(id)]
+    const ring = this.#ring
+    const place = this.#placeOf(id)
     const contact = this.#contactOf(id) ?? ring.members.find((member) => member !== place)
     for (const call of this.#calls.values()) if (call.node === id) call.end('unknown')
     ring.crash(place)

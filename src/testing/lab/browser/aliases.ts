@@ -14,7 +14,8 @@ const nothing = '\0lab-nothing'
 
 /** Lets a browser build import the lab. It sets no global: each source file that uses `Buffer` gets an import of the stand-in. */
 export function labAliases(): BuildPlugin {
-  const [sources, own] = [pathOf('../../../'), pathOf('./')]
+  const sources = pathOf('../../../')
+  const own = pathOf('./')
   // The lab places Chord's nodes and its key itself, so it never calls the WebAssembly hash.
   const aliases = new Map([
     ['node:crypto', `${own}crypto.ts`],

@@ -36,7 +36,8 @@ export class KeyIndex {
     { prefix, delimiter, after, limit }: ReturnType<typeof checkListing>,
   ): Promise<BlobList> {
     const index = await this.#loaded(call)
-    const [start, behind] = [byteStringFromText(prefix), byteStringFromText(after)]
+    const start = byteStringFromText(prefix)
+    const behind = byteStringFromText(after)
     const end = prefixEnd(start) ?? null
     const blobs: BlobInfo[] = []
     const prefixes: string[] = []

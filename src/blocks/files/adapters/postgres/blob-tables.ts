@@ -70,7 +70,9 @@ export class BlobTables {
     const id = randomId(this.#tables.access.world, 15)
     const source = tagged(call.taking(chunksOf(body)), md5, id)
     await this.#retrying(call, () => this.#tables.create())
-    let [buffer, filled, number] = [Buffer.allocUnsafe(chunkBytes), 0, 0]
+    let buffer = Buffer.allocUnsafe(chunkBytes)
+    let filled = 0
+    let number = 0
     const chunk = (data: Buffer): unknown[] => [id, number, crc32(data), data]
     try {
       for await (const piece of source.chunks)
@@ -85,7 +87,8 @@ export class BlobTables {
           filled += taken.length
           at += taken.length
         }
-      const [size, etag] = [number * chunkBytes + filled, source.etag()]
+      const size = number * chunkBytes + filled
+      const etag = source.etag()
       return await commit({ size, etag, values: [size, etag, ...chunk(buffer.subarray(0, filled))] })
     } catch (error) {
       // If this fails too, the chunks expire after a day.

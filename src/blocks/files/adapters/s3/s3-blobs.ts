@@ -88,7 +88,8 @@ export class S3Blobs implements Blobs {
       const info = await this.#bucket.head(call, key)
       if (info === undefined) throw noSuchBlob(key)
       assertConditions(key, info.etag, conditions)
-      const [version, span] = [{ ...info }, spanOf(options, info.size)]
+      const version = { ...info }
+      const span = spanOf(options, info.size)
       return {
         info,
         body: this.#calls.stream(options, (read) => readObject(this.#bucket, read, version, span)),

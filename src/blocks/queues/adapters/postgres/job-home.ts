@@ -33,7 +33,8 @@ export async function findHome(access: PostgresAccess, willWrite: boolean): Prom
     for (let mayMove = true; ; ) {
       let kv = await read()
       if (tables === undefined && (tables = await openTables(access))) kv = await read()
-      const [stage, revision] = [kv && recordIn<Stage>(kv), kv?.modRevision ?? 0]
+      const stage = kv && recordIn<Stage>(kv)
+      const revision = kv?.modRevision ?? 0
       let next: Stage
       if (tables === undefined) {
         if (stage === 'keys' || !willWrite) return stage === 'keys' ? revision : 0
@@ -89,7 +90,8 @@ async function move(access: PostgresAccess, tables: JobStore, revision: number):
       if (reply?.refused === 'error') throw reply.error
       if (reply?.refused === 'compare') break
     }
-    const [before, after] = [await from.status(queue), await tables.status(queue)]
+    const before = await from.status(queue)
+    const after = await tables.status(queue)
     const [kept, copied] = [before, after].map(({ counts }) =>
       Object.values(counts).reduce((a, b) => a + b),
     ) as [number, number]

@@ -39,7 +39,8 @@ export type ClaimColumns = [
 
 export function jobsOfColumns(columns: ClaimColumns, worker: string): StoredJob[] {
   const [delivery, version, atMs, ids, , , notes, bodies] = columns
-  const [orders, uniqueUntilMs] = [columns[4].split(','), columns[5].split(',')]
+  const orders = columns[4].split(',')
+  const uniqueUntilMs = columns[5].split(',')
   const jobs = ids.map(
     (id, i): StoredJob => ({
       id,

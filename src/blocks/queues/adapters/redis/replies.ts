@@ -64,7 +64,9 @@ class Unpacker {
 export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
   const jobs: StoredJob[] = []
   for (const from = new Unpacker(bytes); from.hasMore; ) {
-    const [id, token, worker] = [from.terminated(), from.double(), from.terminated()]
+    const id = from.terminated()
+    const token = from.double()
+    const worker = from.terminated()
     const job = {
       id,
       worker,
@@ -80,7 +82,8 @@ export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
       body: '',
       note: '',
     }
-    const [bodyBytes, noteBytes] = [from.integer(), from.integer()]
+    const bodyBytes = from.integer()
+    const noteBytes = from.integer()
     from.skip(2)
     job.body = from.text(bodyBytes)
     job.note = from.text(noteBytes)

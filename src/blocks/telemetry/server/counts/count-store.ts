@@ -6,7 +6,9 @@ import { Histogram } from '../../../../core/metrics/histogram.ts'
 import { histogramValues, registerMetric } from '../../../../core/metrics/metric-table.ts'
 import { addCount, countKey, durationsOf, otherName, type WorkCount } from '../../counts/work-count.ts'
 
-const [text, amount, whole] = [z.string().max(512), z.number().min(0), z.number().int().min(0)]
+const text = z.string().max(512)
+const amount = z.number().min(0)
+const whole = z.number().int().min(0)
 
 export const countsForm = z.object({
   counts: z.array(
@@ -80,7 +82,8 @@ export class CountStore {
 
   register(registry: Registry): void {
     for (const kind of workKinds) {
-      const [[label, what], name] = [metrics[kind], `althing_app_${kind}`]
+      const [label, what] = metrics[kind]
+      const name = `althing_app_${kind}`
       const all = () => [...this.#totals.values()].filter((count) => count.kind === kind)
       const labelsOf = (count: WorkCount) => ({ service: count.service, [label]: count.name })
       registerMetric(

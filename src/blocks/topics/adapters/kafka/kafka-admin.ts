@@ -168,7 +168,8 @@ function settingsOf({ name, partitions, configs: values = {} }: TopicFacts): Top
   const policy = values['cleanup.policy'] ?? ''
   const limit = (key: string): number =>
     policy.includes('delete') ? Math.min(Number(values[key]), Number.MAX_SAFE_INTEGER) : -1
-  const [retentionMs, retentionBytes] = [limit('retention.ms'), limit('retention.bytes')]
+  const retentionMs = limit('retention.ms')
+  const retentionBytes = limit('retention.bytes')
   return {
     name,
     partitions: partitions.length,

@@ -114,7 +114,8 @@ export class PartitionStream {
   /** The first message that passes the test, which all later ones pass too. */
   async firstThat(view: View, test: (placed: Placed) => boolean): Promise<Placed | undefined> {
     let found: Placed | undefined
-    let [low, high] = [Math.max(1, view.first), view.end.sequence]
+    let low = Math.max(1, view.first)
+    let high = view.end.sequence
     // The first is the likeliest answer for retention, and for a reader from the start.
     for (let probe = low; low <= high; probe = Math.floor((low + high) / 2)) {
       const placed = await this.#probe(probe)

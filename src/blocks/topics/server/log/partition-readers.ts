@@ -79,7 +79,8 @@ export class PartitionReaders {
   #wait(read: Read, waitMs: number): void {
     const { world } = this.#options
     const { clock, timers } = waitMs > maxBlockedWaitMs ? forUpkeep(world) : world
-    const [before, untilMs] = [this.#waiting.get(read), clock.monotonicMs() + waitMs]
+    const before = this.#waiting.get(read)
+    const untilMs = clock.monotonicMs() + waitMs
     if (before !== undefined && before.untilMs <= untilMs) return
     before?.timer.cancel()
     const timer = timers.after(waitMs, () => {

@@ -121,7 +121,8 @@ export class KeyCommit {
 
   /** With the pages that its run has not stored by now. */
   write(guards: readonly Compare[] = []): Write {
-    const [then, compare] = [this.#then, [...this.#compare, ...guards]]
+    const then = this.#then
+    const compare = [...this.#compare, ...guards]
     const isDeleted = (write: Operation): boolean =>
       then.some((each) => 'end' in each && each.key <= write.key && write.key < (each.end ?? ''))
     const minor = [...(this.#written?.run.unwritten ?? []), ...this.#minor]
@@ -197,7 +198,8 @@ export class KeyCommit {
   }
 
   #add(change: RunChange): void {
-    const [then, staged] = [this.#then, this.#staged.get(change)]
+    const then = this.#then
+    const staged = this.#staged.get(change)
     if (staged !== undefined) this.#include(staged)
     if (change.do === 'save') return this.#save(change)
     if (change.do === 'end') return this.#end(change)
@@ -242,7 +244,8 @@ export class KeyCommit {
 
   #end(change: EndRun): void {
     const { run: given, end, inbox } = change
-    const [run, { world, jobs }] = [given as PagedRun, this.#parts]
+    const run = given as PagedRun
+    const { world, jobs } = this.#parts
     const { path } = run
     const result = end.result && run.stored(end.result)
     // Whoever terminates a run does not hold its job, and so must add no pages.
@@ -268,7 +271,8 @@ export class KeyCommit {
   }
 
   #reindex(run: PagedRun, next: RunRecord): void {
-    const [{ path, record }, indexed] = [run, rareStatesOf(next)]
+    const { path, record } = run
+    const indexed = rareStatesOf(next)
     this.#minor.push(...reindex(path, run.indexed, next))
     this.#written = { run, indexed }
     if (record.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()) return

@@ -147,7 +147,8 @@ export class KeyInbox implements InboxReader {
   }
 
   async read(heldCount: number, isKnown: (id: string) => boolean): Promise<InboxEntry[]> {
-    const [path, entries] = [this.#path, [] as InboxEntry[]]
+    const path = this.#path
+    const entries = [] as InboxEntry[]
     const [inbox, named] = await this.#reads.read([keys.mailboxes + path, keys.signals + path])
     if (inbox !== undefined && inbox.modRevision !== this.#readRevision) {
       const prefix = entryKey(path, '')

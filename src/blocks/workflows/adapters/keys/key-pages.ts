@@ -133,7 +133,8 @@ export class KeyPage {
   /** The paths of a short list that is in path order, and has all runs in the query's state. */
   async #shortStateList(): Promise<string[] | undefined> {
     if (this.#query.state === undefined) return undefined
-    const [place, label] = [this.#places[0] as Place, this.#labels.find(({ hasPlaces }) => hasPlaces)]
+    const place = this.#places[0] as Place
+    const label = this.#labels.find(({ hasPlaces }) => hasPlaces)
     const list = this.#stateIndex() ?? (label === undefined ? keys[place] : listOf(place, label))
     const entries = await this.#short(list, this.#listed || place === 'ended' ? shortList : shortPlace)
     return entries?.map((key) => key.slice(list.length))
@@ -192,7 +193,8 @@ export class KeyPage {
   }
 
   async #lastOf(list: string, name: string, limit: number): Promise<string[]> {
-    const [own, { fromMs, toMs }] = [`${list}${name}/`, this.#query.started]
+    const own = `${list}${name}/`
+    const { fromMs, toMs } = this.#query.started
     const key = own + timeOf(fromMs)
     let { end } = prefixRange(`${own}${timeOf(toMs)}/`)
     if (this.#before !== undefined) {

@@ -103,7 +103,8 @@ export class KeyRunStore implements RunStore {
     const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
     if (receiptId !== undefined) wanted.push(keys.sent + receiptId)
     const [open, ended, named, queued, receipt] = await readKeys(this.#store, wanted, options)
-    const [kv, inbox] = [open ?? ended, new KeyInbox(this.#store, this.#reads, path).seeKeys(queued, named)]
+    const kv = open ?? ended
+    const inbox = new KeyInbox(this.#store, this.#reads, path).seeKeys(queued, named)
     return { head: kv && headIn(kv), inbox, hasReceipt: receipt !== undefined }
   }
 
@@ -135,7 +136,8 @@ export class KeyRunStore implements RunStore {
   }
 
   reuse(run: StoredRun, head: RunHead): boolean {
-    const [own, { kv }] = [run as PagedRun, head as KeyedHead]
+    const own = run as PagedRun
+    const { kv } = head as KeyedHead
     if (Buffer.compare(own.kv.value, kv.value) !== 0) return false
     own.kv = kv
     return true

@@ -278,8 +278,12 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 /** None of a group writes a key that another reads or writes. Signals to one workflow may share the write of its mailbox. */
 function groupLength(link: QueueLink, due: readonly Due[]): number {
   const maxOperations = limitsOf(link.store.capabilities).txnOperationsMax - 8
-  const [read, written] = [new Set<string>(), new Set<string>()]
-  let [count, jobs, compares, operations] = [0, 0, 0, 0]
+  const read = new Set<string>()
+  const written = new Set<string>()
+  let count = 0
+  let jobs = 0
+  let compares = 0
+  let operations = 0
   for (const { compare, then, turn } of due) {
     jobs += turn === undefined ? 1 : 2
     compares += compare.length

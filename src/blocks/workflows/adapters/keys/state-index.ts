@@ -120,7 +120,8 @@ async function repairPage(
   from: string,
   signal: AbortSignal,
 ): Promise<{ from?: string; kept: number }> {
-  let [read, kept] = [0, 0]
+  let read = 0
+  let kept = 0
   for (const range of ranges.filter(({ end }) => from < end))
     for (let key = from > range.key ? from : range.key, more = true; more; ) {
       const page = await store.range({ key, end: range.end, limit: batchSize, skipCount: true }, { signal })

@@ -24,8 +24,10 @@ export function stampOf({ kv }: KeyedHead): number {
 export async function takeOut(store: Store, runs: KeyRunStore, path: string): Promise<MovedRun | undefined> {
   const run = (await runs.read(path)) as PagedRun | undefined
   if (run === undefined) return undefined
-  const [{ record, kv }, reader] = [run, runs.inbox(path)]
-  const [hasNotes, keptRange] = [awaitsRepair(record), keptSignalsOf(record)]
+  const { record, kv } = run
+  const reader = runs.inbox(path)
+  const hasNotes = awaitsRepair(record)
+  const keptRange = keptSignalsOf(record)
   const [inbox, cancel, kept, late, wasCancelledLate] = await Promise.all([
     reader.read(0, () => false),
     runs.cancellation(path),

@@ -110,7 +110,9 @@ export class HeldTasks implements OwnTasks {
   }
 
   start(commit: RunCommit): Promise<boolean | undefined> | undefined {
-    const [{ tables, hasKeys }, lease, { wake }] = [this.#level, this.#lease, commit]
+    const { tables, hasKeys } = this.#level
+    const lease = this.#lease
+    const { wake } = commit
     const worker = wake && this.#workers.get(wake.queue)
     if (wake === undefined || worker === undefined || tables === undefined || hasKeys || !lease?.isValid)
       return undefined
@@ -194,7 +196,9 @@ export class HeldTasks implements OwnTasks {
       priority,
     }: Wake & { readonly owner: number; readonly traceparent: string | undefined },
   ): Promise<void> {
-    const [world, tables, path] = [this.#world, this.#level.tables as RunTables, job.data]
+    const world = this.#world
+    const tables = this.#level.tables as RunTables
+    const path = job.data
     const countSlow = (change: number): void => {
       worker.slow += change
       this.#reserve(queue, worker, worker.isCrowded)

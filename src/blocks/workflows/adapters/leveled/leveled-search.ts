@@ -25,7 +25,8 @@ export class LeveledSearch implements RunSearch {
   }
 
   async page(query: RunQuery, options: CallOptions): Promise<RunPage> {
-    const [level, { cursor, order }] = [this.#level, query]
+    const level = this.#level
+    const { cursor, order } = query
     const tables = (await level.look())?.search
     const isInTables = cursor?.startsWith(afterKeys) === true
     if (tables === undefined) {

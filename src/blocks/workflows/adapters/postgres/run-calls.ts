@@ -150,7 +150,9 @@ export class RunCalls {
   /** Polls find what this fails to announce. */
   async #announce(): Promise<void> {
     while (this.#queues.size + this.#tickets.size > 0) {
-      const [queues, channels, payloads] = [[...this.#queues], [] as string[], [] as string[]]
+      const queues = [...this.#queues]
+      const channels = [] as string[]
+      const payloads = [] as string[]
       for (const [channel, tickets] of this.#tickets)
         while (tickets.length > 0) {
           channels.push(channel)

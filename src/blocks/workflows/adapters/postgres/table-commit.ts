@@ -270,7 +270,8 @@ export class TableCommit {
     const { world } = this.#parts
     const { input, result = '', turn, tags, atMs } = record
     const { rows, pending, bytes: stepBytes } = storedSteps(record.steps)
-    const [stamp, head] = [fields.stamp ?? this.#parts.newStamp(), headText(record)]
+    const stamp = fields.stamp ?? this.#parts.newStamp()
+    const head = headText(record)
     const bytes = input.length + result.length + stepBytes
     const parent = record.parent && placeOf(record.parent.path)
     // Runs of one time share the pages of the steps' index.
@@ -297,7 +298,8 @@ export class TableCommit {
 
   #end(change: EndRun): void {
     const { run, end, inbox, unread = [] } = change
-    const [{ world, jobs }, { path }] = [this.#parts, run]
+    const { world, jobs } = this.#parts
+    const { path } = run
     const ended: RunRecord = { ...run.record, ...(unread.length > 0 && { hasKeptSignals: true }), ...end }
     this.releases = true
     this.#write(run, ended, anyChange, storable(world.clock.wallMs() + ended.keepMs))
@@ -313,7 +315,9 @@ export class TableCommit {
   #write(run: StoredRun, record: RunRecord, events: number, untilMs?: number): boolean {
     const version = versionOf(run) as Version
     const { written, rows, pending, bytes: stepBytes } = storedSteps(run.changed)
-    const [stamp, head, state] = [this.#parts.newStamp(), headText(record), stateOf(record)]
+    const stamp = this.#parts.newStamp()
+    const head = headText(record)
+    const state = stateOf(record)
     const result = untilMs === undefined ? undefined : record.result
     const bytes = Math.min(2 ** 31 - 1, version.bytes + stepBytes + (result?.length ?? 0))
     const isParked = state !== stateCodes.running && rareStatesOf(record).includes('parked')

@@ -263,7 +263,8 @@ export class TableRunStore implements RunTables {
 
   /** Only a key can be a fence, so the run has one for this time. */
   async whileEnded(run: RunHead, write: (fence: Fence) => Promise<void>): Promise<void> {
-    const [key, stamp] = [endFenceKey(run.path), versionOf(run)?.stamp]
+    const key = endFenceKey(run.path)
+    const stamp = versionOf(run)?.stamp
     const commit = new TableCommit(this.#parts, { expect: [{ is: 'unchanged', run }] })
     if (!(await this.#send(commit.withKeys([], [putJson(key, stamp)]).sent()))) return
     const [kv] = await readKeys(this.#store, [key])

@@ -108,8 +108,11 @@ export function stateOf(record: RunRecord): number {
 
 /** Splits steps into those that get rows, and the column `pending`. */
 export function storedSteps(steps: Iterable<StepRecord>) {
-  const [written, rows, texts] = [[] as StepRecord[], [] as StepRow[], [] as string[]]
-  let [room, bytes] = [maxPending, 0]
+  const written = [] as StepRecord[]
+  const rows = [] as StepRow[]
+  const texts = [] as string[]
+  let room = maxPending
+  let bytes = 0
   const all = [...steps]
   // A failing step says why a run is in trouble, so it gets its room first.
   const isFailing = ({ error, undo }: StepRecord): number => Number((error ?? undo?.error) !== undefined)

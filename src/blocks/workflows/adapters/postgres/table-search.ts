@@ -68,7 +68,8 @@ export class TableSearch implements RunSearch {
     const runs: FoundRun[] = []
     const wanted = query.state === undefined ? allCodes : codesOf[query.state]
     const parts = query.order === 'newest' ? ['newest'] : ['open', 'ended']
-    let [after, reads] = [positionIn(query), 0]
+    let after = positionIn(query)
+    let reads = 0
     for (const part of after?.part === 'ended' ? ['ended'] : parts) {
       const codes = wanted.filter((code) => part === 'newest' || code <= lastOpenState === (part === 'open'))
       for (let isDone = codes.length === 0; !isDone; ) {
@@ -95,7 +96,8 @@ export class TableSearch implements RunSearch {
     size: number,
     options: CallOptions,
   ) {
-    const [{ name, key, tags, parent, started, order }, schema] = [query, this.#schema]
+    const { name, key, tags, parent, started, order } = query
+    const schema = this.#schema
     const values: unknown[] = []
     const given = (value: unknown): string => `$${values.push(value)}`
     const isNewest = order === 'newest'

@@ -229,7 +229,8 @@ export class Http2Connection implements StreamHost {
   #takeSettings(payload: Buffer): void {
     this.#guard.spend(settingsPoints)
     for (let at = 0; at < payload.length; at += 6) {
-      const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
+      const id = payload.readUInt16BE(at)
+      const value = payload.readUInt32BE(at + 2)
       const isFrameSize = value >= payloadBytesMax && value < 2 ** 24
       if ((id === settingIds.enablePush && value > 1) || (id === settingIds.maxFrameSize && !isFrameSize))
         throw new Http2Error('protocol', `HTTP/2 setting ${id} has the invalid value ${value}`)

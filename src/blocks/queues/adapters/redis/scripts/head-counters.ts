@@ -3,7 +3,11 @@
 
 /** Marks this order of fields: `cmsgpack` never writes so small a map with a length of 32 bits. */
 const map32 = 0xdf
-const [map16, fixMap, fixString, arrayOfSeven, float64] = [0xde, 0x80, 0xa0, 0x97, 0xcb]
+const map16 = 0xde
+const fixMap = 0x80
+const fixString = 0xa0
+const arrayOfSeven = 0x97
+const float64 = 0xcb
 
 const fields = ['stamp', 'lastEntry', 'eventBytes', 'order', 'added']
 const label = (name: string): number[] => [fixString + name.length, ...Buffer.from(name)]

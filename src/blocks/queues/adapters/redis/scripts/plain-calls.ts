@@ -7,8 +7,11 @@ import { headWithCounters, readingCounters } from './head-counters.ts'
 import { maxEventBytes, eventFormat, recordFormat, isChosenId } from './layout.ts'
 
 const codeOf = (state: StoredState): number => storedStates.indexOf(state) + 1
-const [waiting, delayed, active] = [codeOf('waiting'), codeOf('delayed'), codeOf('active')]
-const [completed, removed] = [codeOf('completed'), storedStates.length + 1]
+const waiting = codeOf('waiting')
+const delayed = codeOf('delayed')
+const active = codeOf('active')
+const completed = codeOf('completed')
+const removed = storedStates.length + 1
 /** Beyond the limit of events, so that the general path trims many at once. */
 const eventBytesSlack = 16 * 1024
 
