@@ -293,8 +293,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'read-lease-outlasts-its-promise',
     file: 'protocols/raft/leader-lease.ts',
-    find: 'this.#lengthMs = electionTimeoutMs * (1 - driftMax)',
-    replace: 'this.#lengthMs = electionTimeoutMs * (3 - driftMax)',
+    find: 'this.#lengthMs = electionTimeoutMs * (1 - maxDrift)',
+    replace: 'this.#lengthMs = electionTimeoutMs * (3 - maxDrift)',
     source: 'thesis section 6.4.1',
     test: 'protocols/raft/lease-reads.test.ts',
   },
