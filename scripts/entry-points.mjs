@@ -4,7 +4,7 @@
 const entryFolders = {
   actors: 'blocks/actors',
   ai: 'frameworks/ai',
-  bullmq: 'compat/bullmq',
+  bullmq: 'interop/bullmq',
   cache: 'blocks/cache',
   client: 'blocks/sessions/client',
   compute: 'blocks/compute',

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { createNodeWorld } from 'althing/world'
-import { errorNumbers } from '../../src/compat/zookeeper/records.ts'
-import { type Answer, ZooKeeperClient } from '../../src/compat/zookeeper/zookeeper-client.ts'
+import { errorNumbers } from '../../src/interop/zookeeper/records.ts'
+import { type Answer, ZooKeeperClient } from '../../src/interop/zookeeper/zookeeper-client.ts'
 import { type Operate, runClients } from './closed-loop.ts'
 import type { ClosedLoopReport, ZnodesRequest } from './load.ts'
 

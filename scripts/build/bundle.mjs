@@ -186,7 +186,7 @@ await graph.close()
 // Workers start these again and again: each gets a file with only what it needs.
 for (const executor of [
   'src/blocks/compute/adapters/executor-main',
-  'src/compat/bullmq/sandbox/sandbox-main',
+  'src/interop/bullmq/sandbox/sandbox-main',
 ])
   await build({
     input: inTree(`${executor}.ts`),

@@ -6,7 +6,7 @@ const used = {
   'src/server/http/console-files.ts': 'console',
   'src/world/threads.ts': 'src/world/thread-main.js',
   'src/blocks/compute/adapters/executor.ts': 'src/blocks/compute/adapters/executor-main.js',
-  'src/compat/bullmq/sandbox/sandbox-pool.ts': 'src/compat/bullmq/sandbox/sandbox-main.js',
+  'src/interop/bullmq/sandbox/sandbox-pool.ts': 'src/interop/bullmq/sandbox/sandbox-main.js',
 }
 
 const usedBy = (module) =>

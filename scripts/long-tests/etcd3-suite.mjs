@@ -17,7 +17,7 @@ if (!existsSync(join(folder, 'lib/test/_setup.js')) || !existsSync(mocha)) {
 await prepareOrExit()
 const { freePorts } = await import('../../dist/src/server/free-ports.js')
 const { startNodeServer } = await import('../../dist/src/server/node-server.js')
-const { etcdVersion } = await import('../../dist/src/compat/etcd/maintenance-service.js')
+const { etcdVersion } = await import('../../dist/src/interop/etcd/maintenance-service.js')
 
 // The suite trusts only its own authority.
 const endpointTls = {

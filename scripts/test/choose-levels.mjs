@@ -23,7 +23,7 @@ function placeWeight(file) {
     return (mainBlocks[block] ?? 1.5) * (usesPublicApi ? 2 : 1)
   }
   // These test the blocks together, and the APIs of other products.
-  if (/^(test\/seams|src\/compat|src\/frameworks)\//.test(file)) return 4
+  if (/^(test\/seams|src\/interop|src\/frameworks)\//.test(file)) return 4
   return /^(src|test)\//.test(file) ? 1 : 0.2
 }
 

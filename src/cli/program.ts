@@ -19,7 +19,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   member: async () => (await import('./cluster/member-command.ts')).registerMemberCommand,
   group: async () => (await import('./cluster/group-command.ts')).registerGroupCommand,
   access: async () => (await import('./access/access-command.ts')).registerAccessCommand,
-  s3: async () => (await import('../compat/s3/cli/s3-command.ts')).registerS3Command,
+  s3: async () => (await import('../interop/s3/cli/s3-command.ts')).registerS3Command,
   status: async () => (await import('./cluster/status-command.ts')).registerStatusCommand,
   get: async () => (await import('./store/get-command.ts')).registerGetCommand,
   put: async () => (await import('./store/put-command.ts')).registerPutCommand,

@@ -4,7 +4,7 @@ import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 import { type ConsensusProtocol, isConsensusProtocol } from '../protocols/consensus.ts'
 import { lockHolder } from '../world/folder-lock.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
-import type { EndpointAddresses } from '../compat/endpoints/node-endpoints.ts'
+import type { EndpointAddresses } from '../interop/endpoints/node-endpoints.ts'
 import { consoleAddress } from './http/access/console-token.ts'
 import { keptConsoleToken } from './kept-console-token.ts'
 

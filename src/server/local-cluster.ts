@@ -26,7 +26,7 @@ import { alreadyRuns, type NodePlace, readNote, runningPlaces, urlOf, writeNote 
 import { startControlServer } from './control-server.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
 import { freePorts } from './free-ports.ts'
-import { type EndpointPorts, localEndpoints } from '../compat/endpoints/endpoint-ports.ts'
+import { type EndpointPorts, localEndpoints } from '../interop/endpoints/endpoint-ports.ts'
 import type { HttpListener } from './http-listener.ts'
 import { consoleAddress } from './http/access/console-token.ts'
 import { consoleTokenFor, keepConsoleToken } from './kept-console-token.ts'

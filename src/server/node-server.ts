@@ -20,8 +20,8 @@ import { storeDirectory } from '../engines/open/data-folder.ts'
 import type { Finding } from './diagnosis/finding.ts'
 import { assertEndpointsMayListen, assertMayListen } from './exposure.ts'
 import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
-import type { EndpointTls } from '../compat/endpoints/endpoint-listener.ts'
-import type { EndpointAddresses, NodeEndpoints } from '../compat/endpoints/node-endpoints.ts'
+import type { EndpointTls } from '../interop/endpoints/endpoint-listener.ts'
+import type { EndpointAddresses, NodeEndpoints } from '../interop/endpoints/node-endpoints.ts'
 import type { HttpTls } from './http-listener.ts'
 import type { HttpServer } from './http/http-server.ts'
 import { metricsObserver } from './metrics-observer.ts'
@@ -213,7 +213,7 @@ async function openEndpoints(
 ): Promise<NodeEndpoints | undefined> {
   if (!hasEndpoints(options)) return undefined
   const { doors = {}, clusterId, isEndpointInsecure: isInsecure } = options
-  const { NodeEndpoints } = await import('../compat/endpoints/node-endpoints.ts')
+  const { NodeEndpoints } = await import('../interop/endpoints/node-endpoints.ts')
   const tls = endpointTlsOf(options)
   return await NodeEndpoints.start({ world, node, clusterId, meter: metrics.doors, tls, isInsecure }, doors)
 }

@@ -75,12 +75,12 @@ const engineLibraries: Readonly<Record<string, string>> = {
   '@aws-sdk/client-s3': 'src/blocks/files/adapters/s3/',
   '@grpc/grpc-js': 'src/engines/etcd/',
   pg: 'src/engines/postgres/',
-  amqplib: 'src/compat/rabbitmq/',
+  amqplib: 'src/interop/rabbitmq/',
 }
 
 /** Processes start and end here: they may open HTTP servers, child processes and files, but time and randomness are the world's all the same. */
 const compositionRoots = [
-  /^src\/(server|engines\/open|frameworks\/shutdown|compat\/(bullmq\/sandbox|endpoints|etcd|s3|zookeeper))\//,
+  /^src\/(server|engines\/open|frameworks\/shutdown|interop\/(bullmq\/sandbox|endpoints|etcd|s3|zookeeper))\//,
   /^src\/blocks\/((discovery|gateway|telemetry)\/server|files\/server\/http|(compute|config|telemetry)\/adapters)\//,
   /^src\/blocks\/althing\.ts$|\/cli\//,
 ]

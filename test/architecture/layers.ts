@@ -31,9 +31,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'block/sim': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'testing'],
   testing: [...machinery, 'list', 'block', 'server'],
   frameworks: [...machinery, 'list', 'block'],
-  compat: [...machinery, 'list', 'block', 'server', 'cli'],
-  server: [...machinery, 'list', 'compat'],
-  cli: [...machinery, 'list', 'compat', 'server', 'testing'],
+  interop: [...machinery, 'list', 'block', 'server', 'cli'],
+  server: [...machinery, 'list', 'interop'],
+  cli: [...machinery, 'list', 'interop', 'server', 'testing'],
 }
 
 /** The folders and files that `src` may have. */

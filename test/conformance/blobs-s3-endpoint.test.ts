@@ -1,6 +1,6 @@
 import { openS3 } from '../../src/blocks/files/adapters/s3/open-s3.ts'
 import { quietWorld } from '../../src/engines/open/open-engine.ts'
-import { credentials, startEndpoint } from '../../src/compat/s3/s3-endpoint.test-support.ts'
+import { credentials, startEndpoint } from '../../src/interop/s3/s3-endpoint.test-support.ts'
 import { describeBlobConformance } from './register.ts'
 
 const capabilities = {

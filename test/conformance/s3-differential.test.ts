@@ -1,7 +1,7 @@
 /** The same random requests to MinIO and to our endpoint. Statuses, error codes, bodies, ETags and listings must be the same. */
 import { S3 } from '@aws-sdk/client-s3'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type EndpointBed, startEndpoint } from '../../src/compat/s3/s3-endpoint.test-support.ts'
+import { type EndpointBed, startEndpoint } from '../../src/interop/s3/s3-endpoint.test-support.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { s3Login, S3Server, s3Unavailable } from '../engines/servers/s3-server.ts'
 

@@ -6,11 +6,11 @@ import dnsPacket from 'dns-packet'
 import { expect } from 'vitest'
 import { waitFor } from '../levels/wait-for.ts'
 import { methods } from '../../src/engines/etcd/messages.ts'
-import { authMethods } from '../../src/compat/etcd/admin-messages.ts'
-import { WireClient as EtcdClient } from '../../src/compat/etcd/wire-client.test-support.ts'
-import { WireClient as ZooKeeperClient } from '../../src/compat/zookeeper/wire-client.test-support.ts'
+import { authMethods } from '../../src/interop/etcd/admin-messages.ts'
+import { WireClient as EtcdClient } from '../../src/interop/etcd/wire-client.test-support.ts'
+import { WireClient as ZooKeeperClient } from '../../src/interop/zookeeper/wire-client.test-support.ts'
 import { type HttpTestBed, openHttpTestBed } from '../../src/server/http/http-test-bed.test-support.ts'
-import { EndpointFixture, rootPassword } from '../../src/compat/endpoints/endpoint-fixture.test-support.ts'
+import { EndpointFixture, rootPassword } from '../../src/interop/endpoints/endpoint-fixture.test-support.ts'
 import { GatewayTestBed } from '../../src/blocks/gateway/gateway-test-bed.test-support.ts'
 import { hasOpenssl, testTls } from '../../src/world/certificates.test-support.ts'
 import { ask, besideConnections, bodyOf, dial, holding, httpGet } from './fixtures.test-support.ts'
@@ -353,7 +353,7 @@ const zooKeeper = table(zooKeeperNode, [
 
 const s3Endpoint: Fixture<string> = async (use) => {
   // The AWS client takes long to load, and only a costly row needs it.
-  const { startEndpoint } = await import('../../src/compat/s3/s3-endpoint.test-support.ts')
+  const { startEndpoint } = await import('../../src/interop/s3/s3-endpoint.test-support.ts')
   const bed = await startEndpoint()
   await use(bed.origin).finally(() => bed.close())
 }

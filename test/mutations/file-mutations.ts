@@ -159,18 +159,18 @@ export const fileMutations: readonly Mutation[] = [
   },
   {
     name: 's3-take-unsigned-headers',
-    file: 'compat/s3/signature.ts',
+    file: 'interop/s3/signature.ts',
     find: "['host', ...needed].find(",
     replace: "['host', ...needed.slice(0, 0)].find(",
     source: 'a presigned put becomes a copy of any object',
-    test: 'compat/s3/s3-endpoint.test.ts',
+    test: 'interop/s3/s3-endpoint.test.ts',
   },
   {
     name: 's3-pass-over-chunk-signatures',
-    file: 'compat/s3/payload.ts',
+    file: 'interop/s3/payload.ts',
     find: 'isSigned ? signed.checkNext : undefined',
     replace: 'undefined',
     source: 'many servers only strip the signatures of chunks',
-    test: 'compat/s3/signature.test.ts',
+    test: 'interop/s3/signature.test.ts',
   },
 ]

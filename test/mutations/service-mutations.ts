@@ -426,11 +426,11 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'duplicate-job-is-added',
-    file: 'compat/bullmq/storage/job-addition.ts',
+    file: 'interop/bullmq/storage/job-addition.ts',
     find: 'if (owner !== undefined) return { queue: job.queue, id: owner }',
     replace: '',
     source: "BullMQ's deduplication",
-    test: 'compat/bullmq/bullmq.test.ts',
+    test: 'interop/bullmq/bullmq.test.ts',
   },
   {
     name: 'slow-store-refuses-every-call',

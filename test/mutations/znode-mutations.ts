@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts'
 
-const test = 'compat/zookeeper/znodes-faults.test.ts'
+const test = 'interop/zookeeper/znodes-faults.test.ts'
 
 export const znodeMutations: readonly Mutation[] = [
   {
@@ -37,7 +37,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-refused-by-a-stale-copy',
-    file: 'compat/zookeeper/znodes-writer.ts',
+    file: 'interop/zookeeper/znodes-writer.ts',
     find: 'let isFresh = false',
     replace: 'let isFresh = true',
     source: 'NoNode for a node whose creation was acknowledged at another door',
@@ -45,7 +45,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-without-its-session',
-    file: 'compat/zookeeper/znodes-steps.ts',
+    file: 'interop/zookeeper/znodes-steps.ts',
     find: "lease: kind === 'ephemeral' ? caller.session : 0",
     replace: 'lease: 0',
     source: 'a node that outlives its session holds a lock for ever',
@@ -53,7 +53,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-numbers-as-planned',
-    file: 'compat/zookeeper/znodes-writer.ts',
+    file: 'interop/zookeeper/znodes-writer.ts',
     find: 'if (shifts.size === 0) return outcomes',
     replace: 'if (shifts.size >= 0) return outcomes',
     source: 'a client is told the number that was planned, and not the one that was drawn',

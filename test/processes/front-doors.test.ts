@@ -5,8 +5,8 @@ import { createNodeWorld, NodeLogger } from 'althing/world'
 import { Etcd3 } from 'etcd3'
 import { afterAll, afterEach, expect, onTestFinished, test } from 'vitest'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
-import { errorNumbers } from '../../src/compat/zookeeper/records.ts'
-import { ZooKeeperClient } from '../../src/compat/zookeeper/zookeeper-client.ts'
+import { errorNumbers } from '../../src/interop/zookeeper/records.ts'
+import { ZooKeeperClient } from '../../src/interop/zookeeper/zookeeper-client.ts'
 import {
   type CertificateFiles,
   hasOpenssl,

@@ -1,6 +1,6 @@
 // Every kind of function that a user gives to a block, and how to make the block call it.
 import { type Althing, open } from '../../src/index.ts'
-import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
+import { Queue, Worker } from '../../src/interop/bullmq/index.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { onTestFinished } from 'vitest'

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { WorkflowContext } from '../../src/blocks/workflows/engine/workflow-context.ts'
-import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
+import { Queue, Worker } from '../../src/interop/bullmq/index.ts'
 import { isModuleLoading } from '../../src/core/base/late-module.ts'
 import { type Althing, open } from '../../src/index.ts'
 import { replayWorkflow, testWorkflow } from '../../src/testing/workflows/index.ts'

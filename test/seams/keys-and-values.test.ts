@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { ActorService } from '../../src/blocks/actors/actor-service.ts'
 import { keyOfArguments } from '../../src/blocks/cache/key-of-arguments.ts'
 import type { TaskContext } from '../../src/blocks/compute/workers/perform.ts'
-import { fromRabbit, toRabbit } from '../../src/compat/rabbitmq/rabbit-message.ts'
+import { fromRabbit, toRabbit } from '../../src/interop/rabbitmq/rabbit-message.ts'
 import { createChordHash } from '../../src/protocols/chord/identifiers.ts'
 import { StoreChanges } from '../../src/blocks/workflows/storage/store-changes.ts'
 

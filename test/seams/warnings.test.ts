@@ -1,7 +1,7 @@
 // Each warning comes once in a process, so this file has a process of its own.
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
-import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
+import { Queue, Worker } from '../../src/interop/bullmq/index.ts'
 import { messageType } from '../../src/core/messages/types/message-type.ts'
 import { type Althing, open } from '../../src/index.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
-import { frame } from '../../../src/compat/etcd/grpc/framing.ts'
+import { frame } from '../../../src/interop/etcd/grpc/framing.ts'
 import { methods } from '../../../src/engines/etcd/messages.ts'
 import { keepRenewing, startLeader } from '../cluster-target.ts'
 import { type Entry, timeoutMs } from '../entry.ts'

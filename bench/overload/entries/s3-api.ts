@@ -14,7 +14,7 @@ export const entry: Entry = {
   },
   async serve(folder) {
     const { open } = await import('../../../src/blocks/althing.ts')
-    const { S3Endpoint } = await import('../../../src/compat/s3/s3-endpoint.ts')
+    const { S3Endpoint } = await import('../../../src/interop/s3/s3-endpoint.ts')
     const url = `file:${folder}/data`
     const althing = await open(url)
     await althing.files.mkdir('/media')

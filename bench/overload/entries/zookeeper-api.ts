@@ -1,5 +1,5 @@
 import { createNodeWorld } from 'althing/world'
-import { ZooKeeperClient } from '../../../src/compat/zookeeper/zookeeper-client.ts'
+import { ZooKeeperClient } from '../../../src/interop/zookeeper/zookeeper-client.ts'
 import { startLeader } from '../cluster-target.ts'
 import type { Entry } from '../entry.ts'
 

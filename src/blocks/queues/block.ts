@@ -38,9 +38,9 @@ export const queues = {
       alias: 'queue',
       more: [
         async (): LateCommand =>
-          (await import('../../compat/bullmq/cli/queue-import-command.ts')).registerQueueImportCommand,
+          (await import('../../interop/bullmq/cli/queue-import-command.ts')).registerQueueImportCommand,
         async (): LateCommand =>
-          (await import('../../compat/rabbitmq/cli/queue-bridge-command.ts')).registerQueueBridgeCommand,
+          (await import('../../interop/rabbitmq/cli/queue-bridge-command.ts')).registerQueueBridgeCommand,
       ],
     },
   },

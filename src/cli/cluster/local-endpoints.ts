@@ -1,7 +1,7 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type EndpointName, endpointNames } from '../../cluster/node/node-status.ts'
-import type { EndpointAddresses } from '../../compat/endpoints/node-endpoints.ts'
-import type { EndpointPorts } from '../../compat/endpoints/endpoint-ports.ts'
+import type { EndpointAddresses } from '../../interop/endpoints/node-endpoints.ts'
+import type { EndpointPorts } from '../../interop/endpoints/endpoint-ports.ts'
 import { wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 

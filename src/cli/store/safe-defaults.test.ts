@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
-import { EndpointFixture } from '../../compat/endpoints/endpoint-fixture.test-support.ts'
+import { EndpointFixture } from '../../interop/endpoints/endpoint-fixture.test-support.ts'
 import { runCommand } from '../command-run.test-support.ts'
 
 let bed: EndpointFixture

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type EtcdWatchResponse, methods } from '../../../src/engines/etcd/messages.ts'
-import { EndpointFixture } from '../../../src/compat/endpoints/endpoint-fixture.test-support.ts'
-import { healthMethods } from '../../../src/compat/etcd/health-service.ts'
-import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
+import { EndpointFixture } from '../../../src/interop/endpoints/endpoint-fixture.test-support.ts'
+import { healthMethods } from '../../../src/interop/etcd/health-service.ts'
+import { WireClient } from '../../../src/interop/etcd/wire-client.test-support.ts'
 import { Migration } from '../../../src/server/migration/migration.ts'
 
 // The nodes share this event loop. Their time advances only as it turns, so a stalled machine causes no election or timeout.

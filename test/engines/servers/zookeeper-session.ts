@@ -3,11 +3,11 @@ import {
   type OperationName,
   type ReplyOf,
   type RequestOf,
-} from '../../../src/compat/zookeeper/records.ts'
+} from '../../../src/interop/zookeeper/records.ts'
 import {
   ZooKeeperClient,
   type ZooKeeperClientOptions,
-} from '../../../src/compat/zookeeper/zookeeper-client.ts'
+} from '../../../src/interop/zookeeper/zookeeper-client.ts'
 
 type Acl = RequestOf<'create'>['acl']
 

@@ -1,7 +1,7 @@
-import { jsonMethods } from '../../../src/compat/etcd/gateway/json-gateway.ts'
-import type { JsonMessage } from '../../../src/compat/etcd/gateway/json-message.ts'
-import { JsonReader } from '../../../src/compat/etcd/gateway/json-reader.ts'
-import { GrpcError } from '../../../src/compat/etcd/grpc/grpc-error.ts'
+import { jsonMethods } from '../../../src/interop/etcd/gateway/json-gateway.ts'
+import type { JsonMessage } from '../../../src/interop/etcd/gateway/json-message.ts'
+import { JsonReader } from '../../../src/interop/etcd/gateway/json-reader.ts'
+import { GrpcError } from '../../../src/interop/etcd/grpc/grpc-error.ts'
 import { methods } from '../../../src/engines/etcd/messages.ts'
 import { type FuzzTarget, normalized, PropertyViolation } from '../fuzz-target.ts'
 

@@ -1,9 +1,9 @@
 import { gzipSync } from 'node:zlib'
 import type { Message } from '../../../src/core/contracts/protobuf.ts'
 import { txnRequest, watchRequest } from '../../../src/engines/etcd/messages.ts'
-import { frame, MessageReader } from '../../../src/compat/etcd/grpc/framing.ts'
-import { GrpcError } from '../../../src/compat/etcd/grpc/grpc-error.ts'
-import { checkTxn } from '../../../src/compat/etcd/txn-checks.ts'
+import { frame, MessageReader } from '../../../src/interop/etcd/grpc/framing.ts'
+import { GrpcError } from '../../../src/interop/etcd/grpc/grpc-error.ts'
+import { checkTxn } from '../../../src/interop/etcd/txn-checks.ts'
 import { type FuzzTarget, normalized, PropertyViolation, refusal } from '../fuzz-target.ts'
 import { http2Target } from './http2-target.ts'
 

@@ -1,14 +1,14 @@
 import { setImmediate } from 'node:timers/promises'
-import { frameTypes, payloadBytesMax, words } from '../../../src/compat/etcd/grpc/http2/frames.ts'
-import { encodeHeaders } from '../../../src/compat/etcd/grpc/http2/hpack.ts'
-import type { Http2Stream } from '../../../src/compat/etcd/grpc/http2/http2-stream.ts'
+import { frameTypes, payloadBytesMax, words } from '../../../src/interop/etcd/grpc/http2/frames.ts'
+import { encodeHeaders } from '../../../src/interop/etcd/grpc/http2/hpack.ts'
+import type { Http2Stream } from '../../../src/interop/etcd/grpc/http2/http2-stream.ts'
 import {
   frameOf,
   opening,
   RawClient,
   request,
   settings,
-} from '../../../src/compat/etcd/grpc/http2/raw-client.test-support.ts'
+} from '../../../src/interop/etcd/grpc/http2/raw-client.test-support.ts'
 import { type FuzzTarget, normalized, PropertyViolation } from '../fuzz-target.ts'
 
 const ok = encodeHeaders({ ':status': '200' })

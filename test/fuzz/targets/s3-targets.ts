@@ -1,9 +1,9 @@
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { payloadOf } from '../../../src/compat/s3/payload.ts'
-import { S3Error } from '../../../src/compat/s3/s3-error.ts'
-import { parseRequest, withHoistedHeaders } from '../../../src/compat/s3/s3-request.ts'
-import { authenticate } from '../../../src/compat/s3/signature.ts'
+import { payloadOf } from '../../../src/interop/s3/payload.ts'
+import { S3Error } from '../../../src/interop/s3/s3-error.ts'
+import { parseRequest, withHoistedHeaders } from '../../../src/interop/s3/s3-request.ts'
+import { authenticate } from '../../../src/interop/s3/signature.ts'
 import { type FuzzTarget, normalized, PropertyViolation } from '../fuzz-target.ts'
 
 const keys = new Map([['app', { secret: 'a-secret-of-the-tests' }]])

@@ -1,11 +1,11 @@
-import { decodeCall } from '../../../src/compat/zookeeper/inbox.ts'
-import { FrameSplitter, type Jute, JuteReader, JuteWriter } from '../../../src/compat/zookeeper/jute.ts'
+import { decodeCall } from '../../../src/interop/zookeeper/inbox.ts'
+import { FrameSplitter, type Jute, JuteReader, JuteWriter } from '../../../src/interop/zookeeper/jute.ts'
 import {
   connectRequest,
   operations,
   type Request,
   requestHeader,
-} from '../../../src/compat/zookeeper/records.ts'
+} from '../../../src/interop/zookeeper/records.ts'
 import { codecTarget, type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 
 const data = Uint8Array.of(0, 1, 255)

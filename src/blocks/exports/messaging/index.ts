@@ -6,7 +6,7 @@ export type {
   BridgeReceiveOptions,
 } from '../../queues/bridges/bridge-end.ts'
 export type { BridgedQueue } from '../../queues/bridges/queue-end.ts'
-export { rabbit, type RabbitOptions } from '../../../compat/rabbitmq/rabbit.ts'
+export { rabbit, type RabbitOptions } from '../../../interop/rabbitmq/rabbit.ts'
 export { type BusOptions, busRequirements, BusService } from '../../bus/bus.ts'
 export type { PublishOptions, RequestOptions, SubscribeOptions } from '../../bus/bus.ts'
 export type { Message } from '../../bus/bus-message.ts'
