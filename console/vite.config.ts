@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vite'
-import { operationPlaces } from '../src/server/http/operation-places.ts'
+import { operationPlaces } from '../src/programs/http/operation-places.ts'
 import { labAliases } from '../src/testing/lab/browser/aliases.ts'
 import { runbookPage } from './runbook-page.ts'
 

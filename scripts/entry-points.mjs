@@ -8,10 +8,10 @@ const entryFolders = {
   cache: 'blocks/cache',
   client: 'blocks/sessions/client',
   compute: 'blocks/compute',
-  console: 'server/console',
+  console: 'programs/console',
   contracts: 'core/contracts',
   coordination: 'blocks/exports/coordination',
-  engines: 'engines',
+  engines: 'blocks/exports/engines',
   express: 'frameworks/express',
   fastify: 'frameworks/fastify',
   files: 'blocks/files',
@@ -20,8 +20,8 @@ const entryFolders = {
   langgraph: 'frameworks/langgraph',
   lint: 'frameworks/lint',
   membership: 'blocks/membership',
-  messaging: 'blocks/exports/messaging',
-  migration: 'server/migration',
+  messaging: 'programs/exports/messaging',
+  migration: 'programs/migration',
   nest: 'frameworks/nest',
   'openai-agents': 'frameworks/openai-agents',
   resilience: 'blocks/resilience',
@@ -30,23 +30,15 @@ const entryFolders = {
   traffic: 'blocks/exports/traffic',
   transactions: 'blocks/transactions',
   workflows: 'blocks/workflows',
-  world: 'world',
+  world: 'blocks/exports/world',
   ...below('protocols', ['chord', 'clocks', 'crdt', 'election']),
-  ...below('testing', [
-    'checkers',
-    'conformance',
-    'history',
-    'invariants',
-    'recipe-simulation',
-    'simulate',
-    'store-simulation',
-    'workflows',
-    'world',
-  ]),
+  ...below('testing', ['checkers', 'conformance', 'history', 'world']),
+  'testing/invariants': 'blocks/exports/invariants',
+  ...below('testing', ['recipe-simulation', 'simulate', 'store-simulation', 'workflows'], 'programs/testing'),
 }
 
-function below(parent, names) {
-  return Object.fromEntries(names.map((name) => [`${parent}/${name}`, `${parent}/${name}`]))
+function below(parent, names, folder = parent) {
+  return Object.fromEntries(names.map((name) => [`${parent}/${name}`, `${folder}/${name}`]))
 }
 
 /** `subpath` is the key in the table of exports, and `folder` starts at the root of the checkout. */

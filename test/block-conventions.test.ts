@@ -4,7 +4,7 @@ import { type Althing, isAlthingError, open } from 'althing'
 import type { Flow } from 'althing/streams'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { BlockName } from '../src/blocks/services.ts'
-import { auditWrites } from '../src/server/inventory/declared-writes.test-support.ts'
+import { auditWrites } from '../src/programs/inventory/declared-writes.test-support.ts'
 
 type Call = { readonly signal?: AbortSignal }
 

@@ -1,11 +1,11 @@
 // Cron, repeats and scheduled workflows follow the running code.
 import { describe, expect, test } from 'vitest'
 import { Althing } from '../src/blocks/althing.ts'
-import { runCommand } from '../src/cli/command-run.test-support.ts'
+import { runCommand } from '../src/programs/command/command-run.test-support.ts'
 import { putJson } from '../src/core/block/key-operations.ts'
 import { type App, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
 import { open } from '../src/index.ts'
-import { workFindings } from '../src/server/diagnosis/work-findings.ts'
+import { workFindings } from '../src/programs/diagnosis/work-findings.ts'
 import { scratchFolder } from './processes/support/scratch-folder.ts'
 
 const kinds = {

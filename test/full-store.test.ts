@@ -6,7 +6,7 @@ import { eventually, GrowingCluster, sleep } from '../src/cluster/node/growing-c
 import { Althing } from '../src/blocks/althing.ts'
 import { problem } from '../src/server/diagnosis/finding.ts'
 import { shardFindings } from '../src/blocks/shards/server/shard-findings.ts'
-import { withContents } from '../src/server/diagnosis/space-findings.ts'
+import { withContents } from '../src/programs/diagnosis/space-findings.ts'
 import { withShards } from '../src/blocks/shards/sharded-cluster.test-support.ts'
 import { openClusterStore } from '../src/blocks/open-stores.ts'
 

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { ConfigService } from '../src/blocks/config/config.ts'
 import { IdService } from '../src/blocks/ids/id-service.ts'
 import { LockService } from '../src/blocks/locks/lock.ts'
-import { runCommand } from '../src/cli/command-run.test-support.ts'
+import { runCommand } from '../src/programs/command/command-run.test-support.ts'
 import { checkStoreBounds } from '../src/cluster/store/store-admission.ts'
 import { createSessionStore } from '../src/frameworks/sessions/session-store.ts'
 

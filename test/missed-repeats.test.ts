@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { Althing } from '../src/blocks/althing.ts'
 import type { RepeatOption } from '../src/blocks/queues/repeats.ts'
 import { type App, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
-import { testWorkflow } from '../src/testing/workflows/index.ts'
+import { testWorkflow } from '../src/programs/testing/workflows/index.ts'
 
 const everyMs = 120_000
 

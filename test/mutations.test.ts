@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { recipeNames } from '../src/testing/recipe-simulation/recipe-names.ts'
+import { recipeNames } from '../src/programs/testing/recipe-simulation/recipe-names.ts'
 import { mutations } from './mutations/mutations.ts'
 import { sample } from './mutations/sample.ts'
 

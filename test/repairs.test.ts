@@ -8,7 +8,7 @@ import { createDeferred } from '../src/core/base/deferred.ts'
 import { type App, overriding, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
 import { open } from '../src/index.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
-import { workFindings } from '../src/server/diagnosis/work-findings.ts'
+import { workFindings } from '../src/programs/diagnosis/work-findings.ts'
 import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 
 beforeAll(async () => void (await loadBlockMetrics()))

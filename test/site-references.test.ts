@@ -12,7 +12,7 @@ import { meteredKeys, metricNotes } from '../site/reference/metric-notes.ts'
 import { allMetrics, metricReference } from '../site/reference/metrics.ts'
 import { writtenPartOf } from '../site/reference/references.ts'
 import { Repository } from '../site/repository.ts'
-import { createProgram } from '../src/cli/program.ts'
+import { createProgram } from '../src/programs/command/program.ts'
 import { readText, root } from './architecture/source-tree.ts'
 
 const program = await createProgram()

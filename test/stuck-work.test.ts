@@ -10,7 +10,7 @@ import {
 } from '../src/core/block/test-bed.test-support.ts'
 import type { World } from '../src/core/contracts/world.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
-import { processFindings, stuckLog, workFindings } from '../src/server/diagnosis/work-findings.ts'
+import { processFindings, stuckLog, workFindings } from '../src/programs/diagnosis/work-findings.ts'
 import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 
 beforeAll(async () => void (await loadBlockMetrics()))

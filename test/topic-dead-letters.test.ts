@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runCommand } from '../src/cli/command-run.test-support.ts'
+import { runCommand } from '../src/programs/command/command-run.test-support.ts'
 import { open, reject } from '../src/index.ts'
 import { scratchFolder } from './processes/support/scratch-folder.ts'
 

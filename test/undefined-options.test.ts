@@ -87,14 +87,14 @@ import { checkOptions as checkPostgres } from '../src/engines/postgres/options.t
 import { checkOptions as checkRedis } from '../src/engines/redis/options.ts'
 import { checkKafkaOptions } from '../src/blocks/topics/adapters/kafka/kafka-options.ts'
 import { checkNatsOptions } from '../src/engines/nats/nats-options.ts'
-import { createProgram } from '../src/cli/program.ts'
+import { createProgram } from '../src/programs/command/program.ts'
 import { root } from './architecture/source-tree.ts'
 import { packageProgram } from './defaults/package-program.ts'
 import { expectPinnedDefaults } from './defaults/pinned-defaults.ts'
 import { readDefaults } from './defaults/read-defaults.ts'
 
 const entries = entryPoints.map(({ folder }) => path.join(root, folder, 'index.ts'))
-const program = packageProgram([...entries, path.join(root, 'src/cli/main.ts')])
+const program = packageProgram([...entries, path.join(root, 'src/programs/command/main.ts')])
 
 /** The optional fields of every public type of options, by the name of the type. */
 const optionalFields = readOptionalFields()

@@ -19,14 +19,14 @@ import { filesBelow, inTree, treePath } from '../tree.mjs'
 
 /** Started as processes or threads, by their path. */
 const started =
-  /^(src\/(cli\/main|cli\/simulator\/sim-worker|testing\/simulate\/seed-worker|world\/thread-main|engines\/\w+\/renewal-thread)|apps\/agora\/src\/(worker|wall|load|populate))\.ts$/
+  /^(src\/(programs\/(command\/main|command\/simulator\/sim-worker|testing\/simulate\/seed-worker)|world\/thread-main|engines\/\w+\/renewal-thread)|apps\/agora\/src\/(worker|wall|load|populate))\.ts$/
 
 /** Packages that are optional, and those that come without their licence. */
 const staysOutside =
   /^(node:|@ai-sdk\/|@aws-sdk\/|@grpc\/|@langchain\/|@nats-io\/|@nestjs\/|@openai\/|ai$|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
 
 const local = 'src/engines/local/local-store.ts'
-const get = 'src/cli/store/get-command.ts'
+const get = 'src/programs/command/store/get-command.ts'
 const cluster = 'src/engines/cluster/cluster-store.ts'
 
 /** A module goes to the first chunk whose root needs it: what nearly all need comes first. Those that none of these need are put together by who uses them. */
@@ -34,8 +34,8 @@ const chunkRoots = [
   ['world', 'src/world/thread-main.ts'],
   ['althing', 'src/index.ts'],
   // The parts of core that the command needs. If a block took one from the command's chunk, users' bundles would get every command.
-  ['command-core', 'src/cli/main.ts', []],
-  ['command', 'src/cli/main.ts'],
+  ['command-core', 'src/programs/command/main.ts', []],
+  ['command', 'src/programs/command/main.ts'],
   // What the embedded engine shares with the others. Without this chunk, their clients would load raft and the log on disk.
   [
     'engine',
@@ -253,5 +253,7 @@ for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inT
 for (const [fileName, { text }] of sourceMaps) writeFileSync(inTree('dist', `${fileName}.map`), text)
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))
 
-await bundleCommand(output.find(({ name }) => name === 'src/cli/main').fileName)
+// Deployments and scripts name these files by their paths, which therefore do not follow the sources.
+writeFileSync(inTree('dist/src/world/index.js'), "export * from '../blocks/exports/world/index.js'\n")
+await bundleCommand(output.find(({ name }) => name === 'src/programs/command/main').fileName)
 writeFileSync(inTree('dist/src/cli/main.js'), programText('./main.cjs'))

@@ -43,7 +43,7 @@ const alone = {
 export async function bundleCommand(whole) {
   const file = inTree('dist/chunks/key-commands.cjs')
   await build({
-    input: inTree('src/cli/key-commands.ts'),
+    input: inTree('src/programs/command/key-commands.ts'),
     platform: 'node',
     // Loading msgpackr's native decoder takes longer than it can save in one request.
     resolve: { alias: { msgpackr: inTree('node_modules/msgpackr/index.js') } },

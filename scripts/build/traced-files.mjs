@@ -3,7 +3,7 @@
 
 /** By module, the paths below `dist` that it reads or starts. */
 const used = {
-  'src/server/http/console-files.ts': 'console',
+  'src/programs/http/console-files.ts': 'console',
   'src/world/threads.ts': 'src/world/thread-main.js',
   'src/blocks/compute/adapters/executor.ts': 'src/blocks/compute/adapters/executor-main.js',
   'src/interop/bullmq/sandbox/sandbox-pool.ts': 'src/interop/bullmq/sandbox/sandbox-main.js',

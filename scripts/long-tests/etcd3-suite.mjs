@@ -16,7 +16,7 @@ if (!existsSync(join(folder, 'lib/test/_setup.js')) || !existsSync(mocha)) {
 }
 await prepareOrExit()
 const { freePorts } = await import('../../dist/src/server/free-ports.js')
-const { startNodeServer } = await import('../../dist/src/server/node-server.js')
+const { startNodeServer } = await import('../../dist/src/programs/node/node-server.js')
 const { etcdVersion } = await import('../../dist/src/interop/etcd/maintenance-service.js')
 
 // The suite trusts only its own authority.

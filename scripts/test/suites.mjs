@@ -53,6 +53,7 @@ export const runtimeFilters = [
     'engines/open',
     'frameworks',
     'interop',
+    'programs',
     'server',
     'world',
   ].map((folder) => `src/${folder}/`),

@@ -1,7 +1,7 @@
 import type { ClusterNode } from '../cluster/node/cluster-node.ts'
 import type { Logger, World } from '../core/contracts/world.ts'
-import type { NodeMetrics } from './metrics/node-metrics.ts'
-import type { NodeServerOptions } from './node-server.ts'
+import type { NodeMetrics } from '../programs/metrics/node-metrics.ts'
+import type { NodeServerOptions } from '../programs/node/node-server.ts'
 
 /** What a block declares as `background`. It is called before the node opens, so that it can observe the recovery. */
 export type BackgroundPlugin = (

@@ -92,7 +92,7 @@ function isWorld(path: string): boolean {
     'src/blocks/gateway/adapters/',
     'src/blocks/sessions/client/web-surroundings.ts',
     'src/testing/world/',
-    'src/testing/simulate/',
+    'src/programs/testing/simulate/',
   ].some((folder) => path.startsWith(folder))
 }
 

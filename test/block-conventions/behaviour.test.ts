@@ -2,7 +2,7 @@
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { createMemoryCache } from '../../src/blocks/cache/index.ts'
-import { runCommand } from '../../src/cli/command-run.test-support.ts'
+import { runCommand } from '../../src/programs/command/command-run.test-support.ts'
 import { nearestName } from '../../src/core/base/nearest-name.ts'
 import { eventually, simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import { Althing, open, openBlobs } from '../../src/index.ts'

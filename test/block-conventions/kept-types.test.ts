@@ -1,10 +1,10 @@
 // The edges of values that keep their types. `test/seams/values.test.ts` sends them through every block.
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { runCommand } from '../../src/cli/command-run.test-support.ts'
+import { runCommand } from '../../src/programs/command/command-run.test-support.ts'
 import { exactJson, parseExactJson } from '../../src/core/base/exact-json.ts'
 import { type Althing, open, type Stored, type WorkflowContext } from '../../src/index.ts'
-import { replayWorkflow } from '../../src/testing/workflows/index.ts'
+import { replayWorkflow } from '../../src/programs/testing/workflows/index.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 
 const value = () => ({

@@ -2,7 +2,7 @@
 import { deserialize, serialize } from 'node:v8'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { runCommand } from '../../src/cli/command-run.test-support.ts'
+import { runCommand } from '../../src/programs/command/command-run.test-support.ts'
 import { exactJson, parseExactJson } from '../../src/core/base/exact-json.ts'
 import { type Althing, open } from '../../src/index.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'

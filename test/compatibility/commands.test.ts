@@ -1,5 +1,5 @@
 import { test } from 'vitest'
-import { createProgram } from '../../src/cli/program.ts'
+import { createProgram } from '../../src/programs/command/program.ts'
 import { breaks } from './breaks.ts'
 import { type CommandForm, commandForms } from './command-forms.ts'
 import { expectOnlyRemovals, removals } from './removals.test-support.ts'

@@ -18,7 +18,7 @@ import { SnapshotReader } from '../../src/core/model/snapshot-reader.ts'
 import { StoreModel } from '../../src/core/model/store-model.ts'
 import { open } from '../../src/index.ts'
 import { readOf } from '../../src/server/backup/backup-sections.ts'
-import { createNodeWorld } from '../../src/world/index.ts'
+import { createNodeWorld } from '../../src/blocks/exports/world/index.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 
 afterAll(removeScratchFolders)

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { putJson } from '../../src/core/block/key-operations.ts'
-import { testWorkflow } from '../../src/testing/workflows/test-workflow.ts'
+import { testWorkflow } from '../../src/programs/testing/workflows/test-workflow.ts'
 
 test('a stored workflow with a sticky worker, a retry, a lock, drawn values and a compensating race goes on', () =>
   testWorkflow(async ({ althing: { workflows, raw } }) => {

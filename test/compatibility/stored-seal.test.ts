@@ -1,7 +1,7 @@
 // A seal and a process's report, as 0.4 stores them.
 import { expect, test } from 'vitest'
 import { open } from '../../src/index.ts'
-import { processFindings } from '../../src/server/diagnosis/work-findings.ts'
+import { processFindings } from '../../src/programs/diagnosis/work-findings.ts'
 
 const samples = {
   '/althing/accepted/~failures/3fa1':

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { openS3 } from '../../src/blocks/files/adapters/s3/open-s3.ts'
 import { openBlobs } from '../../src/blocks/althing.ts'
 import type { Blobs } from '../../src/core/contracts/blobs.ts'
-import { examineServer } from '../../src/server/diagnosis/examine-server.ts'
+import { examineServer } from '../../src/programs/diagnosis/examine-server.ts'
 import { HttpFront } from '../engines/servers/http-front.ts'
 import { quietWorld } from '../../src/engines/open/open-engine.ts'
 import { S3Server, s3Login, s3Unavailable } from '../engines/servers/s3-server.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { runCommand } from '../../src/cli/command-run.test-support.ts'
+import { runCommand } from '../../src/programs/command/command-run.test-support.ts'
 import type { Log, LogCapabilities } from '../../src/core/contracts/log.ts'
 import { open } from '../../src/blocks/althing.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'

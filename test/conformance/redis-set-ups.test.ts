@@ -9,7 +9,7 @@ import { placeOf } from '../../src/engines/redis/place.ts'
 import { plugin as checkRedis } from '../../src/engines/redis/redis-checks.ts'
 import { createSessionStore } from '../../src/frameworks/sessions/session-store.ts'
 import { type Althing, open } from '../../src/index.ts'
-import { Migration } from '../../src/server/migration/migration.ts'
+import { Migration } from '../../src/programs/migration/migration.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { type RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import {

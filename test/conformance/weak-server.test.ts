@@ -1,7 +1,7 @@
 import { open, type OpenOptions, textCodec } from 'althing'
 import { serveConsole } from 'althing/console'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { runCommand } from '../../src/cli/command-run.test-support.ts'
+import { runCommand } from '../../src/programs/command/command-run.test-support.ts'
 import type { Finding } from '../../src/server/diagnosis/finding.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { temporaryFolder } from '../engines/servers/server-process.ts'

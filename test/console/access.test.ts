@@ -10,7 +10,7 @@ import {
 } from 'althing/console'
 import { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { openedStoreOf, startConsole } from '../../src/server/console/store-console.ts'
+import { openedStoreOf, startConsole } from '../../src/programs/console/store-console.ts'
 import type { Route } from '../../src/server/http/route.ts'
 import { type MountedApp, mountedApps } from './mounted-apps.ts'
 

@@ -7,7 +7,7 @@ import express from 'express'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { connectToOwner } from '../../src/engines/local/owner-client.ts'
 import { listening } from '../../src/frameworks/web-servers.test-support.ts'
-import { openedStoreOf, startConsole } from '../../src/server/console/store-console.ts'
+import { openedStoreOf, startConsole } from '../../src/programs/console/store-console.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 
 afterAll(removeScratchFolders)

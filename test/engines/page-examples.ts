@@ -5,8 +5,8 @@ import { readText } from '../architecture/source-tree.ts'
 
 const modules: Readonly<Record<string, () => Promise<unknown>>> = {
   althing: () => import('../../src/index.ts'),
-  'althing/engines': () => import('../../src/engines/index.ts'),
-  'althing/world': () => import('../../src/world/index.ts'),
+  'althing/engines': () => import('../../src/blocks/exports/engines/index.ts'),
+  'althing/world': () => import('../../src/blocks/exports/world/index.ts'),
   '@nats-io/transport-node': () => import('@nats-io/transport-node'),
 }
 

@@ -7,5 +7,5 @@ export const quickFiles: readonly string[] = [
   'src/blocks/workflows/**/*run-store.test.ts',
   'test/{block-conventions,readme}.test.ts',
   'src/blocks/{primitives/barriers,topics/events/event-store}.test.ts',
-  'src/{interop/s3/s3-endpoint,core/leases/lease-keeper,server/http/http-api}.test.ts',
+  'src/{interop/s3/s3-endpoint,core/leases/lease-keeper,programs/http/http-api}.test.ts',
 ]

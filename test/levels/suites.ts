@@ -28,7 +28,7 @@ const statics = new Set(
 
 /** Unit tests share their workers. These cannot: they mock a module, change or count on a global, or measure the heap. */
 const isolated = new Set([
-  'src/cli/typed-input.test.ts',
+  'src/programs/command/typed-input.test.ts',
   'src/blocks/actors/actor-garbage.test.ts',
   'src/core/base/transient.test.ts',
   'src/blocks/telemetry/server/kept-memory.test.ts',
@@ -37,7 +37,7 @@ const isolated = new Set([
   'src/blocks/telemetry/tracing/head-sampler.test.ts',
   'src/blocks/telemetry/tracing/open-telemetry.test.ts',
   'src/blocks/resilience/policy.test.ts',
-  'src/testing/workflows/determinism.test.ts',
+  'src/programs/testing/workflows/determinism.test.ts',
   'test/chat-model/chat-model.test.ts',
   'test/fuzz.test.ts',
   'test/seams/failure-rule.test.ts',

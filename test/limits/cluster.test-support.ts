@@ -6,7 +6,7 @@ import { expect } from 'vitest'
 import { methods } from '../../src/cluster/client/protocol.ts'
 import { RpcConnection } from '../../src/cluster/client/rpc-connection.ts'
 import { encodeWatchRequest } from '../../src/cluster/client/watch-request.ts'
-import { diagnose } from '../../src/server/diagnosis/diagnose.ts'
+import { diagnose } from '../../src/programs/diagnosis/diagnose.ts'
 import { nodeAddress, operate, pass, type Simulated, simulated, waiting } from './fixtures.test-support.ts'
 import {
   atOnce,

@@ -5,7 +5,7 @@ const test = '../test/console/access.test.ts'
 export const consoleMutations: readonly Mutation[] = [
   {
     name: 'console-admits-any-truthy-answer',
-    file: 'server/console/mounted-console.ts',
+    file: 'programs/console/mounted-console.ts',
     find: "permission !== true && permission !== 'read-only'",
     replace: '!permission',
     source: 'an authorize function that returns the signed-in customer',
@@ -13,7 +13,7 @@ export const consoleMutations: readonly Mutation[] = [
   },
   {
     name: 'read-only-console-allows-posts',
-    file: 'server/console/console-guard.ts',
+    file: 'programs/console/console-guard.ts',
     find: "route.id !== 'login'",
     replace: "request.method !== 'POST'",
     source: 'the exception for signing in covers every POST',
@@ -21,7 +21,7 @@ export const consoleMutations: readonly Mutation[] = [
   },
   {
     name: 'console-trusts-sibling-origins',
-    file: 'server/http/access/origin-guard.ts',
+    file: 'programs/http/access/origin-guard.ts',
     find: "site !== null && site !== 'same-origin' && site !== 'none'",
     replace: "site === 'cross-site'",
     source: 'browsers send SameSite cookies from other subdomains and ports',

@@ -54,11 +54,11 @@ export const fileMutations: readonly Mutation[] = [
   },
   {
     name: 'migration-keeps-a-stale-copy-of-a-blob',
-    file: 'server/migration/blob-mover.ts',
+    file: 'programs/migration/blob-mover.ts',
     find: 'receipt?.from === blob.etag &&',
     replace: 'receipt !== undefined &&',
     source: 'a blob is replaced by one of the same size after it was copied',
-    test: 'server/migration/blob-mover.test.ts',
+    test: 'programs/migration/blob-mover.test.ts',
   },
   {
     name: 'files-commit-without-comparing',

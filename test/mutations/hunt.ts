@@ -102,7 +102,7 @@ export class Hunter {
 /** Only the command, without its packages: the whole build takes longer than most hunts. */
 async function bundle(folder: string): Promise<void> {
   await build({
-    input: join(folder, 'src', 'cli', 'main.ts'),
+    input: join(folder, 'src', 'programs', 'command', 'main.ts'),
     platform: 'node',
     external: /^(?![./]|\w:)/,
     output: { dir: join(folder, 'dist', 'src', 'cli'), format: 'esm', cleanDir: true },

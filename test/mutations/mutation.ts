@@ -1,6 +1,6 @@
 import type { ConsensusProtocol } from '../../src/protocols/consensus.ts'
 import type { SyncProtocol } from '../../src/protocols/machine.ts'
-import type { RecipeName } from '../../src/testing/recipe-simulation/recipe-names.ts'
+import type { RecipeName } from '../../src/programs/testing/recipe-simulation/recipe-names.ts'
 
 /**
  * A known mistake in the making of such a system, as a change of a line or two. The simulator and the tests are trusted only as far as they find them.

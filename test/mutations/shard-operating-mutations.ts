@@ -19,7 +19,7 @@ export const shardOperatingMutations: readonly Mutation[] = [
   },
   {
     name: 'migration-raises-one-shard',
-    file: 'server/migration/migration.ts',
+    file: 'programs/migration/migration.ts',
     find: 'store.capabilities.sharded === true ? everyKey : { key: markerKey }',
     replace: '{ key: markerKey }',
     source: 'each shard has a clock of its own',

@@ -443,7 +443,7 @@ export const storeMutations: readonly Mutation[] = [
     replace:
       'sessions: { ...sessions, sessions: new BTree() }, leases: { ...state.leases, ttls: new BTree() },',
     source: 'a backup is the whole state',
-    test: 'server/backup/backup.test.ts',
+    test: 'programs/backup/backup.test.ts',
   },
   {
     name: 'backup-of-a-copy-that-is-behind',
@@ -498,27 +498,27 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'migration-keeps-deleted-keys',
-    file: 'server/migration/reconcile.ts',
+    file: 'programs/migration/reconcile.ts',
     find: 'if (lease === 0 && !isOwn(key)) changes',
     replace: 'if (false) changes',
     source: 'a copy must delete too',
-    test: 'server/migration/migration.test.ts',
+    test: 'programs/migration/migration.test.ts',
   },
   {
     name: 'zookeeper-move-counts-children-left',
-    file: 'interop/zookeeper/source/tree-pass.ts',
+    file: 'programs/migration/zookeeper/tree-pass.ts',
     find: '(cversion + numChildren) >>> 1',
     replace: 'numChildren',
     source: 'a deleted sequential node has used its number',
-    test: 'interop/zookeeper/source/zookeeper-migration.test.ts',
+    test: 'programs/migration/zookeeper/zookeeper-migration.test.ts',
   },
   {
     name: 'zookeeper-move-trusts-one-reading',
-    file: 'interop/zookeeper/source/zookeeper-migration.ts',
+    file: 'programs/migration/zookeeper/zookeeper-migration.ts',
     find: '!isStill || pass.tally.differences > 0',
     replace: 'pass.tally.differences > 0',
     source: 'ZooKeeper has no reads at a revision',
-    test: 'interop/zookeeper/source/zookeeper-migration.test.ts',
+    test: 'programs/migration/zookeeper/zookeeper-migration.test.ts',
   },
   {
     name: 'timeout-signal-is-collected',

@@ -1,7 +1,7 @@
 // Calls go straight to a host, so only its secret keeps a reader from changing actors.
 import { open } from 'althing'
 import { expect, test } from 'vitest'
-import { blockGrants } from '../../src/cli/access/block-grants.ts'
+import { blockGrants } from '../../src/programs/command/access/block-grants.ts'
 import { prefixRange, textFromBytes } from '../../src/core/base/bytes.ts'
 import type { KeyValue } from '../../src/core/contracts/store.ts'
 import { url, withGuardedNode } from './guarded-node.ts'

@@ -1,6 +1,6 @@
 // What `npm start` runs must not worry a newcomer: the console, the doctor, the alerts and the workers stay quiet.
 import { afterEach, expect, test } from 'vitest'
-import type { LiveSnapshot } from '../../src/server/http/live/live-snapshot.ts'
+import type { LiveSnapshot } from '../../src/programs/http/live/live-snapshot.ts'
 import { Child } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'

@@ -1,7 +1,7 @@
-import { readBackup } from '../../src/server/backup/backup-reader.ts'
-import { planRestore, restoreNode } from '../../src/server/backup/restore-backup.ts'
-import { takeBackup } from '../../src/server/backup/take-backup.ts'
-import { verifyBackup } from '../../src/server/backup/verify-backup.ts'
+import { readBackup } from '../../src/programs/backup/backup-reader.ts'
+import { planRestore, restoreNode } from '../../src/programs/backup/restore-backup.ts'
+import { takeBackup } from '../../src/programs/backup/take-backup.ts'
+import { verifyBackup } from '../../src/programs/backup/verify-backup.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import { NodeClient } from '../../src/cluster/client/node-client.ts'
 import { openNodeStorage } from '../../src/cluster/storage/node-storage.ts'
@@ -10,7 +10,7 @@ import { quotaBytes } from './fill-and-empty.ts'
 import { type FirstHalf, type Place, type Results, runProgram, sleep } from './random-program.ts'
 import { openClusterNode } from '../../src/blocks/open-node.ts'
 import { openShardedStore } from '../../src/blocks/open-sharded-store.ts'
-import { restoreFiles } from '../../src/server/backup/restore-backup.ts'
+import { restoreFiles } from '../../src/programs/backup/restore-backup.ts'
 
 export type Backup = () => AsyncIterable<Uint8Array>
 

@@ -3,7 +3,7 @@ import type { WorkflowContext } from '../../src/blocks/workflows/engine/workflow
 import { Queue, Worker } from '../../src/interop/bullmq/index.ts'
 import { isModuleLoading } from '../../src/core/base/late-module.ts'
 import { type Althing, open } from '../../src/index.ts'
-import { replayWorkflow, testWorkflow } from '../../src/testing/workflows/index.ts'
+import { replayWorkflow, testWorkflow } from '../../src/programs/testing/workflows/index.ts'
 import { realImmediate } from '../../src/world/fake-clock.ts'
 import { clockCases, clockStart, runClockCase } from './clock-cases.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { type Althing, open } from '../../src/blocks/althing.ts'
 import { reject } from '../../src/core/retries/retry-errors.ts'
-import { testWorkflow } from '../../src/testing/workflows/index.ts'
+import { testWorkflow } from '../../src/programs/testing/workflows/index.ts'
 
 const throwing = (fields: object) => () => Promise.reject(Object.assign(new Error('refused'), fields))
 const answering = (status: number) => () => new Response(null, { status })

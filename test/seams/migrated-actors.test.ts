@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { openCounters } from '../../src/blocks/actors/actors.test-support.ts'
 import { openLocalStore } from '../../src/blocks/open-stores.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
-import { Migration } from '../../src/server/migration/migration.ts'
+import { Migration } from '../../src/programs/migration/migration.ts'
 
 test('a keyed call counts once, also when it is repeated after a migration', () =>
   simulate(async (app) => {

@@ -1,6 +1,6 @@
 import { setTimeout as realPause } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
-import { testWorkflow, type WorkflowTest } from '../../src/testing/workflows/index.ts'
+import { testWorkflow, type WorkflowTest } from '../../src/programs/testing/workflows/index.ts'
 import { clockCases, clockStart, runClockCase } from './clock-cases.ts'
 
 const hour = 3_600_000

@@ -3,7 +3,7 @@ import {
   type RecipeName,
   type RecipeReport,
   simulateRecipe,
-} from '../../src/testing/recipe-simulation/index.ts'
+} from '../../src/programs/testing/recipe-simulation/index.ts'
 import { faultClasses } from '../../src/testing/world/fault-classes.ts'
 
 /** One run under all faults. Rejects with the broken invariant, if there is one. */

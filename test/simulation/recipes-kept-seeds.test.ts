@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { longUnless } from '../levels/level.ts'
-import type { RecipeEngine, RecipeName } from '../../src/testing/recipe-simulation/index.ts'
+import type { RecipeEngine, RecipeName } from '../../src/programs/testing/recipe-simulation/index.ts'
 import { soundRun } from './recipe-runs.ts'
 
 /** Seeds that have found something. */

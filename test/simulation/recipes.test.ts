@@ -4,7 +4,7 @@ import {
   type RecipeName,
   recipeNames,
   type RecipeReport,
-} from '../../src/testing/recipe-simulation/index.ts'
+} from '../../src/programs/testing/recipe-simulation/index.ts'
 import { covering, effort, level } from '../levels/level.ts'
 import { soundRun } from './recipe-runs.ts'
 

@@ -5,7 +5,7 @@ import {
   simulateStore,
   type StoreSimulationOptions,
   Sweep,
-} from '../../src/testing/store-simulation/index.ts'
+} from '../../src/programs/testing/store-simulation/index.ts'
 import { clusterSizes } from '../../src/testing/store-simulation/configuration.ts'
 import { type FaultClass, faultClasses } from '../../src/testing/world/fault-classes.ts'
 import { covering, effort } from '../levels/level.ts'

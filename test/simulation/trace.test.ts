@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { simulateStore, type TraceEvent, traceOf } from '../../src/testing/store-simulation/index.ts'
+import { simulateStore, type TraceEvent, traceOf } from '../../src/programs/testing/store-simulation/index.ts'
 import { NodeClock } from '../../src/world/clock.ts'
 
 test('a trace tells every start, event and message with the state of the node after it', async () => {

@@ -1,7 +1,7 @@
 // The operations that the blocks declare, as functions: `blocks.cron.history({ name, limit: 20 })`.
 import type { ClientOf } from '../../../src/core/block/operation.ts'
-import type { operationLoaders } from '../../../src/server/declared-operations.ts'
-import type { Place } from '../../../src/server/http/operation-places.ts'
+import type { operationLoaders } from '../../../src/programs/declared-operations.ts'
+import type { Place } from '../../../src/programs/http/operation-places.ts'
 import { call, callJson, type Patience } from './client.ts'
 
 type Declaring = typeof operationLoaders

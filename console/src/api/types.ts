@@ -1,12 +1,12 @@
 // What a node answers under /api/v1. Types that the node itself has are imported from it; nothing of it is in the bundle.
-import type { LiveSnapshot } from '../../../src/server/http/live/live-snapshot.ts'
-import type { EngineView } from '../../../src/server/console/engine-monitor.ts'
-import type { KeyValueView } from '../../../src/server/http/store/key-value-view.ts'
+import type { LiveSnapshot } from '../../../src/programs/http/live/live-snapshot.ts'
+import type { EngineView } from '../../../src/programs/console/engine-monitor.ts'
+import type { KeyValueView } from '../../../src/programs/http/store/key-value-view.ts'
 import type { GatewayServiceView } from '../../../src/blocks/gateway/gateway.ts'
 import type { GatewayMetrics } from '../../../src/blocks/gateway/gateway-metrics.ts'
 import type { RouteRecord } from '../../../src/blocks/gateway/requests/recent-routes.ts'
 
-export type { ProcessVersion } from '../../../src/server/diagnosis/process-versions.ts'
+export type { ProcessVersion } from '../../../src/programs/diagnosis/process-versions.ts'
 export type { CacheSummary } from '../../../src/blocks/cache/cache-overview.ts'
 export type * from '../../../src/core/contracts/block-admin.ts'
 export type * from '../../../src/core/contracts/shards.ts'
@@ -34,7 +34,7 @@ export type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
 export type { TraceSummary } from '../../../src/blocks/telemetry/server/traces/trace-summary.ts'
 export type { PolicySummary } from '../../../src/blocks/resilience/cluster/policy-overview.ts'
 export type { SessionWorker } from '../../../src/blocks/sessions/session-overview.ts'
-export type { Figures } from '../../../src/server/http/live/live-metrics.ts'
+export type { Figures } from '../../../src/programs/http/live/live-metrics.ts'
 export type { LockExplanation, LockParty } from '../../../src/blocks/locks/lock-types.ts'
 export type {
   PermitParty,
@@ -54,16 +54,16 @@ export type {
   Invitation,
   ListedMember,
   MemberList,
-} from '../../../src/server/http/answers.ts'
+} from '../../../src/programs/http/answers.ts'
 export type {
   ClusterMemberView as ClusterMember,
   ClusterView as ClusterReply,
-} from '../../../src/server/http/cluster/cluster-view.ts'
-export type { ProcessAction } from '../../../src/server/http/cluster/control-client.ts'
+} from '../../../src/programs/http/cluster/cluster-view.ts'
+export type { ProcessAction } from '../../../src/programs/http/cluster/control-client.ts'
 export type { ServiceView as ServiceEntry } from '../../../src/blocks/discovery/service-view.ts'
-export type { KeyValueView as KeyItem } from '../../../src/server/http/store/key-value-view.ts'
-export type { ProcessState, ProcessStatus } from '../../../src/server/supervisor.ts'
-export type { GroupView } from '../../../src/server/http/cluster/group-overview.ts'
+export type { KeyValueView as KeyItem } from '../../../src/programs/http/store/key-value-view.ts'
+export type { ProcessState, ProcessStatus } from '../../../src/programs/node/supervisor.ts'
+export type { GroupView } from '../../../src/programs/http/cluster/group-overview.ts'
 export type { InstanceView } from '../../../src/blocks/gateway/balancing/gateway-policy.ts'
 export type { RouteAttempt, RouteRecord } from '../../../src/blocks/gateway/requests/recent-routes.ts'
 

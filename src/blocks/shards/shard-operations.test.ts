@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { OperationContext, Operation } from '../../core/block/operation.ts'
 import { get, put, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
-import { Migration } from '../../server/migration/migration.ts'
+import { Migration } from '../../programs/migration/migration.ts'
 import { open } from '../althing.ts'
 import { operations } from './shard-operations.ts'
 import { ShardService } from './shard-service.ts'

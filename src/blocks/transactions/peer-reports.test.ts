@@ -1,7 +1,7 @@
 // Public bug reports of similar products. Those that need a database are in `sql/sql-cases.test-support.ts`.
 import { expect, test } from 'vitest'
 import { aborted, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { retryAfter, type WorkflowContext, TransactionService } from './index.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { reject, retryAfter } from '../../core/retries/retry-errors.ts'
-import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
-import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { replayWorkflow } from '../../programs/testing/workflows/replay-workflow.ts'
+import { testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const hourMs = 3_600_000

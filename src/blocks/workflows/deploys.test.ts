@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type App, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { replayWorkflow } from '../../testing/workflows/index.ts'
+import { replayWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { effort, seedsUpTo } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 import type { WorkflowOptions } from './engine/workflow-options.ts'

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { simulate, sleep as pause } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

@@ -1,8 +1,8 @@
 // Stops, deadlocks, replayed values and the losers of races.
 import { expect, test } from 'vitest'
 import { aborted, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
-import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { replayWorkflow } from '../../programs/testing/workflows/replay-workflow.ts'
+import { testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { simulate, sleep as pause } from '../../core/block/test-bed.test-support.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { OperationContext } from '../../core/block/operation.ts'
 import { keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { replayWorkflow, testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
+import { replayWorkflow, testWorkflow, type WorkflowTest } from '../../programs/testing/workflows/index.ts'
 import { operations } from './operations/workflow-operations.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { StepContext, WorkflowContext } from './engine/workflow-context.ts'

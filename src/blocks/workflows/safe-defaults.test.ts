@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import { replayWorkflow, testWorkflow } from '../../testing/workflows/index.ts'
+import { replayWorkflow, testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

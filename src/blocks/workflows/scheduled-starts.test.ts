@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { QueueKeys } from '../queues/queue-keys.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'

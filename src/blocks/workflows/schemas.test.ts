@@ -2,7 +2,7 @@ import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { effort } from '../../../test/levels/level.ts'
 import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 
 const schema = z.object({ text: z.string(), words: z.string().transform(Number).default(5) })

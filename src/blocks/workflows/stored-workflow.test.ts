@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { putJson } from '../../core/block/key-operations.ts'
-import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { keys } from './adapters/keys/run-keys.ts'
 
 const sample = JSON.parse(readFileSync(new URL('./testdata/workflow.json', import.meta.url), 'utf8')) as {

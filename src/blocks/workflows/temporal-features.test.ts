@@ -2,7 +2,7 @@
 // Each runs with a crash before and after every commit. docs/start/comparison.md lists the differences.
 import { expect, test } from 'vitest'
 import { untilFired } from '../../core/contracts/waiting.ts'
-import { type WorkflowTest, testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { type WorkflowTest, testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { reject } from '../queues/job-errors.ts'
 import type { TransactionService } from '../transactions/transaction-service.ts'
 import type { RunningStep, WorkflowContext } from './engine/workflow-context.ts'

@@ -5,7 +5,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { replayWorkflow } from '../../testing/workflows/index.ts'
+import { replayWorkflow } from '../../programs/testing/workflows/index.ts'
 import { actionsText } from './operations/format-runs.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'

@@ -1,8 +1,8 @@
 // Each test runs once undisturbed, and then with a crash before and after each commit.
 import { expect, test } from 'vitest'
 import { keysUnder } from '../../core/block/test-bed.test-support.ts'
-import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
-import { type WorkflowTest, testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { replayWorkflow } from '../../programs/testing/workflows/replay-workflow.ts'
+import { type WorkflowTest, testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { reject } from '../queues/job-errors.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 import { keys } from './adapters/keys/run-keys.ts'

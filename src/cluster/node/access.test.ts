@@ -10,7 +10,7 @@ import { FileService } from '../../blocks/files/file-service.ts'
 import { peerVersion } from '../transport/message-codec.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { takeBackup } from '../../server/backup/take-backup.ts'
+import { takeBackup } from '../../programs/backup/take-backup.ts'
 import { BlockCatalog } from '../../blocks/files/server/block-catalog.ts'
 import { BlockLink } from '../../blocks/files/adapters/cluster/block-link.ts'
 import {

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { scratchFolder } from '../../../test/processes/support/scratch-folder.ts'
-import { runCommand } from '../../cli/command-run.test-support.ts'
+import { runCommand } from '../../programs/command/command-run.test-support.ts'
 import { open, openBlobs } from '../../index.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
-import { runCommand } from '../../cli/command-run.test-support.ts'
+import { runCommand } from '../../programs/command/command-run.test-support.ts'
 import { EndpointFixture } from '../../interop/endpoints/endpoint-fixture.test-support.ts'
 import { WireClient } from '../../interop/etcd/wire-client.test-support.ts'
 import { methods } from '../../engines/etcd/messages.ts'
-import { openHttpTestBed } from '../../server/http/http-test-bed.test-support.ts'
+import { openHttpTestBed } from '../../programs/http/http-test-bed.test-support.ts'
 import { writeTxn } from '../contracts/fenced-txn.ts'
 import type { Store, WriteOptions } from '../contracts/store.ts'
 

@@ -2,7 +2,7 @@
 import { generateText, isStepCount, jsonSchema, tool, ToolLoopAgent, wrapLanguageModel } from 'ai'
 import { expect, test } from 'vitest'
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { durable } from './index.ts'
 import { call, callingModel, modelOf } from './turn-scene.test-support.ts'
 

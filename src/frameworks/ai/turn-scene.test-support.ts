@@ -1,7 +1,7 @@
 import { DefaultChatTransport, readUIMessageStream, type UIMessage, type UIMessageChunk } from 'ai'
 import { MockLanguageModelV4 } from 'ai/test'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
-import { testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
+import { testWorkflow, type WorkflowTest } from '../../programs/testing/workflows/index.ts'
 import type { Part, Request } from './model-reply.ts'
 
 export type Live = LiveStream<UIMessageChunk>

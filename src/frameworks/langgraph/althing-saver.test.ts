@@ -12,7 +12,7 @@ import fc from 'fast-check'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { all, inMemory, on, type Saver, turnOffLangSmith, watchedSaver } from './graph-scene.test-support.ts'
 import { AlthingSaver } from './index.ts'
 

@@ -17,7 +17,7 @@ import { beforeAll, expect, test } from 'vitest'
 import { z } from 'zod'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
-import { testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
+import { testWorkflow, type WorkflowTest } from '../../programs/testing/workflows/index.ts'
 import { threadsOf } from './althing-saver.ts'
 import { GraphAttempt } from './graph-attempt.ts'
 import {

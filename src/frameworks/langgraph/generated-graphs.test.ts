@@ -20,7 +20,7 @@ import { ToolNode } from '@langchain/langgraph/prebuilt'
 import fc from 'fast-check'
 import { beforeAll, expect, test } from 'vitest'
 import { z } from 'zod'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { all, on, type Saver, turnOffLangSmith, turns, watchedSaver } from './graph-scene.test-support.ts'
 import { durableGraph, idempotencyKey } from './index.ts'
 

@@ -5,7 +5,7 @@ import { assistantMessage, functionCall } from '@openai/agents/testing'
 import { open } from 'althing'
 import { expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
-import { testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
+import { testWorkflow, type WorkflowTest } from '../../programs/testing/workflows/index.ts'
 import { modelOf, useSpans } from './agent-scene.test-support.ts'
 import { durable, idempotencyKey } from './index.ts'
 

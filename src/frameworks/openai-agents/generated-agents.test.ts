@@ -15,7 +15,7 @@ import type { WorkflowContext } from 'althing'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { testWorkflow } from '../../testing/workflows/index.ts'
+import { testWorkflow } from '../../programs/testing/workflows/index.ts'
 import { modelOf, useSpans } from './agent-scene.test-support.ts'
 import { durable, durableAgent, idempotencyKey } from './index.ts'
 

@@ -10,7 +10,7 @@ import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { NodeTimers } from '../../world/timers.ts'
-import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../server/node-server.ts'
+import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../programs/node/node-server.ts'
 import type { EndpointName } from './node-endpoints.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
 

@@ -1,6 +1,6 @@
 import { errorText } from '../../core/base/error-text.ts'
 import { reportBackup } from '../../server/backup/report-backup.ts'
-import { type TakenBackup, takeBackup } from '../../server/backup/take-backup.ts'
+import { type TakenBackup, takeBackup } from '../../programs/backup/take-backup.ts'
 import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { ownGroup } from '../../cluster/groups/group-host.ts'

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { verifyBackup } from '../../server/backup/verify-backup.ts'
+import { verifyBackup } from '../../programs/backup/verify-backup.ts'
 import { methods } from '../../engines/etcd/messages.ts'
 import { EndpointFixture } from '../endpoints/endpoint-fixture.test-support.ts'
 import {

@@ -1,6 +1,6 @@
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
-import { isIncomplete } from './backup-gaps.ts'
-import type { TakenBackup } from './take-backup.ts'
+import { isIncomplete } from '../../programs/backup/backup-gaps.ts'
+import type { TakenBackup } from '../../programs/backup/take-backup.ts'
 
 const maxPartsNamed = 5
 

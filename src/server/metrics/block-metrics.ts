@@ -5,7 +5,7 @@ import type { OpenHome } from '../../core/block/operation.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { MetricTable } from '../../core/metrics/metric-table.ts'
-import { loadPlugins } from '../load-plugins.ts'
+import { loadPlugins } from '../../programs/load-plugins.ts'
 import type { Finding } from '../diagnosis/finding.ts'
 
 export interface Scrape {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { consensusProtocols, protocolCapabilities } from '../../protocols/consensus.ts'
-import { Sweep } from '../store-simulation/sweep.ts'
+import { Sweep } from '../../programs/testing/store-simulation/sweep.ts'
 import { consensusFaults } from './consensus-faults.ts'
 import { simulateConsensus } from './simulate-consensus.ts'
 

@@ -3,9 +3,9 @@ import type { Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
-import { attempt, think } from '../store-simulation/client-process.ts'
+import { attempt, think } from '../../programs/testing/store-simulation/client-process.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import type { RecipeConfiguration } from './recipe-configuration.ts'
+import type { RecipeConfiguration } from '../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 
 /** What a service needs of a user. */

@@ -2,7 +2,10 @@ import type { CommittedLog } from '../invariants/committed-log.ts'
 import type { InvariantViolation } from '../invariants/violation.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import { type RecipeConfiguration, workTtlMs } from './recipe-configuration.ts'
+import {
+  type RecipeConfiguration,
+  workTtlMs,
+} from '../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 import type { User } from './user.ts'
 

@@ -3,7 +3,7 @@ import { type EtcdWatchResponse, methods } from '../../../src/engines/etcd/messa
 import { EndpointFixture } from '../../../src/interop/endpoints/endpoint-fixture.test-support.ts'
 import { healthMethods } from '../../../src/interop/etcd/health-service.ts'
 import { WireClient } from '../../../src/interop/etcd/wire-client.test-support.ts'
-import { Migration } from '../../../src/server/migration/migration.ts'
+import { Migration } from '../../../src/programs/migration/migration.ts'
 
 // The nodes share this event loop. Their time advances only as it turns, so a stalled machine causes no election or timeout.
 const tickMs = 10

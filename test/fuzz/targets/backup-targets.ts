@@ -13,7 +13,7 @@ import {
 import { encodeBlockPart } from '../../../src/blocks/files/server/backup-blocks.ts'
 import { keyBlocks } from '../../../src/blocks/shards/server/backup-shards.ts'
 import { BackupWriter } from '../../../src/server/backup/backup-writer.ts'
-import { type VerifiedBackup, verifyBackup } from '../../../src/server/backup/verify-backup.ts'
+import { type VerifiedBackup, verifyBackup } from '../../../src/programs/backup/verify-backup.ts'
 import { edited, sampleEdits } from '../edits.ts'
 import { type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 import { filledModel } from './filled-model.ts'

@@ -1,5 +1,6 @@
+// The commands `add-home`, `drain-home` and `adopt-homes`. A home is one of the stores that hold a type's actors.
 import type { Command } from 'commander'
-import { answerOf, withContext } from '../../../cli/command-context.ts'
+import { answerOf, withContext } from '../../command-context.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
 import { type TargetOptions, withTargetOptions } from '../../../cli/target.ts'
@@ -63,16 +64,16 @@ function move(
     for (const home of choose([]))
       assertGuarantees(await connectHome(context, home), actorRequirements, options)
     const keeper = new LeaseKeeper(store, world)
-    let line = 'checking the homes'
+    let progressLine = 'checking the homes'
     const onProgress = ({ moved, total, keys, status }: ActorMoveProgress): void => {
-      line = total === 0 ? status : `${moved} of ${total} partitions moved, ${keys} keys copied; ${status}`
+      progressLine = total === 0 ? status : `${moved} of ${total} partitions moved, ${keys} keys copied; ${status}`
     }
     const request = { choose, onProgress, signal: sharedAbortController().signal }
     try {
       await withLongProgress(
         world.timers,
         options.json !== true,
-        () => line,
+        () => progressLine,
         () => setHomes({ ...context, keeper }, name, request),
       )
     } finally {

@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
-import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
 
 interface Overview {
   readonly alerts: readonly { readonly rule: string; readonly state: string; readonly value: number }[]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
-import { testWorkflow, type WorkflowTest } from '../../../testing/workflows/index.ts'
+import { testWorkflow, type WorkflowTest } from '../../../programs/testing/workflows/index.ts'
 import { livePrefix } from '../bus-keys.ts'
 
 const large = 'x'.repeat(300_000)

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { about, operations } from '../service-operations.ts'
 import type { Operation } from '../../../core/block/operation.ts'
 import { durationMs, entriesIn, wholeNumber } from '../../../cli/arguments.ts'
-import { runOperation } from '../../../cli/command-context.ts'
+import { runOperation } from '../../command-context.ts'
 import { addCommand, required, type Typed } from '../../../cli/command-form.ts'
 
 const registration = {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { answerOf, withContext } from '../../../cli/command-context.ts'
+import { answerOf, withContext } from '../../command-context.ts'
 import type { OperationContext } from '../../../core/block/operation.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { Discovery } from '../discovery.ts'

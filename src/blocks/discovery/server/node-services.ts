@@ -7,7 +7,7 @@ import type { ClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { DnsServer } from './dns/dns-server.ts'
 import { NodeStores } from '../../../server/node-stores.ts'
 import type { BackgroundPlugin, BackgroundService } from '../../../server/background-plugin.ts'
-import type { NodeChecks } from '../../../server/node-server.ts'
+import type { NodeChecks } from '../../../programs/node/node-server.ts'
 
 export interface NodeServicesOptions {
   readonly world: World

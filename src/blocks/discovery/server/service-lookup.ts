@@ -1,6 +1,6 @@
 import { isOutage } from '../../../core/block/last-known.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
-import type { StoreContext } from '../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../programs/http/http-context.ts'
 import { instancesIn, type Lookup, type LookupOptions, readRegistry } from '../service-view.ts'
 import { nodeServicesOf } from './node-services.ts'
 

@@ -8,13 +8,13 @@ import { Resolver } from 'node:dns/promises'
 import { reservePorts } from '../../../../test/engines/servers/reserve-ports.ts'
 import type { ServiceInstance } from '../discovery-types.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
-import { type NodeServer, startNodeServer } from '../../../server/node-server.ts'
-import type { LiveSnapshot } from '../../../server/http/live/live-snapshot.ts'
+import { type NodeServer, startNodeServer } from '../../../programs/node/node-server.ts'
+import type { LiveSnapshot } from '../../../programs/http/live/live-snapshot.ts'
 import {
   type HttpTestBed,
   openHttpTestBed,
   serverEvents,
-} from '../../../server/http/http-test-bed.test-support.ts'
+} from '../../../programs/http/http-test-bed.test-support.ts'
 
 const json = (body: unknown): RequestInit => ({ method: 'PUT', body: JSON.stringify(body) })
 

@@ -7,8 +7,8 @@ import { fileKeys } from '../file-keys.ts'
 import { patterned } from '../files.test-support.ts'
 import { encodeEntry } from '../records.ts'
 import { open } from '../../althing.ts'
-import { type HttpTestBed, openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
-import { runCommand } from '../../../cli/command-run.test-support.ts'
+import { type HttpTestBed, openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
+import { runCommand } from '../../../programs/command/command-run.test-support.ts'
 import { LocalPlace, PartFiles } from './local-place.ts'
 
 type Tree = Readonly<Record<string, string | null>>

@@ -15,15 +15,15 @@ import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import { get, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { SystemStore } from '../../../cluster/node/system-store.ts'
-import { readBackup } from '../../../server/backup/backup-reader.ts'
+import { readBackup } from '../../../programs/backup/backup-reader.ts'
 import {
   planRestore,
   restoreNode,
   type RestorePlanOptions,
   restoreFiles,
-} from '../../../server/backup/restore-backup.ts'
-import { takeBackup, type TakeBackupOptions } from '../../../server/backup/take-backup.ts'
-import { verifyBackup } from '../../../server/backup/verify-backup.ts'
+} from '../../../programs/backup/restore-backup.ts'
+import { takeBackup, type TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
+import { verifyBackup } from '../../../programs/backup/verify-backup.ts'
 import { openClusterNode } from '../../open-node.ts'
 import { openClusterStore } from '../../open-stores.ts'
 

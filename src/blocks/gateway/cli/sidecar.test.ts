@@ -4,7 +4,7 @@ import { createServer, type IncomingHttpHeaders, request as httpRequest, type Se
 import type { AddressInfo, Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { type Althing, open } from '../../althing.ts'
-import { type HttpTestBed, openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { type HttpTestBed, openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
 import { Sidecar } from './sidecar.ts'
 
 interface Seen {

@@ -1,4 +1,4 @@
-import { callOptions } from '../../../server/http/http-context.ts'
+import { callOptions } from '../../../programs/http/http-context.ts'
 import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { plainRoute } from '../../../server/http/route.ts'
 import { serviceRange } from '../../discovery/instance-entry.ts'
@@ -7,7 +7,7 @@ import { readRegistry } from '../../discovery/service-view.ts'
 import { gatewayService } from './gateway-service.ts'
 import { gatewayAnswer, liveGatewayMetrics, type GatewayView, gatewayViews } from './gateway-stats.ts'
 
-declare module '../../../server/http/live/live-snapshot.ts' {
+declare module '../../../programs/http/live/live-snapshot.ts' {
   interface LiveParts {
     readonly gateway: readonly GatewayView[] | null
   }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { answerOf, runOperation } from '../../../cli/command-context.ts'
+import { answerOf, runOperation } from '../../command-context.ts'
 import type { OperationContext, Operation } from '../../../core/block/operation.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { about, operations } from '../lock-operations.ts'

@@ -6,7 +6,7 @@ import type { Lock } from '../lock-types.ts'
 import { checkFirstInLine } from '../../../testing/invariants/first-in-line.ts'
 import { checkFencedWrites } from '../../../testing/invariants/lock-exclusive.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { guardedKey } from '../../../testing/store-simulation/lock-client.ts'
+import { guardedKey } from '../../../programs/testing/store-simulation/lock-client.ts'
 import {
   partsOf,
   insisted,

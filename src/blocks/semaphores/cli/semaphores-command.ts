@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { wholeNumber } from '../../../cli/arguments.ts'
-import { answerOf } from '../../../cli/command-context.ts'
+import { answerOf } from '../../command-context.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { given, orderOf, release, showOne, showOrRelease } from '../../locks/cli/locks-command.ts'
 import { about, operations } from '../semaphore-operations.ts'

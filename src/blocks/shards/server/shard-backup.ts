@@ -8,7 +8,7 @@ import type { StoreState } from '../../../core/model/snapshot.ts'
 import { chunksOf, endBackup, readOf, section, wholeIn } from '../../../server/backup/backup-sections.ts'
 import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
 import type { BlockBackup } from '../../../server/backup/block-backup.ts'
-import type { TakeBackupOptions } from '../../../server/backup/take-backup.ts'
+import type { TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
 import {
   type ListedShards,
   ShardsTally,
@@ -26,13 +26,13 @@ declare module '../../../cluster/backup/backup-format.ts' {
   }
 }
 
-declare module '../../../server/backup/take-backup.ts' {
+declare module '../../../programs/backup/take-backup.ts' {
   interface TakenBackup {
     readonly shards?: readonly SavedShards[]
   }
 }
 
-declare module '../../../server/backup/verify-backup.ts' {
+declare module '../../../programs/backup/verify-backup.ts' {
   interface VerifiedBackup {
     readonly shards: readonly SavedShards[]
     /** By the name of each sharded store. */

@@ -2,7 +2,7 @@ import { errorText } from '../../../core/base/error-text.ts'
 import type { JsonValue } from '../../../core/base/json-value.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Operation } from '../../../testing/history/operation.ts'
-import { attempt } from '../../../testing/store-simulation/client-process.ts'
+import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import type { ShardUser } from './shard-user.ts'
 
 /** A transaction as the checkers take it, with what the workload says of it. */

@@ -2,7 +2,7 @@ import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { KeyValue, WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
 import { eventKey, eventRevision } from '../../../testing/checkers/event-log.ts'
 import type { Operation } from '../../../testing/history/operation.ts'
-import { attempt } from '../../../testing/store-simulation/client-process.ts'
+import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { type ShardUser, textOf } from './shard-user.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { isConvergent, type ShardAdmin, type ShardsStatus } from '../../../core/contracts/shards.ts'
-import { attempt, think } from '../../../testing/store-simulation/client-process.ts'
+import { attempt, think } from '../../../programs/testing/store-simulation/client-process.ts'
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 import type { Survival } from '../../../testing/store-simulation/survival.ts'
 import { allKeys } from './keys.ts'

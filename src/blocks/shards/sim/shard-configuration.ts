@@ -9,7 +9,7 @@ import {
   type ShardSettings,
 } from '../../../core/contracts/shards.ts'
 import { checkNewShards } from '../model/shard-settings.ts'
-import { bareStore } from '../../../testing/recipe-simulation/recipe-configuration.ts'
+import { bareStore } from '../../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import {
   calm,
   drawConfiguration,

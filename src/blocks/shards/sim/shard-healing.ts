@@ -1,6 +1,6 @@
 import { pause } from '../../../core/contracts/waiting.ts'
 import { checkEventualConsistency } from '../../../testing/checkers/consistency/eventual.ts'
-import { attempt } from '../../../testing/store-simulation/client-process.ts'
+import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { mustComeIn, mustHold } from '../../../testing/store-simulation/within.ts'
 import { judgementOf } from './judge-shards.ts'
 import { rangeOf, registers } from './keys.ts'

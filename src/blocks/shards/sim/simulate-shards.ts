@@ -1,6 +1,6 @@
 import { isConvergent, type ShardAdmin } from '../../../core/contracts/shards.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { think } from '../../../testing/store-simulation/client-process.ts'
+import { think } from '../../../programs/testing/store-simulation/client-process.ts'
 import {
   judged,
   type Judgement,

@@ -1,5 +1,5 @@
 import { pause } from '../../../core/contracts/waiting.ts'
-import { attempt } from '../../../testing/store-simulation/client-process.ts'
+import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { leased, rangeOf } from './keys.ts'
 import { putting, type ShardUser } from './shard-user.ts'
 

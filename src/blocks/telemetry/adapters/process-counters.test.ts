@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from 'vitest'
 import { count } from '../../../core/contracts/counters.ts'
 import { open } from '../../althing.ts'
-import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
 
 const bed = await openHttpTestBed()
 afterAll(() => bed[Symbol.asyncDispose]())

@@ -4,7 +4,7 @@ import { traceOperation } from '../../../core/contracts/tracing.ts'
 import type { LogLine } from '../logs/log-line.ts'
 import { writtenLine } from '../logs/written-line.ts'
 import { open } from '../../althing.ts'
-import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
 
 const bed = await openHttpTestBed()
 afterAll(() => bed[Symbol.asyncDispose]())

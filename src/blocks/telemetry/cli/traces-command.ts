@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { operations as counterOperations } from '../server/counters/counter-operations.ts'
 import { operations as logOperations } from '../server/logs/log-operations.ts'
 import { operations } from '../server/traces/trace-operations.ts'
-import { registerOperation } from '../../../cli/operation-commands.ts'
+import { registerOperation } from '../../../programs/command/operation-commands.ts'
 import { formatChanges } from '../server/traces/format-traces.ts'
 import { orAtConsole } from './ask-console.ts'
 

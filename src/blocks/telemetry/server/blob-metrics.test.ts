@@ -7,9 +7,9 @@ import type { BlockRecord, Piece } from '../../files/server/block-record.ts'
 import { sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { blobMetrics } from '../../files/server/blob-metrics.ts'
 import { registerTable } from '../../../core/metrics/metric-table.ts'
-import { OperationMeter } from '../../../server/metrics/operation-meter.ts'
+import { OperationMeter } from '../../../programs/metrics/operation-meter.ts'
 import { open } from '../../althing.ts'
-import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
 
 /** The sum of the series of a metric whose line has all these parts. */
 function sumIn(text: string, name: string, ...parts: string[]): number | undefined {

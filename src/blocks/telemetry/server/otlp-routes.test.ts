@@ -11,7 +11,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { traces } from '../otlp/otlp-messages.ts'
 import { toOtlpSpans } from '../otlp/otlp-spans.ts'
 import type { Span } from '../tracing/span.ts'
-import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { openHttpTestBed } from '../../../programs/http/http-test-bed.test-support.ts'
 
 const bed = await openHttpTestBed()
 afterAll(() => bed[Symbol.asyncDispose]())

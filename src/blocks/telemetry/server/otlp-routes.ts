@@ -6,7 +6,7 @@ import { invalidArgument, isAlthingError, refusal } from '../../../core/contract
 import { countsForm } from './counts/count-store.ts'
 import { receiverHeader, rejectedSpans } from '../otlp/otlp-messages.ts'
 import type { OtlpFormat } from '../otlp/otlp-codec.ts'
-import type { StoreContext } from '../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../programs/http/http-context.ts'
 import { bytesRoute, jsonRoute, type Route } from '../../../server/http/route.ts'
 import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { startConsoleTelemetry } from './console-telemetry.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { withContext } from '../../../cli/command-context.ts'
+import { withContext } from '../../command-context.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { refusal } from '../../../core/contracts/errors.ts'

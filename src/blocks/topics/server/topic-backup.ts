@@ -16,7 +16,7 @@ import {
 import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
 import type { BlockBackup, ReadAgain, SectionCheck } from '../../../server/backup/block-backup.ts'
 import { beginWith } from '../../../server/backup/restored-state.ts'
-import type { TakeBackupOptions, TakenBackup } from '../../../server/backup/take-backup.ts'
+import type { TakeBackupOptions, TakenBackup } from '../../../programs/backup/take-backup.ts'
 import { PartitionModel } from '../model/partition-model.ts'
 import { partitionsIn, topicSource, type BackupPartition, type ListedPartition } from './backup-topics.ts'
 import { framesIn } from './log/frame.ts'
@@ -34,7 +34,7 @@ declare module '../../../cluster/backup/backup-format.ts' {
   }
 }
 
-declare module '../../../server/backup/take-backup.ts' {
+declare module '../../../programs/backup/take-backup.ts' {
   interface TakenBackup {
     readonly partitions?: readonly BackupPartition[]
     /** Partitions of which no copy was left. Only a `serializable` backup goes on without them. */
@@ -42,7 +42,7 @@ declare module '../../../server/backup/take-backup.ts' {
   }
 }
 
-declare module '../../../server/backup/verify-backup.ts' {
+declare module '../../../programs/backup/verify-backup.ts' {
   interface VerifiedBackup {
     readonly partitions: readonly VerifiedPartition[]
     /** Partitions that the cluster's own group lists, and the backup lacks. */

@@ -8,7 +8,7 @@ import { putJson } from '../../../core/block/key-operations.ts'
 import { simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { writerKeys } from '../topic-keys.ts'
 import { TopicService } from '../topic-service.ts'
-import { Migration } from '../../../server/migration/migration.ts'
+import { Migration } from '../../../programs/migration/migration.ts'
 import { openLocalStore } from '../../open-stores.ts'
 
 interface Sides {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { testWorkflow } from '../../../testing/workflows/test-workflow.ts'
+import { testWorkflow } from '../../../programs/testing/workflows/test-workflow.ts'
 import { open } from '../../althing.ts'
 import { bankWork } from '../sim/bank.ts'
 import { expectContract } from '../commit/participant-contract.test-support.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { runOperation } from '../../../cli/command-context.ts'
+import { runOperation } from '../../command-context.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'

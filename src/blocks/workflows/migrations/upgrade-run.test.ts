@@ -6,7 +6,7 @@ import { putJson, readKeys, recordIn } from '../../../core/block/key-operations.
 import { type App, keysUnder, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
-import { replayWorkflow, testWorkflow } from '../../../testing/workflows/index.ts'
+import { replayWorkflow, testWorkflow } from '../../../programs/testing/workflows/index.ts'
 import { open } from '../../althing.ts'
 import { TransactionService } from '../../transactions/transaction-service.ts'
 import { KeySearch } from '../adapters/keys/key-search.ts'

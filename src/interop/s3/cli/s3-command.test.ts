@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../cli/command-run.test-support.ts'
+import { runCommand } from '../../../programs/command/command-run.test-support.ts'
 
 // Without its file of keys it never listens.
 test.each([

@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { patterned } from '../../files.test-support.ts'
-import { type HttpTestBed, openHttpTestBed } from '../../../../server/http/http-test-bed.test-support.ts'
+import { type HttpTestBed, openHttpTestBed } from '../../../../programs/http/http-test-bed.test-support.ts'
 
 type Sent = Readonly<Record<string, string>>
 

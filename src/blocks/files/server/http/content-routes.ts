@@ -13,7 +13,7 @@ import { contended } from '../../committer.ts'
 import type { FileInfo, WriteFileOptions } from '../../file-types.ts'
 import { fileInfo } from '../../operating/file-answers.ts'
 import { currentCaller } from '../../../../server/http/access/caller-context.ts'
-import type { StoreContext } from '../../../../server/http/http-context.ts'
+import type { StoreContext } from '../../../../programs/http/http-context.ts'
 import {
   type Fields,
   plainRoute,

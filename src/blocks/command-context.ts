@@ -1,0 +1,111 @@
+import type { z } from 'zod'
+import { visibleJson, visibleText } from '../core/base/visible-text.ts'
+import type { World } from '../core/contracts/world.ts'
+import type {
+  OperationContext,
+  Fields,
+  Given,
+  Operation,
+  OperationCall,
+  Sent,
+} from '../core/block/operation.ts'
+import type { Plain } from '../cluster/operating/operator-calls.ts'
+import { NodeDisk } from '../world/disk.ts'
+import { withNode } from '../cli/open-node.ts'
+import { print } from '../cli/output.ts'
+import { addressesOf, type TargetOptions, withStore } from '../cli/target.ts'
+import { userName } from '../cli/user-name.ts'
+import { declared } from './declared.ts'
+import { openedStores } from '../core/block/opened-store.ts'
+
+/** The node asks the others in its turn. */
+const askTimeoutMs = 10_000
+
+export interface ContextOptions extends TargetOptions {
+  /** Where the bytes of files are kept. */
+  readonly blobs?: string
+  /** The file of keys for secrets. */
+  readonly configKeys?: string | undefined
+}
+
+/** Runs an operation on checked input, and prints its answer. */
+export function runOperation<Input extends Fields, Answer extends z.ZodType>(
+  operation: Operation<Input, Answer>,
+  input: NoInfer<z.output<z.ZodObject<Input>>>,
+  options: ContextOptions,
+): Promise<void> {
+  return withContext(options, async (context) => {
+    const answer = await answerOf(context, operation, input)
+    const text = operation.show?.(answer, input as Given<Input>, context.world.clock.wallMs())
+    if (options.json !== true && operation.remark !== undefined)
+      process.stderr.write(operation.remark(answer, input as Given<Input>))
+    await print(options.json, answer, text ?? `${visibleJson(indented(answer))}\n`)
+  })
+}
+
+/** For a command that combines operations. */
+export function answerOf<Input extends Fields, Answer extends z.ZodType>(
+  context: OperationContext,
+  operation: Operation<Input, Answer>,
+  input: NoInfer<z.output<z.ZodObject<Input>>>,
+  call: OperationCall = {},
+): Promise<Sent<z.output<Answer>>> {
+  return operation.run(context, input as Given<Input>, call)
+}
+
+/** Opens the store for operations, and closes it afterwards. */
+export function withContext<T>(
+  options: ContextOptions,
+  work: (context: OperationContext, url: string) => Promise<T>,
+): Promise<T> {
+  return withStore(options, async ({ raw: store, world }, url) => {
+    const logUrl = process.env['ALTHING_LOG_URL'] || undefined
+    const blobsUrl = options.blobs || process.env['ALTHING_BLOBS_URL'] || undefined
+    const { secrets, pairedLog, pairedBlobs } = declared('operationContext')
+    let log: ReturnType<typeof pairedLog> | undefined
+    let blobs: ReturnType<typeof pairedBlobs> | undefined
+    const context: OperationContext & Pick<TargetOptions, 'accept'> = {
+      accept: options.accept,
+      store,
+      world,
+      allowsScripts: true,
+      // Only when it is needed: the commands of other blocks work while that server is away.
+      openLog:
+        logUrl === undefined ? undefined : async () => (await (log ??= pairedLog(logUrl, world))).openLog(),
+      openBlobs:
+        blobsUrl === undefined
+          ? undefined
+          : async () => (await (blobs ??= pairedBlobs(blobsUrl))).openBlobs(),
+      openHome: openedStores.get(store)?.parts.openHome,
+      warn: (text) => void process.stderr.write(`althing: ${visibleText(text)}\n`),
+      openDisk: (folder) => new NodeDisk(folder),
+      secrets: () => secrets(options.configKeys),
+      signer: (given) => given ?? userName(),
+      ...(url.startsWith('althing:')
+        ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }
+        : {}),
+    }
+    try {
+      return await work(context, url)
+    } finally {
+      for (const paired of [log, blobs]) await (await paired?.catch(() => undefined))?.close()
+    }
+  })
+}
+
+/** The first that answers. Rejects with what the last one says. */
+async function askAnyNode(world: World, url: string, call: string, argument: unknown): Promise<unknown> {
+  let problem: unknown
+  for (const address of addressesOf(url)) {
+    try {
+      return await withNode(world, address, (node) => node.operate(call, argument as Plain, askTimeoutMs))
+    } catch (error) {
+      problem = error
+    }
+  }
+  throw problem
+}
+
+function indented(answer: unknown): string {
+  return JSON.stringify(answer, (_, part: unknown) => (typeof part === 'bigint' ? String(part) : part), 2)
+}

@@ -1,0 +1,187 @@
+import { hash } from 'node:crypto'
+import { formatTime } from '../../core/base/format-time.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import type { Random, World } from '../../core/contracts/world.ts'
+import { type StoreState, writeSnapshot } from '../../core/model/snapshot.ts'
+import type { ConsensusProtocol } from '../../protocols/consensus.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+import type { GroupId } from '../../cluster/replication/group-id.ts'
+import type { GroupBeginning } from '../../cluster/storage/group-beginning.ts'
+import type { NodeStorage } from '../../cluster/storage/node-storage.ts'
+import type { Member } from '../../cluster/transport/peer-transport.ts'
+import { checkMemberCount, namedProtocol } from '../../cluster/node/cluster-protocol.ts'
+import { ownGroupName } from '../../cluster/groups/group-descriptor.ts'
+import {
+  bumpRevisionDefault,
+  placeRestored,
+  restoredOwnState,
+  restoredState,
+  withOrigin,
+  beginWith,
+} from '../../server/backup/restored-state.ts'
+import { descriptorsIn } from '../../cluster/backup/backup-state.ts'
+import type { VerifiedBackup } from './verify-backup.ts'
+import type { BlockRestore, ReadAgain } from '../../server/backup/block-backup.ts'
+import { declaredBackups } from './declared-backups.ts'
+
+export interface RestorePlanOptions {
+  /** All members of the new cluster. */
+  readonly members: readonly Member[]
+  /** Of the new cluster (default raft), whatever the old one ran. Named groups keep theirs. */
+  readonly protocol?: ConsensusProtocol | undefined
+  /** Revisions that each store is ahead of its backup (default 1,000,000; 0: none). See {@link restoredState}. */
+  readonly bumpRevision?: number
+  /** The group of the backup that becomes the store of the new cluster (default: group 1, or the only one there is). With another than group 1 only that one is restored. */
+  readonly group?: GroupId
+  /** The bytes of files are not in the backup, and the original store will not use the same ones as its copy. Default: such a backup is refused. */
+  readonly blobsElsewhere?: boolean
+}
+
+/** One group of the new cluster. */
+export interface RestoredGroup {
+  readonly id: GroupId
+  readonly name: string
+  readonly state: StoreState
+  readonly configuration: GroupBeginning
+}
+
+export interface RestorePlan {
+  readonly groups: readonly RestoredGroup[]
+  /** The group of the backup that becomes group 1. */
+  readonly from: GroupId
+  /** The part of each block, with the groups that it restores. */
+  readonly parts: readonly (readonly [BlockRestore, ReadonlyMap<GroupId, GroupBeginning>])[]
+}
+
+/**
+ * What the new cluster begins with. Throws `invalid-argument` (the members), or `not-found` when the backup does not have what a cluster needs: the store
+ * of group 1, or one group that takes its place. Throws `conflict` for files without their bytes.
+ */
+export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
+  const plan = planStores(backup, options)
+  const groups = plan.groups.map((group) => {
+    let { state } = group
+    for (const [part] of plan.parts) state = part.adjust?.({ ...group, state }) ?? state
+    return { ...group, state: group.id === 1 ? withOrigin(state, originOf(backup, group, options)) : state }
+  })
+  return { ...plan, groups }
+}
+
+/** Names all that decides the first state of the new cluster. */
+function originOf(
+  { manifest, end, groups }: VerifiedBackup,
+  own: RestoredGroup,
+  options: RestorePlanOptions,
+): string {
+  const { group = groups[0]?.group, bumpRevision = bumpRevisionDefault } = options
+  const digest = hash('sha256', JSON.stringify([end.sha256, group, bumpRevision, own.configuration.voters]))
+  return `the backup of ${formatTime(manifest.takenAtMs)} (restore ${digest.slice(0, 16)})`
+}
+
+function planStores(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
+  const { members, bumpRevision = bumpRevisionDefault, protocol = 'raft' } = options
+  const ids = checkedIds(members)
+  checkMemberCount('the number of members', protocol, ids.length)
+  checkBump(bumpRevision)
+  const own = backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
+  const others = own.group === 1 ? backup.groups.filter((each) => each !== own) : []
+  const bumped = restoredState(own.state, bumpRevision)
+  const restores = declaredBackups().map((each) => each.plan({ backup, own, bumpRevision, options }))
+  const descriptors = descriptorsIn(own.state).filter(
+    (each) => restores.some((part) => part.restores?.(each)) || others.some(({ group }) => group === each.id),
+  )
+  const placement = placeRestored(descriptors, ids)
+  const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]))
+  const ownState = restoredOwnState(bumped, ids, placement)
+  const votersOf = (id: GroupId): NodeId[] => (placement.get(id) ?? []).toSorted((a, b) => a - b)
+  const groups: RestoredGroup[] = [
+    {
+      id: 1,
+      name: ownGroupName,
+      state: ownState,
+      configuration: { voters: ids, addresses, ...namedProtocol(protocol) },
+    },
+  ]
+  for (const { group, name, state } of others) {
+    const voters = placement.get(group)
+    if (voters === undefined) continue
+    const protocol = descriptors.find(({ id }) => id === group)?.protocol
+    const configuration = { voters: [...voters].sort((a, b) => a - b), ...(protocol && { protocol }) }
+    groups.push({ id: group, name, state: restoredState(state, bumpRevision), configuration })
+  }
+  const parts = restores.map((part) => {
+    const beginnings = descriptors
+      .filter((each) => part.restores?.(each))
+      .map(({ id, model, protocol }) => [id, { voters: votersOf(id), model, protocol }] as const)
+    return [part, new Map(beginnings)] as const
+  })
+  return { groups, from: own.group, parts }
+}
+
+/** Writes the files that blocks keep beside the groups of member `node`: durable when resolved. */
+export async function restoreFiles(
+  world: World,
+  directory: string,
+  node: NodeId,
+  plan: RestorePlan,
+  readAgain: ReadAgain,
+): Promise<void> {
+  for (const [part] of plan.parts) await part.writeFiles?.(world, directory, node, readAgain)
+}
+
+/**
+ * Writes into the empty storage of member `node` what the plan gives it: durable when resolved. The node that is started on it finds the state as a snapshot that its log
+ * begins after. Rejects with `conflict` when the storage is not empty. `readAgain` gives the backup once more, for the data of blocks.
+ */
+export async function restoreNode(
+  storage: NodeStorage,
+  node: NodeId,
+  plan: RestorePlan,
+  readAgain?: ReadAgain,
+): Promise<void> {
+  if (!storage.created || storage.groups.size > 0)
+    throw new AlthingError(
+      'conflict',
+      'the folder already contains data: restore the backup into an empty folder',
+    )
+  for (const [part, groups] of plan.parts) {
+    const here = [...groups].filter(([, { voters }]) => voters.includes(node))
+    await part.writeGroups?.(storage, new Map(here), readAgain)
+  }
+  for (const { id, state, configuration } of plan.groups)
+    if (configuration.voters.includes(node))
+      await beginWith(await storage.createGroup(id, configuration), configuration, writeSnapshot(state))
+}
+
+/** The id of a new cluster: members and clients of the old one are refused by it, whatever addresses it has. */
+export function newClusterId(name: string, random: Random): string {
+  return `${name}-${Buffer.from(random.bytes(6)).toString('hex')}`
+}
+
+/** The name that an id was made of. */
+export function clusterNameOf(clusterId: string): string {
+  return clusterId.replace(/-[0-9a-f]{12}$/, '')
+}
+
+function onlyGroup(backup: VerifiedBackup, { group }: RestorePlanOptions): VerifiedBackup['groups'][number] {
+  const [only] = backup.groups
+  if (group === undefined && only !== undefined && backup.groups.length === 1) return only
+  const have = backup.groups.map((each) => `${each.group} (${each.name})`)
+  throw new AlthingError(
+    'not-found',
+    `the backup has no group ${group ?? 1}; it has ${have.join(', ')}: choose one with --group as the store of the new cluster`,
+  )
+}
+
+function checkedIds(members: readonly Member[]): NodeId[] {
+  const ids = members.map(({ id }) => id).sort((a, b) => a - b)
+  const areIds = ids.every((id) => Number.isSafeInteger(id) && id > 0)
+  if (ids.length === 0 || !areIds || new Set(ids).size !== ids.length)
+    throw invalidArgument('members', ids, 'a list of whole numbers > 0, each once')
+  return ids
+}
+
+function checkBump(bumpRevision: number): void {
+  if (!Number.isSafeInteger(bumpRevision) || bumpRevision < 0 || bumpRevision > 2 ** 40)
+    throw invalidArgument('bumpRevision', bumpRevision, 'a whole number from 0 to 2^40')
+}

@@ -1,0 +1,219 @@
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { CalledNode } from '../../cluster/operating/operator-links.ts'
+import {
+  type BackupGap,
+  type BackupGroup,
+  type BackupManifest,
+  groupSection,
+  oldestFormat,
+} from '../../cluster/backup/backup-format.ts'
+import { gapsOf, withGaps } from './backup-gaps.ts'
+import type { ListedGroup } from '../../cluster/backup/backup-source.ts'
+import { BackupWriter } from '../../server/backup/backup-writer.ts'
+import { answerFields } from '../../cluster/backup/answer-fields.ts'
+import type { BegunStore, BlockSaving } from '../../server/backup/block-backup.ts'
+import { chunksOf, endBackup, section, unreadable, wholeIn } from '../../server/backup/backup-sections.ts'
+import { declaredBackups } from './declared-backups.ts'
+
+/** Fixes the state in which one of the backup's groups is saved. It can be called once for each. */
+export type FreezeGroup = (group: number) => Promise<void>
+
+export interface TakeBackupOptions {
+  /** What to back up, and from which node each group is read; one or more. */
+  readonly groups: readonly { readonly group: number | string; readonly node: CalledNode }[]
+  /** Also save every other group that group 1 lists, from {@link nodeOf}. One without a replica makes the backup incomplete. */
+  readonly all?: boolean
+  /** Milliseconds since 1970, to be stated in the backup. */
+  readonly takenAtMs: number
+  /** Leave out users, roles and tokens, and the history of the store. */
+  readonly withoutAccess?: boolean
+  /** Read the node's own copy without asking the leader: for a cluster that has lost its quorum. May lack the last acknowledged writes. */
+  readonly serializable?: boolean
+  /** Save the settings and offsets of topics, but not their messages. */
+  readonly withoutMessages?: boolean
+  /** Leave out all blobs, and with them the bytes of files. */
+  readonly withoutBlobs?: boolean
+  /** From which node the group of a partition or shard is read; `undefined`: none has a copy. Default: the node of the first group. */
+  nodeOf?(group: number): Promise<CalledNode | undefined>
+  /** A client of a sharded store, which the backup closes. Needed where the cluster has such stores. */
+  openSharded?(name: string): Promise<Store>
+  /** Runs first, to freeze groups that must fit together. Returns what the backup lacks. */
+  prepare?(freeze: FreezeGroup): Promise<readonly BackupGap[]>
+  /** How many bytes to add to a backup of this size, for a reader that expects certain sizes. */
+  readonly padding?: (bytes: number) => number
+  /** Told after each piece. */
+  onProgress?(bytes: number): void
+}
+
+/** Blocks add their fields. */
+export interface TakenBackup {
+  readonly manifest: BackupManifest
+  readonly groups: readonly BackupGroup[]
+  readonly bytes: number
+}
+
+/** A node closes a backup that it does not hear of for a minute. */
+const touchEveryParts = 8
+
+/**
+ * Reads a backup from the nodes, piece by piece as it is asked for, while they serve. Each group is as it was at one revision of its own, at or after
+ * the moment of the call; two groups are not of one moment. Rejects with what the nodes answer; what was handed out is then no whole backup.
+ *
+ * The data of blocks comes with the cluster's own group, which lists it, and is read after all stores.
+ */
+export async function* takeBackup(
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
+  const open = new Set<BegunStore>()
+  const parts = takeParts(options, open)
+  try {
+    for (let count = 1; ; count++) {
+      const next = await parts.next()
+      if (next.done === true) return next.value
+      yield next.value
+      if (count % touchEveryParts === 0)
+        for (const { node, id } of open) await node.operate('backup.touch', { id })
+    }
+  } finally {
+    await parts.return(undefined as never)
+    for (const { node, id } of open) await endBackup(node, id)
+  }
+}
+
+async function* takeParts(
+  options: TakeBackupOptions,
+  open: Set<BegunStore>,
+): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
+  const writer = new BackupWriter()
+  const { all: wantsAll = false } = options
+  const stores: Begun[] = []
+  const frozen = new Map<number | string, Begun>()
+  const gaps = await options.prepare?.(async (group) => {
+    const node = options.groups.find((each) => each.group === group)?.node
+    if (node === undefined || frozen.has(group))
+      throw new AlthingError('conflict', `group ${group} cannot be saved in step with two main stores`)
+    const begun = await begin(node, group, options, { joint: true })
+    frozen.set(group, begun)
+    open.add(begun)
+  })
+  for (const { group, node } of options.groups)
+    stores.push(
+      yield* takeStore({ writer, open, first: stores[0], frozen: frozen.get(group) }, node, group, options),
+    )
+  const [first] = stores
+  if (first === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
+  const named = stores.flatMap(({ groups = [] }) => groups)
+  for (const { group, isStore } of wantsAll ? named : []) {
+    if (!isStore || stores.some((each) => each.group.group === group)) continue
+    const node = options.nodeOf === undefined ? options.groups[0]?.node : await options.nodeOf(group)
+    if (node !== undefined) stores.push(yield* takeStore({ writer, open, first }, node, group, options))
+  }
+  const manifest = manifestOf(first, options)
+  const groups = stores.map(({ group }) => group)
+  const saved = { manifest, groups }
+  for (const each of stores.flatMap(({ savings }) => savings))
+    if (each.write !== undefined) Object.assign(saved, yield* each.write(writer))
+  const lacks = gapsOf(saved, {
+    groups: named,
+    wantsAll,
+    elsewhere: stores.flatMap((each) => each.elsewhere),
+  })
+  lacks.push(...(gaps ?? []))
+  yield writer.end(options.padding, lacks)
+  return { ...saved, manifest: withGaps(manifest, lacks), bytes: writer.bytes }
+}
+
+interface Progress {
+  readonly writer: BackupWriter
+  readonly open: Set<BegunStore>
+  readonly first: Begun | undefined
+  readonly frozen?: Begun | undefined
+}
+
+async function* takeStore(
+  { writer, open, first, frozen }: Progress,
+  node: CalledNode,
+  wanted: number | string,
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], Begun, undefined> {
+  const begun =
+    frozen ??
+    (await begin(node, wanted, options).catch((error: unknown) => {
+      const name = first?.groups?.find(({ group }) => group === wanted)?.name ?? wanted
+      throw isAlthingError(error, 'unavailable') ? unreadable(`group ${name}`, error) : error
+    }))
+  const staysOpen = begun.savings.some((each) => each.staysOpen)
+  if (staysOpen) open.add(begun)
+  else open.delete(begun)
+  // A node that restarted without a quorum may not know the name.
+  const { name } = first?.groups?.find(({ group }) => group === begun.group.group) ?? begun.group
+  const group = { ...begun.group, name }
+  try {
+    if (first === undefined) yield writer.begin(manifestOf(begun, options), formatOf(begun))
+    else if (first.origin.clusterId !== begun.origin.clusterId)
+      throw new AlthingError('incompatible-peer', 'the groups to back up belong to different clusters')
+    yield* section(writer, groupSection, group, chunksOf(node, begun.id), options)
+  } finally {
+    if (!staysOpen) await endBackup(node, begun.id)
+  }
+  return { ...begun, group }
+}
+
+function formatOf({ savings }: Begun): number {
+  return Math.max(oldestFormat, ...savings.flatMap(({ format }) => format ?? []))
+}
+
+interface Begun extends BegunStore {
+  readonly origin: Pick<BackupManifest, 'clusterId' | 'node' | 'version'>
+  readonly group: BackupGroup
+  readonly savings: readonly BlockSaving[]
+  readonly groups: readonly ListedGroup[] | undefined
+  readonly elsewhere: readonly string[]
+}
+
+async function begin(
+  node: CalledNode,
+  group: number | string,
+  options: TakeBackupOptions,
+  more: { joint?: true } = {},
+): Promise<Begun> {
+  const { withoutAccess = false, serializable = false } = options
+  const answer = answerFields(
+    await node.operate('backup.begin', { group, withoutAccess, serializable, ...more }),
+  )
+  const whole = wholeIn(answer)
+  const store = { node, id: whole('id'), answer }
+  return {
+    ...store,
+    savings: whole('group') === 1 ? declaredBackups().flatMap((each) => each.save(store, options) ?? []) : [],
+    groups: answer['groups'] as ListedGroup[] | undefined,
+    elsewhere: (answer['elsewhere'] ?? []) as string[],
+    origin: {
+      clusterId: String(answer['clusterId']),
+      node: whole('node'),
+      version: String(answer['version']),
+    },
+    group: {
+      group: whole('group'),
+      name: String(answer['name']),
+      revision: whole('revision'),
+      compactRevision: whole('compactRevision'),
+      index: whole('index'),
+      keys: whole('keys'),
+      leases: whole('leases'),
+    },
+  }
+}
+
+function manifestOf({ origin, savings }: Begun, options: TakeBackupOptions): BackupManifest {
+  const { takenAtMs, withoutAccess = false, serializable = false, withoutMessages = false } = options
+  return {
+    ...origin,
+    takenAtMs: Math.round(takenAtMs),
+    withoutAccess,
+    serializable,
+    ...(withoutMessages && { withoutMessages }),
+    ...savings.reduce<Partial<BackupManifest>>((all, each) => Object.assign(all, each.manifest), {}),
+  }
+}

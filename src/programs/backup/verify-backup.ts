@@ -1,0 +1,117 @@
+import { runToEnd } from '../../core/base/run-to-end.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { StoreState } from '../../core/model/snapshot.ts'
+import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
+import type { BackupEnd, BackupGap, BackupGroup, BackupManifest } from '../../cluster/backup/backup-format.ts'
+import { cacheBytesDefault } from '../../cluster/state/cache-shares.ts'
+import type { KeyFiles } from '../../cluster/state/key-files.ts'
+import { KeySpill } from '../../cluster/state/key-spill.ts'
+import { gapsOf, withGaps } from './backup-gaps.ts'
+import { groupsIn, partsElsewhere } from '../../cluster/backup/backup-source.ts'
+import { readBackup } from './backup-reader.ts'
+import type { SectionCheck } from '../../server/backup/block-backup.ts'
+import { declaredBackups, partsOf } from './declared-backups.ts'
+import { readOf } from '../../server/backup/backup-sections.ts'
+
+export interface VerifiedGroup extends BackupGroup {
+  /** Of its data in the backup. */
+  readonly bytes: number
+  readonly state: StoreState
+}
+
+/** Blocks add their fields. */
+export interface VerifiedBackup {
+  readonly manifest: BackupManifest
+  readonly groups: readonly VerifiedGroup[]
+  readonly end: BackupEnd
+  /** Where it keeps its large stores. A restore may put more there. */
+  readonly scratch?: ScratchKeys | undefined
+}
+
+/** Makes empty files for a store of about so many bytes; `undefined` when it must stay in memory. */
+export type ScratchKeys = (bytes: number) => Promise<KeyFiles | undefined>
+
+/**
+ * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the stores in memory, or large ones in `scratch`. Rejects with `corrupt`, naming
+ * `name` and the offset, or `incompatible-peer`.
+ */
+export async function verifyBackup(
+  source: AsyncIterable<Uint8Array>,
+  name: string,
+  scratch?: ScratchKeys,
+): Promise<VerifiedBackup> {
+  let manifest: BackupManifest | undefined
+  let end: BackupEnd | undefined
+  let open: SectionCheck | undefined
+  const checks = declaredBackups().map((each) => each.check(name))
+  const groups: VerifiedGroup[] = []
+  for await (const part of readBackup(source, name)) {
+    if (part.type === 'manifest') manifest = part.manifest
+    else if (part.type === 'end') end = part.end
+    else if ('data' in part) {
+      readOf(name, open?.name ?? '', () => open?.add(part.data, part.type))
+      await open?.makeRoom?.()
+    } else if (part.type === 'groupEnd') readOf(name, open?.name ?? '', () => open?.finish?.(part.end.bytes))
+    else {
+      open =
+        part.type === 'group'
+          ? checkStore(part.group, groups, scratch)
+          : checks.flatMap((each) => each.open(part) ?? [])[0]
+      if (open === undefined)
+        throw new AlthingError(
+          'incompatible-peer',
+          `${name} has a section (${part.type}) that this release cannot read`,
+        )
+    }
+  }
+  if (manifest === undefined || end === undefined) throw new AlthingError('corrupt', `${name} is truncated`)
+  const own = groups.find(({ group }) => group === 1)
+  const backup = { manifest, groups, end, scratch } as Partial<VerifiedBackup> as VerifiedBackup
+  for (const each of checks) Object.assign(backup, each.finish(own))
+  return {
+    ...backup,
+    manifest: readOf(name, 'group 1 (the default store)', () =>
+      withGaps(backup.manifest, gapsIn(backup, own?.state)),
+    ),
+  }
+}
+
+/** Earlier releases state no gaps. Their backups were taken with `--all` if they have several groups. */
+function gapsIn(backup: VerifiedBackup, own: StoreState | undefined): readonly BackupGap[] {
+  const { manifest, groups, end } = backup
+  if (end.lacks !== undefined) return end.lacks.map(({ part, reason }) => ({ part, reason }))
+  const listings = declaredBackups()
+  const elsewhere =
+    own === undefined ? [] : groups.flatMap(({ state }) => partsElsewhere(state, own, listings))
+  const expected = {
+    groups: own === undefined ? [] : groupsIn(own, listings),
+    wantsAll: groups.length > 1,
+    elsewhere,
+  }
+  return gapsOf({ ...partsOf((each) => each.savedIn(backup)), manifest, groups }, expected)
+}
+
+function checkStore(
+  head: BackupGroup,
+  found: VerifiedGroup[],
+  scratch: ScratchKeys | undefined,
+): SectionCheck {
+  const reader = new SnapshotReader()
+  const spill = new KeySpill(reader, cacheBytesDefault, async () =>
+    scratch?.((head.keys * reader.versionBytes) / reader.versions.size),
+  )
+  return {
+    name: `group ${head.group}`,
+    add: (data) => runToEnd(reader.add(data)),
+    makeRoom: () => spill.look(),
+    finish(bytes) {
+      const state = runToEnd(reader.finish())
+      const { revision, current } = state.keys
+      if (revision !== head.revision || current.size !== head.keys)
+        throw new Error(
+          `the restored store has revision ${revision} and ${current.size} keys, not ${head.revision} and ${head.keys}`,
+        )
+      found.push({ ...head, bytes, state })
+    },
+  }
+}

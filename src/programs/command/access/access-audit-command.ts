@@ -1,0 +1,58 @@
+import type { Command } from 'commander'
+import type { AuditLine } from '../../../cluster/access/audit-log.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { askMembers } from '../cluster/ask-members.ts'
+import { wholeNumber } from '../../../cli/arguments.ts'
+import { formatTable } from '../../../core/base/format-table.ts'
+import { formatTime } from '../../../core/base/format-time.ts'
+import { operate } from '../cluster/operate.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { print } from '../../../cli/output.ts'
+import { type TargetOptions, withCluster } from '../../../cli/target.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+
+/** `althing access audit` */
+export function registerAccessAuditCommand(access: Command): void {
+  addCommand(access, 'audit', {
+    about: 'show the latest audit log entries of all nodes, in time order',
+    takes: { '--lines <number>': ['number of entries to read from each node (at most 1000)', '20'] },
+    run: audit,
+  })
+}
+
+/** Exit code 1 when a node did not answer: its lines are missing. */
+async function audit(options: TargetOptions & { readonly lines: string }): Promise<void> {
+  const limit = wholeNumber('--lines', options.lines)
+  const silent: { id: number; reason: string }[] = []
+  const lines = await withCluster(options, 'Asking the nodes', async (world, url) => {
+    const found = (await askMembers(world, url)).map(async ({ id, address }) => {
+      try {
+        return (await operate(world, `althing://${address}`, 'audit.read', { limit })) as readonly AuditLine[]
+      } catch (error) {
+        silent.push({ id, reason: asAlthingError(error).message })
+        return []
+      }
+    })
+    return (await Promise.all(found)).flat().sort((a, b) => a.atMs - b.atMs)
+  })
+  await print(options.json, { lines, silent }, formatAudit(lines, silent))
+  if (silent.length > 0) process.exitCode = 1
+}
+
+function formatAudit(
+  lines: readonly AuditLine[],
+  silent: readonly { readonly id: number; readonly reason: string }[],
+): string {
+  const table = formatTable([
+    ['TIME', 'NODE', 'WHO', 'FROM', 'OUTCOME', 'WHAT'],
+    ...lines.map(({ atMs, node, who, from, outcome, what, details }) => [
+      formatTime(atMs),
+      node,
+      who || '-',
+      from || '-',
+      outcome,
+      details === undefined ? what : `${what} ${JSON.stringify(details)}`,
+    ]),
+  ])
+  return table + textLines(silent.map(({ id, reason }) => `node ${id}: ${reason}`))
+}

@@ -1,0 +1,152 @@
+import { existsSync } from 'node:fs'
+import type { Command } from 'commander'
+import { counted } from '../../../core/base/counted.ts'
+import { withoutCredentials } from '../../../core/base/url-text.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { LocalCluster, startStallMs } from '../../node/local-cluster.ts'
+import { quietWorld } from '../../../engines/open/open-engine.ts'
+import { durationMs, wholeNumber } from '../../../cli/arguments.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { withProgress } from '../../../cli/progress.ts'
+import { untilStopped } from '../../../cli/until-stopped.ts'
+import { agoraCluster, AgoraProcesses, agoraScript } from './agora-processes.ts'
+import { type DemoServer, useServer } from './demo-server.ts'
+import { startWall } from './demo-wall.ts'
+
+const takes = {
+  '--url <url>': 'run on this server, such as postgres://USER@HOST/DATABASE, instead of starting nodes',
+  '--nodes <number>': ['number of cluster nodes', '3'],
+  '--workers <number>': ['number of worker processes that serve the example application', '2'],
+  '--gateways <number>': ['number of gateways in front of the workers', '1'],
+  '--loads <number>': ['number of load generator processes', '1'],
+  '--agents <number>': ['number of simulated users of the example application', '1000'],
+  '--rate <number>': 'total requests per second from all simulated users; replaces --pause',
+  '--pause <duration>': ['average time between the actions of a simulated user', '10s'],
+  '--pictures <number>': 'percent of the posts that have a picture (default: 5, and less at a high --rate)',
+  '--data <folder>': ['folder for the data', './data/demo'],
+  '--duration <duration>': 'stop after this time',
+} as const
+
+interface Demo {
+  readonly nodes: number
+  readonly workers: number
+  readonly gateways: number
+  readonly loads: number
+  readonly agents: number
+  readonly rate: number | undefined
+  readonly pauseMs: number
+  readonly pictures: number
+  readonly dataFolder: string
+  readonly endAfterMs?: number
+}
+
+/** Throws `invalid-argument`, before anything is started. */
+function demoOf(typed: Typed<typeof takes>): Demo {
+  if (typed.url !== undefined && /^(memory|file):/.test(typed.url))
+    throw invalidArgument('--url', typed.url, 'the URL of a server, because several processes share it')
+  const agents = upTo('--agents', typed.agents, 10_000_000)
+  const rate = typed.rate === undefined ? undefined : upTo('--rate', typed.rate, 1_000_000)
+  // One interaction in twenty is a post. So this is a picture every 2 s at most.
+  const somePictures = Math.min(5, 1_000 / (rate ?? 1))
+  return {
+    nodes: wholeNumber('--nodes', typed.nodes),
+    workers: wholeNumber('--workers', typed.workers),
+    gateways: wholeNumber('--gateways', typed.gateways),
+    loads: upTo('--loads', typed.loads, agents),
+    agents,
+    rate,
+    pauseMs: durationMs('--pause', typed.pause),
+    pictures: typed.pictures === undefined ? somePictures : upTo('--pictures', typed.pictures, 100, 0),
+    dataFolder: typed.data,
+    endAfterMs: durationMs('--duration', typed.duration),
+  }
+}
+
+function upTo(flag: string, given: string, max: number, min: 0 | 1 = 1): number {
+  const value = wholeNumber(flag, given, min)
+  if (value > max) throw invalidArgument(flag, given, `at most ${max}`)
+  return value
+}
+
+/** `althing demo`: cluster, gateway, console, and Agora with a modest load, until Ctrl-C. What `npm start` runs. */
+export function registerDemoCommand(program: Command): void {
+  const about = 'run a cluster, a gateway, the console and the example application Agora'
+  addCommand(program, 'demo', { about, isLocal: true, takes, run: demo })
+}
+
+async function demo(options: Typed<typeof takes>): Promise<void> {
+  if (!existsSync(agoraScript('worker')))
+    throw new AlthingError('not-found', 'this build has no Agora: run `npm run build` in a checkout')
+  const asked = demoOf(options)
+  const { nodes, dataFolder } = asked
+  const stopped = untilStopped()
+  const world = quietWorld(dataFolder)
+  const cluster =
+    options.url === undefined
+      ? await LocalCluster.start({ world, nodes, dataFolder, ...agoraCluster })
+      : await useServer(world, options.url, dataFolder)
+  try {
+    await Promise.race([run(world, cluster, asked), stopped])
+  } finally {
+    if (process.stdout.isTTY) process.stdout.write('\n')
+    await withProgress('Stopping', true, () => cluster.stop())
+  }
+}
+
+/** Until the load ends, or the time is over. */
+async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void> {
+  const hasNodes = cluster.places.length > 0
+  await withProgress(`Starting ${hasNodes ? counted(asked.nodes, 'node') : 'the console'}`, true, (show) =>
+    cluster.ready(startStallMs, show),
+  )
+  const wallUrl = await startWall(cluster, asked.agents)
+  const agora = new AgoraProcesses(cluster)
+  await withProgress(`Adding ${asked.agents} agents`, true, () =>
+    agora.populate(asked.agents, undefined, ['--readable']),
+  )
+  await withProgress('Starting Agora and the gateway', true, async () => {
+    const thinkers = String(Math.min(asked.agents, 1_000))
+    await agora.startWorkers(asked.workers, ['--wall', wallUrl, '--answers', '--thinkers', thinkers])
+    await agora.startGateways(asked.gateways, 7480)
+  })
+  process.stdout.write(
+    [
+      '',
+      `Agora     ${agora.gatewayUrls.join(' ')}`,
+      `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
+      ...(agora.model === undefined ? [] : [`Model     ${agora.model}. AGORA_BUDGET changes that.`]),
+      // The wall's page adds the fragment to its link to the console.
+      `Wall      ${wallUrl}/#${new URL(cluster.consoleUrl).pathname.slice(1)}`,
+      '          Watch the cluster under load, and inject faults with a click.',
+      `Console   ${cluster.consoleUrl}`,
+      ...(hasNodes
+        ? ['          Kill a node or a worker there: Agora keeps running.', `Cluster   ${cluster.url}`]
+        : [`Store     ${withoutCredentials(cluster.url)}`]),
+      `Logs      ${asked.dataFolder}/logs`,
+      '',
+      'Press Ctrl-C to stop everything.',
+      '',
+      '',
+    ].join('\n'),
+  )
+  const loads = startLoads(agora, wallUrl, asked)
+  const over = asked.endAfterMs === undefined ? [] : [pause(world, asked.endAfterMs)]
+  await Promise.race([...loads.map((name) => agora.endedEarly(name)), ...over])
+}
+
+/** Each load tells each second how it does. On a terminal that stays on one line, so that the addresses stay in sight. */
+function startLoads(agora: AgoraProcesses, wallUrl: string, asked: Demo): string[] {
+  const { agents, rate, pauseMs, pictures, loads } = asked
+  const pace = rate === undefined ? ['--pause', pauseMs] : ['--rate', rate]
+  const args = ['--agents', agents, ...pace, '--pictures', pictures, '--readable', '--wall', wallUrl].map(
+    String,
+  )
+  return agora.startLoads(loads, args, (told, name) => {
+    const { isTTY, columns } = process.stdout
+    const line = loads === 1 ? told : `${name} of ${loads}: ${told}`
+    const isProgress = isTTY && /^ *\d+s /.test(told)
+    process.stdout.write(isProgress ? `\r\u001b[2K${line.slice(0, columns - 1)}` : `${line}\n`)
+  })
+}

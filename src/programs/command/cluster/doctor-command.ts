@@ -1,0 +1,198 @@
+import type { Command } from 'commander'
+import { open } from '../../../blocks/althing.ts'
+import { bySeverity, diagnose } from '../../diagnosis/diagnose.ts'
+import { examineServer, lacksStore } from '../../diagnosis/examine-server.ts'
+import { examineStore } from '../../diagnosis/examine-store.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import { acceptedWeaknesses } from '../../../core/block/accepted-weaknesses.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { withKnownAges } from '../../diagnosis/finding-ages.ts'
+import {
+  type Finding,
+  orUnchecked,
+  type Severity,
+  unchecked,
+  warning,
+  workChecks,
+} from '../../../server/diagnosis/finding.ts'
+import { formatLevelFindings } from '../../diagnosis/format-level-findings.ts'
+import { leaderAmong, type MemberAnswer } from '../../../server/diagnosis/member-answer.ts'
+import { withContents } from '../../diagnosis/space-findings.ts'
+import { workerVersions } from '../../diagnosis/process-versions.ts'
+import { workerFindings } from '../../diagnosis/version-findings.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { openedStores } from '../../../core/block/opened-store.ts'
+import { type HomeAccess, loadHomesPlugin } from '../../../server/homes-plugin.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { askMembers } from './ask-members.ts'
+import { formatFindings } from './format-findings.ts'
+import { measureDiskSync } from './measure-disk.ts'
+import { withNode } from '../../../cli/open-node.ts'
+import { print } from '../../../cli/output.ts'
+import { withSlowProgress } from '../../../cli/progress.ts'
+import { commandWorld, targetUrl } from '../../../cli/target.ts'
+import { declared } from '../../../blocks/declared.ts'
+import { processFindings, workFindings } from '../../diagnosis/work-findings.ts'
+import { withContext } from '../../../blocks/command-context.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { commandOptions } from '../../../core/contracts/format-level.ts'
+
+const takes = {
+  '--data <folder>': ['measure the speed of the disk in this folder', './data'],
+  '--strict': 'exit code 3 if there are only warnings, not counting dead letters and other stuck work',
+} as const
+
+type DoctorOptions = Typed<typeof takes>
+
+/** `althing doctor` */
+export function registerDoctorCommand(program: Command): void {
+  const about =
+    'check a cluster or any engine for risks, and say what to do; exit code 1 if there is a problem'
+  addCommand(program, 'doctor', { about, takes, run: doctor })
+}
+
+/** What the nodes that look all the time have found: they know since when. */
+async function knownFindings(world: World, members: readonly MemberAnswer[]): Promise<Finding[]> {
+  const answering = members.filter(({ status }) => status !== undefined)
+  const found = await Promise.all(
+    answering.map(({ address }) =>
+      // A caller without the admin right, or a node without an HTTP API: the findings stand without their ages.
+      withNode(world, address, (node) => node.operate('node.health')).catch(() => []),
+    ),
+  )
+  return found.flat() as unknown as Finding[]
+}
+
+/** Whatever the engine, unless it is a cluster of ours, whose nodes can be asked for more. */
+async function examineEngine(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
+  const ofStore = () =>
+    withContext({ ...options, url }, async (context) => [
+      ...(await examineStore(context.store, context.world)),
+      ...(await orUnchecked('the homes', examineHomes(context.store, world))),
+      ...(await examineWorkers(context.store)),
+      ...(await orUnchecked('the format level', formatLevelFindings(context))),
+      ...(await workFindings(withExistingHomes(context))),
+    ])
+  return bySeverity(await examineServer(url, world, ofStore, { isThorough: true, isOpen: false }))
+}
+
+async function examineWorkers(store: Store): Promise<Finding[]> {
+  const ofVersions = workerVersions(store).then(workerFindings)
+  return [
+    ...(await orUnchecked('the versions of hosts and workers', ofVersions)),
+    ...(await orUnchecked('the reports of hosts and workers', processFindings(store))),
+  ]
+}
+
+/** Opening a home would create its tables. */
+function withExistingHomes<Parts extends HomeAccess>(parts: Parts): Parts {
+  const { world, openHome } = parts
+  if (openHome === undefined) return parts
+  const openExisting: typeof openHome = async (name) => {
+    const url = (await loadHomesPlugin()).urlOf(name) ?? ''
+    if (url.startsWith('postgres') && lacksStore(await examineServer(url, world, async () => [])))
+      throw refusal(
+        'conflict',
+        'its database is empty. Restore it, or run `althing actors adopt-homes --force`',
+      )
+    return await openHome(name)
+  }
+  return { ...parts, openHome: openExisting }
+}
+
+/** The state of each home, and whatever is wrong with its server. */
+async function examineHomes(store: Store, world: World): Promise<Finding[]> {
+  const plugin = await loadHomesPlugin()
+  const openHome = openedStores.get(store)?.parts.openHome
+  const homes = await plugin.list(store)
+  if (openHome === undefined) return []
+  const ofServer = async (name: string): Promise<Finding[]> => {
+    const url = plugin.urlOf(name)
+    if (url === undefined) return []
+    const found = await examineServer(
+      url,
+      world,
+      async () => await examineStore(await openHome(name), world),
+      { isOpen: false },
+    ).catch((error: unknown) => [warning('store', 'its server was not checked', errorText(error))])
+    return found
+      .filter(({ severity }) => severity !== 'ok')
+      .map((each) => ({ ...each, subject: name, message: `home '${name}': ${each.message}` }))
+  }
+  const names = [...new Set(homes.map(({ name }) => name))]
+  return (
+    await Promise.all([
+      plugin.findings(withExistingHomes({ store, world, openHome })),
+      ...names.map(ofServer),
+    ])
+  ).flat()
+}
+
+async function examineCluster(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
+  const isShown = options.json !== true
+  const unread: Finding[] = []
+  const read = <T>(subject: string, work: (store: Store) => Promise<T>) =>
+    readStore(url, world, work).catch((error: unknown) => void unread.push(unchecked(subject, error)))
+  const examination = await withSlowProgress(world.timers, 'Examining', isShown, async () => {
+    const members = await askMembers(world, url)
+    const disk = await measureDiskSync(options.data)
+    const accepted = await read('accepted guarantees', acceptedWeaknesses)
+    return { members, nowMs: world.clock.wallMs(), disk, accepted }
+  })
+  const { members } = examination
+  const ofWorkers = leaderAmong(members) && (await read('hosts and workers', examineWorkers))
+  const ofWork =
+    ofWorkers &&
+    (await orUnchecked(
+      'stuck work',
+      withContext({ url, json: true }, (context) => workFindings(withExistingHomes(context))),
+    ))
+  const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
+  const findings = bySeverity([...ofNodes, ...(ofWorkers ?? []), ...(ofWork ?? [])])
+  const space = leaderAmong(members)?.operations?.store
+  const quotaBytes = space?.shardQuotaBytes ?? space?.quotaBytes
+  if (quotaBytes === undefined) return bySeverity([...findings, ...unread])
+  return await withSlowProgress(world.timers, 'Counting keys', isShown, async () => {
+    const ofBlocks = await read("the blocks' data", (store) =>
+      Promise.all(Object.values(declared('storeFindings')).map((find) => find(store, quotaBytes))),
+    )
+    const ofHomes = await read('the homes', (store) => examineHomes(store, world))
+    const explained = await Promise.all(findings.map((finding) => explainQuota(url, world, finding)))
+    return bySeverity([...explained, ...(ofBlocks ?? []).flat(), ...(ofHomes ?? []), ...unread])
+  })
+}
+
+async function explainQuota(url: string, world: World, finding: Finding): Promise<Finding> {
+  if (finding.check !== 'quota' || finding.severity === 'ok') return finding
+  const [nodes, query] = url.split('?')
+  const parameters = new URLSearchParams(query)
+  for (const name of ['group', 'shards']) parameters.delete(name)
+  if (finding.subject !== undefined) parameters.set('group', finding.subject)
+  const count = (store: Store) => withContents(finding, store, { timeoutMs: 30_000 })
+  // The finding stands without its details.
+  return await readStore(`${nodes}?${parameters.toString()}`, world, count).catch(() => finding)
+}
+
+async function readStore<T>(url: string, world: World, read: (store: Store) => Promise<T>): Promise<T> {
+  const althing = await open(url, { ...commandOptions, world, timeout: '2s' })
+  try {
+    return await read(althing.raw)
+  } finally {
+    await althing.close()
+  }
+}
+
+async function doctor(options: DoctorOptions): Promise<void> {
+  const world = commandWorld()
+  const url = await targetUrl(world, options)
+  const isCluster = url.startsWith('althing:')
+  const findings = await (isCluster ? examineCluster : examineEngine)(world, url, options)
+  await print(options.json, { findings }, formatFindings(findings))
+  const has = (wanted: Severity): boolean =>
+    findings.some(
+      ({ severity, check, isAdvisory }) =>
+        severity === wanted && !isAdvisory && !workChecks.some((each) => each === check),
+    )
+  if (has('problem')) process.exitCode = 1
+  else if (options.strict === true && has('warning')) process.exitCode = 3
+}

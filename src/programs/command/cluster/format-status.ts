@@ -1,0 +1,117 @@
+import { formatDurationMs } from '../../../core/base/duration.ts'
+import { isLocated, shownLocation } from '../../../core/contracts/location.ts'
+import {
+  describeProtocol,
+  type MemberAnswer,
+  protocolAmong,
+  statusProblems,
+  votersAmong,
+} from '../../../server/diagnosis/member-answer.ts'
+import { sightAmong, shownSight } from '../../diagnosis/member-sight.ts'
+import { formatTable } from '../../../core/base/format-table.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { shownVersion } from '../../../core/base/version.ts'
+import type { ProcessVersion } from '../../diagnosis/process-versions.ts'
+
+export interface Versions {
+  readonly processes: readonly ProcessVersion[]
+  /** Why the hosts and workers are missing. */
+  readonly workersError?: string
+}
+
+const maxRoles = 4
+
+const head = [
+  'ID',
+  'ADDRESS',
+  'ROLE',
+  'TERM',
+  'COMMIT',
+  'APPLIED',
+  'LAG',
+  'KEYS',
+  'UP',
+  'SEEN',
+  'STATE',
+] as const
+
+/** The members as a table, and below it their front doors, the versions, the protocol and what is wrong. */
+export function formatStatus(answers: readonly MemberAnswer[], versions?: Versions): string {
+  const newest = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
+  const voters = votersAmong(answers)
+  const rows = answers.map((answer) =>
+    row(answer, newest, voters.includes(answer), seenAs(answers, answer.id)),
+  )
+  // The others know where a member stands that does not answer.
+  const known = answers.flatMap(({ status }) => status?.members ?? []).filter(isLocated)
+  const places = [
+    'PLACE',
+    ...answers.map(({ id }) => shownLocation(known.find((each) => each.id === id) ?? {})),
+  ]
+  const table = [[...head], ...rows].map((cells: (string | number)[], i) =>
+    known.length === 0 ? cells : cells.toSpliced(2, 0, places[i] ?? ''),
+  )
+  const isKnown = answers.some(({ status }) => status !== undefined)
+  const protocol = isKnown ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
+  const problems = statusProblems(answers).map(({ message }) => `! ${message}`)
+  const tables = [formatEndpoints(answers), versions && formatVersions(versions)].filter(Boolean)
+  const below = tables.length === 0 ? '' : `\n${tables.join('\n')}\n`
+  return formatTable(table) + below + textLines([...protocol, ...problems])
+}
+
+function formatVersions({ processes, workersError }: Versions): string {
+  const rows = processes.map(({ name, version, roles }) => {
+    const shown = roles.slice(0, maxRoles).map((role) => `${role.kind} ${role.name}`.trim())
+    const more = roles.length > maxRoles ? ` and ${roles.length - maxRoles} more` : ''
+    return [name, shownVersion(version), shown.join(', ') + more]
+  })
+  const table = formatTable([['PROCESS', 'VERSION', 'RUNS'], ...rows])
+  return workersError === undefined
+    ? table
+    : table + textLines([`hosts and workers are not listed: ${workersError}`])
+}
+
+/** Of a member that does not answer, the others know where its doors were. */
+function formatEndpoints(answers: readonly MemberAnswer[]): string {
+  const known = answers.flatMap(({ status }) => status?.members ?? [])
+  const rows = answers.flatMap(({ id, status }) => {
+    const { doors = [] } = status ?? known.find((member) => member.id === id) ?? {}
+    return doors.map(({ name, address, hasTls }, i) => [
+      id,
+      name,
+      address,
+      hasTls ? 'yes' : 'no',
+      status?.doors?.[i]?.clients ?? '-',
+    ])
+  })
+  return rows.length === 0 ? '' : formatTable([['ID', 'DOOR', 'ADDRESS', 'TLS', 'CLIENTS'], ...rows])
+}
+
+function seenAs(answers: readonly MemberAnswer[], id: number): string {
+  const shared = sightAmong(answers, id)
+  return shared === undefined ? '-' : shownSight(shared.sight)
+}
+
+function row(
+  { id, address, status }: MemberAnswer,
+  newest: number,
+  isVoter: boolean,
+  seen: string,
+): (string | number)[] {
+  if (status === undefined) return [id, address, '-', '-', '-', '-', '-', '-', '-', seen, 'does not answer']
+  const { role, term, commitIndex, appliedIndex, keys, uptimeMs, isReady } = status
+  const lag = Math.max(0, newest - appliedIndex)
+  return [
+    id,
+    address,
+    isVoter ? role : 'learner',
+    term,
+    commitIndex,
+    appliedIndex,
+    lag,
+    keys,
+    formatDurationMs(uptimeMs),
+    seen,
+    isReady ? 'ready' : 'not ready',
+  ]
+}

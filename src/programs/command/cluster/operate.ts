@@ -1,0 +1,89 @@
+import type { Command } from 'commander'
+import { type AlthingError, asAlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { retry } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { NodeClient } from '../../../cluster/client/node-client.ts'
+import { mayRepeat, type Plain } from '../../../cluster/operating/operator-calls.ts'
+import { addCommand, type CommandForm, type Form, type Typed } from '../../../cli/command-form.ts'
+import { openNode } from '../../../cli/open-node.ts'
+import { print } from '../../../cli/output.ts'
+import { addressesOf, withCluster } from '../../../cli/target.ts'
+
+/** Longer than what a call waits for at the node. */
+const callTimeoutMs = 60_000
+const connectTimeoutMs = 2_000
+const electionWait = { timeoutMs: 10_000, backoff: { minMs: 100, maxMs: 500 } }
+
+/**
+ * Makes an operator's call at the first node of the URL that can have it done: it hands it on to the leader where that is needed. Another is asked only when
+ * surely nothing was done, or when doing it twice is as good. It waits out an election, but fails at once when no node can be reached.
+ */
+export function operate(world: World, url: string, name: string, argument: Plain): Promise<unknown> {
+  let isReached = false
+  const attempt = (): Promise<unknown> => {
+    isReached = false
+    return askEach(world, url, name, argument, () => (isReached = true))
+  }
+  return retry(world, attempt, {
+    ...electionWait,
+    mayRepeat: (error) => isReached && mayRepeat(name, asAlthingError(error)),
+  })
+}
+
+async function askEach(
+  world: World,
+  url: string,
+  name: string,
+  argument: Plain,
+  reached: () => void,
+): Promise<unknown> {
+  let answered: AlthingError | undefined
+  let last: AlthingError | undefined
+  for (const address of addressesOf(url)) {
+    let client: NodeClient | undefined
+    try {
+      client = await openNode(world, address, { timeoutMs: connectTimeoutMs })
+      reached()
+      return await client.operate(name, argument, callTimeoutMs)
+    } catch (cause) {
+      const error = asAlthingError(cause)
+      const isElsewhere = client === undefined || mayRepeat(name, error)
+      if (!isElsewhere || isAlthingError(error, 'unauthenticated')) throw error
+      last = error
+      if (client !== undefined) answered = error
+    } finally {
+      client?.close()
+    }
+  }
+  throw answered ?? last ?? refusal('unavailable', `${url} contains no node address`)
+}
+
+interface OperatorCommand<Takes, Answer> extends CommandForm<Takes> {
+  /** The name of the call. */
+  readonly call: string | ((typed: Typed<Takes>) => string)
+  /** Told when it takes long. Default: that the leader is asked. */
+  readonly progress?: string
+  /** What the call is made with. Default: what the command takes. */
+  argument?(typed: Typed<Takes>): Plain | Promise<Plain>
+  show(answer: Answer, typed: Typed<Takes>, url: string): string
+}
+
+/** Adds a command that is one operator call: it finds the cluster, calls, and prints the answer. */
+export function addOperatorCommand<Answer, const Takes extends Form = Record<never, never>>(
+  parent: Command,
+  command: string,
+  { call, progress = 'Asking the leader', argument, show, ...form }: OperatorCommand<Takes, Answer>,
+): void {
+  const run = async (typed: Typed<Takes>): Promise<void> => {
+    const { url: _url, json, onlyReads: _onlyReads, ...given } = typed
+    const asGiven = Object.keys(given).length === 0 ? null : (given as Plain)
+    const sent = argument === undefined ? asGiven : await argument(typed)
+    const name = typeof call === 'string' ? call : call(typed)
+    const { answer, url } = await withCluster(typed, progress, async (world, found) => ({
+      answer: (await operate(world, found, name, sent)) as Answer,
+      url: found,
+    }))
+    await print(json, answer, show(answer, typed, url))
+  }
+  addCommand(parent, command, { ...form, run })
+}

@@ -1,0 +1,87 @@
+// The folder of a new service: what is in the way, and writing all files or none.
+import { existsSync, lstatSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { makeFolder } from '../../../world/make-folder.ts'
+
+export class ServiceFolder {
+  readonly #path: string
+  /**
+   * `npm install ./althing-VERSION.tgz` in an empty folder writes a package.json with that one dependency. It loses nothing when the rest is added. This is that dependency, if
+   * the command runs from it.
+   */
+  readonly installedFrom: string | undefined
+
+  /** Throws `invalid-argument` where `path` is a file, or lies below one. */
+  constructor(path: string, packageFolder: string) {
+    let nearest = path
+    while (!existsSync(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest)
+    if (!statSync(nearest).isDirectory())
+      throw invalidArgument('FOLDER', path, `a folder or a new name, and ${basename(nearest)} is a file`)
+    this.#path = path
+    this.installedFrom = onlyDependency(path, packageFolder)
+  }
+
+  /** Also a link that leads nowhere. */
+  has(file: string): boolean {
+    return lstatSync(join(this.#path, file), { throwIfNoEntry: false }) !== undefined
+  }
+
+  /** Throws `conflict`, with all that is in the way of these files. */
+  checkFree(files: readonly string[]): void {
+    const taken = new Set(files.flatMap((file) => this.#inTheWayOf(file) ?? []))
+    if (this.installedFrom !== undefined) taken.delete('package.json')
+    if (taken.size === 0) return
+    throw refusal(
+      'conflict',
+      `${this.#path} already has ${[...taken].join(', ')}. Nothing was written. Name a new folder: althing init my-service`,
+      { files: [...taken] },
+    )
+  }
+
+  /** If one write fails, takes back the others. */
+  async write(files: ReadonlyMap<string, string | Uint8Array>): Promise<void> {
+    const made: string[] = []
+    // The one file that may exist comes last: it could not be taken back.
+    const paths = [...files.keys()].sort(
+      (a, b) => Number(a === 'package.json') - Number(b === 'package.json'),
+    )
+    try {
+      for (const file of paths) {
+        const full = join(this.#path, file)
+        const folder = await makeFolder(dirname(full))
+        if (folder !== undefined) made.push(folder)
+        const isCompleted = file === 'package.json' && this.installedFrom !== undefined
+        writeFileSync(full, files.get(file) ?? '', { flag: isCompleted ? 'w' : 'wx' })
+        made.push(full)
+      }
+    } catch (error) {
+      for (const path of made) rmSync(path, { recursive: true, force: true })
+      throw error
+    }
+  }
+
+  /** The file itself, also a link that leads nowhere, or a file in the place of one of its folders. */
+  #inTheWayOf(file: string): string | undefined {
+    const parts = file.split('/')
+    for (const folder of parts.map((_, i) => parts.slice(0, i).join('/') || '.')) {
+      const isFolder = statSync(join(this.#path, folder), { throwIfNoEntry: false })?.isDirectory() === true
+      if (!isFolder) return this.has(folder) ? folder : undefined
+    }
+    return this.has(file) ? file : undefined
+  }
+}
+
+function onlyDependency(folder: string, packageFolder: string): string | undefined {
+  try {
+    if (join(realpathSync(folder), 'node_modules', 'althing') !== packageFolder) return undefined
+    const found = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
+      readonly dependencies: { readonly althing: string }
+    }
+    const { althing } = found.dependencies
+    return JSON.stringify(found) === JSON.stringify({ dependencies: { althing } }) ? althing : undefined
+  } catch {
+    // No folder, no package.json, or not the one that npm writes.
+    return undefined
+  }
+}

@@ -1,0 +1,274 @@
+import { constants } from 'node:buffer'
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import { visibleJson, visibleLines } from '../../../core/base/visible-text.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import { checkBank } from '../../../testing/checkers/bank.ts'
+import { checkCausalConsistency } from '../../../testing/checkers/consistency/causal.ts'
+import {
+  checkSequentialConsistency,
+  type SequentialResult,
+} from '../../../testing/checkers/consistency/sequential.ts'
+import { checkSessionGuarantees } from '../../../testing/checkers/consistency/session.ts'
+import { explainViolation } from '../../../testing/checkers/explain-violation.ts'
+import {
+  type CheckProgress,
+  checkLinearizability,
+  type LinearizabilityResult,
+} from '../../../testing/checkers/linearizability.ts'
+import { cellModelNames, modelByName, modelNames } from '../../../testing/checkers/models/by-name.ts'
+import type { AnySequentialModel } from '../../../testing/checkers/sequential-model.ts'
+import { checkSetFull } from '../../../testing/checkers/set-full.ts'
+import { drawTimelineHtml } from '../../../testing/checkers/timeline-html.ts'
+import { checkUniqueIds } from '../../../testing/checkers/unique-ids.ts'
+import type { Verdict } from '../../../testing/checkers/verdict.ts'
+import type { Operation } from '../../../testing/history/operation.ts'
+import { type HistoryFile, readHistory } from '../../../testing/history/read-history.ts'
+import { NodeClock } from '../../../world/clock.ts'
+import { registerCheckReplicasCommand } from '../cluster/check-replicas-command.ts'
+import { readTextFile } from '../../../cli/read-input.ts'
+import { cellOptionsOf, hintFor, type ModelFlags } from './check-model-flags.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+
+/** What `althing check` exits with. */
+export const checkExitCodes = { ok: 0, violation: 1, badInput: 2, unknown: 3 } as const
+
+/** Where the command writes and how it ends; the process itself unless a test gives another. */
+export interface CheckTerminal {
+  out(text: string): void
+  error(text: string): void
+  /** True where a line of progress is welcome. */
+  readonly isInteractive: boolean
+  exit(code: number): void
+}
+
+interface CheckOptions extends ModelFlags {
+  readonly independent?: boolean
+  readonly html?: string
+  readonly json?: boolean
+  readonly timeout: string
+  readonly svg?: string
+}
+
+interface Judgement {
+  readonly verdict: Verdict
+  /** For people. */
+  readonly text: string
+  /** For programs. */
+  readonly json: Readonly<Record<string, unknown>>
+  readonly svg?: string
+  readonly html?: string
+}
+
+type Judge = (history: HistoryFile) => Judgement
+
+const clock = new NodeClock()
+const drawings = ['html', 'svg'] as const
+
+const findingsCheckers: Readonly<Record<string, (operations: readonly Operation[]) => SequentialResult>> = {
+  'set-full': (operations) => checkSetFull(operations),
+  'unique-ids': (operations) => checkUniqueIds(operations),
+  bank: (operations) => checkBank(operations),
+  sequential: (operations) => checkSequentialConsistency(operations),
+  causal: (operations) => checkCausalConsistency(operations),
+  session: (operations) => checkSessionGuarantees(operations),
+}
+
+/** These checkers skip operations that they do not know, so they would call any other history right. */
+const ownOperations: Readonly<Record<string, readonly string[]>> = {
+  'set-full': ['add', 'read'],
+  'unique-ids': ['generate'],
+  bank: ['transfer', 'read'],
+}
+
+/** Adds `check FILE --model NAME [--json] [--timeout 60s] [--html OUT] …`. */
+export function registerCheckCommand(program: Command, terminal: CheckTerminal = processTerminal()): void {
+  const names = [...modelNames, ...Object.keys(findingsCheckers)]
+  const check: Command = program
+    .command('check')
+    .description(
+      'check whether a recorded history of calls and results is consistent (`check replicas` compares the replicas of a running cluster)',
+    )
+    .argument('<file>', "history in Althing's, Jepsen's or porcupine's format; - reads standard input")
+    .option('--model <name>', `model to check the history against: ${names.join(', ')}`)
+    .option('--initial <json>', `initial value of every key (for the models ${cellModelNames.join(', ')})`)
+    .option(
+      '--nil-read <meaning>',
+      "what a read that returned nil means: 'empty' (the default) if the key had no value, or 'unknown' if the result was not recorded, as in Knossos",
+    )
+    .option('--independent', "each value is a pair [key value], as Jepsen's independent tests write it")
+    .option(
+      '--timeout <duration>',
+      'stop checking after this time, and report the result as unknown (exit code 3)',
+      '60s',
+    )
+    .option('--html <file>', 'write the shortest failing part of the history as an HTML page')
+    .option('--svg <file>', 'write the shortest failing part of the history as an SVG image')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', '\nExit code: 0 ok, 1 violation, 2 bad input, 3 unknown.')
+    .action(async (file: string, options: Partial<CheckOptions> & Omit<CheckOptions, 'model'>) => {
+      // Not required of `check replicas`, so it cannot be required of its parent.
+      if (options.model === undefined) check.error("error: required option '--model <name>' not specified")
+      terminal.exit(await runCheck(file, { ...options, model: options.model }, terminal))
+    })
+  registerCheckReplicasCommand(check)
+}
+
+/** The command itself; returns the exit code. */
+export async function runCheck(
+  file: string,
+  options: CheckOptions,
+  terminal: CheckTerminal,
+): Promise<number> {
+  try {
+    const judge = judgeOf(file, options, terminal)
+    const judgement = await judgeFile(file, options, judge)
+    for (const kind of drawings) {
+      const path = options[kind]
+      const drawing = judgement[kind]
+      if (path !== undefined && drawing !== undefined) await writeFile(path, drawing)
+    }
+    terminal.out(
+      options.json === true
+        ? `${visibleJson(JSON.stringify(judgement.json))}\n`
+        : visibleLines(judgement.text),
+    )
+    return checkExitCodes[judgement.verdict]
+  } catch (error) {
+    if (!isAlthingError(error) && !isSystemError(error)) throw error
+    const { message } = error
+    if (options.json === true)
+      terminal.out(`${visibleJson(JSON.stringify({ verdict: 'bad-input', error: message }))}\n`)
+    else terminal.error(textLines([`althing check: ${message}`]))
+    return checkExitCodes.badInput
+  }
+}
+
+/** What judges as the options say. Throws `invalid-argument` for a wrong option, before anything is read. */
+function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): Judge {
+  const { model: name } = options
+  const timeLimitMs = durationArgument('--timeout', options.timeout)
+  const findingsOf = Object.hasOwn(findingsCheckers, name) ? findingsCheckers[name] : undefined
+  if (findingsOf === undefined && !modelNames.includes(name)) {
+    throw invalidArgument(
+      '--model',
+      name,
+      `one of ${[...modelNames, ...Object.keys(findingsCheckers)].join(', ')}`,
+    )
+  }
+  const cellOptions = cellOptionsOf(options)
+  for (const kind of drawings) {
+    const path = options[kind]
+    if (path !== undefined && resolve(path) === resolve(file))
+      throw invalidArgument(`--${kind}`, path, 'a different file from the history')
+  }
+  if (findingsOf !== undefined) {
+    if (options.html !== undefined)
+      throw invalidArgument('--model', name, `one of ${modelNames.join(', ')} for --html`)
+    // Not refused: scripts may pass it with every model.
+    if (options.svg !== undefined)
+      terminal.error(`althing check: --svg is ignored: only ${modelNames.join(', ')} are drawn\n`)
+    return ({ operations }) => {
+      assertOfModel(name, operations)
+      return describeFindings(name, findingsOf(operations))
+    }
+  }
+  return (history) => {
+    const model = modelByName(name, { initial: history.initial, ...cellOptions }) as AnySequentialModel
+    const onProgress = terminal.isInteractive ? createProgressLine(terminal) : undefined
+    const result = checkLinearizability(model, history.operations, { clock, timeLimitMs, onProgress })
+    return describeResult(result, model, history, { ...options, file })
+  }
+}
+
+function assertOfModel(name: string, operations: readonly Operation[]): void {
+  const own = ownOperations[name]
+  const first = operations[0]
+  if (own === undefined || first === undefined || operations.some(({ op }) => own.includes(op))) return
+  const message = `the history has no operation of the model ${name} (${own.join(', ')}), only others such as "${first.op}". Choose another --model`
+  throw new AlthingError('invalid-argument', message)
+}
+
+function describeResult(
+  result: LinearizabilityResult,
+  model: AnySequentialModel,
+  history: HistoryFile,
+  options: CheckOptions & { readonly file: string },
+): Judgement {
+  const { verdict, reason, operations, parts, steps, elapsedMs, violation } = result
+  const { format, lineOf } = history
+  const size = `${operations} operations in ${parts} parts, ${steps} steps, ${Math.round(elapsedMs)} ms`
+  const json = { verdict, model: options.model, format, operations, parts, steps, elapsedMs }
+  if (violation === undefined) {
+    const text = verdict === 'ok' ? `ok: linearizable (${size})\n` : `unknown: ${reason} (${size})\n`
+    return { verdict, text, json: reason === undefined ? json : { ...json, reason } }
+  }
+  const { text, svg, ...explained } = explainViolation(model, violation, { clock })
+  const { part, message } = violation
+  const line = explained.blocked && lineOf(explained.blocked)
+  const place = line === undefined ? '' : `Its call is on line ${line}.\n`
+  const page = { title: options.file, message, lineOf }
+  return {
+    verdict,
+    text: `violation: not linearizable (${size})\n${text}${place}${hintFor(explained, format, options)}`,
+    json: { ...json, violation: { part, message, line, ...explained } },
+    svg,
+    html: options.html === undefined ? undefined : drawTimelineHtml(model, explained, page),
+  }
+}
+
+function describeFindings(name: string, result: SequentialResult): Judgement {
+  const { verdict, findings, findingsCount } = result
+  const lines = findings.map(({ guarantee, message }) => `  ${guarantee}: ${message}`)
+  const more = findingsCount - findings.length
+  if (more > 0) lines.push(`  … and ${more} more`)
+  const head = {
+    ok: `ok: ${name} holds`,
+    violation: `violation: ${name} is broken, ${findingsCount} findings`,
+    unknown: 'unknown: the check reached its search limit before it found a result',
+  }[verdict]
+  return { verdict, text: `${[head, ...lines].join('\n')}\n`, json: { model: name, ...result } }
+}
+
+/** A line that is written over, from the first second on and then about once a second. */
+function createProgressLine(terminal: CheckTerminal): (progress: CheckProgress) => void {
+  let shownAt = clock.monotonicMs()
+  return ({ partsDone, parts, steps }) => {
+    if (clock.monotonicMs() - shownAt < 1000) return
+    shownAt = clock.monotonicMs()
+    terminal.error(`checking: ${partsDone} of ${parts} parts, ${steps} steps\n`)
+  }
+}
+
+/** Errors name the file. If the model refuses an operation, they name its line too. */
+async function judgeFile(file: string, { independent }: CheckOptions, judge: Judge): Promise<Judgement> {
+  const text = await readTextFile(file, constants.MAX_STRING_LENGTH)
+  let history: HistoryFile | undefined
+  try {
+    history = readHistory(text, { isIndependent: independent })
+    return judge(history)
+  } catch (error) {
+    if (!isAlthingError(error)) throw error
+    const refused = history?.operations.find(({ index }) => index === error.details?.['index'])
+    const place = refused === undefined ? '' : `line ${history?.lineOf(refused)}: `
+    throw new AlthingError(error.code, `${file}: ${place}${error.message}`, { cause: error })
+  }
+}
+
+/** The drawing cannot be written. */
+function isSystemError(error: unknown): error is NodeJS.ErrnoException {
+  return error instanceof Error && typeof (error as NodeJS.ErrnoException).code === 'string'
+}
+
+function processTerminal(): CheckTerminal {
+  return {
+    out: (text) => process.stdout.write(text),
+    error: (text) => process.stderr.write(text),
+    isInteractive: process.stderr.isTTY,
+    exit(code) {
+      process.exitCode = code
+    },
+  }
+}

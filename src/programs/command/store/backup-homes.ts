@@ -1,0 +1,83 @@
+// Makes a cluster's backup consistent across groups that are homes.
+import type { BackupGap } from '../../../cluster/backup/backup-format.ts'
+import type { ClusterStoreOptions } from '../../../cluster/client/cluster-client.ts'
+import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { connectCluster } from '../../../engines/cluster/cluster-store.ts'
+import type { FreezeGroup } from '../../backup/take-backup.ts'
+import { loadHomesPlugin } from '../../../server/homes-plugin.ts'
+import type { BackupSource } from './backup-plan.ts'
+
+interface Options {
+  readonly world: World
+  readonly client: ClusterStoreOptions
+  readonly sources: readonly BackupSource[]
+  readonly all: boolean
+}
+
+interface Group extends BackupSource {
+  readonly store: Store
+}
+
+/** A failure makes the backup incomplete, which is better than none. Returns what the backup lacks. */
+export async function freezeHomes(options: Options, freeze: FreezeGroup): Promise<BackupGap[]> {
+  const { world, client, sources } = options
+  const groups = sources.map((each): Group => {
+    const group = each.group === 1 ? undefined : each.name
+    return { ...each, store: connectCluster(world, { ...client, group, timeoutMs: 10_000 }, {}) }
+  })
+  const gaps: BackupGap[] = []
+  for (const main of groups) {
+    try {
+      gaps.push(...(await freezeWithHomes(options, main, groups, freeze)))
+    } catch (error) {
+      const part = `group ${main.name} in step with its homes (${asAlthingError(error).message})`
+      gaps.push({ part, reason: 'unreadable' })
+    }
+  }
+  await Promise.all(groups.map(({ store }) => store.close()))
+  return gaps
+}
+
+async function freezeWithHomes(
+  { world, all }: Options,
+  main: Group,
+  groups: readonly Group[],
+  freeze: FreezeGroup,
+): Promise<BackupGap[]> {
+  const plugin = await loadHomesPlugin()
+  const homes = await plugin.list(main.store).catch((error: unknown) => {
+    // The permission `admin` is enough for a backup.
+    if (!isAlthingError(error, 'permission-denied')) throw error
+    if (groups.length > 1)
+      process.stderr.write(
+        `althing: without permission to read group ${main.name}, the backup cannot check it for actors with homes\n`,
+      )
+    return []
+  })
+  const found = new Map<string, Group>()
+  const gaps: BackupGap[] = []
+  for (const home of homes) {
+    const group = groups[(await Promise.all(groups.map(({ store }) => home.isIn(store)))).indexOf(true)]
+    if (group === undefined)
+      gaps.push({
+        part: `${home.title} (${all ? '' : 'omit --group, and '}see --exec)`,
+        reason: all ? 'elsewhere' : 'asked',
+      })
+    else found.set(home.name, group)
+  }
+  if (homes.length === 0 || gaps.length > 0) return gaps
+  const groupOf = (name: string): Group => {
+    const group = found.get(name)
+    if (group === undefined) throw refusal('unavailable', `the home '${name}' was added during the backup`)
+    return group
+  }
+  await plugin.whilePaused(
+    { world, store: main.store, openHome: async (name) => groupOf(name).store },
+    async (names) => {
+      for (const { group } of new Set([...names.map(groupOf), main])) await freeze(group)
+    },
+  )
+  return []
+}

@@ -1,0 +1,106 @@
+import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import type { BackupGap, BackupGroup, BackupManifest } from '../../../cluster/backup/backup-format.ts'
+import { isIncomplete } from '../../backup/backup-gaps.ts'
+import type { SavedParts } from '../../../server/backup/block-backup.ts'
+import { declaredBackups } from '../../backup/declared-backups.ts'
+import type { TakenBackup } from '../../backup/take-backup.ts'
+import type { VerifiedGroup } from '../../backup/verify-backup.ts'
+import type { TlsOptions } from '../../../world/tls-options.ts'
+import { formatTime } from '../../../core/base/format-time.ts'
+import { securityFlags } from '../access/security-flags.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { type ConsensusProtocol, protocolCapabilities } from '../../../protocols/consensus.ts'
+
+export function formatTaken(file: string, taken: TakenBackup): string {
+  const { manifest, groups, bytes } = taken
+  const head = `${file}: ${formatBytes(bytes)}, from node ${manifest.node} of ${manifest.clusterId}${notes(manifest)}`
+  return textLines([head, ...groups.map(groupLine)]) + formatParts(taken) + formatGaps(manifest)
+}
+
+const gapHeadings: Readonly<Record<BackupGap['reason'], string>> = {
+  unreadable: 'INCOMPLETE. These parts could not be read',
+  asked: 'Not in this kind of backup',
+  elsewhere: 'Not stored in this cluster, so back up their servers too',
+}
+
+export function formatGaps({ lacks = [] }: BackupManifest): string {
+  return textLines(
+    Object.entries(gapHeadings).flatMap(([why, heading]) => {
+      const parts = lacks.filter(({ reason }) => reason === why).map(({ part }) => part)
+      return parts.length === 0 ? [] : [`${heading}: ${parts.join(', ')}.`]
+    }),
+  )
+}
+
+/** 3 is restic's code for an incomplete backup. */
+export function exitCodeOf(manifest: BackupManifest): number {
+  return isIncomplete(manifest) ? 3 : 0
+}
+
+/** The data of blocks outside the stores. */
+export function formatParts(saved: SavedParts, { onlyLacking = false } = {}): string {
+  const parts = declaredBackups().map((each) => each.describe(saved))
+  return textLines(
+    parts.flatMap(({ holds, lacks }) => [
+      ...(onlyLacking ? [] : holds),
+      ...lacks.map(({ effect }) => effect),
+    ]),
+  )
+}
+
+export function formatVerified(
+  file: string,
+  manifest: BackupManifest,
+  groups: readonly Omit<VerifiedGroup, 'state'>[],
+): string {
+  const head = `${file}: valid; taken ${formatTime(manifest.takenAtMs)} from node ${manifest.node} of ${manifest.clusterId}${notes(manifest)}`
+  return textLines([head, ...groups.map(groupLine)])
+}
+
+/** A new cluster whose folders lie ready. */
+export interface RestoredCluster {
+  readonly protocol: ConsensusProtocol
+  readonly clusterId: string
+  /** As `--members` takes them. */
+  readonly members: string
+  readonly nodes: readonly { readonly id: number; readonly folder: string }[]
+  /** How this command secures its connections: the cluster is thought to do so too. */
+  readonly tls: TlsOptions | undefined
+}
+
+/** With the commands that start it: they are meant to be copied. */
+export function formatRestored({ clusterId, protocol, members, nodes, tls }: RestoredCluster): string {
+  const needsKeys = protocolCapabilities[protocol].toleratesLiars
+  const keyFlags = (folder: string): string =>
+    needsKeys ? ` --member-secret ${folder}/member.secret --member-keys "$KEYS"` : ''
+  const keygen = [
+    `It runs ${protocol}. First make a secret for each member, and set KEYS to all public keys, as 1=KEY,2=KEY,…:`,
+    '',
+    ...nodes.map(({ folder }) => `  npx althing member keygen ${folder}/member.secret`),
+    '',
+  ]
+  const starts = nodes.map(
+    ({ id, folder }) =>
+      `  npx althing node --id ${id} --members ${members} --cluster ${clusterId} --data ${folder}${securityFlags(tls)}${keyFlags(folder)}`,
+  )
+  return textLines([
+    `Created the folders of the new cluster ${clusterId}.`,
+    ...(needsKeys ? keygen : []),
+    needsKeys ? 'Then start its members with:' : `It runs ${protocol}. Start its members with:`,
+    '',
+    ...starts,
+  ])
+}
+
+function groupLine({ group, name, revision, keys, leases }: BackupGroup): string {
+  return `  group ${group} (${name}): revision ${revision}, ${keys} keys, ${leases} leases`
+}
+
+function notes({ withoutAccess, withoutMessages, withoutBlobs, serializable }: BackupManifest): string {
+  const access = withoutAccess ? '; without users and tokens' : ''
+  const quorum = serializable
+    ? '; read from one replica without a quorum: the last writes may be missing'
+    : ''
+  const blobs = withoutBlobs === true ? '; without blobs and file contents' : ''
+  return access + blobs + (withoutMessages === true ? '; without the messages of topics' : '') + quorum
+}

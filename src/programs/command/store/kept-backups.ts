@@ -1,0 +1,88 @@
+import { readdir, rename, rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { BackupManifest } from '../../../cluster/backup/backup-format.ts'
+import { isIncomplete } from '../../backup/backup-gaps.ts'
+import { readBackupFile } from './verify-command.ts'
+
+/** Only files with such names are ever deleted. They sort by age. */
+const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z(\.incomplete)?\.bak(\.partial)?$/
+
+interface Contents {
+  readonly isIncomplete: boolean
+  /** Of the cluster's own group. */
+  readonly revision: number
+  readonly groups: readonly string[]
+  readonly lacks: readonly string[]
+}
+
+/** The file for a backup in a folder that keeps several. */
+export function keptFileIn(folder: string, wallMs: number): string {
+  return join(folder, `althing-${new Date(wallMs).toISOString().replaceAll(/[-:]/g, '')}.bak`)
+}
+
+/** Resolves with the file's name, which warns an operator who looks for the newest backup. */
+export async function nameIfIncomplete(file: string, manifest: BackupManifest): Promise<string> {
+  if (!isIncomplete(manifest)) return file
+  const marked = file.replace(/\.bak$/, '.incomplete.bak')
+  await rename(file, marked)
+  return marked
+}
+
+/**
+ * Reads the new backup back, then deletes the surplus, except each file that is the last to hold some part. If the new one is damaged, only
+ * that is deleted. Resolves with the deleted files.
+ */
+export async function keepNewest(file: string, count: number): Promise<readonly string[]> {
+  const newest = await contentsOf(file).catch(async (error: unknown) => {
+    // Otherwise it would count as a backup in the next run.
+    await rm(file, { force: true })
+    throw error
+  })
+  const kept = [newest]
+  const deleted: string[] = []
+  const folder = dirname(file)
+  // A timer retries an incomplete backup, which must not push the others out.
+  const limit = newest.isIncomplete ? Number.POSITIVE_INFINITY : count
+  for (const name of surplusOf(await readdir(folder), basename(file), limit).toReversed()) {
+    const each = join(folder, name)
+    try {
+      const old = name.endsWith('.partial') ? undefined : await contentsOf(each)
+      if (old !== undefined && !kept.some((newer) => replaces(newer, old))) {
+        kept.push(old)
+        continue
+      }
+    } catch (error) {
+      // A later release may be able to read it.
+      if (!isAlthingError(error, 'corrupt')) continue
+    }
+    await rm(each, { force: true })
+    deleted.unshift(each)
+  }
+  return deleted
+}
+
+/** The new one always stays, even if the clock was set back. Incomplete ones do not count. */
+export function surplusOf(names: readonly string[], newName: string, count: number): readonly string[] {
+  const others = names.filter((name) => keptName.test(name) && name !== newName).sort()
+  const whole = others.filter((name) => name.endsWith('Z.bak'))
+  const excess = whole.length - (count - 1)
+  return others.filter((name) => (whole.includes(name) ? whole.indexOf(name) < excess : name < newName))
+}
+
+async function contentsOf(file: string): Promise<Contents> {
+  const { manifest, groups } = await readBackupFile(file)
+  return {
+    isIncomplete: isIncomplete(manifest),
+    revision: groups.find(({ group }) => group === 1)?.revision ?? 0,
+    groups: groups.map(({ name }) => `group ${name}`),
+    lacks: (manifest.lacks ?? []).filter(({ reason }) => reason !== 'elsewhere').map(({ part }) => part),
+  }
+}
+
+/** A lower revision means that the cluster has lost its data and started again. */
+function replaces(newer: Contents, old: Contents): boolean {
+  const holds = (part: string) =>
+    part.startsWith('group ') ? old.groups.includes(part) : !old.lacks.includes(part)
+  return newer.revision >= old.revision && !newer.lacks.some(holds)
+}

@@ -1,0 +1,28 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { BackupPart } from '../../backup/backup-reader.ts'
+import { type RestorePlan, restoreNode, restoreFiles } from '../../backup/restore-backup.ts'
+import { storeDirectory } from '../../../engines/open/data-folder.ts'
+import { quietWorld } from '../../../engines/open/open-engine.ts'
+import { openNodeStorage } from '../../../cluster/storage/node-storage.ts'
+
+/** The store gets its name when it is whole, so no node ever starts from half a backup. */
+export async function makeFolder(
+  folder: string,
+  identity: { readonly clusterId: string; readonly nodeId: number },
+  plan: RestorePlan,
+  readAgain: () => AsyncIterable<BackupPart>,
+): Promise<void> {
+  const world = quietWorld(folder)
+  const partial = `${storeDirectory}.partial`
+  await rm(join(folder, partial), { recursive: true, force: true })
+  const storage = await openNodeStorage(world, partial, { identity })
+  try {
+    await restoreFiles(world, partial, identity.nodeId, plan, readAgain)
+    await restoreNode(storage, identity.nodeId, plan, readAgain)
+  } finally {
+    await storage.close()
+  }
+  await world.disk.rename(partial, storeDirectory)
+  await world.disk.syncDirectory('')
+}

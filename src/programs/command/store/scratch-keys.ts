@@ -1,0 +1,49 @@
+import { rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { endingWith } from '../../../core/base/ending-with.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { cacheBytesDefault } from '../../../cluster/state/cache-shares.ts'
+import type { KeyFiles } from '../../../cluster/state/key-files.ts'
+import { quietWorld } from '../../../engines/open/open-engine.ts'
+import type { ScratchKeys } from '../../backup/verify-backup.ts'
+
+/** Gives `work` room in a temporary folder for the large stores of a backup. Where there is none, they stay in memory. */
+export function withScratchKeys<T>(
+  work: (scratch: ScratchKeys) => Promise<T>,
+  parent = tmpdir(),
+): Promise<T> {
+  const made: KeyFiles[] = []
+  let folder: string | undefined
+  const remove = (): void => {
+    if (folder !== undefined) rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
+  }
+  const scratch: ScratchKeys = async (bytes) => {
+    if (folder === undefined) {
+      folder = await mkdtemp(join(parent, 'althing-keys-')).catch(() => undefined)
+      if (folder === undefined) return undefined
+      process.once('exit', remove)
+      process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143))
+    }
+    const { disk } = quietWorld(folder)
+    if (((await disk.freeBytes('.')) ?? bytes) < bytes) return undefined
+    const { KeyFiles } = await import('../../../cluster/state/key-files.ts')
+    try {
+      made.push(
+        await KeyFiles.open(
+          { disk, directory: '.', number: made.length + 1, cacheBytes: cacheBytesDefault, damaged() {} },
+          true,
+        ),
+      )
+      return made.at(-1)
+    } catch (error) {
+      if (isAlthingError(error, 'missing-guarantee')) return undefined
+      throw error
+    }
+  }
+  return endingWith(work(scratch), async () => {
+    for (const files of made) await files.close()
+    remove()
+  })
+}

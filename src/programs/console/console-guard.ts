@@ -1,0 +1,147 @@
+import { LinkedSignal } from '../../core/base/any-signal.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { guarantees } from '../../core/block/guarantees.ts'
+import type { OpenedStore } from '../../core/block/opened-store.ts'
+import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { currentCaller, type HttpCaller } from '../../server/http/access/caller-context.ts'
+import type { ServiceOfCaller } from '../../server/http/access/caller-stores.ts'
+import {
+  type AdmittedRequest,
+  type AskedRoute,
+  type AuditedCall,
+  pageHeader,
+  type RouteGuard,
+} from '../http/access/http-access.ts'
+import { assertOwnPage, assertSameOrigin } from '../http/access/origin-guard.ts'
+import { ShardedStores } from '../../server/http/access/sharded-stores.ts'
+
+/** A caller who may use the console. */
+export interface Visitor {
+  /** Empty if unknown. */
+  readonly name: string
+  readonly isReadOnly: boolean
+  /** A browser may have sent the credentials by itself, as it does with cookies. */
+  readonly isAmbient: boolean
+  /** Whether the caller may still read the same. Absent: always. */
+  readonly isStillAllowed?: () => Promise<boolean>
+}
+
+const recheckMs = 30_000
+
+export interface ConsoleAccess {
+  /** Some routes need no sign-in, so requests must name this machine as their host. */
+  readonly isOpen: boolean
+  /** Throws for a request that must be refused. */
+  identify(asked: AskedRoute): Visitor
+}
+
+/** Admits requests to a console outside the nodes. All its callers share one store and its permissions. */
+export class ConsoleGuard implements RouteGuard {
+  readonly #parts: OpenedStore['parts']
+  readonly #access: ConsoleAccess
+  readonly #visitors = new WeakMap<HttpCaller, Visitor>()
+  readonly #services = new Map<unknown, { close(): Promise<void> }>()
+  readonly #closing = sharedAbortController()
+  readonly #sharded = new ShardedStores(() =>
+    Promise.reject(refusal('missing-guarantee', 'only the nodes of a cluster serve sharded stores')),
+  )
+
+  constructor(parts: OpenedStore['parts'], access: ConsoleAccess) {
+    this.#parts = parts
+    this.#access = access
+  }
+
+  /** The caller of the current request. */
+  get visitor(): Visitor {
+    return this.#visitors.get(currentCaller()) as Visitor
+  }
+
+  checkOrigin(request: Request, changesState: boolean): void {
+    assertOwnPage(request, false, !this.#access.isOpen)
+    assertSameOrigin(request, changesState)
+  }
+
+  async admit(asked: AskedRoute): Promise<AdmittedRequest> {
+    const { request, route, changesState } = asked
+    // The app checks only the API's paths, and /metrics is not one of them.
+    this.checkOrigin(request, changesState)
+    const visitor = this.#access.identify(asked)
+    if (changesState && visitor.isReadOnly && route.id !== 'login')
+      throw refusal('permission-denied', 'this console is read-only')
+    if (changesState && visitor.isAmbient && !request.headers.has(pageHeader))
+      throw refusal(
+        'permission-denied',
+        `a write needs the header "${pageHeader}: 1", which protects against cross-site request forgery`,
+      )
+    this.#closing.signal.throwIfAborted()
+    const revoked = new AbortController()
+    const caller: HttpCaller = {
+      principal: ['anonymous'],
+      store: this.#parts.store,
+      sharded: this.#sharded,
+      service: this.#service,
+      isReader: visitor.isReadOnly,
+      revoked: revoked.signal,
+      hold: () => this.#hold(visitor, revoked),
+    }
+    this.#visitors.set(caller, visitor)
+    return { caller, name: visitor.name, release: () => {} }
+  }
+
+  /** Revokes an answer that streams on, once the console closes or its caller loses access. Returns what ends that. */
+  #hold({ isStillAllowed }: Visitor, revoked: AbortController): () => void {
+    const held = new LinkedSignal([this.#closing.signal])
+    const watch = async (): Promise<void> => {
+      do await pause(this.#parts.world, recheckMs, held.signal)
+      while (!held.signal.aborted && (await isStillAllowed?.().catch(() => false)) !== false)
+      held.abort(refusal('permission-denied', 'you are no longer authorized to use this console'))
+    }
+    void watch()
+    const revoke = (): void => revoked.abort(held.signal.reason)
+    if (held.signal.aborted) revoke()
+    held.signal.addEventListener('abort', revoke)
+    return () => {
+      held.signal.removeEventListener('abort', revoke)
+      held.abort()
+    }
+  }
+
+  async audited<T>({ name, argument, caller }: AuditedCall, work: () => Promise<T>): Promise<T> {
+    // Payloads can be large or personal, and do not belong in an application's log.
+    const { name: target, id } = argument as Record<string, unknown>
+    const record = (outcome: string): void =>
+      this.#parts.world.logger.log('info', 'console action', {
+        action: name,
+        user: caller.name,
+        target,
+        id,
+        outcome,
+      })
+    try {
+      const answer = await work()
+      record('done')
+      return answer
+    } catch (error) {
+      record(asAlthingError(error).code)
+      throw error
+    }
+  }
+
+  /** Ends the event streams, and refuses further requests. */
+  async close(): Promise<void> {
+    this.#closing.abort(refusal('closed', 'the console is closed'))
+    for (const service of this.#services.values()) await service.close()
+  }
+
+  readonly #service: ServiceOfCaller = (Kind) => {
+    const known = this.#services.get(Kind)
+    if (known instanceof Kind) return known
+    const { store, world, openBlobs } = this.#parts
+    // The application that wrote the data has already chosen its guarantees.
+    const parts = { store, world, openBlobs, accept: guarantees }
+    const service = new Kind(parts)
+    this.#services.set(Kind, service)
+    return service
+  }
+}

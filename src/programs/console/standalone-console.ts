@@ -1,0 +1,96 @@
+import type { OpenedStore } from '../../core/block/opened-store.ts'
+import { isLoopback, parseAddress } from '../../core/contracts/address.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { HttpListener } from '../../server/http-listener.ts'
+import {
+  checkConsoleToken,
+  consoleAddress,
+  missingConsoleToken,
+  newConsoleToken,
+} from '../../server/http/access/console-token.ts'
+import { presentsToken } from '../http/access/http-access.ts'
+import { loginRoutes } from '../http/access/login-routes.ts'
+import { LoginSessions } from '../http/access/login-sessions.ts'
+import { admittedListener, apiListenerLimits } from '../http/http-admission.ts'
+import type { ConsoleAccess } from './console-guard.ts'
+import type { ServeConsoleOptions } from './console-options.ts'
+import type { ConsoleServer } from './serve-console.ts'
+import { startConsole } from './store-console.ts'
+
+const usualAddress = '127.0.0.1:7500'
+
+/** Throws `invalid-argument`. `hint` says how to set the token. */
+export function checkToken(token: string | undefined, listen: string | undefined, hint: string): void {
+  parseAddress(listen ?? usualAddress, 'listen')
+  if (token !== undefined) return checkConsoleToken(token)
+  if (isLoopback(listen ?? usualAddress)) return
+  const message = `other machines can reach ${listen}, so the console needs a token: ${hint}`
+  throw refusal('invalid-argument', message, { field: 'token' })
+}
+
+/** Starts a console on its own port. */
+export async function listenAlone(
+  opened: OpenedStore,
+  options: Omit<ServeConsoleOptions, 'althing'>,
+): Promise<ConsoleServer> {
+  const { listen = usualAddress, token, tls, readOnly = false, alerts } = options
+  checkToken(token, listen, 'set the option `token`')
+  const { world } = opened.parts
+  const { host: hostname, port } = parseAddress(listen, 'listen')
+  // Cookies ignore ports, so consoles on one host need different cookie names.
+  const logins = new LoginSessions(world, port || world.random.integer(1e5, 1e9), tls !== undefined)
+  const generated = newConsoleToken(world)
+  const access = tokenAccess(token ?? generated, token === undefined, logins, readOnly)
+  const moreRoutes = loginRoutes(
+    () => logins,
+    () => ({ user: access.isOpen ? '' : 'operator', accessControl: !access.isOpen }),
+  )
+  const app = await startConsole(opened, { mode: 'standalone', access, moreRoutes, readOnly, alerts })
+  const serve = admittedListener(world, app.routes, app.fetch, { hostname, overrideGlobalObjects: false })
+  const listener = await HttpListener.serve(serve, listen, {
+    ...apiListenerLimits,
+    tls,
+    logger: world.logger,
+  }).catch(async (error: unknown) => {
+    await app.close()
+    throw error
+  })
+  if (tls === undefined && !isLoopback(listen))
+    world.logger.log(
+      'warn',
+      'the console sends its token and data unencrypted; give it a certificate, or use a proxy that terminates TLS',
+      { listen },
+    )
+  let closing: Promise<void> | undefined
+  const close = (): Promise<void> =>
+    (closing ??= listener
+      .close()
+      .then(() => app.close())
+      .finally(() => opened.attached.delete(server)))
+  const origin = `${tls === undefined ? 'http' : 'https'}://${listener.address}`
+  const url = consoleAddress(origin, token === undefined ? generated : undefined)
+  const server = { url, close, [Symbol.asyncDispose]: close }
+  opened.attached.add(server)
+  return server
+}
+
+/** A generated token changes at each start, so probes and exporters cannot know it. */
+function tokenAccess(
+  token: string,
+  isGenerated: boolean,
+  logins: LoginSessions,
+  isReadOnly: boolean,
+): ConsoleAccess {
+  return {
+    isOpen: isGenerated,
+    identify: (asked) => {
+      const { request, route } = asked
+      if (presentsToken(asked, token) || (isGenerated && route.needsNoToken === true))
+        return { name: '', isReadOnly, isAmbient: false }
+      if (request.headers.has('authorization') || logins.principal(request) === undefined)
+        throw missingConsoleToken()
+      const isStillAllowed = async () => logins.principal(request) !== undefined
+      return { name: '', isReadOnly, isAmbient: true, isStillAllowed }
+    },
+  }
+}

@@ -1,0 +1,80 @@
+// Hosts and workers put their version into a record that they keep anyway, so only the reader pays.
+import { declared } from '../../blocks/declared.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { knownVersion, type ProcessRecord } from '../../core/base/version.ts'
+import { nameOfSegment } from '../../core/block/names.ts'
+import type { BlockData, WorkerKeys } from '../../core/contracts/block-data.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { storedSegments } from '../../core/messages/stored-names.ts'
+import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
+
+export interface ProcessVersion {
+  readonly name: string
+  /** Null if it is too old to say. */
+  readonly version: string | null
+  /** What it runs. `name` is that of the queue, actor type and so on, or empty. */
+  readonly roles: { readonly kind: WorkerKeys['kind'] | 'node'; readonly name: string }[]
+}
+
+/** For each name. Sessions have a record each, but their ids are random, so this many show every busy worker. */
+const maxRecords = 10_000
+const parallelReads = 16
+
+export function nodeVersions(members: readonly MemberAnswer[]): ProcessVersion[] {
+  return members.flatMap(({ id, address, status }): ProcessVersion[] =>
+    status === undefined
+      ? []
+      : [{ name: address, version: knownVersion(status.version), roles: [{ kind: 'node', name: `${id}` }] }],
+  )
+}
+
+/** The running hosts and workers of a store, by name. Costs a few reads for each queue, actor type, topic and group. */
+export async function workerVersions(store: Store, call: CallOptions = {}): Promise<ProcessVersion[]> {
+  const families = Object.values<() => BlockData>(declared('data')).flatMap((data) => data().workers ?? [])
+  const ranges = (await Promise.all(families.map((family) => expand(store, family, [], call)))).flat()
+  const processes = new Map<string, ProcessVersion>()
+  while (ranges.length > 0) {
+    const reading = ranges.splice(0, parallelReads).map(async ({ prefix, ...role }) => {
+      const { kvs } = await store.range({ ...prefixRange(prefix), limit: maxRecords, skipCount: true }, call)
+      return kvs.filter(({ lease }) => lease !== 0).map(({ value }) => ({ role, ...processIn(value) }))
+    })
+    for (const { role, ...facts } of (await Promise.all(reading)).flat()) {
+      const id = `${facts.name} ${facts.version}`
+      const roles = processes.get(id)?.roles ?? []
+      if (roles.at(-1) !== role) roles.push(role)
+      processes.set(id, { ...facts, roles })
+    }
+  }
+  return [...processes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each)
+}
+
+/** Replaces each `*` with the names that the store has there. */
+async function expand(
+  store: Store,
+  { kind, prefix }: WorkerKeys,
+  segments: readonly string[],
+  call: CallOptions,
+): Promise<(WorkerKeys & { readonly name: string })[]> {
+  const [first = '', ...rest] = prefix.split('*')
+  const known = first + segments.map((segment, i) => `${segment}${rest[i]}`).join('')
+  if (segments.length === rest.length)
+    return [{ kind, prefix: known, name: segments.map(nameOfSegment).join('/') }]
+  const found = []
+  for (const segment of await storedSegments(store, known, call))
+    found.push(...(await expand(store, { kind, prefix }, [...segments, segment], call)))
+  return found
+}
+
+function processIn(value: Uint8Array): Omit<ProcessVersion, 'roles'> {
+  // Cron calls its processes instances.
+  const {
+    instance,
+    program = instance,
+    althing,
+  } = objectFromBytes<ProcessRecord & { instance: string }>(value) ?? {}
+  return {
+    name: typeof program === 'string' && program !== '' ? program : 'unnamed',
+    version: knownVersion(althing),
+  }
+}

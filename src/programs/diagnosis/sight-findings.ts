@@ -1,0 +1,62 @@
+import { type Finding, ok, warning } from '../../server/diagnosis/finding.ts'
+import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
+import { type SharedSight, sightAmong } from './member-sight.ts'
+
+/** Whether the members see each other as they should: slow ones, and ones that some reach and others do not. */
+export function sightFindings(members: readonly MemberAnswer[]): Finding[] {
+  const seen = members.flatMap((member) => {
+    const shared = sightAmong(members, member.id)
+    return shared === undefined ? [] : [{ member, shared }]
+  })
+  if (seen.length < 2) return []
+  const wrong = seen.flatMap(({ member, shared }) => findingOf(member, shared))
+  const isWhole =
+    seen.length === members.length &&
+    seen.every(({ shared: { sight } }) => sight.state === 'alive' || sight.state === 'recovered')
+  return wrong.length > 0 || !isWhole
+    ? wrong
+    : [ok('members', 'all nodes can reach each other, and none is slow')]
+}
+
+function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSight): Finding[] {
+  const about = { node: id, subject: sight.state, forMs: sight.forMs }
+  const seers = by.length === among ? 'the other nodes' : `node ${by.join(' and ')}`
+  // A full disk has its own finding.
+  if (sight.state === 'degraded' && sight.degraded === 'disk-full' && status?.operations?.disk.isLow === true)
+    return []
+  if (sight.state === 'degraded')
+    return [
+      warning(
+        'members',
+        `node ${id} is degraded: ${meaningOf(sight.degraded)}`,
+        adviceFor(sight.degraded),
+        about,
+      ),
+    ]
+  // One that does not answer here either is told of as silent.
+  if ((sight.state !== 'suspect' && sight.state !== 'failed') || status === undefined) return []
+  const verb =
+    sight.state === 'failed'
+      ? 'could not reach it, although it responds to this command'
+      : 'got no reply to a recent health probe of it'
+  const advice = 'check the network between them, and the load of both'
+  return [warning('members', `node ${id}: ${seers} ${verb}`, advice, about)]
+}
+
+const meanings: Readonly<Record<string, string>> = {
+  'event-loop': 'its event loop is blocked',
+  'response-time': 'it answers the other nodes late',
+  'local-health': 'it is missing replies from the other nodes',
+  'disk-full': 'its disk is almost full',
+}
+
+function meaningOf(degraded: string | undefined): string {
+  return meanings[degraded ?? ''] ?? degraded ?? 'it is slow'
+}
+
+function adviceFor(degraded: string | undefined): string {
+  if (degraded === 'disk-full') return 'free space on its disk, or delete keys and compact'
+  if (degraded === 'event-loop')
+    return 'check what keeps its process busy, and whether its machine has a free core'
+  return 'check the network to it, and the load of its machine'
+}

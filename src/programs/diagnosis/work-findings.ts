@@ -1,0 +1,145 @@
+import { z } from 'zod'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { failureReportsPrefix } from '../../core/block/failure-reports.ts'
+import { logStuck } from '../../core/block/stuck-work.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { ReadOptions, Store } from '../../core/contracts/store.ts'
+import {
+  type BlockMetrics,
+  loadBlockMetrics,
+  readGauges,
+  type Scrape,
+} from '../../server/metrics/block-metrics.ts'
+import { type Finding, problem, stuckFinding, unchecked, warning } from '../../server/diagnosis/finding.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import { untraced } from '../../core/contracts/tracing.ts'
+
+const maxReports = 200
+const maxFindings = 20
+const probeMs = 10_000
+const shownPrograms = 3
+
+const failure = z.object({
+  message: z.string(),
+  error: z.string(),
+  subject: z.looseObject({}),
+  forMs: z.number(),
+})
+const stuckWork = z.object({
+  subject: z.string(),
+  message: z.string(),
+  advice: z.string(),
+  command: z.string(),
+  forMs: z.number(),
+})
+const report = z.object({ program: z.string(), failures: z.array(failure), stuck: stuckWork.optional() })
+type Report = z.infer<typeof report>
+
+/** What is stuck or keeps failing in the application's processes, by their own reports. Reads one page. */
+export async function processFindings(store: Store, call: ReadOptions = {}): Promise<Finding[]> {
+  const page = { ...prefixRange(failureReportsPrefix), limit: maxReports, skipCount: true }
+  const { kvs } = await store.range(page, call)
+  const reports = kvs.flatMap(({ value }) => report.safeParse(objectFromBytes(value)).data ?? [])
+  return [...reportedStuck(reports), ...reportedFailures(reports)]
+}
+
+function reportedStuck(reports: readonly Report[]): Finding[] {
+  const all = reports.flatMap(({ program, stuck }) => (stuck === undefined ? [] : { ...stuck, program }))
+  return [...grouped(all, ({ subject }) => subject).values()].map((same) => {
+    const { program, message, ...oldest } = same.reduce((a, b) => (a.forMs < b.forMs ? b : a))
+    const others = same.length > 1 ? ` and ${same.length - 1} more` : ''
+    return stuckFinding({
+      ...oldest,
+      message: program ? `${message}; reported by ${program}${others}` : message,
+    })
+  })
+}
+
+/** Returns a function that logs each piece of stuck work once while it lasts, and passes the findings on. */
+export function stuckLog(world: World): <All extends readonly Finding[]>(findings: All) => All {
+  let known = new Set<string | undefined>()
+  return (findings) => {
+    const stuck = findings.filter(({ check }) => check === 'stuck-work')
+    for (const each of stuck) if (!known.has(each.subject)) logStuck(world, each)
+    known = new Set(stuck.map(({ subject }) => subject))
+    return findings
+  }
+}
+
+function reportedFailures(reports: readonly Report[]): Finding[] {
+  const failures = reports.flatMap(({ program, failures }) => failures.map((each) => ({ ...each, program })))
+  return [...grouped(failures, ({ message }) => message)].map(([message, all]) => {
+    const { error, subject, forMs } = all.reduce((a, b) => (a.forMs < b.forMs ? b : a))
+    const programs = all.slice(0, shownPrograms).map(({ program }) => program)
+    if (all.length > shownPrograms) programs.push(`and ${all.length - shownPrograms} more`)
+    const fields = Object.entries(subject).map(([name, value]) => ` [${name}: ${JSON.stringify(value)}]`)
+    const text = `${message}${fields.join('')}${error && `: ${error}`}`
+    const advice = `read the log of ${programs.join('; ')}`
+    if ('isDeadLetter' in subject)
+      return warning('dead-letters', message, advice, { subject: message, forMs })
+    return ('home' in subject ? problem : warning)('processes', text, advice, { subject: message, forMs })
+  })
+}
+
+/** Dead letters, parked workflows and the like. Costs as much as the blocks' metrics. */
+export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Finding[]> {
+  const all = await loadBlockMetrics()
+  const probes = untraced(() => all.map((block) => pairedFindings(block, parts)))
+  const scrape = { ...parts, timeoutMs: 5_000 }
+  const failures: unknown[] = []
+  const unread = (error: unknown) => void failures.push(error)
+  const examined = untraced(() =>
+    all.map(async ({ examine }) => (await examine?.(scrape).catch(unread)) ?? []),
+  )
+  const blocks = all.filter(({ findings }) => findings !== undefined)
+  const gauges = await untraced(() => readGauges(blocks, scrape, unread))
+  const ofWork = blocks.map(({ table, findings }) => {
+    const source = gauges.get(table)
+    return source === undefined ? [] : (findings?.(source, parts.world.clock.wallMs()) ?? [])
+  })
+  const found = [...(await Promise.all(probes)), ...ofWork, ...(await Promise.all(examined))]
+  if (failures.length > 0) found.push([unchecked('all blocks for stuck work', failures[0])])
+  return found.flatMap((some) => some.slice(0, maxFindings))
+}
+
+async function pairedFindings(
+  { paired }: BlockMetrics,
+  parts: Omit<Scrape, 'timeoutMs'>,
+): Promise<Finding[]> {
+  if (paired === undefined || parts[paired.option === 'log' ? 'openLog' : 'openBlobs'] === undefined)
+    return []
+  const { option } = paired
+  const limit = sharedAbortController()
+  const timer = parts.world.timers.after(probeMs, () => limit.abort())
+  try {
+    let found: Finding[] = []
+    const unread = (error: unknown) => (found = [unchecked(`the owner of the ${option}`, error)])
+    await untilAborted(paired.probe(parts, limit.signal, unread), limit.signal)
+    return found
+  } catch (error) {
+    const { code, message, details } = asAlthingError(error)
+    // An operator's login may allow less than the application's, and files work without garbage collection.
+    const isMild = code === 'permission-denied' || (option === 'blobs' && details?.['reason'] === 'diverged')
+    const text = `the store's ${option}: ${limit.signal.aborted ? `no answer within ${probeMs} ms` : message}`
+    const advice = `check that server, and the option ${option} or ALTHING_${option.toUpperCase()}_URL`
+    return [(isMild ? warning : problem)('store', text, advice, { subject: option })]
+  } finally {
+    timer.cancel()
+  }
+}
+
+/** The leader looks regularly, for its alerts. Other nodes look only when asked. */
+export function nodeWorkFindings(
+  node: NonNullable<Scrape['node']>,
+  parts: Omit<Scrape, 'timeoutMs'>,
+  isAsked: boolean,
+): Promise<Finding[]> | undefined {
+  const isLeader = node.status().role === 'leader'
+  if (!isLeader && !isAsked) return undefined
+  const reading = [processFindings(parts.store), workFindings(isLeader ? { ...parts, node } : parts)]
+  return Promise.all(reading).then((all) => all.flat())
+}

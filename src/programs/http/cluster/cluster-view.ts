@@ -1,0 +1,49 @@
+import type { z } from 'zod'
+import type { Sent } from '../../../core/block/operation.ts'
+import type { cluster } from '../answers.ts'
+import { leaderAmong, type MemberAnswer } from '../../../server/diagnosis/member-answer.ts'
+import type { HttpContext } from '../http-context.ts'
+
+/** All members as they are now, each asked itself. */
+export type ClusterView = Sent<z.output<typeof cluster>>
+export type ClusterMemberView = ClusterView['members'][number]
+
+export async function clusterView(
+  context: Pick<HttpContext, 'world' | 'node' | 'members'>,
+): Promise<ClusterView> {
+  const own = context.node.status()
+  const members = await Promise.all(
+    context.members.members.map(async (member): Promise<ClusterMemberView> => {
+      const isOwn = member.id === own.id
+      const answer = isOwn
+        ? { ...member, status: own, clockAheadMs: 0, roundTripMs: 0 }
+        : await context.members.ask(member)
+      const { status, clockAheadMs, roundTripMs } = answer
+      return {
+        id: member.id,
+        address: member.address,
+        httpAddress: status?.httpAddress,
+        status: status ?? null,
+        clockAheadMs,
+        roundTripMs,
+      }
+    }),
+  )
+  return {
+    clusterId: own.clusterId,
+    leader: leaderAmong(answersOf({ members }))?.id ?? 0,
+    members,
+    at: context.world.clock.wallMs(),
+  }
+}
+
+/** The view as what is diagnosed. */
+export function answersOf({ members }: Pick<ClusterView, 'members'>): MemberAnswer[] {
+  return members.map(({ id, address, status, clockAheadMs, roundTripMs }) => ({
+    id,
+    address,
+    status: status ?? undefined,
+    clockAheadMs,
+    roundTripMs,
+  }))
+}

@@ -1,0 +1,238 @@
+import type { IncomingMessage } from 'node:http'
+import { type Context, Hono, type MiddlewareHandler } from 'hono'
+import { exactJson } from '../../core/base/exact-json.ts'
+import { maskedPath, maskedValue } from '../../core/base/masking.ts'
+import { formatAddress, hostOf } from '../../core/contracts/address.ts'
+import { AlthingError, asAlthingError, withOutcome, refusal } from '../../core/contracts/errors.ts'
+import { beginServed, endHttp } from '../../core/contracts/http-tracing.ts'
+import { retryAfterMsOf } from '../../core/contracts/retry-after.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Plain } from '../../cluster/operating/operator-calls.ts'
+import { declaredOperations } from '../declared-operations.ts'
+import { currentCaller, runFor } from '../../server/http/access/caller-context.ts'
+import { addressTokenOf } from '../../server/http/access/console-token.ts'
+import type { ConsoleFiles } from './console-files.ts'
+import { docsPage } from './docs-page.ts'
+import type { HttpContext, StoreContext } from './http-context.ts'
+import { httpStatusOf } from '../../server/http/http-status.ts'
+import { type OpenApiDocument, openApiDocument } from './openapi.ts'
+import type { RouteGuard } from './access/http-access.ts'
+import { operationRoutes } from './operation-routes.ts'
+import { readInput } from './route-input.ts'
+import { limitBodyTime } from './request-body.ts'
+import { type Route, takesStream } from '../../server/http/route.ts'
+import { clusterRoutes } from './cluster/cluster-routes.ts'
+import { kvRoutes } from './store/kv-routes.ts'
+import { leaseRoutes } from './store/lease-routes.ts'
+import { liveRoutes } from './live/live-routes.ts'
+import { loginRoutes } from './access/login-routes.ts'
+import { localRoutes } from './cluster/local-routes.ts'
+import { statusRoutes } from './cluster/status-routes.ts'
+import { systemRoutes } from './cluster/system-routes.ts'
+import { txnRoutes } from './store/txn-routes.ts'
+import { watchRoutes } from './store/watch-routes.ts'
+import { declared } from '../../blocks/declared.ts'
+import type { OperationContext } from '../../core/block/operation.ts'
+import { loadHttpPlugins } from '../../server/http/http-plugin.ts'
+
+export interface HttpAppOptions {
+  readonly version: string
+  readonly console: ConsoleFiles
+  /** Told of each request that has been answered; `route` is the pattern, so that there are few of them. */
+  onRequest?(route: string, method: string, status: number, seconds: number): void
+}
+
+export type App = Hono<{ Variables: { route?: Route } }>
+
+interface AppContext {
+  readonly world: World
+  readonly access: RouteGuard
+}
+
+/** Hono copies a response into a web stream if a header is added later, or if `context.res` was read before. */
+const jsonHeaders = { 'Content-Type': 'application/json', 'X-Content-Type-Options': 'nosniff' }
+
+/** Every route of a node's API. */
+export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
+  const callerName = (): string => http.access.control.principal(currentCaller().principal).name
+  return [
+    ...statusRoutes(http),
+    ...clusterRoutes(http),
+    ...storeRoutes(http),
+    ...liveRoutes(http),
+    ...localRoutes(http),
+    ...systemRoutes(http),
+    ...loginRoutes(
+      () => http.access.logins,
+      () => ({ user: callerName(), accessControl: http.access.control.isEnabled }),
+    ),
+    ...(await blockRoutes(http, callerName, {
+      secrets: declared('operationContext').secrets,
+      openHome: http.openHome,
+    })),
+  ]
+}
+
+export function storeRoutes(http: StoreContext): readonly Route[] {
+  return [...kvRoutes(http), ...txnRoutes(http), ...leaseRoutes(http), ...watchRoutes(http)]
+}
+
+/** `callerName` returns an empty string if nobody has signed in. */
+export async function blockRoutes(
+  http: StoreContext,
+  callerName: () => string,
+  parts: Pick<OperationContext, 'secrets' | 'openLog' | 'openBlobs' | 'openHome'>,
+): Promise<readonly Route[]> {
+  const [plugins, blocks] = await Promise.all([loadHttpPlugins(), declaredOperations()])
+  const operationContext: OperationContext = {
+    ...parts,
+    store: http.store,
+    world: http.world,
+    // Nobody can write in another's name: who has signed in is named too.
+    signer: (given) => {
+      const name = callerName()
+      if (name === '') return given
+      return given === undefined || given === name ? name : `${given} (${name})`
+    },
+    ask: (call, argument) => http.node.operate(call, argument as Plain),
+  }
+  for (const each of plugins) Object.assign(operationContext, each.operationContext?.(http))
+  return [
+    ...plugins.flatMap((each) => each.routes?.(http) ?? []),
+    ...blocks.flatMap(([block, operations]) => operationRoutes(block, operations, operationContext)),
+  ]
+}
+
+/** Serves the API, its description, and the console's pages. */
+export function createHttpApp(http: AppContext, routes: readonly Route[], options: HttpAppOptions): App {
+  const app: App = new Hono()
+  let document: OpenApiDocument | undefined
+  // Made when it is first asked for: that takes longer than all else here.
+  const openApi = (): OpenApiDocument => (document ??= openApiDocument(routes, options.version))
+  app.use(async (context, next) => {
+    const startedMs = http.world.clock.monotonicMs()
+    const incoming = incomingOf(context)
+    if (incoming !== undefined)
+      limitBodyTime(incoming, http.world.timers, () => takesStream(context.get('route') ?? {}))
+    await next()
+    if (!context.res.headers.has('X-Content-Type-Options'))
+      context.header('X-Content-Type-Options', 'nosniff')
+    const seconds = (http.world.clock.monotonicMs() - startedMs) / 1_000
+    options.onRequest?.(
+      context.get('route')?.path ?? 'console',
+      context.req.method,
+      context.res.status,
+      seconds,
+    )
+  })
+  for (const route of routes) mount(app, route, http)
+  app.get('/openapi.json', (context) => context.json(openApi()))
+  app.get('/docs', (context) => context.html(docsPage(openApi())))
+  app.all('/api/*', (context) => errorReply(context, noSuchRoute(context.req.method, context.req.path)))
+  app.get('*', (context) => options.console.serve(context.req.path, context.req.raw))
+  app.onError((error, context) => {
+    const failure = asAlthingError(error)
+    if (failure.code === 'internal')
+      http.world.logger.log('error', 'an HTTP request failed unexpectedly', {
+        path: maskedPath(context.req.path),
+        error,
+      })
+    return errorReply(context, failure)
+  })
+  return app
+}
+
+function mount(app: App, route: Route, http: AppContext): void {
+  const changesState = route.method !== 'get' && route.isRead !== true
+  app.on(route.method.toUpperCase(), honoPath(route.path), traced(route), async (context) => {
+    context.set('route', route)
+    if (/^\/(api|v1)\//.test(route.path)) http.access.checkOrigin(context.req.raw, changesState)
+    try {
+      const value = await serve(route, context, http, changesState)
+      if (value instanceof Response) return value
+      const response = context.body(exactJson(value, 'shared'), undefined, jsonHeaders)
+      if (!response.headers.has('Cache-Control')) response.headers.set('Cache-Control', 'no-store')
+      return response
+    } catch (error) {
+      const failure = asAlthingError(error)
+      if (changesState && failure.outcome === undefined) throw withOutcome(failure, 'unknown')
+      throw failure
+    }
+  })
+}
+
+/** Errors have become answers by the time that this sees them. */
+function traced({ path, isQuiet = false }: Route): MiddlewareHandler {
+  return async (context, next) => {
+    const { method, path: target } = context.req
+    const operation = isQuiet ? undefined : beginServed({ method, target, headers: context.req.header() })
+    if (operation === undefined) return await next()
+    await operation.run(next)
+    endHttp(operation, context.res.status, { route: path })
+  }
+}
+
+/** Has the route handled in the name of its caller. */
+async function serve(
+  route: Route,
+  context: Context,
+  http: AppContext,
+  changesState: boolean,
+): Promise<unknown> {
+  const { access } = http
+  if (route.access === 'open') return route.handle(await readInput(route, context))
+  const remoteAddress = remoteAddressOf(context)
+  const { caller, name, release } = await access.admit({
+    request: context.req.raw,
+    route,
+    changesState,
+    remoteAddress,
+    addressToken: addressTokenOf(incomingOf(context)),
+  })
+  try {
+    const input = await readInput(route, context)
+    const work = async (): Promise<unknown> => {
+      const answer = await runFor(caller, () => route.handle(input))
+      return caller.isReader ? maskedValue(answer) : answer
+    }
+    const isAudited = route.isAudited ?? (route.access === 'operator' && changesState)
+    if (!isAudited) return await work()
+    const argument = { ...input.params, ...input.query, ...(input.body as object | undefined) }
+    const who = { name: name === '' ? hostOf(remoteAddress) : name, remoteAddress }
+    const operation = { name: `http.${route.id}`, argument, caller: who }
+    return await access.audited(operation, work)
+  } finally {
+    release()
+  }
+}
+
+function incomingOf(context: Context): IncomingMessage | undefined {
+  return (context.env as { readonly incoming?: IncomingMessage } | undefined)?.incoming
+}
+
+function remoteAddressOf(context: Context): string {
+  const { remoteAddress = 'unknown', remotePort = 0 } = incomingOf(context)?.socket ?? {}
+  return formatAddress(remoteAddress, remotePort)
+}
+
+/** OpenAPI's `{name}` as hono's `:name`; the key of an item and the path of a file may have slashes in them. */
+function honoPath(path: string): string {
+  return path.replace(/\{(key|path)\}/, ':$1{.+}').replaceAll(/\{(\w+)\}/g, ':$1')
+}
+
+function errorReply(context: Context, error: AlthingError): Response {
+  const status = error.details?.['httpStatus'] === 412 ? 412 : httpStatusOf[error.code]
+  if (status === 429 || status === 503) context.header('Retry-After', retryAfterOf(error))
+  if (status === 401) context.header('WWW-Authenticate', 'Bearer realm="althing"')
+  context.header('Cache-Control', 'no-store')
+  return context.json({ error }, status)
+}
+
+/** Whole seconds. */
+function retryAfterOf(error: AlthingError): string {
+  return String(Math.max(1, Math.ceil(retryAfterMsOf(error) / 1_000)))
+}
+
+function noSuchRoute(method: string, path: string): AlthingError {
+  return refusal('not-found', `there is no ${method} ${path}; /docs lists the routes`)
+}

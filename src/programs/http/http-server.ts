@@ -1,0 +1,207 @@
+import { isLoopback, parseAddress } from '../../core/contracts/address.ts'
+import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
+import { shownKeys } from '../../cluster/access/host-secrets.ts'
+import { node as nodeRef } from '../../cluster/access/principal.ts'
+import type { RangeReply, RangeRequest } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
+import type { Finding } from '../../server/diagnosis/finding.ts'
+import { HealthWatch } from '../diagnosis/health-watch.ts'
+import { NodeStores } from '../../server/node-stores.ts'
+import { HttpListener, type HttpTls } from '../../server/http-listener.ts'
+import { CurrentCallersStore, currentCaller } from '../../server/http/access/caller-context.ts'
+import { type BlockGauges, loadBlockMetrics, readGauges } from '../../server/metrics/block-metrics.ts'
+import { answersOf, clusterView } from './cluster/cluster-view.ts'
+import { ConsoleFiles } from './console-files.ts'
+import { ControlClient } from './cluster/control-client.ts'
+import { admittedListener, apiListenerLimits } from './http-admission.ts'
+import { apiRoutes, createHttpApp, type HttpAppOptions } from './http-app.ts'
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
+import { loadHomesPlugin } from '../../server/homes-plugin.ts'
+import { callersHomes } from './access/callers-home.ts'
+import { HttpAccess, type HttpReach } from './access/http-access.ts'
+import { liveMetricsOf } from './live/live-metrics.ts'
+import { MetricsHistory } from './live/metrics-history.ts'
+import type { HttpContext, ServedNode } from './http-context.ts'
+import { LiveFeed } from './live/live-feed.ts'
+import { LiveSnapshots } from './live/live-snapshot.ts'
+import { LoginSessions } from './access/login-sessions.ts'
+import { MemberClients } from '../../server/http/cluster/member-clients.ts'
+import { StreamSlots } from '../../server/http/live/stream-slots.ts'
+import type { Sample } from '../../core/metrics/metric-table.ts'
+import type { BackgroundService } from '../../server/background-plugin.ts'
+import { loadHttpPlugins, merged } from '../../server/http/http-plugin.ts'
+import { nodeWorkFindings } from '../diagnosis/work-findings.ts'
+
+export interface HttpServerOptions {
+  readonly world: World
+  readonly node: ClusterNode
+  readonly clusterId: string
+  /** `host:port`; port 0 takes a free one. */
+  readonly listen: string
+  readonly version: string
+  /** `host:port` of the supervisor of a local cluster. */
+  readonly control?: string
+  /** Default: where the build puts it. */
+  readonly consoleFolder?: string
+  /** Serves HTTPS. */
+  readonly tls?: HttpTls
+  /** Serves other machines although access control may be off, and without TLS where `tls` is absent. */
+  readonly isHttpInsecure?: boolean
+  /** Callers must present it while access control is off. */
+  readonly consoleToken?: string | undefined
+  readonly services?: readonly BackgroundService[]
+  metrics(blocks: BlockGauges, accept?: string): ReturnType<HttpContext['metrics']>
+  /** Present values of metrics of this node; absent: it judges by no rules of alerts. */
+  samples?(names: readonly string[], blocks: BlockGauges): Promise<readonly Sample[]>
+  /** Default 10 s. */
+  readonly alertsEveryMs?: number
+  readonly onRequest?: NonNullable<HttpAppOptions['onRequest']>
+}
+
+/** A member that takes longer to say how it is counts as silent. */
+const memberTimeoutMs = 800
+const blocksTimeoutMs = 900
+/** Event streams open at a time. */
+const maxStreams = 256
+
+/** The HTTP face of a node, listening. */
+export class HttpServer {
+  readonly #listener: HttpListener
+  readonly #context: HttpContext
+
+  /** Rejects with `unavailable` when the address is taken. */
+  static async start(options: HttpServerOptions): Promise<HttpServer> {
+    const context = await httpContext(options)
+    const routes = await apiRoutes(context)
+    const app = createHttpApp(context, routes, {
+      version: options.version,
+      console: new ConsoleFiles(options.consoleFolder),
+      onRequest: options.onRequest,
+    })
+    const listenerOptions = { ...apiListenerLimits, tls: options.tls, logger: options.world.logger }
+    try {
+      const { host } = parseAddress(options.listen, 'listen')
+      const listener = admittedListener(context.world, routes, app.fetch, { hostname: host })
+      return new HttpServer(await HttpListener.serve(listener, options.listen, listenerOptions), context)
+    } catch (error) {
+      await closeContext(context)
+      throw error
+    }
+  }
+
+  private constructor(listener: HttpListener, context: HttpContext) {
+    this.#listener = listener
+    this.#context = context
+  }
+
+  /** `host:port` as bound. */
+  get address(): string {
+    return this.#listener.address
+  }
+
+  /** What endangers the cluster, as this node found when it last looked. */
+  get findings(): readonly Finding[] {
+    return this.#context.health.findings
+  }
+
+  /** Cuts the connections, event streams too. */
+  async close(): Promise<void> {
+    await this.#listener.close()
+    await closeContext(this.#context)
+  }
+}
+
+/** What the routes work with, for this node. The caller closes it ({@link closeContext}). */
+export async function httpContext(options: HttpServerOptions): Promise<HttpContext> {
+  const [plugins, blocks] = await Promise.all([loadHttpPlugins(), loadBlockMetrics()])
+  const { world, node, clusterId, control, services, samples } = options
+  const homes = (await loadHomesPlugin()).connect(world, declaredAdapters)
+  const openHome = (name: string) => homes.open(name)
+  const nodeStores = new NodeStores(options)
+  const { credentials } = nodeStores
+  const own = nodeStores.openOwn()
+  const stores = nodeStores.forCallers()
+  const access = new HttpAccess({
+    control: node.access,
+    stores,
+    logins: new LoginSessions(world, node.id, options.tls !== undefined),
+    reach: reachOf(options),
+    consoleToken: options.consoleToken,
+  })
+  const members = () => node.members
+  const shared = {
+    world,
+    access,
+    services,
+    members: new MemberClients({ world, clusterId, members, timeoutMs: memberTimeoutMs, credentials }),
+    control: control === undefined ? undefined : new ControlClient(control),
+  }
+  const asked = { ...shared, node: servedNode(node), store: own }
+  const history = new MetricsHistory()
+  const health = new HealthWatch({
+    world,
+    ask: async () => {
+      const [cluster, ofBlocks] = await Promise.all([
+        clusterView(asked),
+        merged(plugins.map((each) => each.figures?.(asked))),
+      ])
+      history.add(liveMetricsOf(cluster, ofBlocks))
+      return answersOf(cluster)
+    },
+    accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
+    work: (isAsked) => nodeWorkFindings(node, { store: own, world, openHome }, isAsked),
+  })
+  const snapshots = new LiveSnapshots({ ...asked, health, history }, plugins)
+  const gauges = (names?: readonly string[]) =>
+    readGauges(blocks, { names, node, store: own, world, openHome, timeoutMs: blocksTimeoutMs })
+  const here = samples && (async (names: readonly string[]) => await samples(names, await gauges(names)))
+  return {
+    ...shared,
+    health,
+    history,
+    node: servedNode(node, access),
+    store: new CurrentCallersStore(own.capabilities),
+    openHome: callersHomes(openHome, access),
+    closeStores: async () => void (await Promise.all([own.close(), stores.close(), homes.close()])),
+    live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
+    streams: new StreamSlots(maxStreams),
+    metrics: async (accept) => options.metrics(await gauges(), accept),
+    metricWatches: plugins.flatMap((each) => (here && each.watchMetrics?.(here, asked, options)) ?? []),
+  }
+}
+
+export async function closeContext(context: HttpContext): Promise<void> {
+  context.live.close()
+  context.health.close()
+  for (const watch of context.metricWatches) await watch.close()
+  context.members.close()
+  await context.closeStores()
+}
+
+function reachOf({ listen, isHttpInsecure = false }: HttpServerOptions): HttpReach {
+  if (isLoopback(listen)) return 'local'
+  return isHttpInsecure ? 'open' : 'protected'
+}
+
+/** The part of a node that its API uses. With `access` its copy is read as the caller may read it. */
+export function servedNode(node: ClusterNode, access?: HttpAccess): ServedNode {
+  return {
+    status: () => node.status(),
+    failure: () => node.host.group.failure,
+    rangeHere: (request: RangeRequest) =>
+      new Promise<RangeReply>((resolve, reject) => {
+        const { principal } = access === undefined ? { principal: nodeRef } : currentCaller()
+        const range = access === undefined ? request : access.authorizeOwnRead(principal, request)
+        node.assertServing()
+        node.host.range(range, 'serializable', (error, reply) => {
+          if (reply === undefined) reject(error)
+          else resolve(shownKeys(reply, () => access?.control.isEnabled !== true))
+        })
+      }),
+    operate: (name, argument) => {
+      const who = access?.control.principal(currentCaller().principal).name ?? ''
+      return node.operators.call([name, argument], { name: who === '' ? 'http' : who, remoteAddress: 'http' })
+    },
+  }
+}

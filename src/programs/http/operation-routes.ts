@@ -1,0 +1,55 @@
+import { z } from 'zod'
+import type { BlockOperations, OperationContext, Fields } from '../../core/block/operation.ts'
+import { callOptions, callTimeoutMs } from './http-context.ts'
+import { placeOf } from './operation-places.ts'
+import type { Route } from '../../server/http/route.ts'
+
+const maxBodyBytes = 8 * 1_024
+
+/** The routes of a block, as they follow from what it declares. */
+export function operationRoutes(
+  block: string,
+  { tag = block, operations }: BlockOperations,
+  operationContext: OperationContext,
+): readonly Route[] {
+  return Object.entries(operations).map(([name, operation]) => {
+    const { method, path } = placeOf(block, name, operation)
+    const { input = {}, kind, headers } = operation
+    const isInPath = (field: string): boolean => path.includes(`{${field}}`)
+    const params = fieldsOf(input, isInPath)
+    const others = fieldsOf(input, (field) => !isInPath(field))
+    const hasBody =
+      (method === 'post' || method === 'put') && others !== undefined && operation.bytesMax !== 0
+    return {
+      method,
+      path: `/api/v1${path}`,
+      id: operation.id ?? `${block}.${name}`,
+      tag,
+      summary: operation.summary.charAt(0).toUpperCase() + operation.summary.slice(1),
+      description: operation.description,
+      params: params === undefined ? undefined : z.object(params),
+      ...(hasBody
+        ? { body: { json: z.strictObject(others), bytesMax: operation.bytesMax ?? maxBodyBytes } }
+        : { query: others === undefined ? undefined : z.object(others) }),
+      answer: { json: operation.answer, headers },
+      isRead: kind === 'read',
+      access: operation.access,
+      isAudited: operation.isAudited ?? kind === 'change',
+      handle: async ({ params, query, body, signal, context }) => {
+        const given = { ...params, ...query, ...(body as object | undefined) }
+        // A change that has begun goes on when its caller leaves.
+        const call = kind === 'read' ? callOptions(signal) : { timeoutMs: callTimeoutMs }
+        return await operation.run(
+          operationContext,
+          given,
+          headers === undefined ? call : { ...call, setHeader: context.header },
+        )
+      },
+    }
+  })
+}
+
+function fieldsOf(input: Fields, isMeant: (name: string) => boolean): Fields | undefined {
+  const fields = Object.entries(input).filter(([name]) => isMeant(name))
+  return fields.length === 0 ? undefined : Object.fromEntries(fields)
+}

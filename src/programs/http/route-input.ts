@@ -1,0 +1,147 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { HttpBindings } from '@hono/node-server'
+import type { Context } from 'hono'
+import type { z } from 'zod'
+import { errorText } from '../../core/base/error-text.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { checkedDocument } from '../../core/block/checked-document.ts'
+import { kindOf, typedText } from '../../server/typed-text.ts'
+import { streamedBody } from './request-body.ts'
+import {
+  type BodySpec,
+  type Fields,
+  type Route,
+  type RouteInput,
+  takesStream,
+} from '../../server/http/route.ts'
+
+/** Reads and checks all that the route takes. Rejects with `invalid-argument` or `too-large`; nothing has been done then. */
+export async function readInput(
+  route: Route,
+  context: Context,
+): Promise<RouteInput<Fields, Fields, unknown>> {
+  const url = new URL(context.req.url)
+  const params = parseTexts('path', route.params, pathParams(route.path, url.pathname))
+  const query = parseTexts('query', route.query, queryFields(url.searchParams, route.query))
+  const body = takesStream(route)
+    ? bodyStream(context)
+    : route.body === undefined
+      ? undefined
+      : await readBody(route.body, context)
+  if (route.method !== 'get' && route.isRead !== true) refuseIgnoredQuery(route, url.searchParams, body)
+  return { params, query, body, signal: context.req.raw.signal, context } as RouteInput<
+    Fields,
+    Fields,
+    unknown
+  >
+}
+
+/** A change must not go ahead without a filter or a dry run that its caller has asked for. */
+function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown): void {
+  const { query, body: spec } = route
+  const fields = (spec !== undefined && 'json' in spec && (spec.json as Partial<Fields>).shape) || {}
+  for (const [name, text] of search) {
+    if (query?.shape[name] !== undefined) continue
+    const schema = Object.hasOwn(fields, name) ? fields[name] : undefined
+    if (schema !== undefined) {
+      const asked = schema.safeParse(typedText(schema, text)).data
+      const used: unknown = Reflect.get(body as object, name)
+      if (!isDeepStrictEqual(asked, used ?? false))
+        throw refused(name, `${name} is in the query, but belongs in the JSON body`)
+    } else if (name === 'dryRun' && text !== 'false' && text !== '0')
+      throw refused(name, 'dryRun is given, but this route has no dry run')
+  }
+}
+
+/** A mounted console has only the web request. */
+function bodyStream(context: Context): AsyncIterable<Uint8Array> {
+  const { incoming } = context.env as Partial<HttpBindings>
+  return incoming === undefined ? (context.req.raw.body ?? new Blob([]).stream()) : streamedBody(incoming)
+}
+
+/** The path as hono has matched it, decoded strictly: text that is not valid is refused, not passed on as it stands. */
+export function pathParams(pattern: string, pathname: string): Record<string, string> {
+  const names = pattern.split('/')
+  const parts = pathname.split('/')
+  const params: Record<string, string> = {}
+  names.forEach((name, i) => {
+    if (!name.startsWith('{')) return
+    const raw = i === names.length - 1 ? parts.slice(i).join('/') : (parts[i] ?? '')
+    params[name.slice(1, -1)] = decode(raw)
+  })
+  return params
+}
+
+function decode(raw: string): string {
+  try {
+    return decodeURIComponent(raw)
+  } catch {
+    throw refused('path', `${raw} is not URL-encoded UTF-8`)
+  }
+}
+
+/** A list repeats its name, as in `tags=a&tags=b`. */
+function queryFields(search: URLSearchParams, query: Fields | undefined): Record<string, string | string[]> {
+  const fields: Record<string, string | string[]> = {}
+  for (const [name, value] of search) {
+    const schema = query && Object.hasOwn(query.shape, name) ? query.shape[name] : undefined
+    const isList = schema !== undefined && kindOf(schema) === 'array'
+    if (!isList && Object.hasOwn(fields, name)) throw refused(name, `${name} is given twice`)
+    fields[name] = isList ? search.getAll(name) : value
+  }
+  return fields
+}
+
+async function readBody(spec: BodySpec, context: Context): Promise<unknown> {
+  const bytes = await readBytes(context, spec.bytesMax)
+  if (!('json' in spec)) return bytes
+  let value: unknown
+  try {
+    value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
+  } catch (cause) {
+    throw refused('body', `the body is not JSON: ${errorText(cause)}`)
+  }
+  return parse('body', spec.json, value)
+}
+
+/** Stops reading at the first byte too many. */
+async function readBytes(context: Context, maxBytes: number): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  let length = 0
+  const announced = context.req.header('content-length')
+  if (Number(announced ?? 0) > maxBytes) throw tooLarge(maxBytes)
+  // A web stream is costly to create and to collect. Without a length, the access check has already opened it.
+  const body = announced === undefined ? context.req.raw.body : bodyStream(context)
+  if (body === null) return new Uint8Array()
+  for await (const chunk of body) {
+    length += chunk.byteLength
+    if (length > maxBytes) throw tooLarge(maxBytes)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
+}
+
+function parse(where: string, schema: z.ZodType | undefined, given: unknown): unknown {
+  return schema === undefined ? {} : checkedDocument(where, schema, given)
+}
+
+/** The fields of a path or a query. */
+function parseTexts(
+  where: string,
+  fields: Fields | undefined,
+  texts: Readonly<Record<string, string | string[]>>,
+): unknown {
+  const typed = Object.entries(texts).map(([name, text]) => {
+    const schema = fields?.shape[name]
+    return [name, schema === undefined || typeof text !== 'string' ? text : typedText(schema, text)]
+  })
+  return parse(where, fields, Object.fromEntries(typed))
+}
+
+function refused(field: string, message: string): AlthingError {
+  return refusal('invalid-argument', message, { field })
+}
+
+function tooLarge(maxBytes: number): AlthingError {
+  return refusal('too-large', `the body is over ${maxBytes} bytes`, { bytesMax: maxBytes })
+}

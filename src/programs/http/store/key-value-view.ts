@@ -1,0 +1,46 @@
+import type { z } from 'zod'
+import type { Sent } from '../../../core/block/operation.ts'
+import type { item } from '../answers.ts'
+import { textFromByteString, textFromBytes } from '../../../core/base/bytes.ts'
+import type { ByteString } from '../../../core/base/bytes.ts'
+import { mask, maskedValue } from '../../../core/base/masking.ts'
+import { isForReader } from '../../../server/http/access/caller-context.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+
+/** A key and its value as JSON: text where the bytes are UTF-8, base64 where they are not. */
+export type KeyValueView = Sent<z.output<typeof item>>
+
+export function keyValueView(kv: KeyValue, withValue = true): KeyValueView {
+  const { createRevision, modRevision, version, lease } = kv
+  return {
+    ...keyView(kv.key),
+    ...(withValue ? valueView(shownValue(kv)) : {}),
+    createRevision,
+    modRevision,
+    version,
+    lease,
+  }
+}
+
+/** A reader gets no values of Althing's own keys: they hold tokens, webhooks and the secrets of hosts, in any encoding. */
+export function shownValue({ key, value }: KeyValue): Uint8Array {
+  if (!isForReader()) return value
+  if (key.startsWith('/althing/')) return Buffer.from(mask)
+  return Buffer.from(maskedValue({ key, value: Buffer.from(value).toString('latin1') }).value, 'latin1')
+}
+
+export function keyView(key: ByteString): Pick<KeyValueView, 'key' | 'keyBase64'> {
+  try {
+    return { key: textFromByteString(key) }
+  } catch {
+    return { keyBase64: Buffer.from(key, 'latin1').toString('base64') }
+  }
+}
+
+export function valueView(value: Uint8Array): Pick<KeyValueView, 'value' | 'valueBase64'> {
+  try {
+    return { value: textFromBytes(value) }
+  } catch {
+    return { valueBase64: Buffer.from(value).toString('base64') }
+  }
+}

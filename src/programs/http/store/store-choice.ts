@@ -1,0 +1,69 @@
+import type { Context } from 'hono'
+import { z } from 'zod'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import {
+  consistencies,
+  type Consistency,
+  type ReadOptions,
+  type Store,
+} from '../../../core/contracts/store.ts'
+import { durationField, timeoutField } from '../../../core/block/operation-fields.ts'
+import { Session } from '../../../core/store/session.ts'
+import { currentCaller } from '../../../server/http/access/caller-context.ts'
+import { callOptions, type StoreContext } from '../http-context.ts'
+
+export const sessionHeader = 'Althing-Session'
+
+/** What every route on keys takes. */
+export const storeFields = {
+  shards: z
+    .string()
+    .optional()
+    .describe(
+      `name of an existing sharded store; pass the ${sessionHeader} response header to later requests so that they see your earlier writes`,
+    ),
+  timeout: timeoutField,
+}
+
+/** What reads take besides. */
+export const levelFields = {
+  consistency: z
+    .enum(consistencies)
+    .optional()
+    .describe(
+      "read consistency; 'eventual' and 'serializable' read one replica, work without a quorum, and may be stale",
+    ),
+  maxStaleness: durationField
+    .optional()
+    .describe("with 'eventual' consistency: maximum age of the data returned"),
+}
+
+export interface StoreRequest {
+  readonly query: {
+    readonly shards?: string | undefined
+    readonly timeout?: number | undefined
+    readonly consistency?: Consistency | undefined
+    readonly maxStaleness?: number | undefined
+  }
+  readonly signal: AbortSignal
+  readonly context: Context
+}
+
+/** Calls the store that the request names, as its caller. */
+export async function onChosenStore<T>(
+  http: StoreContext,
+  { query, signal, context }: StoreRequest,
+  work: (store: Store, options: ReadOptions) => Promise<T>,
+): Promise<T> {
+  const { shards, consistency, maxStaleness: maxStalenessMs } = query
+  if (maxStalenessMs !== undefined && consistency !== 'eventual')
+    throw invalidArgument('maxStaleness', maxStalenessMs, 'given only with consistency=eventual')
+  const options = { ...callOptions(signal, query.timeout), consistency, maxStalenessMs }
+  if (shards === undefined) return await work(http.store, options)
+  const session = new Session(context.req.header(sessionHeader))
+  try {
+    return await currentCaller().sharded.use(shards, (store) => work(store, { ...options, session }))
+  } finally {
+    context.header(sessionHeader, session.token)
+  }
+}

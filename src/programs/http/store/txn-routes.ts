@@ -1,0 +1,34 @@
+import { z } from 'zod'
+import { storeLimits } from '../../../core/contracts/store.ts'
+import { sparingOwnKeys } from '../../../core/store/own-keys.ts'
+import { onChosenStore, storeFields } from './store-choice.ts'
+import { txnDocument, txnRequestFrom, txnView } from './txn-document.ts'
+import * as answers from '../answers.ts'
+import type { StoreContext } from '../http-context.ts'
+import { jsonRoute, type Route } from '../../../server/http/route.ts'
+
+/** Values may be base64, which takes a third more, in JSON, which escapes. */
+const maxBodyBytes = 2 * storeLimits.txnBytesMax
+
+export function txnRoutes(http: StoreContext): Route[] {
+  return [
+    jsonRoute({
+      at: 'POST /api/v1/txn',
+      id: 'transact',
+      tag: 'store',
+      summary: 'Runs an atomic transaction: checks conditions, then applies one of two lists of operations',
+      query: z.object(storeFields),
+      body: { json: txnDocument, bytesMax: maxBodyBytes },
+      answer: { json: answers.txn },
+      handle: async ({ body, ...asked }) => {
+        const txn = txnRequestFrom(body)
+        if ([txn.then, txn.else].flat().some((each) => each?.op === 'put')) http.assertMayPut?.()
+        return txnView(
+          await onChosenStore(http, asked, (store, call) =>
+            sparingOwnKeys(txn, (request) => store.txn(request, call)),
+          ),
+        )
+      },
+    }),
+  ]
+}

@@ -1,0 +1,272 @@
+import { createHash } from 'node:crypto'
+import { prefixRange, textFromBytes } from '../../core/base/bytes.ts'
+import type { BlobInfo, Blobs } from '../../core/contracts/blobs.ts'
+import { isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
+import {
+  blobsPrefix,
+  fileBlobsPrefix,
+  fileIdentityKey,
+  fileUploadsPrefix,
+} from '../../core/contracts/file-marks.ts'
+import type { KeyRange, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { deleteKey, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { covers, receiptsPrefix } from '../../server/migration/marker.ts'
+import { patiently } from '../../server/migration/patiently.ts'
+import { lostCapabilities } from '../../server/migration/lost-capabilities.ts'
+
+export interface BlobMoverOptions {
+  readonly from: Store
+  readonly to: Pick<Store, 'range' | 'txn' | 'openBlobs'>
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  /** The blobs of files move with `/althing/files/`, and the others with `/althing/blobs/`. */
+  readonly range: KeyRange
+}
+
+/** What a pass has found. */
+export interface BlobsPass {
+  readonly blobs: number
+  readonly bytes: number
+  /** Blobs that it had to copy or delete. */
+  readonly differences: number
+}
+
+/** Kept in the new store for each copy, since every engine makes its own etags. */
+interface Receipt {
+  readonly key: string
+  readonly from: string
+  readonly to: string
+}
+
+const pageBlobs = 100
+/** A cluster's writer holds one block in memory. */
+const copiesAtOnce = 4
+const md5Form = /^[0-9a-f]{32}$/
+const withoutBlobs = 'leave the blobs out (--without-blobs)'
+
+/** Moves the blobs that an engine keeps itself to another engine. In the new one it deletes only its own copies. */
+export class BlobMover {
+  /** A pass has met the files of another store, which stay and must remain writable. */
+  isShared = false
+  readonly #options: BlobMoverOptions
+  #blobs: { from?: Blobs | undefined; to?: Blobs | undefined } = {}
+  /** Both stores are of one cluster. Absent until there was a blob to move. */
+  #isOnePlace: boolean | undefined
+
+  constructor(options: BlobMoverOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Leaves no change. Rejects with `missing-guarantee` when the new engine keeps no blobs. Rejects with `conflict` when both stores would
+   * share the bytes of files, or when a key is taken and `mustBeNew`.
+   */
+  async check(mustBeNew: boolean): Promise<void> {
+    await this.#assertFilesAreHere()
+    for await (const page of this.#pages()) {
+      const to = await this.#target()
+      if (to === undefined || !mustBeNew) return
+      for (const { key } of page)
+        if ((await this.#patiently(() => to.head(key))) !== undefined)
+          throw refusal(
+            'conflict',
+            `the new store already has a different blob ${key}: overwrite it (--replace), or ${withoutBlobs}`,
+          )
+    }
+  }
+
+  async lost(): Promise<string[]> {
+    const from = await this.#open('from')
+    const to = await this.#open('to')
+    return from === undefined || to === undefined ? [] : lostCapabilities(from.capabilities, to.capabilities)
+  }
+
+  /** The blobs that would move. */
+  async count(): Promise<{ readonly count: number; readonly bytes: number }> {
+    const sum = { count: 0, bytes: 0 }
+    for await (const page of this.#pages()) {
+      sum.count += page.length
+      for (const { size } of page) sum.bytes += size
+    }
+    return sum
+  }
+
+  /** Copies all that was written before the call. `isThorough`: it asks whether each copy is still there. */
+  async pass(isThorough: boolean, signal?: AbortSignal): Promise<BlobsPass> {
+    const tally = { blobs: 0, bytes: 0, differences: 0 }
+    await this.#assertFilesAreHere()
+    for await (const page of this.#pages(signal)) {
+      const to = await this.#target()
+      if (to === undefined) return tally
+      const kvs = await this.#patiently(() => readKeys(this.#options.to, page.map(receiptKey), { signal }))
+      const left = page.map((blob, i) => ({ blob, receipt: kvs[i] && recordIn<Receipt>(kvs[i]) }))
+      while (left.length > 0) {
+        const steps = left.splice(0, copiesAtOnce).map(async ({ blob, receipt }) => {
+          const isThere = async () => !isThorough || (await to.head(blob.key))?.etag === receipt?.to
+          const isSame = receipt?.from === blob.etag && (await this.#patiently(isThere))
+          if (!isSame) tally.differences++
+          if (!isSame && !(await this.#patiently(() => this.#copy(blob, to, signal), signal))) return
+          tally.blobs++
+          tally.bytes += blob.size
+        })
+        await Promise.all(steps)
+      }
+    }
+    return { ...tally, differences: tally.differences + (await this.#deleteGone(tally.blobs, signal)) }
+  }
+
+  /** After the last pass. A store whose files have no bytes needs no identity yet, and will draw its own. */
+  async finish(): Promise<void> {
+    const { to } = this.#options
+    const { identity, hasBytes } = await this.#files()
+    const idle = identity !== undefined && !hasBytes ? [deleteKey(fileIdentityKey)] : []
+    if (idle.length === 0 && this.#isOnePlace === undefined && (await this.#receipts()) === 0) return
+    await this.#patiently(() => to.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }, ...idle] }))
+  }
+
+  /** Lets go of the connections. The next call opens new ones. */
+  async rest(): Promise<void> {
+    const { from, to } = this.#blobs
+    this.#blobs = {}
+    await Promise.all([from?.close(), to?.close()])
+  }
+
+  /** False: it was deleted meanwhile. */
+  async #copy({ key }: BlobInfo, to: Blobs, signal: AbortSignal | undefined): Promise<boolean> {
+    try {
+      const { info, body } = await (this.#blobs.from as Blobs).get(key, { signal })
+      const { contentType, metadata } = info
+      const copy = await to.put(key, body, { contentType, metadata, md5: md5Form.test(info.etag), signal })
+      const receipt: Receipt = { key, from: info.etag, to: copy.etag }
+      await this.#options.to.txn({ then: [putJson(receiptKey(info), receipt)] })
+      return true
+    } catch (error) {
+      if (isAlthingError(error, 'not-found')) return false
+      throw error
+    }
+  }
+
+  /** Each blob that stays has a receipt. So only more receipts than that call for a search. */
+  async #deleteGone(staying: number, signal: AbortSignal | undefined): Promise<number> {
+    const { to: store } = this.#options
+    if ((await this.#receipts()) <= staying) return 0
+    const from = await this.#open('from')
+    const to = await this.#open('to')
+    let deleted = 0
+    for (let key = receiptsPrefix, more = true; more; ) {
+      const page = await this.#patiently(() =>
+        store.range({ ...prefixRange(receiptsPrefix), key }, { signal }),
+      )
+      for (const kv of page.kvs)
+        await this.#patiently(async () => {
+          const { key: name } = recordIn<Receipt>(kv)
+          if ((await from?.head(name, { signal })) !== undefined) return
+          await to?.delete(name)
+          await store.txn({ then: [deleteKey(kv.key)] })
+          deleted++
+        })
+      key = `${page.kvs.at(-1)?.key}\0`
+      more = page.more
+    }
+    return deleted
+  }
+
+  async #receipts(): Promise<number> {
+    const range = { ...prefixRange(receiptsPrefix), countOnly: true }
+    return (await this.#patiently(() => this.#options.to.range(range))).count
+  }
+
+  /** The blobs to move; no page is empty. Those of other stores' files stay. */
+  async *#pages(signal?: AbortSignal): AsyncGenerator<readonly BlobInfo[]> {
+    const { identity } = await this.#files()
+    const own = identity === undefined ? undefined : fileBlobsPrefix(identity)
+    const prefix = covers(this.#options.range, blobsPrefix) ? '' : own
+    const from = prefix === undefined ? undefined : await this.#open('from')
+    if (from === undefined) return
+    const moves = ({ key }: BlobInfo) =>
+      !key.startsWith(fileBlobsPrefix()) || (own !== undefined && key.startsWith(own))
+    let after: string | undefined
+    do {
+      const list = await this.#patiently(() => from.list({ prefix, after, limit: pageBlobs, signal })).catch(
+        (error: unknown) => {
+          // Rights that were enough to move a store without files must stay so.
+          if (own === undefined && isAlthingError(error, 'permission-denied')) return undefined
+          throw error
+        },
+      )
+      const page = list?.blobs.filter(moves) ?? []
+      this.isShared ||= page.length !== list?.blobs.length
+      if (page.length > 0) yield page
+      after = list?.next
+    } while (after !== undefined)
+  }
+
+  /** Of the old store, as far as they are moved. */
+  async #files(): Promise<{ readonly identity: string | undefined; readonly hasBytes: boolean }> {
+    const { from, range } = this.#options
+    if (!covers(range, fileIdentityKey)) return { identity: undefined, hasBytes: false }
+    return await this.#patiently(async () => {
+      const [kv] = await readKeys(from, [fileIdentityKey], {})
+      const uploads =
+        kv &&
+        (await from.range({ ...prefixRange(fileUploadsPrefix), limit: 1, skipCount: true, keysOnly: true }))
+      return { identity: kv && textFromBytes(kv.value), hasBytes: uploads?.kvs[0] !== undefined }
+    })
+  }
+
+  async #assertFilesAreHere(): Promise<void> {
+    const { identity, hasBytes } = await this.#files()
+    if (!hasBytes) return
+    const from = await this.#open('from')
+    const found = await this.#patiently(
+      async () => await from?.list({ prefix: fileBlobsPrefix(identity), limit: 1 }),
+    )
+    // The collector may just have taken the last.
+    if (found?.blobs[0] === undefined && (await this.#files()).hasBytes)
+      throw shared('the old store keeps its file contents elsewhere, such as on S3')
+  }
+
+  /** `undefined`: the blobs are in their place already. */
+  async #target(): Promise<Blobs | undefined> {
+    const to = await this.#open('to')
+    if (to === undefined)
+      throw refusal(
+        'missing-guarantee',
+        `blobs and file contents cannot be moved: the new engine does not store blobs. To keep them where they are, ${withoutBlobs}`,
+      )
+    this.#isOnePlace ??= await this.#probe(to)
+    if (!this.#isOnePlace) return to
+    if ((await this.#files()).hasBytes) throw shared('both stores keep their blobs in one cluster')
+    return undefined
+  }
+
+  /** Also shows early that the new engine takes a blob. */
+  async #probe(to: Blobs): Promise<boolean> {
+    const key = `${fileBlobsPrefix()}probe-${Buffer.from(this.#options.world.random.bytes(8)).toString('hex')}`
+    await this.#patiently(() => to.put(key, new Uint8Array(1)))
+    try {
+      return (await this.#patiently(() => (this.#blobs.from as Blobs).head(key))) !== undefined
+    } finally {
+      await this.#patiently(() => to.delete(key))
+    }
+  }
+
+  async #open(side: 'from' | 'to'): Promise<Blobs | undefined> {
+    return (this.#blobs[side] ??= await this.#patiently(
+      async () => await this.#options[side].openBlobs?.(),
+    ).catch(ifError('missing-guarantee')))
+  }
+
+  #patiently<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return patiently(this.#options.world, signal, work)
+  }
+}
+
+function receiptKey({ key }: BlobInfo): string {
+  return receiptsPrefix + createHash('sha256').update(key).digest('hex')
+}
+
+function shared(why: string): Error {
+  const advice = `If nobody uses the old store after the cut-over, ${withoutBlobs}`
+  return refusal('conflict', `${why}, so each store would delete the other's files. ${advice}`)
+}

@@ -1,0 +1,40 @@
+import { counted } from '../../core/base/counted.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { KeyRange, Store } from '../../core/contracts/store.ts'
+import { takeInventory } from '../inventory/take-inventory.ts'
+import type { KeySurvey } from './key-survey.ts'
+import { markerKey } from '../../server/migration/marker.ts'
+
+export interface Moved {
+  /** Absent: every key. */
+  readonly range: KeyRange | undefined
+  readonly survey: KeySurvey
+  readonly topics: readonly { readonly name: string }[]
+  readonly blobs: number
+}
+
+/** The old store's inventory less what moves, one line for each kind. */
+export async function leftBehind(from: Store, moved: Moved): Promise<string[]> {
+  const { holdings, unknown } = await takeInventory(from, { without: ['keys', 'shards'] })
+  const lines = [...moved.survey.leased(true)].map(
+    ([owner, { keys }]) => `${counted(keys, 'key')} (${owner}) attached to the leases of running processes`,
+  )
+  if (moved.range !== undefined) lines.push(...(await keysOutside(from, moved.range)))
+  for (const topic of holdings.flatMap(({ topics }) => topics))
+    if (!moved.topics.some(({ name }) => name === topic)) lines.push(`the messages of topic ${topic}`)
+  const blobs = holdings.reduce((sum, each) => sum + each.blobs, 0) - moved.blobs
+  if (blobs > 0) lines.push(counted(blobs, 'blob'))
+  return [...lines, ...unknown.map((part) => `perhaps ${part}`)]
+}
+
+async function keysOutside(from: Store, range: KeyRange): Promise<string[]> {
+  const count = async (of: KeyRange) => (await from.range({ ...of, countOnly: true })).count
+  try {
+    const keys =
+      (await count({ key: '\u0001', end: null })) - (await count({ key: markerKey })) - (await count(range))
+    return keys > 0 ? [`${counted(keys, 'key')} outside the prefix`] : []
+  } catch (error) {
+    if (!isAlthingError(error, 'permission-denied')) throw error
+    return ['all keys outside the prefix']
+  }
+}

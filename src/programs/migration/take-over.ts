@@ -1,0 +1,64 @@
+/** How a run of a migration makes the new store its own, whatever the source is. */
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import {
+  decodeMarker,
+  encodeMarker,
+  type Marker,
+  markerKey,
+  type TargetMarker,
+} from '../../server/migration/marker.ts'
+import { patiently } from '../../server/migration/patiently.ts'
+
+export interface MigrationTarget {
+  readonly to: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+}
+
+export async function markerIn(
+  { world }: Pick<MigrationTarget, 'world'>,
+  store: Store,
+): Promise<Marker | undefined> {
+  const { kvs } = await patiently(world, undefined, () => store.range({ key: markerKey }))
+  return kvs[0] && decodeMarker(kvs[0].value)
+}
+
+/** Replaces the marker that was `found`. From then on no earlier run can write. */
+export async function takeOver(
+  options: MigrationTarget,
+  found: Marker | undefined,
+  next: TargetMarker,
+): Promise<void> {
+  const { to, world } = options
+  const compare =
+    found === undefined
+      ? { target: 'version' as const, key: markerKey, op: '=' as const, value: 0 }
+      : { target: 'value' as const, key: markerKey, op: '=' as const, value: encodeMarker(found) }
+  const isTaken = await patiently(world, undefined, async () => {
+    const reply = await to.txn({
+      compare: [compare],
+      then: [{ op: 'put', key: markerKey, value: encodeMarker(next) }],
+    })
+    if (reply.succeeded) return true
+    const now = await markerIn(options, to)
+    return now?.role === 'target' && now.run === next.run
+  })
+  if (isTaken) return
+  throw refusal('conflict', 'another migration into the new store has just started')
+}
+
+export function occupied(count?: number): AlthingError {
+  const what =
+    count === undefined
+      ? 'was already the target of a migration from this store'
+      : `has ${count} keys in the range already`
+  return refusal('conflict', `the new store ${what}: use an empty store, or overwrite its keys (--replace)`)
+}
+
+export function filledFromElsewhere(): AlthingError {
+  return refusal(
+    'conflict',
+    'the new store is being filled from another store, or its source has since been migrated elsewhere',
+  )
+}

@@ -1,0 +1,101 @@
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { equalBytes } from '../../core/base/bytes.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
+import { decodeMarker, encodeMarker, markerKey, type TargetMarker } from '../../server/migration/marker.ts'
+import { patiently } from '../../server/migration/patiently.ts'
+
+export type Change = Extract<Operation, { op: 'put' | 'delete' }>
+
+/** With the marker's own put a transaction is within the bounds of every engine. */
+export const maxChanges = 100
+const maxBytes = 1024 * 1024
+
+export interface TargetWriterOptions {
+  readonly store: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  readonly signal?: AbortSignal
+}
+
+/**
+ * Writes to the new store, exactly once whatever the engine promises: each transaction takes the marker from one state to the next, so one that comes late, or a
+ * second time, finds another state and changes nothing.
+ */
+export class TargetWriter {
+  readonly #options: TargetWriterOptions
+  #marker: TargetMarker
+
+  constructor(options: TargetWriterOptions, marker: TargetMarker) {
+    this.#options = options
+    this.#marker = marker
+  }
+
+  get marker(): TargetMarker {
+    return this.#marker
+  }
+
+  /** Makes the changes, of which no two are of one key, and enters how far the migration is with the last of them. Rejects with `conflict` when another run has taken over. */
+  async write(
+    changes: readonly Change[],
+    progress: Pick<TargetMarker, 'phase' | 'revision' | 'cursor'>,
+  ): Promise<void> {
+    const pieces = split(changes)
+    for (const [at, piece] of pieces.entries()) {
+      const isLast = at === pieces.length - 1
+      await this.#transact(piece, isLast ? progress : {})
+    }
+  }
+
+  /** Removes the marker: the migration is over. */
+  async end(): Promise<void> {
+    const before = encodeMarker(this.#marker)
+    await patiently(this.#options.world, this.#options.signal, () =>
+      this.#options.store.txn({
+        compare: [{ target: 'value', key: markerKey, op: '=', value: before }],
+        then: [{ op: 'delete', key: markerKey }],
+      }),
+    )
+  }
+
+  async #transact(changes: readonly Change[], progress: Partial<TargetMarker>): Promise<void> {
+    const { store, world, signal } = this.#options
+    const next = { ...this.#marker, ...progress, sequence: this.#marker.sequence + 1 }
+    const before = encodeMarker(this.#marker)
+    const after = encodeMarker(next)
+    await patiently(world, signal, async () => {
+      const reply = await commit(store, {
+        compare: [{ target: 'value', key: markerKey, op: '=', value: before }],
+        then: [...changes, { op: 'put', key: markerKey, value: after }],
+        else: [{ op: 'range', key: markerKey }],
+      })
+      if (reply.succeeded) return
+      const [found] = reply.replies
+      const value = found?.op === 'range' ? found.kvs[0]?.value : undefined
+      // An attempt before this one had arrived.
+      if (value !== undefined && equalBytes(value, after)) return
+      throw takenOver(value)
+    })
+    this.#marker = next
+  }
+}
+
+/** A cluster takes the largest values of etcd in a wide transaction. Other engines refuse them. */
+function commit(store: Store & { wideTxn?: Store['txn'] }, request: TxnRequest): Promise<TxnReply> {
+  const isLarge = request.then?.some((each) => each.op === 'put' && each.value.length > maxBytes) === true
+  return isLarge && store.wideTxn !== undefined ? store.wideTxn(request) : store.txn(request)
+}
+
+/** In pieces that each fit one transaction. No changes give one empty piece. */
+export function split(changes: readonly Change[]): readonly (readonly Change[])[] {
+  const bytesOf = (change: Change) => change.key.length + (change.op === 'put' ? change.value.byteLength : 0)
+  return changes.length === 0
+    ? [[]]
+    : [...inChunks(changes, bytesOf, { maxCount: maxChanges, bytesMax: maxBytes })]
+}
+
+function takenOver(value: Uint8Array | undefined): AlthingError {
+  const marker = value === undefined ? undefined : decodeMarker(value)
+  const who = marker?.role === 'target' ? `run ${marker.run}` : 'someone else'
+  return refusal('conflict', `${who} has taken over this migration`)
+}

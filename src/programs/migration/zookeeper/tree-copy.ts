@@ -1,0 +1,121 @@
+import { equalBytes } from '../../../core/base/bytes.ts'
+import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import { readPaths } from '../../../blocks/tree/tree-commit.ts'
+import { noData, nodeFrom, type PathRead, type TreeNode } from '../../../blocks/tree/tree-node.ts'
+import { childrenRange, nodesPrefix, parentOf, pathOf } from '../../../blocks/tree/tree-path.ts'
+import { type RestoredNode, TreePlan } from '../../../blocks/tree/tree-plan.ts'
+import { transactionOf } from '../../../blocks/tree/tree-transaction.ts'
+import { patiently } from '../../../server/migration/patiently.ts'
+import type { MigrationTarget } from '../take-over.ts'
+import { type Change, split, type TargetWriter } from '../target-writer.ts'
+
+/** What the source has at a path. */
+export interface Wanted {
+  readonly path: string
+  readonly node: RestoredNode | undefined
+}
+
+/** New nodes take two or three writes each, so this many usually fit one transaction. */
+const nodesAtOnce = 32
+const pageKeys = 1_000
+
+/** The tree in the new store. It is read as the tree's users read it, and written through the tree's own plans. Nodes on leases are left alone. */
+export class TreeCopy {
+  readonly #target: MigrationTarget
+  readonly #writer: TargetWriter
+
+  constructor(target: MigrationTarget, writer: TargetWriter) {
+    this.#target = target
+    this.#writer = writer
+  }
+
+  /** Parents must come before their children, unless both are to go. Resolves with the number of paths that differed. */
+  async makeEqual(wanted: readonly Wanted[], atOnce = nodesAtOnce): Promise<number> {
+    let differences = 0
+    for (let from = 0; from < wanted.length; from += atOnce) {
+      const some = wanted.slice(from, from + atOnce)
+      const found = await this.#transact(some).catch((error: unknown) => {
+        if (!isAlthingError(error, 'too-large')) throw error
+        if (some.length === 1) throw doesNotFit((some[0] as Wanted).path, error)
+      })
+      differences += found ?? (await this.makeEqual(some, Math.ceil(some.length / 2)))
+    }
+    return differences
+  }
+
+  /** `undefined`: the changes do not fit one transaction, and none was made. */
+  async #transact(wanted: readonly Wanted[]): Promise<number | undefined> {
+    const { to, world } = this.#target
+    const paths = [...new Set(wanted.flatMap(({ path }) => [path, parentOf(path)]))]
+    const { reads } = await patiently(world, undefined, () => readPaths(to, paths))
+    const plan = new TreePlan({ read: (path) => reads.get(path), nowMs: 0 })
+    const differing = wanted.filter(
+      ({ path, node }) => !isSame(node, nodeFrom(path, reads.get(path) as PathRead)),
+    )
+    for (const { path, node } of differing) {
+      if (node !== undefined) restore(plan, node)
+      else if (reads.get(path)?.numChildren !== 0 && (await this.#deleteBelow(path)))
+        return await this.#transact(wanted)
+      else plan.apply({ op: 'delete', path })
+    }
+    // The marker takes the place of the plan's comparisons: only this run writes here, and a later comparison finds what another did.
+    const changes = transactionOf(plan, { commutes: false }).then as Change[]
+    if (wanted.length > 1 && [...split(changes)].length > 1) return undefined
+    if (changes.length > 0) await this.#writer.write(changes, this.#writer.marker)
+    return differing.length
+  }
+
+  /** Whether there was something to delete. */
+  async #deleteBelow(top: string): Promise<boolean> {
+    const below = await pathsBelow(this.#target, top)
+    return (await this.makeEqual(below.toReversed().map((path) => ({ path, node: undefined })))) > 0
+  }
+}
+
+/** Level by level, without the nodes on leases. */
+export async function pathsBelow({ to, world }: MigrationTarget, top: string): Promise<string[]> {
+  const paths: string[] = []
+  for (let level = 1, before = -1; paths.length > before; level++) {
+    before = paths.length
+    const { key: first, end } = childrenRange(top, level)
+    for (let key = first, hasMore = true; hasMore; ) {
+      const page = { key, end, keysOnly: true, limit: pageKeys, skipCount: true }
+      const { kvs, more } = await patiently(world, undefined, () => to.range(page))
+      for (const kv of kvs) if (kv.lease === 0) paths.push(pathOf(kv.key, nodesPrefix))
+      key = `${kvs.at(-1)?.key}\u0000`
+      hasMore = more
+    }
+  }
+  return paths
+}
+
+/** A parent that is missing here was gone when the source was read. It came back since, so both will be read again. */
+function restore(plan: TreePlan, node: RestoredNode): void {
+  try {
+    plan.apply({ op: 'restore', ...node })
+  } catch (error) {
+    if (!isAlthingError(error, 'not-found')) throw error
+  }
+}
+
+function isSame(wanted: RestoredNode | undefined, found: TreeNode | undefined): boolean {
+  if (wanted === undefined) return found === undefined || found.lease !== 0
+  return (
+    found?.kind === 'persistent' &&
+    (['ctime', 'mtime', 'version', 'aversion'] as const).every((field) => found[field] === wanted[field]) &&
+    // The counter never goes back, not even where the source deleted the node and created it again.
+    found.births >= wanted.births &&
+    (found.data === null) === (wanted.data === null) &&
+    equalBytes(found.data ?? noData, wanted.data ?? noData) &&
+    aclText(found.acl) === aclText(wanted.acl)
+  )
+}
+
+function aclText(acl: RestoredNode['acl']): string | undefined {
+  return acl && JSON.stringify(acl.map(({ perms, scheme, id }) => [perms, scheme, id]))
+}
+
+function doesNotFit(path: string, cause: AlthingError): AlthingError {
+  const message = `node ${path} does not fit the new store: ${cause.message}`
+  return new AlthingError('too-large', message, { outcome: 'none', cause, details: { path } })
+}

@@ -1,0 +1,129 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import { checkPath, depthOf, isPath, parentOf } from '../../../blocks/tree/tree-path.ts'
+import type { RestoredNode } from '../../../blocks/tree/tree-plan.ts'
+import type { Tally } from '../reconcile.ts'
+import type { WireStat } from '../../../interop/zookeeper/records.ts'
+import type { SourceNode, SourceSession } from './source-session.ts'
+import type { TreeCopy, Wanted } from './tree-copy.ts'
+
+/** For each node that is moved, a text that changes whenever the node or its list of children does. */
+export type Stamps = ReadonlyMap<string, string>
+
+export interface TreePassOptions {
+  readonly session: SourceSession
+  readonly copy: TreeCopy
+  readonly top: string
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Each may bring 1 MiB. */
+const readsAtOnce = 128
+
+/** Reads nodes of the source, and makes the copy equal to them. Each method rejects with the signal's reason once it has fired. */
+export class TreePass {
+  readonly tally: Tally = { keys: 0, bytes: 0, leased: 0, differences: 0 }
+  readonly stamps = new Map<string, string>()
+  readonly #options: TreePassOptions
+
+  constructor(options: TreePassOptions) {
+    this.#options = options
+  }
+
+  /** All nodes from the top down. Those whose stamps are `known` have been copied, and are not read again. */
+  async walk(known: Stamps | undefined, passed: () => void): Promise<void> {
+    const { session, top } = this.#options
+    const waiting = [top]
+    while (waiting.length > 0) {
+      const paths = waiting.splice(-readsAtOnce)
+      const stats = await this.#visit(paths, known)
+      const parents = paths.filter((_, index) => (stats[index]?.numChildren ?? 0) > 0)
+      for (const children of await Promise.all(parents.map((path) => session.children(path))))
+        for (const child of children) waiting.push(child)
+      passed()
+    }
+  }
+
+  /** Only these nodes. */
+  async visit(paths: readonly string[]): Promise<void> {
+    const topFirst = paths.toSorted((a, b) => depthOf(a) - depthOf(b))
+    for (let from = 0; from < topFirst.length; from += readsAtOnce)
+      await this.#visit(topFirst.slice(from, from + readsAtOnce))
+  }
+
+  /** After a walk: deletes those of the copy's nodes that it has not seen. They are given level by level. */
+  async sweep(paths: readonly string[]): Promise<void> {
+    const gone = paths.filter((path) => !this.stamps.has(path)).toReversed()
+    this.tally.differences += await this.#options.copy.makeEqual(
+      gone.map((path) => ({ path, node: undefined })),
+    )
+  }
+
+  async #visit(paths: readonly string[], known?: Stamps): Promise<(WireStat | undefined)[]> {
+    const { session, copy, signal } = this.#options
+    signal?.throwIfAborted()
+    const stats = await Promise.all(paths.map((path) => this.#lasting(path)))
+    const wanted = await Promise.all(
+      paths.map(async (path, index): Promise<Wanted | undefined> => {
+        const stat = stats[index]
+        if (stat === undefined) return isPath(path) ? { path, node: undefined } : undefined
+        if (known?.get(path) === stampOf(stat)) return undefined
+        const node = await session.node(path)
+        this.tally.bytes += node?.stat.dataLength ?? 0
+        if (node?.stat.ephemeralOwner === 0n) return { path, node: restoredOf(path, node) }
+        // It went between the two reads. Children that it gets later must not count as copied.
+        stats[index] = undefined
+        return { path, node: undefined }
+      }),
+    )
+    this.tally.differences += await copy.makeEqual(wanted.filter((each) => each !== undefined))
+    return stats
+  }
+
+  /** The stat of a node that is to be moved: `undefined` for one that is missing or ephemeral. */
+  async #lasting(path: string): Promise<WireStat | undefined> {
+    const { session, top } = this.#options
+    const stat = await session.stat(path)
+    if (stat?.ephemeralOwner !== 0n) {
+      if (path === top) throw noTop(session.fullPath(top))
+      if (stat !== undefined) this.tally.leased++
+      return undefined
+    }
+    assertFits(path)
+    this.tally.keys++
+    this.stamps.set(path, stampOf(stat))
+    return stat
+  }
+}
+
+export function noTop(path: string): Error {
+  return refusal('not-found', `ZooKeeper has no persistent node ${path}`, { path })
+}
+
+/** From the root's child down to the parent of `path`. */
+export function ancestorsOf(path: string): string[] {
+  const parent = parentOf(path)
+  return parent === '/' ? [] : [...ancestorsOf(parent), parent]
+}
+
+function assertFits(path: string): void {
+  try {
+    checkPath(path)
+  } catch (error) {
+    throw refusal('too-large', `node ${path} does not fit the new store: ${(error as Error).message}`, {
+      path,
+    })
+  }
+}
+
+function stampOf({ czxid, mzxid, pzxid, aversion }: WireStat): string {
+  return [czxid, mzxid, pzxid, aversion].join(' ')
+}
+
+/** Containers and TTL nodes look like persistent ones to a client. */
+function restoredOf(path: string, { data, acl, stat }: SourceNode): RestoredNode {
+  const { ctime, mtime, version, aversion, cversion, numChildren } = stat
+  const isOpen = acl.length === 1 && acl[0]?.scheme === 'world' && acl[0].perms === 31
+  // ZooKeeper counts creations, and shows twice that less the children that are left. The doubling overflows from 2^30 on.
+  const births = (cversion + numChildren) >>> 1
+  return { path, data, acl: isOpen ? undefined : acl, ctime, mtime, version, aversion, births }
+}

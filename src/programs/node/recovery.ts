@@ -1,0 +1,85 @@
+import type { Timer, World } from '../../core/contracts/world.ts'
+import type { NodeStatus } from '../../cluster/node/node-status.ts'
+
+/** The log message that reports progress. A supervisor waits for as long as it keeps coming. */
+export const recoveringMessage = 'recovering'
+
+const lookEveryMs = 2_000
+/** After this long without progress, the node is waiting for something else, such as a quorum. */
+const waitingMs = 30_000
+const stuckMs = 10 * 60_000
+const mebibyte = 1024 ** 2
+
+type Standing = Pick<NodeStatus, 'isReady' | 'leader' | 'appliedIndex' | 'commitIndex' | 'operations'>
+
+/** A node with a full disk is never ready, but it serves the deletes that make room. */
+export function hasRecovered({ isReady, leader, appliedIndex, commitIndex, operations }: Standing): boolean {
+  return isReady || (operations?.disk.isLow === true && leader !== 0 && appliedIndex >= commitIndex)
+}
+
+/** Follows a node from its start until it has recovered, and reports each advance. */
+export class Recovery {
+  readonly #world: World
+  readonly #report: (progress: string) => void
+  #status: (() => Standing) | undefined
+  #bytes = 0
+  #steps = 0
+  #reported = 0
+  #progress: string | undefined
+  #advancedMs: number
+  #timer: Timer
+
+  constructor(world: World, report: (progress: string) => void) {
+    this.#world = world
+    this.#report = report
+    this.#advancedMs = world.clock.monotonicMs()
+    this.#timer = world.timers.after(lookEveryMs, () => this.#look())
+  }
+
+  /** Undefined unless recovery advances. */
+  get progress(): string | undefined {
+    return this.#idleMs < waitingMs ? this.#progress : undefined
+  }
+
+  get isStuck(): boolean {
+    return this.#idleMs >= stuckMs
+  }
+
+  /** Bytes were read from the disk, or written to it as a snapshot arrived. */
+  transferred(bytes: number): void {
+    this.#bytes += bytes
+  }
+
+  stepped(): void {
+    this.#steps++
+  }
+
+  /** The snapshots are loaded. The log after them is still to be applied. */
+  opened(status: () => Standing): void {
+    this.#status = status
+  }
+
+  close(): void {
+    this.#timer.cancel()
+    this.#progress = undefined
+  }
+
+  get #idleMs(): number {
+    return this.#world.clock.monotonicMs() - this.#advancedMs
+  }
+
+  #look(): void {
+    const status = this.#status?.()
+    if (status !== undefined && hasRecovered(status)) return this.close()
+    this.#timer = this.#world.timers.after(lookEveryMs, () => this.#look())
+    // Whole MiB only: the small writes of failing elections are no progress.
+    const mebibytes = Math.floor(this.#bytes / mebibyte)
+    const work = mebibytes + this.#steps + (status?.appliedIndex ?? 0)
+    if (work === this.#reported) return
+    this.#reported = work
+    this.#advancedMs = this.#world.clock.monotonicMs()
+    const left = status === undefined ? 0 : status.commitIndex - status.appliedIndex
+    this.#progress = left > 0 ? `${left} log entries left to apply` : `${mebibytes} MiB loaded`
+    this.#report(this.#progress)
+  }
+}

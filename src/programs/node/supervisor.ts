@@ -1,0 +1,276 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { createWriteStream, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+/** A process of a local cluster: what to run, and what it is. */
+export interface ProcessSpec {
+  /** Unique; also the name of its log file. */
+  readonly name: string
+  readonly kind: 'node' | 'gateway' | 'worker' | 'load' | 'wall'
+  /** Script of this package, and its arguments. */
+  readonly script: string
+  readonly args: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+  /** Lines of its standard output, one by one; its standard error goes to the log file. */
+  readonly onLine?: (line: string) => void
+  /** Lines of its standard error. */
+  readonly onLogLine?: (line: string) => void
+  /** For Node.js itself, before those of the supervisor. */
+  readonly runtimeFlags?: readonly string[]
+}
+
+export type ProcessState = 'running' | 'paused' | 'stopped'
+
+export interface ProcessStatus {
+  readonly name: string
+  readonly kind: ProcessSpec['kind']
+  readonly state: ProcessState
+  readonly pid?: number
+  /** How often it was started. */
+  readonly starts: number
+  /** Of the last end: the exit code, or the signal's name. */
+  readonly lastExit?: string
+}
+
+interface Supervised {
+  readonly spec: ProcessSpec
+  /** The end of its standard error. */
+  errorTail: string
+  child: ChildProcess | undefined
+  state: ProcessState
+  starts: number
+  lastExit: string | undefined
+  exited: Promise<void>
+}
+
+/** Time for an orderly end before a process is killed. */
+const graceMs = 8_000
+const maxErrorTail = 4_096
+
+/** Windows has no signals between processes: `kill` ends a process at once, whatever the signal. */
+const hasSignals = process.platform !== 'win32'
+
+/** Loaded into each process first: it ends in good order when the supervisor is gone, however that ended, for its standard input closes then. */
+const endWithSupervisor = `data:text/javascript,${encodeURIComponent(
+  `import { isMainThread } from 'node:worker_threads'
+   if (isMainThread) process.stdin.on('end', () => process.emit('SIGINT', 'SIGINT') || process.kill(process.pid, 'SIGINT')).resume().unref()`,
+)}`
+
+/**
+ * Starts, kills, pauses and ends the processes of a cluster on this machine. Nothing is restarted by itself: what a person (or a drill) kills stays dead until
+ * it is started again.
+ */
+export class Supervisor {
+  readonly #world: World
+  readonly #logFolder: string
+  readonly #processes = new Map<string, Supervised>()
+  #stopping: Promise<void> | undefined
+
+  constructor(world: World, logFolder: string) {
+    this.#world = world
+    this.#logFolder = logFolder
+    mkdirSync(logFolder, { recursive: true })
+  }
+
+  /** Starts it at once. Throws `conflict` (the name is taken) or `closed`. */
+  add(spec: ProcessSpec): void {
+    this.#assertNotStopping()
+    if (this.#processes.has(spec.name))
+      throw new AlthingError('conflict', `a process named ${spec.name} already exists`)
+    const supervised: Supervised = {
+      spec,
+      errorTail: '',
+      child: undefined,
+      state: 'stopped',
+      starts: 0,
+      lastExit: undefined,
+      exited: Promise.resolve(),
+    }
+    this.#processes.set(spec.name, supervised)
+    this.#spawn(supervised)
+  }
+
+  /** As {@link add}. Resolves with the first line of its output, and rejects if it ends before that. */
+  launch(spec: ProcessSpec): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const onLine = (line: string): void => {
+        spec.onLine?.(line)
+        resolve(line)
+      }
+      this.add({ ...spec, onLine })
+      void this.exited(spec.name).then(() => reject(this.stoppedError(spec.name)))
+    })
+  }
+
+  /** The error for a process that ended too early. */
+  stoppedError(name: string): AlthingError {
+    return new AlthingError('unavailable', `${name} has stopped; see ${this.logFile(name)}`)
+  }
+
+  list(): ProcessStatus[] {
+    return [...this.#processes.values()].map(({ spec, child, state, starts, lastExit }) => ({
+      name: spec.name,
+      kind: spec.kind,
+      state,
+      starts,
+      ...(child?.pid === undefined || state === 'stopped' ? {} : { pid: child.pid }),
+      lastExit,
+    }))
+  }
+
+  logFile(name: string): string {
+    return join(this.#logFolder, `${name}.log`)
+  }
+
+  /** What the command said at its end, if it said why it failed. */
+  lastFailure(name: string): string | undefined {
+    return /^althing: (.*?)(?: \[[a-z-]+\])?$/m.exec(this.#find(name).errorTail)?.[1]
+  }
+
+  /** SIGKILL: as if the machine had lost power, but for the disk. */
+  kill(name: string): void {
+    this.#signal(this.#find(name), 'SIGKILL')
+  }
+
+  /** SIGSTOP: it does nothing at all until resumed. */
+  pause(name: string): void {
+    const supervised = this.#find(name)
+    if (supervised.state !== 'running')
+      throw new AlthingError('conflict', `cannot pause process ${name}: it is ${supervised.state}`)
+    if (!hasSignals)
+      throw new AlthingError('conflict', `${name} cannot be paused on Windows: kill it instead`)
+    this.#signal(supervised, 'SIGSTOP')
+    supervised.state = 'paused'
+  }
+
+  resume(name: string): void {
+    const supervised = this.#find(name)
+    if (supervised.state !== 'paused')
+      throw new AlthingError(
+        'conflict',
+        `cannot resume process ${name}: it is ${supervised.state}, not paused`,
+      )
+    this.#signal(supervised, 'SIGCONT')
+    supervised.state = 'running'
+  }
+
+  /** Starts a process that has ended. */
+  start(name: string): void {
+    const supervised = this.#find(name)
+    if (supervised.state !== 'stopped')
+      throw new AlthingError('conflict', `process ${name} is already ${supervised.state}`)
+    this.#assertNotStopping()
+    this.#spawn(supervised)
+  }
+
+  /** Takes a process that has done its work off the list. */
+  forget(name: string): void {
+    const { state } = this.#find(name)
+    if (state !== 'stopped')
+      throw new AlthingError('conflict', `cannot remove process ${name} until it has stopped: it is ${state}`)
+    this.#processes.delete(name)
+  }
+
+  /** Resolves when the process has ended. */
+  exited(name: string): Promise<void> {
+    return this.#find(name).exited
+  }
+
+  /** Ends all processes (SIGTERM, then SIGKILL): load and wall first, then gateways, workers and nodes. Idempotent. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stopAll()
+    return this.#stopping
+  }
+
+  async #stopAll(): Promise<void> {
+    const kinds: readonly ProcessSpec['kind'][] = ['load', 'wall', 'gateway', 'worker', 'node']
+    for (const kind of kinds) {
+      const ofKind = [...this.#processes.values()].filter(({ spec }) => spec.kind === kind)
+      await Promise.all(ofKind.map((supervised) => this.#end(supervised)))
+    }
+  }
+
+  async #end(supervised: Supervised): Promise<void> {
+    if (supervised.state === 'stopped') return
+    if (supervised.state === 'paused') this.#signal(supervised, 'SIGCONT')
+    if (hasSignals) this.#signal(supervised, 'SIGTERM')
+    else supervised.child?.stdin?.destroy()
+    const timer = this.#world.timers.after(graceMs, () => this.#signal(supervised, 'SIGKILL'))
+    await supervised.exited
+    timer.cancel()
+  }
+
+  #assertNotStopping(): void {
+    if (this.#stopping !== undefined) throw new AlthingError('closed', 'the cluster is being shut down')
+  }
+
+  #find(name: string): Supervised {
+    const supervised = this.#processes.get(name)
+    if (supervised === undefined) {
+      throw new AlthingError(
+        'not-found',
+        `there is no process ${name}; there are: ${[...this.#processes.keys()].join(', ')}`,
+      )
+    }
+    return supervised
+  }
+
+  #signal(supervised: Supervised, signal: NodeJS.Signals): void {
+    if (supervised.state === 'stopped') {
+      if (signal === 'SIGKILL' || signal === 'SIGTERM') return
+      throw new AlthingError('conflict', `${supervised.spec.name} is not running`)
+    }
+    supervised.child?.kill(signal)
+  }
+
+  #spawn(supervised: Supervised): void {
+    const { name, script, args, env, onLine, onLogLine, runtimeFlags = [] } = supervised.spec
+    const log = createWriteStream(this.logFile(name), { flags: 'a' })
+    // A full disk costs the log, not the supervisor.
+    log.on('error', (error) => {
+      this.#world.logger.log(
+        'warn',
+        'could not write the log file of a child process; its output is not being saved',
+        {
+          name,
+          reason: error.message,
+        },
+      )
+    })
+    const flags = [...runtimeFlags, '--import', endWithSupervisor]
+    const child = spawn(process.execPath, [...flags, script, ...args], {
+      stdio: ['pipe', 'pipe', 'pipe'],
+      env: { ...process.env, ...env },
+      // A group of its own: Ctrl-C on the terminal reaches only us, and we end them in order.
+      detached: true,
+      windowsHide: true,
+    })
+    supervised.child = child
+    supervised.state = 'running'
+    supervised.starts++
+    supervised.errorTail = ''
+    child.stderr.on('data', (chunk: Buffer) => {
+      supervised.errorTail = (supervised.errorTail + chunk.toString('utf8')).slice(-maxErrorTail)
+    })
+    // Not ended with the one stream: the other may still bring lines.
+    child.stderr.pipe(log, { end: false })
+    if (onLogLine !== undefined) createInterface({ input: child.stderr }).on('line', onLogLine)
+    createInterface({ input: child.stdout }).on('line', (line) => {
+      if (!log.writableEnded) log.write(`${line}\n`)
+      onLine?.(line)
+    })
+    supervised.exited = new Promise((resolve) => {
+      const ended = (exit: string): void => {
+        log.end()
+        supervised.state = 'stopped'
+        supervised.lastExit = exit
+        resolve()
+      }
+      child.once('error', (error) => ended(error.message))
+      child.once('close', (code, signal) => ended(signal ?? `code ${code}`))
+    })
+  }
+}

@@ -1,0 +1,111 @@
+import { every } from '../../core/contracts/every.ts'
+import type { LoopDelay, LoopDelayMeter } from '../../core/contracts/vitals.ts'
+import type { Timer, Timers } from '../../core/contracts/world.ts'
+import type { NodeVitals } from '../../cluster/node/node-status.ts'
+import { usualWaitMs } from '../metrics/disk-wait.ts'
+import { RecentQuantile } from '../metrics/recent-quantile.ts'
+import type { CertificateVitals } from './certificate-ends.ts'
+
+/** A stall stays in view for at least this long, and for twice as long at most. */
+const periodMs = 10_000
+/** The same for syncs of the disk: fewer of them happen in a second. */
+const syncPeriodMs = 60_000
+/** On a machine this busy, the thread that writes waits for a processor. That looks like a slow disk. */
+const saturatedShare = 0.8
+/** Waiting for a processor does not explain this. */
+const surelySlowMs = 100
+
+/** How the process of a node does: its event loop and its disk, of late. */
+export class Vitals {
+  readonly #timers: readonly Timer[]
+  readonly #meter: LoopDelayMeter
+  readonly #certificates: () => CertificateVitals
+  #syncSeconds = new RecentQuantile()
+  #lastSyncSeconds: RecentQuantile | undefined
+  #waitsMs = new RecentQuantile()
+  /** The p99 of the last three whole periods, newest first. A burst spoils two at most; slow hardware spoils all. */
+  #diskP99sMs = [0, 0, 0]
+  #loopP99sMs = [0, 0, 0]
+  /** Of the current second. */
+  #newWaitsMs: number[] = []
+  #lastPeriod: LoopDelay | undefined
+
+  constructor(
+    timers: Pick<Timers, 'after'>,
+    meter: LoopDelayMeter,
+    certificates: () => CertificateVitals,
+    busyShare: () => number,
+  ) {
+    this.#meter = meter
+    this.#certificates = certificates
+    this.#timers = [
+      every(timers, periodMs, () => this.#endPeriod()),
+      every(timers, syncPeriodMs, () => this.#endSyncPeriod()),
+      every(timers, 1_000, () => this.#endSecond(busyShare)),
+    ]
+  }
+
+  synced(seconds: number, waitMs: number | undefined): void {
+    if (waitMs !== undefined) this.#newWaitsMs.push(waitMs)
+    this.#syncSeconds.add(seconds)
+  }
+
+  /** Loading code and data blocks the event loop, which says nothing about the running node. */
+  started(): void {
+    this.#meter.reset()
+    this.#lastPeriod = undefined
+  }
+
+  /** Over the last 10 to 20 seconds. */
+  loopDelay(): LoopDelay {
+    const now = this.#meter.read()
+    const last = this.#lastPeriod
+    if (last === undefined) return now
+    return { ...last, p99Ms: Math.max(last.p99Ms, now.p99Ms), maxMs: Math.max(last.maxMs, now.maxMs) }
+  }
+
+  read(): NodeVitals {
+    const p50 = this.#sync(0.5)
+    const p99 = this.#sync(0.99)
+    return {
+      loopDelay: this.loopDelay(),
+      diskSyncP50Ms: p50 === undefined ? undefined : p50 * 1_000,
+      diskSyncP99Ms: p99 === undefined ? undefined : p99 * 1_000,
+      diskWaitP99Ms: Math.max(this.#diskP99sMs[0] ?? 0, usualWaitMs(this.#waitsMs)),
+      sustainedP99Ms: { disk: Math.min(...this.#diskP99sMs), loop: Math.min(...this.#loopP99sMs) },
+      ...this.#certificates(),
+    }
+  }
+
+  close(): void {
+    for (const timer of this.#timers) timer.cancel()
+    this.#meter.close()
+  }
+
+  /** The worse of the two last periods. */
+  #sync(q: number): number | undefined {
+    const last = this.#lastSyncSeconds?.at(q)
+    const now = this.#syncSeconds.at(q)
+    return last === undefined || now === undefined ? (now ?? last) : Math.max(last, now)
+  }
+
+  #endSecond(busyShare: () => number): void {
+    if (this.#newWaitsMs.length === 0) return
+    const isSaturated = busyShare() > saturatedShare
+    for (const waitMs of this.#newWaitsMs.splice(0))
+      this.#waitsMs.add(isSaturated && waitMs < surelySlowMs ? 0 : waitMs)
+  }
+
+  #endSyncPeriod(): void {
+    this.#lastSyncSeconds = this.#syncSeconds
+    this.#syncSeconds = new RecentQuantile()
+    this.#diskP99sMs = [usualWaitMs(this.#waitsMs), ...this.#diskP99sMs.slice(0, -1)]
+    this.#waitsMs = new RecentQuantile()
+  }
+
+  #endPeriod(): void {
+    this.#lastPeriod = this.#meter.read()
+    this.#loopP99sMs = [this.#lastPeriod.p99Ms, ...this.#loopP99sMs.slice(0, -1)]
+    this.#meter.reset()
+  }
+}

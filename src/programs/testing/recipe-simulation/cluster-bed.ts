@@ -1,0 +1,128 @@
+import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
+import { Administrator } from '../store-simulation/administrator.ts'
+import { ClientProcess } from '../store-simulation/client-process.ts'
+import { clientFaults } from '../../../testing/store-simulation/client-faults.ts'
+import { FaultyCluster } from '../../../testing/store-simulation/faulty-cluster.ts'
+import { clientCounts, sumOver } from '../store-simulation/reached.ts'
+import type { BedOptions, RecipeBed } from './recipe-bed.ts'
+import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
+import { openClusterStore } from '../../../blocks/open-stores.ts'
+
+/** Three nodes, and each user on a machine of its own. */
+export class ClusterBed extends FaultyCluster implements RecipeBed {
+  readonly hasRenewalThread = true
+  readonly lateMs = 2_500
+  readonly #options: BedOptions
+  readonly #counts = { ...clientCounts }
+  readonly #processOptions: UserProcessOptions
+  #users: readonly UserProcess[] = []
+  #observers: readonly UserProcess[] = []
+  #first: UserProcess | undefined
+  #next: UserProcess | undefined
+  #administrator: ClientProcess | undefined
+  #isHealed = false
+
+  constructor(options: BedOptions) {
+    const { simulation, configuration } = options
+    const store = { ...configuration.store, faultPlan: configuration.faultPlan }
+    // No topic can be made while a member was never seen.
+    super(simulation, store, { mayDamage: (process) => this.cluster.wasSeen(process) })
+    this.#options = options
+    this.#processOptions = {
+      ...options,
+      openStore: async (world, name) =>
+        openClusterStore(world, {
+          endpoints: simulation.random(`endpoints/${name}`).shuffle(this.cluster.endpoints),
+          timeoutMs: configuration.store.callTimeoutMs,
+        }),
+      mayEnd: () => false,
+    }
+  }
+
+  get log(): CommittedLog {
+    return this.cluster.own.log
+  }
+
+  get steps(): number {
+    return this.cluster.own.view.steps
+  }
+
+  get areUsersDone(): boolean {
+    return this.#users.every(({ isDone }) => isDone) && this.#administrator?.isDone !== false
+  }
+
+  get areObserversDone(): boolean {
+    return this.#observers.every(({ isDone }) => isDone)
+  }
+
+  start(users: readonly NamedProgram[], observers: readonly NamedProgram[]): void {
+    const { configuration } = this.#options
+    this.#users = users.map((each) => this.#spawn(each))
+    this.#observers = observers.map((each) => this.#spawn(each))
+    const processes = [...this.#users, ...this.#observers].map(({ process }) => process)
+    this.clientHosts.push(...processes.map(({ host }) => host))
+    this.injectFaults({
+      processes,
+      kinds: clientFaults,
+      intervalMsMean: configuration.userFaultMsMean,
+      driftMax: configuration.driftMax,
+      stepMsMax: configuration.stepMsMax,
+    })
+    if (configuration.store.membersMsMean > 0) this.#administrator = this.#changeMembers()
+  }
+
+  override heal(): void {
+    this.#isHealed = true
+    super.heal()
+  }
+
+  enter(first: NamedProgram): void {
+    this.#first = this.#spawn(first)
+  }
+
+  queue(next: NamedProgram): void {
+    this.#next = this.#spawn(next)
+  }
+
+  killFirst(): void {
+    this.#first?.process.crash('kill')
+  }
+
+  killNext(): void {
+    this.#next?.process.crash('kill')
+  }
+
+  handOverPartitions(): void {
+    this.cluster.handOverPartitions()
+  }
+
+  reached(): Record<string, number> {
+    const { own, groups, refusals } = this.cluster
+    const { restarts } = own.view
+    if (groups.size === 1) return { restarts }
+    const partitionsFetched = sumOver(this.cluster, (group) =>
+      group === own ? 0 : group.counts.snapshotsInstalled,
+    )
+    const { invitations, removals, replacements } = this.#counts
+    return { restarts, refusals, partitionsFetched, invitations, removals, replacements }
+  }
+
+  #changeMembers(): ClientProcess {
+    const { simulation, configuration } = this.#options
+    const { cluster, survival } = this
+    const { changeMembers } = new Administrator({ cluster, survival, groupCreated: () => {} })
+    const options = {
+      simulation,
+      configuration: configuration.store,
+      observations: cluster.own.observations,
+      counts: this.#counts,
+      endpoints: cluster.endpoints,
+      isStopping: () => this.#isHealed,
+    }
+    return new ClientProcess(options, 'members', changeMembers)
+  }
+
+  #spawn(program: NamedProgram): UserProcess {
+    return new UserProcess(this.#processOptions, program.name, [program])
+  }
+}

@@ -1,0 +1,138 @@
+import { outlastingTtlMs } from '../../../core/block/outages.ts'
+import {
+  calm,
+  drawConfiguration,
+  type StoreConfiguration,
+} from '../../../testing/store-simulation/configuration.ts'
+import { diskFaults, type FaultClass, processFaults } from '../../../testing/world/fault-classes.ts'
+import { drawFaultPlan, type FaultPlan } from '../../../testing/world/fault-plan.ts'
+import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
+import type { RecipeName } from './recipe-names.ts'
+
+/**
+ * Where a workload runs. `local`: all clients share one process with an embedded store. `cluster`: three
+ * nodes, with each client on its own machine.
+ */
+export type RecipeEngine = 'local' | 'cluster'
+
+/** Options for `simulateRecipe`. */
+export interface RecipeSimulationOptions {
+  /** The workload to simulate. */
+  readonly recipe: RecipeName
+  /** Whether the workload runs on an embedded store or a cluster. */
+  readonly engine: RecipeEngine
+  /** The seed that determines all randomness in the run. */
+  readonly seed: number
+  /** The allowed fault classes. The seed decides which occur, and how often. */
+  readonly faults: readonly FaultClass[]
+  /** The length of the fault phase, in simulated seconds. Default: 8 to 20, chosen by the seed. */
+  readonly seconds?: number
+}
+
+/** The parameters of a simulation run, derived from its seed. */
+export interface RecipeConfiguration {
+  /** The workload to simulate. */
+  readonly recipe: RecipeName
+  /** Whether the workload runs on an embedded store or a cluster. */
+  readonly engine: RecipeEngine
+  /** The seed of the run. */
+  readonly seed: number
+  /** The length of the fault phase, in simulated seconds. */
+  readonly seconds: number
+  /** The number of store nodes. */
+  readonly nodes: number
+  readonly users: number
+  readonly observers: number
+  /** The TTL of the clients' locks and leases, in milliseconds. */
+  readonly ttlMs: number
+  /** The mean time for which a client holds a lock or lease, in milliseconds. */
+  readonly holdMsMean: number
+  /** The mean pause between a client's operations, in milliseconds. */
+  readonly thinkMsMean: number
+  /** The number of resources, such as locks or elections, that clients contend for. */
+  readonly things: number
+  /** Whether the clients in a process share one `LeaseKeeper`. */
+  readonly sharesKeeper: boolean
+  /** The clients' `maxOutage`, unless they have the default. */
+  readonly maxOutage?: 0 | undefined
+  /** The longest event-loop stall during which leases are still renewed, in milliseconds. */
+  readonly maxStallMs: number
+  /** The maximum drift of a client's clock, as a fraction of its rate. */
+  readonly driftMax: number
+  /** The largest jump of a client's wall clock, in milliseconds. */
+  readonly stepMsMax: number
+  /** The mean time between faults in a cluster's client processes, in milliseconds, or 0 for none. */
+  readonly userFaultMsMean: number
+  /** The faults to inject into the nodes or, with the `local` engine, into the single process. */
+  readonly faultPlan: FaultPlan
+  /** The cluster and storage settings. */
+  readonly store: StoreConfiguration
+}
+
+/** What can happen to a process that is alone with its disk: what a disk forgets is lost where there is no other copy. */
+const localFaults: ReadonlySet<FaultClass> = new Set(
+  [...processFaults, ...diskFaults].filter((each) => each !== 'bit-flip' && each !== 'misdirected-write'),
+)
+
+/** No clients of the store but those that use the recipe, and no changes of the members. */
+export const bareStore = {
+  keyClients: 0,
+  watchClients: 0,
+  leaseClients: 0,
+  lockClients: 0,
+  transferMsMean: 0,
+  membersMsMean: 0,
+  groupsMsMean: 0,
+  backupMsMean: 0,
+  hasAccess: false,
+  hasQuota: false,
+} as const
+
+/** Draws the shape of a run: swarm testing (Groce et al., ISSTA 2012), as for the store. */
+export function drawRecipeConfiguration(
+  random: SeededRandom,
+  { recipe, engine, seed, faults, seconds }: RecipeSimulationOptions,
+): RecipeConfiguration {
+  // Partitions move to the members that come.
+  const shape = recipe === 'log' ? { ...bareStore, membersMsMean: undefined } : bareStore
+  const store = drawConfiguration(random.fork('store'), { seed, faults, nodes: 3, seconds, shape })
+  const own = faults.filter(
+    (name) => localFaults.has(name) && !(name === 'clock-step' && isOfCalendar(recipe)),
+  )
+  return {
+    recipe,
+    engine,
+    seed,
+    seconds: store.seconds,
+    nodes: engine === 'local' ? 1 : store.nodes,
+    users: random.integer(2, 5),
+    observers: random.integer(1, 2),
+    ttlMs: random.pick([800, 1_500, 3_000]),
+    holdMsMean: random.pick([100, 1_000, 4_000]),
+    thinkMsMean: random.pick([20, 200, 1_000]),
+    things: random.integer(1, 2),
+    sharesKeeper: random.chance(0.5),
+    maxOutage: random.fork('outage').pick([0, undefined]),
+    maxStallMs: random.pick([1_500, 30_000, 30_000]),
+    driftMax: random.pick([0.01, 0.04]),
+    stepMsMax: isOfCalendar(recipe) ? 1_000 : 6 * 3_600_000,
+    userFaultMsMean: faults.length === 0 ? 0 : random.pick([0, 300, 800, 2_000]),
+    // A store that is away most of the time gives nothing that could be lost.
+    faultPlan:
+      engine === 'local'
+        ? calm(drawFaultPlan(random.fork('faults'), own), random.pick([1, 2, 4, 8]))
+        : calm(store.faultPlan, random.pick([1, 4, 16])),
+    store,
+  }
+}
+
+/** The TTL that the workers of queues and workflows get. */
+export function workTtlMs({ engine, maxOutage, ttlMs }: RecipeConfiguration): number {
+  const outlasts = engine === 'cluster' && maxOutage !== 0
+  return outlastingTtlMs({ maxOutageMs: outlasts ? 30_000 : undefined }, ttlMs)
+}
+
+/** Goes by the calendar, and so stands still for as long as the clocks of a majority go back. Clocks of a minority that are hours off: `cron-faults.test.ts`. */
+function isOfCalendar(recipe: RecipeName): boolean {
+  return recipe === 'cron' || recipe === 'queue' || recipe === 'transactions'
+}

@@ -1,0 +1,18 @@
+import { type Declared, declared } from '../../../blocks/declared.ts'
+import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
+
+/** What the users of each block do in the simulator. */
+const workloads = {
+  ...declared('workloads'),
+  leases: () => import('./workloads/leases.ts'),
+} satisfies Readonly<Record<string, () => Promise<{ readonly createWorkload: CreateWorkload }>>>
+
+/** The name of a simulated workload, as passed to `althing sim`. */
+export type RecipeName = keyof Declared<'workloads'> | 'leases'
+
+/** The names of all simulated workloads. */
+export const recipeNames = Object.keys(workloads) as readonly RecipeName[]
+
+export async function workloadOf(recipe: RecipeName): Promise<CreateWorkload> {
+  return (await workloads[recipe]()).createWorkload
+}

@@ -1,0 +1,86 @@
+// Real work would end at another moment in each run. A process that starts some fails its run, and the work is
+// refused or cut off: otherwise the service would go on after the test, with the real `fetch` and real servers.
+import { createHook } from 'node:async_hooks'
+import childProcess from 'node:child_process'
+import dgram from 'node:dgram'
+import dns from 'node:dns'
+import fs from 'node:fs'
+import { Server, Socket } from 'node:net'
+import { isModuleLoading } from '../../../core/base/late-module.ts'
+import { type Life, lives } from './life.ts'
+import type { Replacements } from './replacements.ts'
+
+const socketAdvice = 'Use fetch or open(url), return a handler from main, or pass the service a fake.'
+const realAdvice = 'Do it before simulate, or in sim.real(() => ...).'
+const timerAdvice = 'It kept a timer function from before the run: call the global one.'
+
+type Escape = readonly [what: string, advice: string]
+
+const file: Escape = ['used a real file or import()', realAdvice]
+const name: Escape = ['looked up a real host name', socketAdvice]
+const program: Escape = ['started a real process', realAdvice]
+
+export function refuseEscapes(replacements: Replacements): void {
+  const refuse = (owner: object, keys: readonly string[], escape: Escape): void => {
+    for (const key of keys)
+      replacements.replace(owner, key, ({ life, real }, ...args: unknown[]) => {
+        // Althing loads its own modules when they are first needed.
+        if (escape === file && isModuleLoading()) return real(...args)
+        throw life.escaped(...escape)
+      })
+  }
+  const functionsOf = (owner: object): string[] =>
+    Object.keys(owner).filter((key) => /^[a-z]/.test(key) && typeof Reflect.get(owner, key) === 'function')
+  refuse(Socket.prototype, ['connect'], ['opened a real connection', socketAdvice])
+  refuse(Server.prototype, ['listen'], ['listened on a real port', socketAdvice])
+  refuse(dgram, ['createSocket'], ['opened a real UDP socket', socketAdvice])
+  refuse(fs.promises, functionsOf(fs.promises), file)
+  for (const owner of [dns, dns.promises]) refuse(owner, ['lookup'], name)
+  refuse(childProcess.ChildProcess.prototype, ['spawn'], program)
+  // The standard output is a socket too, but has no port.
+  replacements.replace(Socket.prototype, 'write', ({ life, real, self }, ...args: unknown[]) => {
+    if ((self as Socket).remotePort === undefined) return real(...args)
+    throw life.escaped('wrote to a real connection from before the run', socketAdvice)
+  })
+  // Later versions of Node.js can leave promises out, which is faster.
+  const callbacks = { init: noticeEscape, trackPromises: false }
+  const hook = createHook(callbacks).enable()
+  replacements.onRestore(() => hook.disable())
+}
+
+/** By the names that Node.js gives its asynchronous resources. */
+const escapes: ReadonlyMap<string, Escape> = new Map([
+  ['FSREQCALLBACK', file],
+  ['FSREQPROMISE', file],
+  ['FSEVENTWRAP', file],
+  ['GETADDRINFOREQWRAP', name],
+  ['QUERYWRAP', name],
+  ['WORKER', ['started a real thread', realAdvice]],
+  ['Timeout', ['set a real timer', timerAdvice]],
+  ['Immediate', ['set a real timer', timerAdvice]],
+])
+
+/** Compression and cryptography make these in their synchronous forms too, which do no harm. */
+const mayUseThreads = /^ZLIB$|^(?!HTTP).*REQUEST$/
+
+/** Where those resources keep what is to happen when the work is done. */
+const continuations = ['oncomplete', 'ondone', 'cb', '_onImmediate']
+
+/** Catches what `refuse` cannot, such as a function that was kept from before the run. */
+function noticeEscape(_id: number, type: string, _trigger: number, resource: object): void {
+  if (type === 'PROMISE') return
+  const life = lives.getStore()
+  if (life === undefined || isModuleLoading()) return
+  const escape = escapes.get(type)
+  if (escape !== undefined) life.escaped(...escape)
+  // Node.js has not yet filled the resource.
+  if (escape !== undefined || mayUseThreads.test(type)) queueMicrotask(() => cutOff(life, type, resource))
+}
+
+function cutOff(life: Life, type: string, resource: object): void {
+  if (type === 'Timeout') (resource as NodeJS.Timeout).close()
+  for (const key of continuations.filter((each) => typeof Reflect.get(resource, each) === 'function')) {
+    Reflect.set(resource, key, () => {})
+    life.escaped(`waited for real work (${type})`, `Use its synchronous form. Or: ${realAdvice}`)
+  }
+}

@@ -1,0 +1,49 @@
+import type { LeaseId, Operation, Store } from '../../../core/contracts/store.ts'
+
+const exclusiveKey = /^\/althing\/(locks|elections|semaphores|cron\/runs)\//
+
+/** A long lease of any other kind is the lifetime of an entry, such as a session. Outlasting it shows nothing. */
+const maxTtlMs = { exclusive: 300_000, other: 40_000 } as const
+
+/** The leases on which one process keeps its locks, leaderships, jobs and actors in a store. */
+export class HeldLeases {
+  readonly #leases = new Map<LeaseId, { readonly ttlMs: number; kind?: keyof typeof maxTtlMs }>()
+
+  /** Listens to the calls of `store` from now on. */
+  constructor(store: Store) {
+    const grant = store.grantLease.bind(store)
+    const revoke = store.revokeLease.bind(store)
+    const txn = store.txn.bind(store)
+    store.grantLease = (...call) => {
+      const granting = grant(...call)
+      granting.then(({ lease, ttlMs }) => this.#leases.set(lease, { ttlMs })).catch(() => {})
+      return granting
+    }
+    store.revokeLease = (...call) => {
+      this.#leases.delete(call[0])
+      return revoke(...call)
+    }
+    store.txn = (...call) => {
+      const writing = txn(...call)
+      writing.then(({ succeeded }) => this.#applied(call[0][succeeded ? 'then' : 'else'])).catch(() => {})
+      return writing
+    }
+  }
+
+  /** A process that stands still for this long loses all that it holds. 0 if it holds nothing. */
+  get longestMs(): number {
+    let longestMs = 0
+    for (const { ttlMs, kind } of this.#leases.values())
+      if (kind !== undefined && ttlMs <= maxTtlMs[kind]) longestMs = Math.max(longestMs, ttlMs)
+    return longestMs
+  }
+
+  #applied(operations: readonly Operation[] = []): void {
+    for (const operation of operations) {
+      if (operation.op !== 'put' || typeof operation.lease !== 'number') continue
+      const lease = this.#leases.get(operation.lease)
+      if (lease !== undefined)
+        lease.kind = exclusiveKey.test(operation.key) ? 'exclusive' : (lease.kind ?? 'other')
+    }
+  }
+}

@@ -1,0 +1,77 @@
+import type { Disk, DiskFile, World } from '../../../core/contracts/world.ts'
+import type { Simulation } from '../../../testing/world/simulation.ts'
+
+/** Redis syncs once a second, and a replica may lag as much. */
+const lagMs = 1_000
+
+/** A server that acknowledges writes before they are safe. A failover takes the newest ones and leaves an intact, older store. */
+export class LossyServer {
+  readonly #simulation: Simulation
+  readonly #listeners = new Set<() => void>()
+  readonly #cares = new Set<object>()
+
+  constructor(simulation: Simulation) {
+    this.#simulation = simulation
+  }
+
+  /** Returns what stops listening. */
+  onRestart(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Loses nothing of `work`, which must end within `timeoutMs`. Its caller may crash meanwhile. */
+  async carefully(timeoutMs: number, work: () => Promise<unknown>): Promise<void> {
+    const care = {}
+    this.#cares.add(care)
+    this.#simulation.after(timeoutMs, () => this.#cares.delete(care))
+    await work().finally(() => this.#cares.delete(care))
+  }
+
+  /** The world for one life of the server. */
+  started(world: World): World {
+    for (const listener of this.#listeners) listener()
+    return { ...world, disk: syncingLate(world, () => this.#cares.size > 0) }
+  }
+}
+
+/** Writes become durable up to a second late, and before any other change does. */
+function syncingLate({ disk, timers }: World, isCareful: () => boolean): Disk {
+  const unsynced = new Set<DiskFile>()
+  const flush = async (): Promise<void> => {
+    const files = [...unsynced]
+    unsynced.clear()
+    for (const file of files) await file.sync()
+  }
+  const afterFlush =
+    <Args extends unknown[]>(action: (...args: Args) => Promise<void>) =>
+    async (...args: Args): Promise<void> => {
+      await flush()
+      await action(...args)
+    }
+  const late = (file: DiskFile): DiskFile => ({
+    size: () => file.size(),
+    read: (offset, length) => file.read(offset, length),
+    write: (offset, chunks) => file.write(offset, chunks),
+    truncate: (size) => file.truncate(size),
+    sync: afterFlush(() => file.sync()),
+    close: afterFlush(() => file.close()),
+    async writeDurably(offset, chunks) {
+      await file.write(offset, chunks)
+      if (unsynced.size === 0) timers.after(lagMs, () => void flush())
+      unsynced.add(file)
+      if (isCareful()) await flush()
+    },
+  })
+  return {
+    open: async (path, options) => late(await disk.open(path, options)),
+    read: (path) => disk.read(path),
+    list: (directory) => disk.list(directory),
+    makeDirectory: (path) => disk.makeDirectory(path),
+    freeBytes: (directory) => disk.freeBytes(directory),
+    lock: (directory) => disk.lock(directory),
+    rename: afterFlush((from: string, to: string) => disk.rename(from, to)),
+    remove: afterFlush((path: string) => disk.remove(path)),
+    syncDirectory: afterFlush((path: string) => disk.syncDirectory(path)),
+  }
+}

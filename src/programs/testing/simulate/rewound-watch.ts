@@ -1,0 +1,71 @@
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import type { KeyValue, Store, Watch, WatchBatch, WatchRequest } from '../../../core/contracts/store.ts'
+import { WatchStream } from '../../../cluster/store/watch-stream.ts'
+
+/** A watch on a server that can lose writes. After a failover it lists its range again and reports a `resync`, as on Redis. */
+export class RewoundWatch {
+  readonly stream: WatchStream
+  readonly #store: Pick<Store, 'watch' | 'range'>
+  readonly #request: WatchRequest
+  #inner: Watch | undefined
+  /** What was reported last. `undefined`: nothing yet. */
+  #revision: number | undefined
+  #generation = 0
+
+  constructor(
+    store: Pick<Store, 'watch' | 'range'>,
+    { signal, ...request }: WatchRequest,
+    ended: () => void,
+  ) {
+    this.#store = store
+    this.#request = request
+    const stop = (): void => {
+      this.#leave()
+      ended()
+    }
+    this.stream = new WatchStream({ resume: () => {}, stop }, signal)
+    this.#guard(this.#follow(request))
+  }
+
+  rewind(): void {
+    if (this.#revision !== undefined) this.#guard(this.#resync(this.#revision + 1, this.#leave()))
+  }
+
+  #leave(): number {
+    this.#inner?.close()
+    return ++this.#generation
+  }
+
+  #guard(work: Promise<void>): void {
+    work.catch((error: unknown) => this.stream.fail(asAlthingError(error)))
+  }
+
+  async #follow(request: WatchRequest): Promise<void> {
+    if (this.stream.isEnded) return
+    const generation = this.#generation
+    this.#inner = this.#store.watch(request)
+    for await (const batch of this.#inner) {
+      if (generation !== this.#generation) return
+      if (batch.kind !== 'created' || this.#revision === undefined) this.#report(batch)
+    }
+  }
+
+  async #resync(fromRevision: number, generation: number): Promise<void> {
+    const { key, end } = this.#request
+    const kvs: KeyValue[] = []
+    // A watch waits for its server however long that takes.
+    const patience = { timeoutMs: 3_600_000 }
+    let page = await this.#store.range({ key, end }, patience)
+    const { revision } = page
+    for (kvs.push(...page.kvs); page.more; kvs.push(...page.kvs))
+      page = await this.#store.range({ key: `${kvs.at(-1)?.key}\0`, end, revision }, patience)
+    if (generation !== this.#generation) return
+    this.#report({ kind: 'resync', fromRevision, revision, kvs })
+    await this.#follow({ ...this.#request, fromRevision: revision + 1 })
+  }
+
+  #report(batch: WatchBatch): void {
+    this.#revision = batch.revision
+    this.stream.push(batch)
+  }
+}

@@ -1,0 +1,54 @@
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { Plan } from './options.ts'
+import type { Scenario } from './scenario.ts'
+import { type Outcome, runSeed } from './seed-run.ts'
+
+/** The seeds of a plan, which threads take in turn. Its two numbers lie in shared memory. */
+export class SeedQueue {
+  readonly shared: Int32Array
+
+  constructor(shared: Int32Array) {
+    this.shared = shared
+  }
+
+  static of({ seeds }: Plan): SeedQueue {
+    const shared = new Int32Array(new SharedArrayBuffer(8))
+    shared[1] = seeds.length
+    return new SeedQueue(shared)
+  }
+
+  /** The index of the first seed that has failed, or the number of seeds. */
+  get end(): number {
+    return Atomics.load(this.shared, 1)
+  }
+
+  take(): number | undefined {
+    const index = Atomics.add(this.shared, 0, 1)
+    return index < this.end ? index : undefined
+  }
+
+  /** Earlier seeds still run to their end. So the same seed is reported, however many threads there are. */
+  endAt(index: number): void {
+    for (let end = this.end; index < end; end = this.end) Atomics.compareExchange(this.shared, 1, end, index)
+  }
+}
+
+/** Runs seeds until none is left or one has failed. */
+export async function search(
+  scenario: Scenario,
+  { settings, seeds, replay }: Plan,
+  queue: SeedQueue,
+  ran: (index: number, outcome: Outcome) => void,
+): Promise<void> {
+  for (let index = queue.take(); index !== undefined; index = queue.take()) {
+    const outcome = await runSeed(scenario, settings, seeds[index] as number, replay?.points)
+    if (outcome.failure !== undefined) queue.endAt(index)
+    ran(index, outcome)
+  }
+}
+
+export async function loadScenario(url: string): Promise<Scenario> {
+  const { default: scenario } = (await import(/* @vite-ignore */ url)) as { default?: unknown }
+  if (typeof scenario === 'function') return scenario as Scenario
+  throw invalidArgument('scenario', url, 'a module whose default export is the scenario')
+}

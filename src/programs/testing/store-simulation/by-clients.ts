@@ -1,0 +1,54 @@
+/** A run of the store that is judged as from outside: by the calls of clients and their answers, and by nothing that the nodes hold. */
+import type { Clock } from '../../../core/contracts/world.ts'
+import type { MemberStep } from '../../../testing/invariants/cluster-view.ts'
+import { checkRealTimeOrder } from '../../../testing/invariants/real-time-order.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { Ambushes } from './ambushes.ts'
+import { attempt, ClientProcess, type ClientProgram, think } from './client-process.ts'
+import { expectServing } from './healing.ts'
+import { judgeHistories } from './judge.ts'
+import { observedStore, recordedCalls } from './observed-store.ts'
+import { type Judgement, keepLooking } from '../../../testing/store-simulation/run-report.ts'
+import type { StoreRun } from './simulate-store.ts'
+
+const lookEveryMs = 250
+
+/** A client that never writes is never sent to a new leader by a refused write. So it stays with an old one for as long as that one answers. */
+const runReader: ClientProgram = async (context) => {
+  const { name, random, configuration } = context
+  const calls = recordedCalls(context, name, observedStore(context, name))
+  while (!context.isStopping()) {
+    await attempt(context, () => calls.get(`k${random.integer(1, configuration.keys)}`))
+    await think(context, configuration.thinkMsMean)
+  }
+}
+
+/** Of the checks that run beside the nodes, only this one is about an answer that a client got. */
+export function isSeenByClients({ invariant }: InvariantViolation): boolean {
+  return invariant === 'expected-failures'
+}
+
+/** Plays a run out whose random faults have begun. `watchers` see every step of group 1. */
+export async function playByClients(
+  run: StoreRun,
+  watchers: ((step: MemberStep) => void)[],
+  clock: Pick<Clock, 'monotonicMs'>,
+): Promise<Judgement> {
+  const { simulation, cluster, observations, faulty, clientOptions } = run
+  const { electionTimeoutMs, seconds } = clientOptions.configuration
+  for (const name of ['reads1', 'reads2']) run.clients.push(new ClientProcess(clientOptions, name, runReader))
+  // With disks of different speeds, a write that is acknowledged too early stays in danger for longer.
+  const random = simulation.random('disks')
+  for (const { disk } of cluster.processes) disk.conditions.slowness = random.pick([1, 10, 100])
+  const ambushes = new Ambushes(cluster, faulty.injector, electionTimeoutMs)
+  watchers.push((step) => ambushes.stepped(step))
+  keepLooking(simulation, lookEveryMs, () => {
+    const violation = checkRealTimeOrder(observations.answers)
+    if (violation !== undefined) simulation.fail(violation.message, violation)
+  })
+  await simulation.runUntil(seconds * 1_000)
+  ambushes.end()
+  await expectServing(run)
+  const violation = checkRealTimeOrder(observations.answers)
+  return violation === undefined ? judgeHistories(observations, clock) : { violation }
+}

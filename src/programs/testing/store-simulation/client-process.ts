@@ -1,0 +1,133 @@
+import type { Credentials } from '../../../cluster/access/access-control.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { ClusterStore } from '../../../engines/cluster/cluster-store.ts'
+import { NodeClient } from '../../../cluster/client/node-client.ts'
+import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
+import type { Simulation } from '../../../testing/world/simulation.ts'
+import type { StoreConfiguration } from '../../../testing/store-simulation/configuration.ts'
+import type { Observations } from '../../../testing/store-simulation/observations.ts'
+import type { Tokens } from './outsiders.ts'
+import type { ClientCounts } from './reached.ts'
+import { openClusterStore } from '../../../blocks/open-stores.ts'
+
+/** What a client's program gets. */
+export interface ClientContext extends ClientOptions {
+  readonly world: World
+  readonly store: ClusterStore
+  /** Of this life of the process: never the same twice. */
+  readonly name: string
+  readonly random: SeededRandom
+  /** Where access control is on. */
+  readonly credentials?: Credentials
+  /** True time. */
+  nowMs(): number
+}
+
+export type ClientProgram = (context: ClientContext) => Promise<void>
+
+export interface ClientOptions {
+  readonly simulation: Simulation
+  readonly configuration: StoreConfiguration
+  readonly observations: Observations
+  readonly counts: ClientCounts
+  /** Of the nodes 1, 2, … */
+  readonly endpoints: readonly string[]
+  /** The group whose store the clients use. Default: the cluster's own. */
+  readonly group?: string
+  /** Where access control is on: they are there once it is. */
+  readonly tokens?: Tokens
+  /** The clients are asked to come to an end. */
+  isStopping(): boolean
+}
+
+/** One client on a machine of its own. Started anew after a crash, its program begins again under a new name. */
+export class ClientProcess {
+  readonly process: SimulatedProcess
+  #isDone = false
+
+  constructor(options: ClientOptions, name: string, program: ClientProgram) {
+    this.process = options.simulation.process(name, (world) => this.#run(options, name, program, world))
+  }
+
+  /** Its program came to its end in the present life of the process. */
+  get isDone(): boolean {
+    return this.#isDone
+  }
+
+  async #run(options: ClientOptions, name: string, program: ClientProgram, world: World): Promise<void> {
+    const { simulation, configuration, endpoints, group, tokens } = options
+    const life = `${name}.${this.process.startCount}`
+    const random = simulation.random(`client/${life}`)
+    this.#isDone = false
+    while (tokens !== undefined && tokens.reader === undefined) await pause(world, 20)
+    const credentials = tokens?.root === undefined ? undefined : { token: tokens.root }
+    const store = openClusterStore(world, {
+      endpoints: random.shuffle(endpoints),
+      timeoutMs: configuration.callTimeoutMs,
+      group,
+      credentials,
+    })
+    const nowMs = (): number => simulation.nowMs
+    await program({ ...options, world, store, name: life, random, credentials, nowMs })
+    await store.close()
+    this.#isDone = true
+  }
+}
+
+/** Waits a while that is drawn around the mean, and is at most four times as long: the end of a run waits for it. */
+export function think(
+  { world, random }: Pick<ClientContext, 'world' | 'random'>,
+  meanMs: number,
+): Promise<void> {
+  return pause(world, Math.min(random.exponential(meanMs), 4 * meanMs))
+}
+
+/** Failures that a client must be ready for. All others are defects. */
+const expected: ReadonlySet<string> = new Set([
+  'timeout',
+  'unavailable',
+  'overloaded',
+  'closed',
+  'node-failed',
+  'session-expired',
+  'aborted',
+  'no-space',
+])
+
+/** Runs `call`; `undefined` when it failed in a way that a client must be ready for, or with one of `codes`. */
+export async function attempt<T>(
+  { observations, name }: { readonly name: string; readonly observations: Pick<Observations, 'violated'> },
+  call: () => Promise<T>,
+  codes: readonly string[] = [],
+): Promise<T | undefined> {
+  try {
+    return await call()
+  } catch (error) {
+    const { code, message } = asAlthingError(error)
+    if (!expected.has(code) && !codes.includes(code)) {
+      observations.violated(
+        'expected-failures',
+        `${name} got an error that no injected fault explains: ${message} [${code}]`,
+      )
+    }
+    return undefined
+  }
+}
+
+/** Makes calls at one node, over a connection of their own. */
+export async function atNode<T>(
+  { world, credentials }: Pick<ClientContext, 'world' | 'credentials'>,
+  address: string,
+  timeoutMs: number,
+  ask: (client: NodeClient) => Promise<T>,
+): Promise<T> {
+  const client = await NodeClient.open(world, address, { timeoutMs, credentials })
+  try {
+    return await ask(client)
+  } finally {
+    client.close()
+  }
+}

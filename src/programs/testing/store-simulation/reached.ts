@@ -1,0 +1,83 @@
+import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
+import type { GroupUnderTest } from '../../../testing/store-simulation/group-under-test.ts'
+import type { StoreRun } from './simulate-store.ts'
+import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
+
+export function sumOver({ groups }: StoreCluster, count: (group: GroupUnderTest) => number): number {
+  let sum = 0
+  for (const group of groups.values()) sum += count(group)
+  return sum
+}
+
+/** Zeros of what clients count themselves. */
+export const clientCounts = {
+  backups: 0,
+  restores: 0,
+  refusedStrangers: 0,
+  refusedReaders: 0,
+  /** The store refused for want of room, and let in again who had made some. */
+  quotaHit: 0,
+  quotaFreed: 0,
+  invitations: 0,
+  removals: 0,
+  /** Of a member that led when it was asked for. */
+  leaderRemovals: 0,
+  replacements: 0,
+  promotions: 0,
+  wipes: 0,
+  groupsCreated: 0,
+  groupsRemoved: 0,
+}
+
+export type ClientCounts = typeof clientCounts
+
+/** How often things happened that should happen in some runs: what did not happen has shown nothing. */
+export function reachedIn({ observations, cluster, log, clientOptions }: StoreRun): Record<string, number> {
+  const { watches, locks, answers } = observations
+  const { configuration, counts } = clientOptions
+  const ofType = (of: CommittedLog, type: string): number =>
+    of.commands.filter(({ command }) => command.type === type).length
+  const sumOfCounts = (name: keyof GroupUnderTest['counts']): number =>
+    sumOver(cluster, (group) => group.counts[name])
+  return {
+    restarts: sumOver(cluster, ({ view }) => view.restarts),
+    refusals: cluster.refusals,
+    resyncs: watches.filter(({ batches }) => batches.some(({ kind }) => kind === 'resync')).length,
+    tenures: locks.tenures.length,
+    expiries: ofType(log, 'expireLeases'),
+    unknownWrites: answers.filter((answer) => answer.kind === 'write' && answer.outcome === 'unknown').length,
+    repeats: countRepeats(log),
+    snapshotsInstalled: sumOfCounts('snapshotsInstalled'),
+    copiesReturned: sumOfCounts('copiesReturned'),
+    jointChanges: sumOfCounts('jointChanges'),
+    learners: cluster.own.counts.learnersAdded,
+    votersRemoved: cluster.own.counts.votersRemoved,
+    groups: cluster.groups.size - 1,
+    groupCalls: sumOver(cluster, ({ id, observations: { keys } }) => (id === 1 ? 0 : keys.calls)),
+    checkpoints: ofType(log, 'checkpoint'),
+    compactions: sumOver(cluster, (group) => ofType(group.log, 'compact')),
+    givenUpFull: sumOfCounts('givenUpFull'),
+    givenUpSlow: sumOfCounts('givenUpSlow'),
+    leaseReads: sumOfCounts('leaseReads'),
+    withAccess: configuration.hasAccess ? 1 : 0,
+    ...counts,
+    ...(configuration.sync && {
+      epochs: sumOfCounts('epochs'),
+      leftSync: sumOfCounts('leftSync'),
+      joinedSync: sumOfCounts('joinedSync'),
+    }),
+  }
+}
+
+/** Commands that are in the log more than once: retries whose first attempt had arrived. */
+function countRepeats(log: CommittedLog): number {
+  const seen = new Set<string>()
+  let count = 0
+  for (const { command } of log.commands) {
+    if (!('session' in command) || command.session === 0) continue
+    const stamp = `${command.session}/${command.sequence}`
+    if (seen.has(stamp)) count++
+    seen.add(stamp)
+  }
+  return count
+}

@@ -1,0 +1,66 @@
+import { unstoredRun } from '../../../blocks/workflows/storage/run-store.ts'
+import { Journal } from '../../../blocks/workflows/engine/journal.ts'
+import type { WorkflowContext } from '../../../blocks/workflows/engine/workflow-context.ts'
+import type { RunParts } from '../../../blocks/workflows/commits/run-parts.ts'
+import { pathOf } from '../../../blocks/workflows/model/run-record.ts'
+import { WorkflowRun } from '../../../blocks/workflows/engine/workflow-run.ts'
+import { recordOf, type SavedHistory } from '../../../blocks/workflows/api/workflow-history.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import { warnOnce } from '../../../core/contracts/known-options.ts'
+import { checkedSchema } from '../../../core/messages/types/checked-data.ts'
+import type { WorkflowSchemas } from '../../../blocks/workflows/api/typed-signals.ts'
+import { storedInput } from '../../../blocks/workflows/model/stored-input.ts'
+import { withFakeableTime } from '../../../world/fakeable-time.ts'
+import { createNodeWorld } from '../../../world/node-world.ts'
+
+const maxShown = 10
+
+/**
+ * Replays stored histories against a workflow function, to check that it is safe to deploy. It runs no steps, and
+ * needs no store. Pass the definition's options, and its `schema` checks the stored inputs too.
+ * @throws `conflict`, naming the workflow and step, if the function would suspend any of these workflows.
+ */
+export async function replayWorkflow<Input>(
+  body: (saga: WorkflowContext, input: Input) => Promise<unknown>,
+  histories: SavedHistory | readonly SavedHistory[],
+  options?: Pick<WorkflowSchemas, 'schema'>,
+): Promise<void> {
+  const schema = options?.schema === undefined ? undefined : checkedSchema('schema', options.schema)
+  if (typeof body !== 'function') throw invalidArgument('body', body, 'the function of a workflow')
+  const parts = { world: withFakeableTime(createNodeWorld({ dataFolder: '.' }), true) } as RunParts
+  const all = [histories].flat()
+  const problems: string[] = []
+  for (const history of all) {
+    const record = recordOf(history)
+    const input = schema && !history.replay.isInputUnchecked ? storedInput(schema, record.input) : undefined
+    const definition = {
+      body: (workflow: WorkflowContext, stored: unknown) =>
+        body(workflow, (input ? input.value : stored) as Input),
+      options: { parkAfter: 1 },
+      isChecked: true,
+    }
+    const journal = new Journal(parts, unstoredRun(pathOf(history.name, history.id), record))
+    const run = new WorkflowRun(journal, definition)
+    const problem =
+      input?.refusal !== undefined
+        ? `the schema refuses the stored input: ${input.refusal}`
+        : await run.check(new AbortController().signal)
+    if (problem !== undefined) problems.push(`${history.name} ${history.id}: ${problem}`)
+    const change = problem === undefined ? run.stateChange : undefined
+    if (change !== undefined)
+      warnOnce(
+        'ALTHING_CHANGED_STATE',
+        `${history.name} ${change.field}`,
+        `the replay of ${history.name} ${history.id} changes the stored ${change.field} ${change.values}`,
+      )
+  }
+  if (problems.length === 0) return
+  const list = problems.slice(0, maxShown).join('\n')
+  throw new AlthingError(
+    'conflict',
+    `the workflow code cannot replay ${problems.length} of ${all.length} histories:\n${list}`,
+    {
+      details: { problems },
+    },
+  )
+}
