@@ -22,10 +22,11 @@ export function asAttempt<T>(owner: WorkAttempt['owner'], work: () => T): T {
   const end = (): void => void (attempt.isOver = true)
   let result: T | undefined
   try {
-    return (result = attempts.runHeld(attempt, work))
+    result = attempts.runHeld(attempt, work)
+    // A second consumer of the promise would end V8's async stack trace, by which actors find their call cycles.
+    return result instanceof Promise ? (result.finally(end) as T) : result
   } finally {
-    if (result instanceof Promise) result.then(end, end)
-    else end()
+    if (!(result instanceof Promise)) end()
   }
 }
 

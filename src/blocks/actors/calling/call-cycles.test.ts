@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { type App, failureOf, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { trackAttempts } from '../../../core/retries/work-attempt.ts'
 import { ActorService } from '../actor-service.ts'
 import { type Counter, type Counters, hostScripted, openCounters } from '../actors.test-support.ts'
 
@@ -74,6 +75,8 @@ test.each([
   ['self', 'self'],
 ])('a told method calls back while its teller calls it, with the tell of %s', (_, teller) =>
   simulate(async (app) => {
+    // As in a process that has a rate limit.
+    trackAttempts()
     const failures: unknown[] = []
     const counters = openCounters(app, {
       timeout: '10m',
