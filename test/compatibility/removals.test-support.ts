@@ -18,7 +18,7 @@ export const removals = {
     gone('retry|ActorRetryPolicy|expect|expectNot|begin'),
     gone('Block(Admin|NodeStatus|Repair|Settings|sStatus)|ScrubReport'),
     // Internal members.
-    gone('connections|serverRuns|protectTokens|assertAllSpeak|skipTo\\(gap\\)'),
+    gone('connections|serverRuns|protectTokens|assertAllSpeak|skipTo\\(gap\\)|openJobs\\(\\)\\.isAbsent'),
     // Overloads and loose types that only older programs needed.
     /\(\): was (All|Promise<.*>), and is Listing</,
     /\.(skip|restart)\(\): was Plan,/,

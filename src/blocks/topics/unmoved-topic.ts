@@ -74,7 +74,7 @@ async function recordOf({ store, log, world }: User, places: readonly string[]):
     engine: log.engine as string,
     copy: await copyOf(store),
     // The topic may be usable although the log's id is not.
-    server: await notes?.identity(randomId(world)).catch(() => undefined),
+    server: await notes?.identity?.(randomId(world)).catch(() => undefined),
     places: [...new Set([...places.slice(-15), log.place ?? ''])],
     storeNames: (await control?.serverRuns?.())?.slice(-1) ?? control?.serverNames?.() ?? serverHosts,
   }

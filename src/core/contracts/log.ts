@@ -44,7 +44,7 @@ export interface Log {
   state(of: Partition, options?: CallOptions): Promise<PartitionState>
   /** Returns the offset of the first record at or after `timeMs`, or the high watermark if there is none. */
   offsetAt(of: Partition, timeMs: number, options?: CallOptions): Promise<number>
-  /** Deletes the records before `offset`, which becomes the start. An offset before the start changes nothing; one past the high watermark is `future-revision`. */
+  /** Deletes the records before `offset`, if any. Rejects with `future-revision` past the high watermark. */
   trim(of: Partition, offset: number, options?: CallOptions): Promise<void>
   /**
    * Commits or aborts a producer's transaction in this partition by writing a marker. Later appends in that
@@ -85,7 +85,7 @@ export interface LogCapabilities {
   readonly retentionBySize: boolean
   /** Whether the engine supports {@link AppendRequest.original}. */
   readonly restoresOffsets: boolean
-  /** Two topics may have names that differ only in `.` and `_` (default true). Where not, creating the second is a `conflict`. */
+  /** Whether topic names may differ only in `.` and `_` (default true). If not, the second is a `conflict`. */
   readonly similarNames?: boolean
 }
 
@@ -152,17 +152,14 @@ export interface AppendRequest {
   readonly acks?: Acks
   /** How the batch is compressed, on engines that store batches. Default `'none'`. */
   readonly compression?: 'none' | 'gzip'
-  /**
-   * Lets the engine retry a failed append until the timeout. Without it, the append fails with outcome
-   * `unknown`.
-   */
+  /** Lets the engine retry a failed append until the timeout. Otherwise it fails with outcome `unknown`. */
   readonly producer?: ProducerStamp
   /**
    * The producer's transaction number, increasing from 1. While the transaction is open in this partition,
    * the producer's other appends fail with `conflict`.
    */
   readonly transaction?: number
-  /** For a restore: the offset and time that the first record had. `conflict` when the partition is past that offset. */
+  /** For a restore: the first record's original offset and time. Fails with `conflict` if that offset is past. */
   readonly original?: { readonly offset: number; readonly timeMs: number }
 }
 
@@ -173,10 +170,7 @@ export interface AppendReply {
 
 export interface ReadRequest {
   readonly offset: number
-  /**
-   * The approximate size limit of the reply, in bytes. An available first record is always returned. Default
-   * 1 MiB.
-   */
+  /** The reply's approximate size limit in bytes. The first record is always returned. Default 1 MiB. */
   readonly bytesMax?: number
   /**
    * How long to wait for records if there are none, in milliseconds, in addition to the timeout. An empty
@@ -227,10 +221,7 @@ export interface TransactionMarker {
  * user may have access to only some topics.
  */
 export interface SharedTopics {
-  /**
-   * The default time for which producers retry an append, in milliseconds. It is long enough to cover a
-   * failover.
-   */
+  /** How long producers retry an append by default, in milliseconds. It is long enough for a failover. */
   readonly appendTimeoutMs: number
   /**
    * Returns one topic's settings, without needing permissions on other topics. Settings that the user may not
@@ -293,9 +284,9 @@ export const logNotesPrefix = '/althing/topics/_writers/logs/@note/'
 export interface LogNotes {
   /** See `EngineControl.serverNames`. */
   serverNames?(): Promise<readonly string[]>
-  /** The same under every address of the log. A log that has no id takes the `proposed` one. */
-  identity(proposed: string): Promise<string | undefined>
-  /** By topic. */
+  /** Returns the log's id, which is the same under every address. A log without one takes `proposed`. */
+  identity?(proposed: string): Promise<string | undefined>
+  /** Returns the notes by topic. */
   read(): Promise<ReadonlyMap<string, string>>
   write(topics: readonly string[], text: string): Promise<void>
 }

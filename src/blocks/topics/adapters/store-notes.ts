@@ -11,7 +11,7 @@ export function storeNotes(store: Store, id: string): LogNotes {
       const [kv] = await readKeys(store, [key])
       if (kv !== undefined) return recordIn<string>(kv)
       await store.txn({ compare: [isAbsent(key)], then: [putJson(key, proposed)] })
-      return await this.identity(proposed)
+      return await this.identity?.(proposed)
     },
     read: () => readKeys(store, [key]).then(([kv]) => new Map(kv && [['', recordIn<string>(kv)]])),
     write: async (_, text) => void (await store.txn({ then: [putJson(key, text)] })),
