@@ -8,7 +8,7 @@ import {
   appViolations,
   barrelViolations,
   consoleViolations,
-  entriesOfSource,
+  floors,
   layerViolations,
   usersOf,
 } from './architecture/layers.ts'
@@ -31,7 +31,7 @@ describe('the architecture', () => {
   })
 
   test('src has only the folders of the map', () => {
-    expect(new Set(library.map(({ path }) => path.split('/')[1]))).toEqual(new Set(entriesOfSource))
+    expect(new Set(library.map(({ path }) => path.split('/')[1]))).toEqual(new Set(floors))
   })
 
   test.each(['actors', 'streams'])('%s can be removed with its line in the list', (block) => {

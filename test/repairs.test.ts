@@ -9,7 +9,7 @@ import { type App, overriding, simulate, sleep } from '../src/core/block/test-be
 import { open } from '../src/index.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
 import { workFindings } from '../src/programs/diagnosis/work-findings.ts'
-import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
+import { loadBlockMetrics } from '../src/programs/load-plugins.ts'
 
 beforeAll(async () => void (await loadBlockMetrics()))
 

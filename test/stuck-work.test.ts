@@ -11,7 +11,7 @@ import {
 import type { World } from '../src/core/contracts/world.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
 import { processFindings, stuckLog, workFindings } from '../src/programs/diagnosis/work-findings.ts'
-import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
+import { loadBlockMetrics } from '../src/programs/load-plugins.ts'
 
 beforeAll(async () => void (await loadBlockMetrics()))
 

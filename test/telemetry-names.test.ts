@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { declared } from '../src/blocks/declared.ts'
-import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 import { filesBelow, isTest, readText } from './architecture/source-tree.ts'
+import { loadBlockMetrics } from '../src/programs/load-plugins.ts'
 
 const found = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, name = '']) => name)

@@ -8,8 +8,8 @@ import { reportFailure } from '../src/core/contracts/background-failure.ts'
 import { refusal } from '../src/core/contracts/errors.ts'
 import type { World } from '../src/core/contracts/world.ts'
 import { LeaseKeeper } from '../src/core/leases/lease-keeper.ts'
-import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 import { processFindings, workFindings } from '../src/programs/diagnosis/work-findings.ts'
+import { loadBlockMetrics } from '../src/programs/load-plugins.ts'
 
 const outage = refusal('unavailable', 'no route')
 

@@ -19,7 +19,7 @@ const asDefault = (module) => new Proxy({}, { get: (_, key) => key === 'default'
 const alone = {
   name: 'alone',
   resolveId(id, importer, { kind }) {
-    if (id.endsWith('/blocks/althing.ts')) return { id: '../src/index.cjs', external: true }
+    if (id === './althing.ts') return { id: '../src/index.cjs', external: true }
     const isLeftOut = kind === 'dynamic-import' && id.startsWith('.') && !followed.test(id)
     return isLeftOut ? { id: `unreachable:${id}`, external: true } : null
   },

@@ -2,11 +2,11 @@
 import { Registry } from 'prom-client'
 import { gatewayMetrics, serviceMetrics } from '../../src/blocks/gateway/server/gateway-metrics.ts'
 import { CountStore } from '../../src/blocks/telemetry/server/counts/count-store.ts'
-import { loadBlockMetrics } from '../../src/server/metrics/block-metrics.ts'
 import { memberMetrics, processMetrics, upkeepMetrics } from '../../src/programs/metrics/cluster-metrics.ts'
 import { NodeMetrics } from '../../src/programs/metrics/node-metrics.ts'
 import { inlineCode, paragraphs } from './markup.ts'
 import { meteredKeys, metricNotes, metricSections } from './metric-notes.ts'
+import { loadBlockMetrics } from '../../src/programs/load-plugins.ts'
 
 export interface DescribedMetric {
   /** Without `althing_`. */

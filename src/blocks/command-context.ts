@@ -13,10 +13,11 @@ import type { Plain } from '../cluster/operating/operator-calls.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { withNode } from '../cli/open-node.ts'
 import { print } from '../cli/output.ts'
-import { addressesOf, type TargetOptions, withStore } from '../cli/target.ts'
+import { addressesOf, type TargetOptions } from '../cli/target.ts'
 import { userName } from '../cli/user-name.ts'
 import { declared } from './declared.ts'
 import { openedStores } from '../core/block/opened-store.ts'
+import { withStore } from './command-store.ts'
 
 /** The node asks the others in its turn. */
 const askTimeoutMs = 10_000

@@ -7,15 +7,12 @@ import { type Guarantee, guarantees, guaranteesIn } from '../core/block/guarante
 import { invalidArgument, refusal } from '../core/contracts/errors.ts'
 import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
 import type { World } from '../core/contracts/world.ts'
-import type { Althing, OpenOptions } from '../blocks/althing.ts'
 import { tlsOf } from '../engines/open/client-security.ts'
 import { runningPlaces, urlOf } from '../server/cluster-note.ts'
-import { folderOf, openCluster, quietWorld } from '../engines/open/open-engine.ts'
+import { folderOf, quietWorld } from '../engines/open/open-engine.ts'
 import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
 import type { Store } from '../core/contracts/store.ts'
-import { parseClusterUrl } from '../engines/open/cluster-url.ts'
-import { commandOptions } from '../core/contracts/format-level.ts'
 
 /** What every command that talks to a store takes. */
 export interface TargetOptions {
@@ -25,8 +22,6 @@ export interface TargetOptions {
   /** Set by {@link withTargetOptions}: the command can write nothing. */
   readonly onlyReads?: boolean
 }
-
-type StoreOptions = Pick<OpenOptions, 'accept' | 'configKeys' | 'clusterId' | 'mustExist' | 'timeout'>
 
 /** A store found without being told which. */
 interface Found {
@@ -169,30 +164,9 @@ export function withCluster<T>(
   return withSlowProgress(world.timers, progress, options.json !== true, ask)
 }
 
-/** Opens the store, does the work, and closes it, whatever comes of it. Says so when it takes longer than a second. */
-export function withStore<T>(
+export async function withOpened<Opened extends { close(): Promise<void> }, T>(
   options: TargetOptions,
-  work: (althing: Althing, url: string) => Promise<T>,
-  openOptions: StoreOptions = {},
-): Promise<T> {
-  return withOpened(
-    options,
-    (url, world, found) => openShared(url, world, { accept: options.accept, ...openOptions, ...found }),
-    work,
-  )
-}
-
-/** {@link withStore} for work on bare keys. On a cluster it loads only the client, and no block. */
-export function withRawStore<T>(
-  options: TargetOptions,
-  work: (raw: Store, url: string) => Promise<T>,
-): Promise<T> {
-  return withOpened(options, openRaw, ({ raw }, url) => work(raw, url))
-}
-
-async function withOpened<Opened extends { close(): Promise<void> }, T>(
-  options: TargetOptions,
-  open: (url: string, world: World, found: StoreOptions) => Promise<Opened>,
+  open: (url: string, world: World, found: { clusterId?: string; mustExist?: boolean }) => Promise<Opened>,
   work: (opened: Opened, url: string) => Promise<T>,
 ): Promise<T> {
   refuseOlderSetting()
@@ -210,41 +184,11 @@ async function withOpened<Opened extends { close(): Promise<void> }, T>(
   }
 }
 
-async function openRaw(
-  url: string,
-  world: World,
-  options: StoreOptions,
-): Promise<Pick<Althing, 'raw' | 'close'>> {
-  const raw = await throughOwner(url, world)
-  if (raw !== undefined) return { raw, close: () => raw.close() }
-  if (!url.startsWith('althing://') || parseClusterUrl(url).shards !== undefined)
-    return await openStore(url, undefined, options)
-  const { store } = await openCluster(url, { ...options, world }, {})
-  return { raw: store, close: () => store.close() }
-}
-
-/** Like {@link openStore}, but reaches a folder that is in use through the process that owns it. */
-async function openShared(url: string, world: World, options: StoreOptions): Promise<Althing> {
-  const store = await throughOwner(url, world)
-  if (store === undefined) return await openStore(url, world, options)
-  const { Althing } = await import('../blocks/althing.ts')
-  return new Althing(store, world, { ...options, url })
-}
-
 /** `undefined` unless the URL names a folder that a process of this user has open. */
-async function throughOwner(url: string, world: World): Promise<Store | undefined> {
+export async function throughOwner(url: string, world: World): Promise<Store | undefined> {
   if (!url.startsWith('file:')) return undefined
   const { connectToOwner } = await import('../engines/local/owner-client.ts')
   return await connectToOwner(world, folderOf(url))
-}
-
-/** A folder is opened in a world of its own: that of the command is the current folder. */
-export async function openStore(url: string, world?: World, options: StoreOptions = {}): Promise<Althing> {
-  const { open } = await import('../blocks/althing.ts')
-  const own = url.startsWith('althing:')
-    ? options
-    : { ...options, clusterId: undefined, mustExist: undefined }
-  return await open(url, { ...own, ...commandOptions, ...(!url.startsWith('file:') && { world }) })
 }
 
 /** The addresses of the nodes in an `althing://` URL. Throws `invalid-argument` for that of another engine. */

@@ -1,13 +1,13 @@
 import type { ClusterNode } from '../cluster/node/cluster-node.ts'
 import type { Logger, World } from '../core/contracts/world.ts'
-import type { NodeMetrics } from '../programs/metrics/node-metrics.ts'
-import type { NodeServerOptions } from '../programs/node/node-server.ts'
+import type { MetricRegistry } from './metrics/metric-registry.ts'
+import type { NodeStores } from './node-stores.ts'
 
 /** What a block declares as `background`. It is called before the node opens, so that it can observe the recovery. */
 export type BackgroundPlugin = (
-  options: NodeServerOptions,
+  options: { id: number; clusterId: string; dns?: string; checks?: NodeChecks },
   world: World,
-  metrics: NodeMetrics,
+  metrics: Pick<MetricRegistry, 'addCollector'>,
 ) => PreparedService
 
 export interface PreparedService {
@@ -15,7 +15,7 @@ export interface PreparedService {
   /** A write took this long to become durable. */
   synced?(ms: number): void
   /** If it rejects, the server does not start. */
-  start(node: ClusterNode, world: World): Promise<BackgroundService>
+  start(node: ClusterNode, world: World, stores: NodeStores): Promise<BackgroundService>
 }
 
 export interface BackgroundService {
@@ -26,3 +26,6 @@ export interface BackgroundService {
   /** Called after the listeners have closed, and before the node does. */
   close(): Promise<void>
 }
+
+/** Which checks of instances a node may run for the cluster. `'all'`: programs too, which lets whoever may register a service run them on this machine. */
+export type NodeChecks = 'off' | 'network' | 'all'

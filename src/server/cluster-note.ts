@@ -4,7 +4,6 @@ import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 import { type ConsensusProtocol, isConsensusProtocol } from '../protocols/consensus.ts'
 import { lockHolder } from '../world/folder-lock.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
-import type { EndpointAddresses } from '../interop/endpoints/node-endpoints.ts'
 import { consoleAddress } from './http/access/console-token.ts'
 import { keptConsoleToken } from './kept-console-token.ts'
 
@@ -101,4 +100,10 @@ function isPlace(value: unknown): value is NodePlace {
     [http, cluster, folder, etcd, zookeeper].every(isTextOrAbsent) &&
     isConsensusProtocol(protocol ?? 'raft')
   )
+}
+
+/** `host:port` of each protocol that a node speaks beside its own. */
+export interface EndpointAddresses {
+  readonly etcd?: string | undefined
+  readonly zookeeper?: string | undefined
 }

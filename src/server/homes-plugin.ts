@@ -1,6 +1,3 @@
-import type { Block } from '../blocks/declaration.ts'
-import { refusal } from '../core/contracts/errors.ts'
-import { declared } from '../blocks/declared.ts'
 import type { OperationContext, OpenHome } from '../core/block/operation.ts'
 import type { Store } from '../core/contracts/store.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -31,20 +28,4 @@ export interface HomesPlugin {
    * It must take the main store's last. Rejects if the pause did not hold throughout.
    */
   whilePaused(access: HomeAccess, work: (homes: readonly string[]) => Promise<void>): Promise<void>
-}
-
-const withoutHomes: HomesPlugin = {
-  list: async () => [],
-  urlOf: () => undefined,
-  connect: () => ({
-    open: () => Promise.reject(refusal('not-found', 'no block has homes')),
-    close: async () => {},
-  }),
-  findings: async () => [],
-  whilePaused: (_, work) => work([]),
-}
-
-export async function loadHomesPlugin(): Promise<HomesPlugin> {
-  const context: Block['operationContext'] = declared('operationContext')
-  return ((await context.homeTools?.())?.plugin ?? withoutHomes) as HomesPlugin
 }

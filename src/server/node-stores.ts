@@ -5,12 +5,16 @@ import type { Store } from '../core/contracts/store.ts'
 import type { Network, World } from '../core/contracts/world.ts'
 import type { NodeSpeaker } from '../cluster/client/endpoint-pool.ts'
 import type { ClusterNode } from '../cluster/node/cluster-node.ts'
-import type { ClusterStore, ClusterStoreOptions } from '../engines/cluster/cluster-store.ts'
+import {
+  type ClusterStore,
+  type ClusterStoreOptions,
+  connectCluster,
+  openExistingShards,
+} from '../engines/cluster/cluster-store.ts'
 import { InProcessLine } from '../world/in-process-connection.ts'
 import { NodeNetwork } from '../world/network.ts'
 import { CallerStores } from './http/access/caller-stores.ts'
-import { openClusterStore } from '../blocks/open-stores.ts'
-import { openExistingShards } from '../blocks/declared-adapters.ts'
+import type { EngineAdapters } from '../engines/engine-adapters.ts'
 
 export interface NodeStoresOptions {
   readonly world: World
@@ -24,9 +28,11 @@ export interface NodeStoresOptions {
  */
 export class NodeStores {
   readonly #options: NodeStoresOptions
+  readonly #adapters: EngineAdapters
   readonly #world: World
 
-  constructor(options: NodeStoresOptions) {
+  constructor(options: NodeStoresOptions, adapters: EngineAdapters) {
+    this.#adapters = adapters
     this.#options = options
     this.#world = { ...options.world, network: shortCut(options.world.network, options.node) }
   }
@@ -36,7 +42,7 @@ export class NodeStores {
 
   /** With the rights of the node. The caller closes it. */
   openOwn(): ClusterStore {
-    return openClusterStore(this.#world, this.#as({ principal: nodeRef, credentials: this.credentials }))
+    return this.#open({ principal: nodeRef, credentials: this.credentials })
   }
 
   /** The caller closes them. */
@@ -44,14 +50,19 @@ export class NodeStores {
     return new CallerStores({
       world: this.#options.world,
       credentials: this.credentials,
-      open: (speaker) => openClusterStore(this.#world, this.#as(speaker)),
+      open: (speaker) => this.#open(speaker),
       openSharded: ({ principal }, name) => this.openSharded(principal, name),
     })
   }
 
   /** A sharded store that exists, with a caller's rights. The caller closes it. */
   openSharded(principal: PrincipalRef, name: string): Promise<Store> {
-    return openExistingShards(this.#world, this.#as({ principal, credentials: this.credentials }), name)
+    const options = this.#as({ principal, credentials: this.credentials })
+    return openExistingShards(this.#world, options, name, this.#adapters)
+  }
+
+  #open(speaker: NodeSpeaker): ClusterStore {
+    return connectCluster(this.#world, this.#as(speaker), this.#adapters)
   }
 
   #as(speaker: NodeSpeaker): ClusterStoreOptions {

@@ -2,14 +2,15 @@ import ts from 'typescript-5'
 import { isTest, lineOf, type SourceFile, walk } from './source-tree.ts'
 
 /** The reserve's rules are in `core`, but only nodes and engines apply them. */
-const hosts = /^src\/(cluster|server|cli)\/|^src\/core\/contracts\/store-reserve\.ts$/
+const hosts =
+  /^src\/(cluster\/|server\/|cli\/|programs\/(?!testing|exports)|blocks\/[\w-]*command)|^src\/core\/contracts\/store-reserve\.ts$/
 
 /** `althing demo` and `althing init` run and write applications, which use blocks. */
-const applications = /^src\/cli\/(init\/|cluster\/(agora-processes|demo-command)\.ts$)/
+const applications = /^src\/programs\/command\/(init\/|cluster\/(agora-processes|demo-command)\.ts$)/
 
 /** Files of the list that import no block themselves, and `open()`. */
 const endpoints =
-  /^src\/blocks\/(althing|declaration|declared|declared-adapters|late-parts|open-node|open-stores|services)\.ts$/
+  /^src\/blocks\/(althing|command-context|command-store|operation-command|declaration|declared|declared-adapters|late-parts|open-node|open-stores|services)\.ts$/
 
 /** Key prefixes below `/althing/` that belong to no block. */
 const systemKeys = ['accepted', 'doctor', 'etcd', 'fencing', 'zookeeper']
@@ -19,10 +20,10 @@ const contracts = ['topics', 'queues', 'shards']
 
 /** The same words for other things: Raft's elections, event streams, a disk's files, the demo's kinds of process. */
 const homonyms: Readonly<Record<string, RegExp>> = {
-  elections: /server\/diagnosis\//,
-  streams: /server\/http\/live\//,
+  elections: /(server|programs)\/diagnosis\//,
+  streams: /(server|programs)\/http\/live\//,
   files: /cluster\/storage\//,
-  gateway: /server\/(supervisor|http\/answers)\.ts/,
+  gateway: /programs\/(node\/supervisor|http\/answers)\.ts/,
 }
 
 /** Where the cluster, the server or the command imports a block, or spells its keys, its calls or its name. */

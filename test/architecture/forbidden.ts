@@ -39,11 +39,11 @@ const modules: Readonly<Record<string, string>> = {
   'node:timers/promises': 'world.timers',
   'node:perf_hooks': 'world.clock',
   'node:worker_threads': 'world.threads',
-  'node:child_process': 'a part of src/server or src/cli',
+  'node:child_process': 'a part of src/programs',
   'node:cluster': 'world.threads',
   'node:os': 'an option that the composition root fills',
-  undici: 'a part of src/server or src/cli',
-  ws: 'a part of src/server or src/cli',
+  undici: 'a part of src/programs',
+  ws: 'a part of src/programs',
   pino: 'world.logger',
 }
 
@@ -80,7 +80,7 @@ const engineLibraries: Readonly<Record<string, string>> = {
 
 /** Processes start and end here: they may open HTTP servers, child processes and files, but time and randomness are the world's all the same. */
 const compositionRoots = [
-  /^src\/(server|engines\/open|frameworks\/shutdown|interop\/(bullmq\/sandbox|endpoints|etcd|s3|zookeeper))\//,
+  /^src\/(server|programs\/(?!testing)[\w-]+|engines\/open|frameworks\/shutdown|interop\/(bullmq\/sandbox|endpoints|etcd|s3|zookeeper))\//,
   /^src\/blocks\/((discovery|gateway|telemetry)\/server|files\/server\/http|(compute|config|telemetry)\/adapters)\//,
   /^src\/blocks\/althing\.ts$|\/cli\//,
 ]
@@ -92,6 +92,7 @@ function isWorld(path: string): boolean {
     'src/blocks/gateway/adapters/',
     'src/blocks/sessions/client/web-surroundings.ts',
     'src/testing/world/',
+    'src/programs/testing/workflows/determinism-watch.ts',
     'src/programs/testing/simulate/',
   ].some((folder) => path.startsWith(folder))
 }

@@ -14,9 +14,23 @@ const blockRows = [
 const pure = ['core', 'protocols']
 const machinery = [...pure, 'world', 'cluster', 'engines']
 
+/** The entries of `src`, from the bottom up. Nothing imports from a later one, so no two import each other. */
+export const floors = [
+  ...machinery,
+  'server',
+  'cli',
+  'testing',
+  'blocks',
+  'interop',
+  'frameworks',
+  'programs',
+  'index.ts',
+]
+
 /**
  * What each layer may import besides itself. The picture is in `docs/architecture.md`. `list` is the files directly in
- * `src/blocks`, `block` a block's API and model, and `block/PART` its other parts.
+ * `src/blocks`, and `list/cli` those of them that serve commands.
+ * `block` is a block's API and model, and `block/PART` its other parts.
  */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   core: [],
@@ -24,24 +38,20 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   protocols: ['core'],
   cluster: pure,
   engines: machinery,
+  server: machinery,
+  cli: [...machinery, 'server'],
+  testing: machinery,
+  'list/cli': [...machinery, 'list', 'server', 'cli'],
   block: pure,
   'block/adapters': [...machinery, 'block', 'block/server'],
   'block/server': [...machinery, 'block', 'block/adapters', 'server'],
-  'block/cli': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'server', 'cli'],
+  'block/cli': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'list/cli', 'server', 'cli'],
   'block/sim': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'testing'],
-  testing: [...machinery, 'list', 'block', 'server'],
   frameworks: [...machinery, 'list', 'block'],
-  interop: [...machinery, 'list', 'block', 'server', 'cli'],
-  server: [...machinery, 'list', 'interop'],
-  cli: [...machinery, 'list', 'interop', 'server', 'testing'],
+  interop: [...machinery, 'list', 'list/cli', 'block', 'server', 'cli'],
+  programs: [...machinery, 'list', 'list/cli', 'interop', 'server', 'cli', 'testing', 'programs/testing'],
+  'programs/testing': [...machinery, 'list', 'block', 'server', 'testing', 'programs'],
 }
-
-/** The folders and files that `src` may have. */
-export const entriesOfSource = [
-  ...Object.keys(mayImport).filter((layer) => !layer.startsWith('block')),
-  'blocks',
-  'index.ts',
-]
 
 /** Workflows and transactions share one service and one key prefix. `workflow-engine.ts` checks the direction between them. */
 const blockOf = (file: string): string | undefined =>
@@ -50,7 +60,9 @@ const rowOf = (block: string): number => blockRows.findIndex((row) => row.includ
 
 function layerOf(file: string): string {
   const [, top = '', , part] = file.split('/')
+  if (file.startsWith('src/programs/testing/')) return 'programs/testing'
   if (top !== 'blocks') return top
+  if (/^src\/blocks\/[\w-]*command[\w-]*\.ts$/.test(file)) return 'list/cli'
   if (blockOf(file) === undefined) return 'list'
   // These adapters need only the store's contract, so they stay as pure as the block itself.
   if (/^src\/blocks\/workflows\/adapters\/(keys|leveled)\//.test(file)) return 'block'
@@ -72,8 +84,22 @@ export function layerViolations(files: readonly SourceFile[]): string[] {
 function problemOf(file: string, { target, typeOnly }: Import): string | undefined {
   if (target === undefined) return undefined
   if (!target.startsWith('src/')) return 'what src needs must live in src'
-  const [from, to] = [layerOf(file), layerOf(target)]
-  // Import paths and declarations only name things, wherever those are.
+  return floorProblem(file, target) ?? layerProblem(file, target, typeOnly)
+}
+
+/** This rule has no exemptions. */
+function floorProblem(file: string, target: string): string | undefined {
+  const [, from = ''] = file.split('/')
+  const [, to = ''] = target.split('/')
+  if (!floors.includes(from)) return `src/${from} has no place in the layers; give it one in ${here}`
+  if (floors.indexOf(to) <= floors.indexOf(from)) return undefined
+  return `${to} is above ${from}. Take it as a parameter, move it down, or move this file up`
+}
+
+function layerProblem(file: string, target: string, typeOnly: boolean): string | undefined {
+  const from = layerOf(file)
+  const to = layerOf(target)
+  // Import paths and declarations only name things, from any part of their floor or those below.
   if (/\/index\.ts$|^src\/blocks\/[^/]+\/block\.ts$/.test(file)) return undefined
   // Queues run on any store, so their API opens the form that needs only the store contract.
   if (file === 'src/blocks/queues/queue-link.ts' && target.endsWith('/adapters/open-jobs.ts'))
@@ -82,8 +108,7 @@ function problemOf(file: string, { target, typeOnly }: Import): string | undefin
     return typeOnly || [...machinery, 'list', 'block', 'block/adapters'].includes(to)
       ? undefined
       : `every program would load ${to}`
-  const allowed = mayImport[from]
-  if (allowed === undefined) return `src/${from} has no place in the layers; give it one in ${here}`
+  const allowed = mayImport[from] ?? []
   if (to !== from && !allowed.includes(to))
     return `${from} may import ${allowed.join(', ') || 'nothing'}. Take it as a parameter, declare it in a block.ts, or move it down`
   const [user, used] = [blockOf(file), blockOf(target)]

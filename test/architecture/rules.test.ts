@@ -59,9 +59,25 @@ describe('the rules themselves', () => {
     ['blocks/topics/topic.ts', './server/topic-server.ts'],
     ['cluster/node.ts', '../blocks/list.ts'],
     ['server/http.ts', '../blocks/queues/queue.ts'],
-    ['cli/program.ts', '../blocks/locks/cli/lock-command.ts'],
+    ['programs/program.ts', '../blocks/locks/cli/lock-command.ts'],
+    ['cli/target.ts', '../blocks/list.ts'],
+    ['server/route.ts', '../cli/output.ts'],
+    ['engines/index.ts', '../blocks/open-stores.ts'],
+    ['blocks/queues/block.ts', '../../interop/bullmq/queue.ts'],
+    ['interop/etcd/snapshot.ts', '../../programs/backup/take-backup.ts'],
   ])('%s may not import %s', (file, target) => {
     expect(layerViolations([source(`src/${file}`, `import '${target}'`)])).toHaveLength(1)
+  })
+
+  test.each([
+    "import type { Block } from '../blocks/declaration.ts'",
+    "const load = () => import('../blocks/althing.ts')",
+    "type Late = import('../blocks/althing.ts').Althing",
+    "declare module '../blocks/althing.ts' {}",
+  ])('a kit may not reach a block by: %s', (line) => {
+    expect(layerViolations([source('src/testing/index.ts', line)])).toEqual([
+      expect.stringContaining('blocks is above testing'),
+    ])
   })
 
   test.each([

@@ -93,9 +93,13 @@ function importsOf(file: string, syntax: ts.SourceFile): Import[] {
       add(node, node.moduleSpecifier, node.isTypeOnly, exportedNames(node.exportClause))
     } else if (ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword) {
       add(node, node.arguments[0], false, [], true)
+    } else if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) {
+      add(node, node.argument.literal, true, [])
+    } else if (ts.isModuleDeclaration(node)) {
+      add(node, node.name, true, [])
     }
   }
-  // Only a dynamic import can be below the top level.
+  // Only `import(…)` can be below the top level.
   if (syntax.text.includes('import(')) walk(syntax, visit)
   else syntax.statements.forEach(visit)
   return found

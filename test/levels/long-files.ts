@@ -49,7 +49,8 @@ export const longFiles: readonly string[] = [
   // Generated programs and repeated faults. CI has the workflow and actor models, and each block's simulation.
   'test/{chat-model/chat-model,actor-model/owned-work,conformance/workflow-model}.test.ts',
   'src/frameworks/{langgraph/generated-graphs,openai-agents/generated-agents}.test.ts',
-  'src/testing/{consensus/simulate-consensus,simulate/node-test,simulate/paused-holder}.test.ts',
+  'src/testing/consensus/simulate-consensus.test.ts',
+  'src/programs/testing/simulate/{node-test,paused-holder}.test.ts',
   'src/blocks/{actors/homes/homes-under-faults,workflows/temporal-features}.test.ts',
   'src/blocks/compute/map-reduce/near-blocks.test.ts',
   'test/processes/{bursts,compute,rabbit-bridge,state-on-disk,streams}.test.ts',

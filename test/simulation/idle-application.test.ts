@@ -1,11 +1,12 @@
 import { expect, test, vi } from 'vitest'
 import { RpcConnection } from '../../src/cluster/client/rpc-connection.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
-import { loadBlockMetrics, readGauges } from '../../src/server/metrics/block-metrics.ts'
+import { readGauges } from '../../src/server/metrics/block-metrics.ts'
 import { type Althing, open } from '../../src/blocks/althing.ts'
 import { aggregates } from '../../src/blocks/streams/aggregates.ts'
 import { plugin as streamMetrics } from '../../src/blocks/streams/server/stream-metrics.ts'
 import { collect } from '../../src/blocks/topics/topic-bed.test-support.ts'
+import { loadBlockMetrics } from '../../src/programs/load-plugins.ts'
 
 const seconds = 60
 

@@ -2,7 +2,7 @@ import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
 import type { JobMover } from '../../server/migration/job-mover.ts'
 import type { TopicMoverOptions } from '../../server/migration/log-mover.ts'
 import type { Block } from '../declaration.ts'
-import type { LateCommand, ServerModule } from '../late-parts.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { queueAdapters } from './adapters/queue-adapters.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
@@ -33,15 +33,5 @@ export const queues = {
     queues: (): ServerModule => import('./server/queue-metrics.ts'),
     repeats: (): ServerModule => import('./server/repeat-findings.ts'),
   },
-  commandGroups: {
-    queues: {
-      alias: 'queue',
-      more: [
-        async (): LateCommand =>
-          (await import('../../interop/bullmq/cli/queue-import-command.ts')).registerQueueImportCommand,
-        async (): LateCommand =>
-          (await import('../../interop/rabbitmq/cli/queue-bridge-command.ts')).registerQueueBridgeCommand,
-      ],
-    },
-  },
+  commandGroups: { queues: { alias: 'queue' } },
 } satisfies Block

@@ -7,7 +7,7 @@ import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { fileBytes, writeBackupFile } from '../../programs/backup/backup-file.ts'
 import { planRestore, restoreNode } from '../../programs/backup/restore-backup.ts'
-import { type TakenBackup, takeBackup } from '../../programs/backup/take-backup.ts'
+import { takeBackup } from '../../programs/backup/take-backup.ts'
 import { verifyBackup } from '../../programs/backup/verify-backup.ts'
 import type { ClusterNode } from '../node/cluster-node.ts'
 import { NodeClient } from '../client/node-client.ts'
@@ -15,6 +15,7 @@ import { checkGroup } from '../replicas/check-group.ts'
 import { type ReplicaComparison } from '../replicas/compare-replicas.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
+import type { TakenBackup } from '../../server/backup/backup-types.ts'
 
 const members = [1, 2, 3].map((id) => ({ id, address: `node${id}:7400` }))
 const sleep = (world: World, ms: number) => new Promise<void>((resolve) => world.timers.after(ms, resolve))

@@ -1,7 +1,9 @@
 import type { World } from '../../core/contracts/world.ts'
 import { ClusterStore, type ClusterStoreOptions } from '../../cluster/client/cluster-client.ts'
 import { renewalEntry } from './renewal-thread.ts'
-import type { ClientAdapters } from '../../cluster/client/client-adapters.ts'
+import { type ClientAdapters, noAdapter } from '../../cluster/client/client-adapters.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { EngineAdapters } from '../engine-adapters.ts'
 
 export type { ClusterStore, ClusterStoreOptions }
 
@@ -14,4 +16,15 @@ export function connectCluster<Link>(
   const { endpoints, clusterId, group, credentials, region } = options
   const engine = { endpoints: [...endpoints], clusterId, greeting: { group, credentials, region } }
   return new ClusterStore(world, options, { entry: renewalEntry, engine }, adapters)
+}
+
+/** Opens the store of `althing://...?shards=NAME`, through the block that provides it. Rejects with `not-found` if there is none. */
+export function openExistingShards(
+  world: World,
+  options: ClusterStoreOptions,
+  name: string,
+  adapters: EngineAdapters,
+): Promise<Store> {
+  const opening = adapters.shardedStore?.(world, { ...options, shards: { name }, mustExist: true }, adapters)
+  return opening ?? noAdapter('shards')
 }

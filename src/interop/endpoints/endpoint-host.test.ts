@@ -12,6 +12,7 @@ import { assertEndpointsMayListen } from '../../programs/node/exposure.ts'
 import { EndpointFixture, type EndpointFixtureOptions } from './endpoint-fixture.test-support.ts'
 import { EndpointListener } from './endpoint-listener.ts'
 import { EndpointHost, type EndpointHostOptions } from './endpoint-host.ts'
+import { takeBackup } from '../../programs/backup/take-backup.ts'
 
 const patient = { timeout: 30_000 }
 
@@ -29,6 +30,7 @@ async function openEndpoint(
 ) {
   const { node, world } = bed.server()
   const endpointHost = new EndpointHost('etcd', {
+    takeBackup,
     node,
     world,
     clusterId: 'test',

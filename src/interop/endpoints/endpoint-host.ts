@@ -14,6 +14,8 @@ import type { CallerStores } from '../../server/http/access/caller-stores.ts'
 import { NodeStores } from '../../server/node-stores.ts'
 import { EndpointListener, type EndpointTls } from './endpoint-listener.ts'
 import type { EndpointStore } from './endpoint-store.ts'
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
+import type { TakeBackupOptions, TakenBackup } from '../../server/backup/backup-types.ts'
 
 /** A server of another system's protocol on a node. */
 export interface EndpointServer {
@@ -28,6 +30,8 @@ export interface EndpointHostOptions {
   readonly node: ClusterNode
   readonly clusterId: string
   readonly meter: EndpointMeter
+  /** Backs up the data of all blocks, for etcd's snapshot call. */
+  readonly takeBackup: (options: TakeBackupOptions) => AsyncGenerator<Uint8Array[], TakenBackup, undefined>
   readonly tls?: EndpointTls
   /** Serves other machines although access control is off. */
   readonly isInsecure?: boolean
@@ -49,6 +53,7 @@ export class EndpointHost {
   readonly world: World
   readonly node: ClusterNode
   readonly clusterId: string
+  readonly takeBackup: EndpointHostOptions['takeBackup']
   /** With the rights of the node: only for what a door keeps for itself. */
   readonly own: ClusterStore
   readonly #name: EndpointName
@@ -64,7 +69,8 @@ export class EndpointHost {
     this.world = options.world
     this.node = options.node
     this.clusterId = options.clusterId
-    const stores = new NodeStores(options)
+    this.takeBackup = options.takeBackup
+    const stores = new NodeStores(options, declaredAdapters())
     this.own = stores.openOwn()
     this.#stores = stores.forCallers()
     this.#stopReviews = this.node.access.onChange(() => this.#listener?.review())

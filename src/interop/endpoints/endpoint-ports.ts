@@ -1,8 +1,7 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type EndpointName, endpointNames } from '../../cluster/node/node-status.ts'
-import type { NodePlace } from '../../server/cluster-note.ts'
+import type { EndpointAddresses, NodePlace } from '../../server/cluster-note.ts'
 import { freePorts } from '../../server/free-ports.ts'
-import type { EndpointAddresses } from './node-endpoints.ts'
 
 /** The doors that are wanted on this machine, each with the port of the first node. The other nodes take the next ports. */
 export type EndpointPorts = Readonly<Partial<Record<EndpointName, number | 'any'>>>

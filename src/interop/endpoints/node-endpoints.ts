@@ -1,11 +1,6 @@
 import { type EndpointStatus, endpointNames } from '../../cluster/node/node-status.ts'
 import { EndpointHost, type EndpointHostOptions, type EndpointServer } from './endpoint-host.ts'
-
-/** `host:port` of each protocol that a node speaks beside its own. */
-export interface EndpointAddresses {
-  readonly etcd?: string | undefined
-  readonly zookeeper?: string | undefined
-}
+import type { EndpointAddresses } from '../../server/cluster-note.ts'
 
 export type EndpointName = keyof EndpointAddresses
 

@@ -1,6 +1,5 @@
 import { errorText } from '../../core/base/error-text.ts'
 import { reportBackup } from '../../server/backup/report-backup.ts'
-import { type TakenBackup, takeBackup } from '../../programs/backup/take-backup.ts'
 import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { ownGroup } from '../../cluster/groups/group-host.ts'
@@ -8,6 +7,8 @@ import { NodeStores } from '../../server/node-stores.ts'
 import type { EndpointHost } from '../endpoints/endpoint-host.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { adminName, Operator } from './operator.ts'
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
+import type { TakenBackup } from '../../server/backup/backup-types.ts'
 
 /** etcdctl takes a file for whole if its size is that of 512-byte sectors and a SHA-256. */
 const sectorBytes = 512
@@ -41,11 +42,11 @@ async function* backupOf(call: EtcdCall): AsyncGenerator<Uint8Array> {
         ? operator.operate(name, argument)
         : node.callsOf(node.id).operate(name, argument),
   }
-  const backup = takeBackup({
+  const backup = endpointHost.takeBackup({
     groups: [{ group: ownGroup, node: here }],
     takenAtMs: world.clock.wallMs(),
     nodeOf: copiesOf(endpointHost),
-    openSharded: (name) => new NodeStores(endpointHost).openSharded(call.principal, name),
+    openSharded: (name) => new NodeStores(endpointHost, declaredAdapters()).openSharded(call.principal, name),
     padding: (bytes) => (sectorBytes + checksumBytes - (bytes % sectorBytes)) % sectorBytes,
   })
   try {

@@ -1,5 +1,5 @@
 import type { Disk } from '../../core/contracts/world.ts'
-import type { TakenBackup } from './take-backup.ts'
+import type { TakenBackup } from '../../server/backup/backup-types.ts'
 
 const readBytes = 1024 * 1024
 

@@ -1,7 +1,7 @@
 import type { BackupGap, BackupManifest } from '../../cluster/backup/backup-format.ts'
 import { declaredBackups } from './declared-backups.ts'
-import type { TakenBackup } from './take-backup.ts'
 import type { ListedGroup } from '../../cluster/backup/backup-source.ts'
+import type { TakenBackup } from '../../server/backup/backup-types.ts'
 
 export interface Expected {
   readonly groups: readonly ListedGroup[]
@@ -30,9 +30,4 @@ export function gapsOf(saved: Omit<TakenBackup, 'bytes'>, expected: Expected): B
 
 export function withGaps(manifest: BackupManifest, lacks: readonly BackupGap[]): BackupManifest {
   return lacks.length === 0 ? manifest : { ...manifest, lacks }
-}
-
-/** It lacks something that it was meant to hold. */
-export function isIncomplete({ lacks = [] }: BackupManifest): boolean {
-  return lacks.some(({ reason }) => reason === 'unreadable')
 }

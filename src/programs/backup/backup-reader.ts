@@ -6,26 +6,17 @@ import {
   type BackupGroupEnd,
   backupHeadBytes,
   backupMagic,
-  type BackupManifest,
   maxBlockBytes,
   blockChecksum,
   blockHeadBytes,
   blockKinds,
   groupSection,
   oldestFormat,
-  type SectionHeads,
 } from '../../cluster/backup/backup-format.ts'
 import { ByteSource } from './byte-source.ts'
 import { declaredBackups } from './declared-backups.ts'
 import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
-
-export type BackupPart =
-  | { readonly type: 'manifest'; readonly manifest: BackupManifest }
-  | { [Type in keyof SectionHeads]: { readonly type: Type } & Pick<SectionHeads, Type> }[keyof SectionHeads]
-  /** Valid for as long as the caller wants: it is not written over. */
-  | { readonly type: 'data' | 'frames'; readonly data: Uint8Array }
-  | { readonly type: 'groupEnd'; readonly end: BackupGroupEnd }
-  | { readonly type: 'end'; readonly end: BackupEnd }
+import type { BackupPart } from '../../server/backup/backup-types.ts'
 
 /**
  * Reads a backup part by part and checks each as it comes: checksums, order, digests, and that it ends where it says. What was handed out before a rejection is sound,

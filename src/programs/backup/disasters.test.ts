@@ -25,11 +25,12 @@ import { NodeClient } from '../../cluster/client/node-client.ts'
 import { readBackup } from './backup-reader.ts'
 import { reportBackup } from '../../server/backup/report-backup.ts'
 import { planRestore, restoreNode } from './restore-backup.ts'
-import { takeBackup, type TakeBackupOptions } from './take-backup.ts'
+import { takeBackup } from './take-backup.ts'
 import { verifyBackup } from './verify-backup.ts'
 import { openShardedStore } from '../../blocks/open-sharded-store.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
+import type { TakeBackupOptions } from '../../server/backup/backup-types.ts'
 
 type Backup = Awaited<ReturnType<typeof backUp>>
 

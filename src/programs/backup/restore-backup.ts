@@ -2,8 +2,7 @@ import { hash } from 'node:crypto'
 import { formatTime } from '../../core/base/format-time.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { Random, World } from '../../core/contracts/world.ts'
-import { type StoreState, writeSnapshot } from '../../core/model/snapshot.ts'
-import type { ConsensusProtocol } from '../../protocols/consensus.ts'
+import { writeSnapshot } from '../../core/model/snapshot.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
 import type { GroupBeginning } from '../../cluster/storage/group-beginning.ts'
@@ -20,30 +19,9 @@ import {
   beginWith,
 } from '../../server/backup/restored-state.ts'
 import { descriptorsIn } from '../../cluster/backup/backup-state.ts'
-import type { VerifiedBackup } from './verify-backup.ts'
 import type { BlockRestore, ReadAgain } from '../../server/backup/block-backup.ts'
 import { declaredBackups } from './declared-backups.ts'
-
-export interface RestorePlanOptions {
-  /** All members of the new cluster. */
-  readonly members: readonly Member[]
-  /** Of the new cluster (default raft), whatever the old one ran. Named groups keep theirs. */
-  readonly protocol?: ConsensusProtocol | undefined
-  /** Revisions that each store is ahead of its backup (default 1,000,000; 0: none). See {@link restoredState}. */
-  readonly bumpRevision?: number
-  /** The group of the backup that becomes the store of the new cluster (default: group 1, or the only one there is). With another than group 1 only that one is restored. */
-  readonly group?: GroupId
-  /** The bytes of files are not in the backup, and the original store will not use the same ones as its copy. Default: such a backup is refused. */
-  readonly blobsElsewhere?: boolean
-}
-
-/** One group of the new cluster. */
-export interface RestoredGroup {
-  readonly id: GroupId
-  readonly name: string
-  readonly state: StoreState
-  readonly configuration: GroupBeginning
-}
+import type { RestoredGroup, RestorePlanOptions, VerifiedBackup } from '../../server/backup/backup-types.ts'
 
 export interface RestorePlan {
   readonly groups: readonly RestoredGroup[]

@@ -1,8 +1,6 @@
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import {
-  type BackupGap,
   type BackupGroup,
   type BackupManifest,
   groupSection,
@@ -15,43 +13,7 @@ import { answerFields } from '../../cluster/backup/answer-fields.ts'
 import type { BegunStore, BlockSaving } from '../../server/backup/block-backup.ts'
 import { chunksOf, endBackup, section, unreadable, wholeIn } from '../../server/backup/backup-sections.ts'
 import { declaredBackups } from './declared-backups.ts'
-
-/** Fixes the state in which one of the backup's groups is saved. It can be called once for each. */
-export type FreezeGroup = (group: number) => Promise<void>
-
-export interface TakeBackupOptions {
-  /** What to back up, and from which node each group is read; one or more. */
-  readonly groups: readonly { readonly group: number | string; readonly node: CalledNode }[]
-  /** Also save every other group that group 1 lists, from {@link nodeOf}. One without a replica makes the backup incomplete. */
-  readonly all?: boolean
-  /** Milliseconds since 1970, to be stated in the backup. */
-  readonly takenAtMs: number
-  /** Leave out users, roles and tokens, and the history of the store. */
-  readonly withoutAccess?: boolean
-  /** Read the node's own copy without asking the leader: for a cluster that has lost its quorum. May lack the last acknowledged writes. */
-  readonly serializable?: boolean
-  /** Save the settings and offsets of topics, but not their messages. */
-  readonly withoutMessages?: boolean
-  /** Leave out all blobs, and with them the bytes of files. */
-  readonly withoutBlobs?: boolean
-  /** From which node the group of a partition or shard is read; `undefined`: none has a copy. Default: the node of the first group. */
-  nodeOf?(group: number): Promise<CalledNode | undefined>
-  /** A client of a sharded store, which the backup closes. Needed where the cluster has such stores. */
-  openSharded?(name: string): Promise<Store>
-  /** Runs first, to freeze groups that must fit together. Returns what the backup lacks. */
-  prepare?(freeze: FreezeGroup): Promise<readonly BackupGap[]>
-  /** How many bytes to add to a backup of this size, for a reader that expects certain sizes. */
-  readonly padding?: (bytes: number) => number
-  /** Told after each piece. */
-  onProgress?(bytes: number): void
-}
-
-/** Blocks add their fields. */
-export interface TakenBackup {
-  readonly manifest: BackupManifest
-  readonly groups: readonly BackupGroup[]
-  readonly bytes: number
-}
+import type { TakeBackupOptions, TakenBackup } from '../../server/backup/backup-types.ts'
 
 /** A node closes a backup that it does not hear of for a minute. */
 const touchEveryParts = 8

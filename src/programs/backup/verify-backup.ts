@@ -4,7 +4,6 @@ import type { StoreState } from '../../core/model/snapshot.ts'
 import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import type { BackupEnd, BackupGap, BackupGroup, BackupManifest } from '../../cluster/backup/backup-format.ts'
 import { cacheBytesDefault } from '../../cluster/state/cache-shares.ts'
-import type { KeyFiles } from '../../cluster/state/key-files.ts'
 import { KeySpill } from '../../cluster/state/key-spill.ts'
 import { gapsOf, withGaps } from './backup-gaps.ts'
 import { groupsIn, partsElsewhere } from '../../cluster/backup/backup-source.ts'
@@ -12,24 +11,7 @@ import { readBackup } from './backup-reader.ts'
 import type { SectionCheck } from '../../server/backup/block-backup.ts'
 import { declaredBackups, partsOf } from './declared-backups.ts'
 import { readOf } from '../../server/backup/backup-sections.ts'
-
-export interface VerifiedGroup extends BackupGroup {
-  /** Of its data in the backup. */
-  readonly bytes: number
-  readonly state: StoreState
-}
-
-/** Blocks add their fields. */
-export interface VerifiedBackup {
-  readonly manifest: BackupManifest
-  readonly groups: readonly VerifiedGroup[]
-  readonly end: BackupEnd
-  /** Where it keeps its large stores. A restore may put more there. */
-  readonly scratch?: ScratchKeys | undefined
-}
-
-/** Makes empty files for a store of about so many bytes; `undefined` when it must stay in memory. */
-export type ScratchKeys = (bytes: number) => Promise<KeyFiles | undefined>
+import type { VerifiedGroup, VerifiedBackup, ScratchKeys } from '../../server/backup/backup-types.ts'
 
 /**
  * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the stores in memory, or large ones in `scratch`. Rejects with `corrupt`, naming

@@ -4,13 +4,13 @@ import { asAlthingError } from '../../core/contracts/errors.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import { bySeverity } from '../diagnosis/diagnose.ts'
 import { examineServer } from '../diagnosis/examine-server.ts'
-import { loadHomesPlugin } from '../../server/homes-plugin.ts'
 import { examineStore } from '../diagnosis/examine-store.ts'
 import { type Finding, orUnchecked, problem, unchecked } from '../../server/diagnosis/finding.ts'
-import { type HttpPlugin, type LiveContext, merged, type ReadPart } from '../../server/http/http-plugin.ts'
-import { type LiveParts, type LiveSnapshot, partReader } from '../http/live/live-snapshot.ts'
+import type { HttpPlugin, LiveContext, LiveParts, ReadPart } from '../../server/http/http-plugin.ts'
+import { type LiveSnapshot, partReader } from '../http/live/live-snapshot.ts'
 import { processFindings, stuckLog, workFindings } from '../diagnosis/work-findings.ts'
 import { placeName } from '../../core/base/url-text.ts'
+import { loadHomesPlugin, merged } from '../load-plugins.ts'
 
 /** The engine behind a console outside the nodes. */
 export interface EngineView {

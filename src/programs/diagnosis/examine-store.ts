@@ -3,9 +3,8 @@ import { limitsOf, type Store, type StoreCapabilities } from '../../core/contrac
 import type { World } from '../../core/contracts/world.ts'
 import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
 import { randomId } from '../../core/block/names.ts'
-import { type Finding, ok, problem, shownMs, warning } from '../../server/diagnosis/finding.ts'
+import { type Finding, ok, problem, shownBytes, shownMs, warning } from '../../server/diagnosis/finding.ts'
 import { guaranteeFindings } from './guarantee-findings.ts'
-import { shownBytes } from './machine-findings.ts'
 import { withContents } from './space-findings.ts'
 
 const rounds = 9

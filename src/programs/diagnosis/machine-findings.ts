@@ -5,6 +5,7 @@ import {
   type Finding,
   ok,
   problem,
+  shownBytes,
   shownMs,
   warning,
 } from '../../server/diagnosis/finding.ts'
@@ -140,9 +141,4 @@ function leadershipFinding({ id, operations }: NodeStatus): Finding[] {
   const advice =
     'a slow disk or a stalled process causes this: see the disk and event-loop findings for this node'
   return [warning('leadership', message, advice, { node: id })]
-}
-
-export function shownBytes(bytes: number): string {
-  const mib = bytes / 1024 ** 2
-  return mib >= 1024 ? `${Math.round(mib / 102.4) / 10} GiB` : `${Math.round(mib * 10) / 10} MiB`
 }

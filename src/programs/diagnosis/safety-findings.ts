@@ -5,9 +5,9 @@ import {
   isLocal,
   ok,
   problem,
+  shownBytes,
   warning,
 } from '../../server/diagnosis/finding.ts'
-import { shownBytes } from './machine-findings.ts'
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { fullBackupAtMs } from '../../cluster/backup/last-backup.ts'
 

@@ -2,8 +2,7 @@ import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { declaredData } from '../inventory/declared-data.ts'
 import { takeInventory } from '../inventory/take-inventory.ts'
 import { countedBytes } from '../../core/model/store-size.ts'
-import type { Finding } from '../../server/diagnosis/finding.ts'
-import { shownBytes } from './machine-findings.ts'
+import { type Finding, shownBytes } from '../../server/diagnosis/finding.ts'
 
 const listedShare = 0.05
 

@@ -1,8 +1,7 @@
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
 import type { CrowdedStore } from '../../cluster/operating/operations-status.ts'
 import { spaceOf, storeBounds } from '../../cluster/store/store-admission.ts'
-import { type Finding, ok, problem, warning } from '../../server/diagnosis/finding.ts'
-import { shownBytes } from './machine-findings.ts'
+import { type Finding, ok, problem, shownBytes, warning } from '../../server/diagnosis/finding.ts'
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 
 const leasesShare = 0.8

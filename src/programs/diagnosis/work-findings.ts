@@ -6,17 +6,13 @@ import { failureReportsPrefix } from '../../core/block/failure-reports.ts'
 import { logStuck } from '../../core/block/stuck-work.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
-import {
-  type BlockMetrics,
-  loadBlockMetrics,
-  readGauges,
-  type Scrape,
-} from '../../server/metrics/block-metrics.ts'
+import { type BlockMetrics, readGauges, type Scrape } from '../../server/metrics/block-metrics.ts'
 import { type Finding, problem, stuckFinding, unchecked, warning } from '../../server/diagnosis/finding.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { untraced } from '../../core/contracts/tracing.ts'
+import { loadBlockMetrics } from '../load-plugins.ts'
 
 const maxReports = 200
 const maxFindings = 20

@@ -405,24 +405,6 @@ export const txn = z.object({
   replies: z.array(txnReply),
 })
 
-const figure = z.number().optional()
-export const figures = z
-  .object({
-    atMs: whole.describe('when the sample was taken, in milliseconds since the Unix epoch'),
-    entries: figure.describe('total number of committed log entries'),
-    changes: figure.describe('total number of store revisions'),
-    reads: figure.describe('total number of reads'),
-    writes: figure.describe('total number of writes'),
-    requests: figure.describe('total number of requests that the gateways answered'),
-    errors: figure.describe('total number of gateway requests that failed'),
-    diskMs: figure.describe(
-      '99th percentile of durable write latency on the slowest member, in milliseconds',
-    ),
-    loopMs: figure.describe('99th percentile of event loop delay on the slowest member, in milliseconds'),
-    leaderChanges: figure.describe('leader changes in the last hour'),
-  })
-  .meta({ id: 'Figures' })
-
 export const processStatus = z
   .object({
     name: z.string(),

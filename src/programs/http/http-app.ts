@@ -13,7 +13,7 @@ import { currentCaller, runFor } from '../../server/http/access/caller-context.t
 import { addressTokenOf } from '../../server/http/access/console-token.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
-import type { HttpContext, StoreContext } from './http-context.ts'
+import type { HttpContext } from './http-context.ts'
 import { httpStatusOf } from '../../server/http/http-status.ts'
 import { type OpenApiDocument, openApiDocument } from './openapi.ts'
 import type { RouteGuard } from './access/http-access.ts'
@@ -33,7 +33,8 @@ import { txnRoutes } from './store/txn-routes.ts'
 import { watchRoutes } from './store/watch-routes.ts'
 import { declared } from '../../blocks/declared.ts'
 import type { OperationContext } from '../../core/block/operation.ts'
-import { loadHttpPlugins } from '../../server/http/http-plugin.ts'
+import { loadHttpPlugins } from '../load-plugins.ts'
+import type { StoreContext } from '../../server/http/store-context.ts'
 
 export interface HttpAppOptions {
   readonly version: string

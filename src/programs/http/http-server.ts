@@ -10,19 +10,18 @@ import { HealthWatch } from '../diagnosis/health-watch.ts'
 import { NodeStores } from '../../server/node-stores.ts'
 import { HttpListener, type HttpTls } from '../../server/http-listener.ts'
 import { CurrentCallersStore, currentCaller } from '../../server/http/access/caller-context.ts'
-import { type BlockGauges, loadBlockMetrics, readGauges } from '../../server/metrics/block-metrics.ts'
+import { type BlockGauges, readGauges } from '../../server/metrics/block-metrics.ts'
 import { answersOf, clusterView } from './cluster/cluster-view.ts'
 import { ConsoleFiles } from './console-files.ts'
 import { ControlClient } from './cluster/control-client.ts'
 import { admittedListener, apiListenerLimits } from './http-admission.ts'
 import { apiRoutes, createHttpApp, type HttpAppOptions } from './http-app.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
-import { loadHomesPlugin } from '../../server/homes-plugin.ts'
 import { callersHomes } from './access/callers-home.ts'
 import { HttpAccess, type HttpReach } from './access/http-access.ts'
 import { liveMetricsOf } from './live/live-metrics.ts'
 import { MetricsHistory } from './live/metrics-history.ts'
-import type { HttpContext, ServedNode } from './http-context.ts'
+import type { HttpContext } from './http-context.ts'
 import { LiveFeed } from './live/live-feed.ts'
 import { LiveSnapshots } from './live/live-snapshot.ts'
 import { LoginSessions } from './access/login-sessions.ts'
@@ -30,8 +29,9 @@ import { MemberClients } from '../../server/http/cluster/member-clients.ts'
 import { StreamSlots } from '../../server/http/live/stream-slots.ts'
 import type { Sample } from '../../core/metrics/metric-table.ts'
 import type { BackgroundService } from '../../server/background-plugin.ts'
-import { loadHttpPlugins, merged } from '../../server/http/http-plugin.ts'
 import { nodeWorkFindings } from '../diagnosis/work-findings.ts'
+import { loadBlockMetrics, loadHomesPlugin, loadHttpPlugins, merged } from '../load-plugins.ts'
+import type { ServedNode } from '../../server/http/store-context.ts'
 
 export interface HttpServerOptions {
   readonly world: World
@@ -118,7 +118,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
   const { world, node, clusterId, control, services, samples } = options
   const homes = (await loadHomesPlugin()).connect(world, declaredAdapters)
   const openHome = (name: string) => homes.open(name)
-  const nodeStores = new NodeStores(options)
+  const nodeStores = new NodeStores(options, declaredAdapters())
   const { credentials } = nodeStores
   const own = nodeStores.openOwn()
   const stores = nodeStores.forCallers()

@@ -1,8 +1,8 @@
 import { z } from 'zod'
 import type { BlockOperations, OperationContext, Fields } from '../../core/block/operation.ts'
-import { callOptions, callTimeoutMs } from './http-context.ts'
 import { placeOf } from './operation-places.ts'
 import type { Route } from '../../server/http/route.ts'
+import { callOptions, callTimeoutMs } from '../../server/http/store-context.ts'
 
 const maxBodyBytes = 8 * 1_024
 

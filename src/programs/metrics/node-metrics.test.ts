@@ -5,7 +5,8 @@ import { gatewayMetrics } from '../../blocks/gateway/server/gateway-metrics.ts'
 import type { OperationsStatus } from '../../cluster/operating/operations-status.ts'
 import { NodeMetrics } from './node-metrics.ts'
 import type { NodeGauges } from './cluster-metrics.ts'
-import { type BlockGauges, loadBlockMetrics } from '../../server/metrics/block-metrics.ts'
+import type { BlockGauges } from '../../server/metrics/block-metrics.ts'
+import { loadBlockMetrics } from '../load-plugins.ts'
 
 const textOf = (path: string): string =>
   readFileSync(fileURLToPath(new URL(`../../../docs/${path}`, import.meta.url)), 'utf8')

@@ -21,7 +21,7 @@ import type { Finding } from '../../server/diagnosis/finding.ts'
 import { assertEndpointsMayListen, assertMayListen } from './exposure.ts'
 import { refuseOlderSetting } from '../../core/contracts/retired-setting.ts'
 import type { EndpointTls } from '../../interop/endpoints/endpoint-listener.ts'
-import type { EndpointAddresses, NodeEndpoints } from '../../interop/endpoints/node-endpoints.ts'
+import type { NodeEndpoints } from '../../interop/endpoints/node-endpoints.ts'
 import type { HttpTls } from '../../server/http-listener.ts'
 import type { HttpServer } from '../http/http-server.ts'
 import { metricsObserver } from '../metrics/metrics-observer.ts'
@@ -31,12 +31,16 @@ import { Vitals } from './vitals.ts'
 import { version } from '../../core/base/version.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { declared } from '../../blocks/declared.ts'
-import type { BackgroundPlugin, BackgroundService, PreparedService } from '../../server/background-plugin.ts'
-import { loadPlugins } from '../load-plugins.ts'
-import { loadBlockMetrics } from '../../server/metrics/block-metrics.ts'
-
-/** Which checks of instances a node may run for the cluster. `'all'`: programs too, which lets whoever may register a service run them on this machine. */
-export type NodeChecks = 'off' | 'network' | 'all'
+import type {
+  BackgroundPlugin,
+  BackgroundService,
+  NodeChecks,
+  PreparedService,
+} from '../../server/background-plugin.ts'
+import { loadBlockMetrics, loadPlugins } from '../load-plugins.ts'
+import type { EndpointAddresses } from '../../server/cluster-note.ts'
+import { NodeStores } from '../../server/node-stores.ts'
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 
 export interface NodeServerOptions
   extends NodeLocation,
@@ -144,7 +148,8 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   void node.closed.then(() => recovery.close())
   const services: BackgroundService[] = []
   try {
-    for (const each of prepared) services.push(await each.start(node, world))
+    const stores = new NodeStores({ world, node, clusterId }, declaredAdapters())
+    for (const each of prepared) services.push(await each.start(node, world, stores))
     doors = await openEndpoints(options, node, world, metrics)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
@@ -214,8 +219,9 @@ async function openEndpoints(
   if (!hasEndpoints(options)) return undefined
   const { doors = {}, clusterId, isEndpointInsecure: isInsecure } = options
   const { NodeEndpoints } = await import('../../interop/endpoints/node-endpoints.ts')
-  const tls = endpointTlsOf(options)
-  return await NodeEndpoints.start({ world, node, clusterId, meter: metrics.doors, tls, isInsecure }, doors)
+  const { takeBackup } = await import('../backup/take-backup.ts')
+  const host = { world, node, clusterId, meter: metrics.doors, takeBackup, isInsecure }
+  return await NodeEndpoints.start({ ...host, tls: endpointTlsOf(options) }, doors)
 }
 
 function certificatesOf(

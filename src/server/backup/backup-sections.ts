@@ -5,7 +5,7 @@ import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { BackupWriter } from './backup-writer.ts'
-import type { TakeBackupOptions } from '../../programs/backup/take-backup.ts'
+import type { TakeBackupOptions } from './backup-types.ts'
 
 export async function* section<Type extends keyof SectionHeads>(
   writer: BackupWriter,

@@ -8,11 +8,16 @@ import type { NodeStorage } from '../../cluster/storage/node-storage.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
-import type { BackupPart } from '../../programs/backup/backup-reader.ts'
 import type { BackupWriter } from './backup-writer.ts'
-import type { RestorePlanOptions, RestoredGroup } from '../../programs/backup/restore-backup.ts'
-import type { TakeBackupOptions, TakenBackup } from '../../programs/backup/take-backup.ts'
-import type { VerifiedBackup, VerifiedGroup } from '../../programs/backup/verify-backup.ts'
+import type {
+  BackupPart,
+  RestoredGroup,
+  RestorePlanOptions,
+  TakeBackupOptions,
+  TakenBackup,
+  VerifiedBackup,
+  VerifiedGroup,
+} from './backup-types.ts'
 
 /** How a block's data outside the stores is saved, verified and restored. Its keys in a store need no declaration. */
 export interface BlockBackup extends BackupListing {

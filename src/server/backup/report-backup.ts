@@ -1,6 +1,6 @@
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
-import { isIncomplete } from '../../programs/backup/backup-gaps.ts'
-import type { TakenBackup } from '../../programs/backup/take-backup.ts'
+import type { TakenBackup } from './backup-types.ts'
+import type { BackupManifest } from '../../cluster/backup/backup-format.ts'
 
 const maxPartsNamed = 5
 
@@ -16,4 +16,9 @@ export async function reportBackup(
   const isPartial = manifest.lacks?.some(({ reason }) => reason === 'asked') === true
   const gaps = { lacks, isIncomplete: isIncomplete(manifest), ...(isPartial && { isPartial }) }
   await leader.operate('backup.record', lacks === '' ? plain : { ...plain, ...gaps })
+}
+
+/** It lacks something that it was meant to hold. */
+export function isIncomplete({ lacks = [] }: BackupManifest): boolean {
+  return lacks.some(({ reason }) => reason === 'unreadable')
 }

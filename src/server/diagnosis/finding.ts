@@ -135,3 +135,8 @@ export function orUnchecked(
 ): Promise<readonly Finding[]> {
   return finding.catch((error: unknown) => [unchecked(subject, error)])
 }
+
+export function shownBytes(bytes: number): string {
+  const mib = bytes / 1024 ** 2
+  return mib >= 1024 ? `${Math.round(mib / 102.4) / 10} GiB` : `${Math.round(mib * 10) / 10} MiB`
+}

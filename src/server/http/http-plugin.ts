@@ -1,20 +1,21 @@
-import { declared } from '../../blocks/declared.ts'
 import type { OperationContext } from '../../core/block/operation.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
 import type { Sample } from '../../core/metrics/metric-table.ts'
-import { loadPlugins } from '../../programs/load-plugins.ts'
-import type { HttpContext, StoreContext } from '../../programs/http/http-context.ts'
-import type { HttpServerOptions } from '../../programs/http/http-server.ts'
-import type { Figures } from '../../programs/http/live/live-metrics.ts'
-import type { LiveParts } from '../../programs/http/live/live-snapshot.ts'
 import type { Route } from './route.ts'
 import type { OperatorCalls } from '../../cluster/operating/operator-calls.ts'
 import type { OpenedStore } from '../../core/block/opened-store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { MetricRegistry } from '../metrics/metric-registry.ts'
+import type { ServedNode, StoreContext } from './store-context.ts'
+import type { Figures } from './live/live-sample.ts'
+import type { MemberClients } from './cluster/member-clients.ts'
+import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 
 /** Its store has the permissions of the node. */
-export type NodeContext = Pick<HttpContext, 'world' | 'node' | 'members' | 'store' | 'services'>
+export interface NodeContext extends LiveContext {
+  readonly node: ServedNode
+  readonly members: MemberClients
+}
 
 /** What the parts of a live snapshot are read from. */
 export type LiveContext = Pick<StoreContext, 'world' | 'node' | 'store' | 'services'>
@@ -56,17 +57,11 @@ export interface HttpPlugin {
   watchMetrics?(
     samples: (names: readonly string[]) => Promise<readonly Sample[]>,
     context: NodeContext,
-    options: HttpServerOptions,
+    options: { world: World; node: ClusterNode; clusterId: string; alertsEveryMs?: number },
   ): { close(): Promise<void> }
   /** Starts, in a console outside the nodes, the work that a node would do. It is closed with the console. */
   startInConsole?(host: ConsoleHost): Promise<{ close(): Promise<void> } | undefined>
 }
 
-export function loadHttpPlugins(): Promise<HttpPlugin[]> {
-  return loadPlugins(declared('http'))
-}
-
-/** Merges what the plug-ins contribute to one object. */
-export async function merged<T>(parts: readonly (Promise<Partial<T>> | undefined)[]): Promise<Partial<T>> {
-  return Object.assign({}, ...(await Promise.all(parts.filter((part) => part !== undefined)))) as Partial<T>
-}
+/** Each block adds its fields to this interface, beside the `HttpPlugin` that reads them. */
+export interface LiveParts {}

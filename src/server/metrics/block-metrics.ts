@@ -1,11 +1,9 @@
-import { declared } from '../../blocks/declared.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import type { OpenHome } from '../../core/block/operation.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { MetricTable } from '../../core/metrics/metric-table.ts'
-import { loadPlugins } from '../../programs/load-plugins.ts'
 import type { Finding } from '../diagnosis/finding.ts'
 
 export interface Scrape {
@@ -54,10 +52,6 @@ export type BlockGauges = ReadonlyMap<MetricTable<unknown>, unknown>
 /** Checks that the table fits what is read. */
 export function blockMetrics<Source>(metrics: BlockMetrics<Source>): BlockMetrics {
   return metrics as BlockMetrics
-}
-
-export function loadBlockMetrics(): Promise<BlockMetrics[]> {
-  return loadPlugins(declared('metrics'))
 }
 
 export async function readGauges(

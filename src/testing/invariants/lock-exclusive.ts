@@ -38,3 +38,8 @@ export function checkFencedWrites(
   }
   return undefined
 }
+
+/** The key that a lock guards. */
+export function guardedKey(lock: string): string {
+  return `r/${lock}`
+}

@@ -3,10 +3,10 @@ import type { Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
-import { attempt, think } from '../../programs/testing/store-simulation/client-process.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import type { RecipeConfiguration } from '../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
+import { attempt, think } from '../store-simulation/client-calls.ts'
+import type { WorkloadConfiguration } from './workload-configuration.ts'
 
 /** What a service needs of a user. */
 export function partsOf({ store, world, keeper }: User): Pick<User, 'store' | 'world' | 'keeper'> {
@@ -23,7 +23,7 @@ export interface User {
   readonly name: string
   readonly process: string
   readonly random: SeededRandom
-  readonly configuration: RecipeConfiguration
+  readonly configuration: WorkloadConfiguration
   readonly observations: RecipeObservations
   /** True time. */
   nowMs(): number

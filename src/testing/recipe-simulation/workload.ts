@@ -2,16 +2,13 @@ import type { CommittedLog } from '../invariants/committed-log.ts'
 import type { InvariantViolation } from '../invariants/violation.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import {
-  type RecipeConfiguration,
-  workTtlMs,
-} from '../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 import type { User } from './user.ts'
+import { type WorkloadConfiguration, workTtlMs } from './workload-configuration.ts'
 
 /** What a workload may look at, without being a user. */
 export interface WorkloadStage {
-  readonly configuration: RecipeConfiguration
+  readonly configuration: WorkloadConfiguration
   readonly observations: RecipeObservations
   /** The truth: all that the store committed. */
   readonly log: CommittedLog

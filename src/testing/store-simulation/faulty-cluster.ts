@@ -8,7 +8,7 @@ import { countsOf } from './run-report.ts'
 import { StoreCluster, type StoreClusterOptions } from './store-cluster.ts'
 import { Survival } from './survival.ts'
 
-interface Hooks extends Pick<StoreClusterOptions, 'stepped'> {
+interface Hooks extends Pick<StoreClusterOptions, 'openNode' | 'stepped'> {
   /** Whether a violation ends the run. Default: each does. */
   isJudged?(violation: InvariantViolation): boolean
   /** Narrows what {@link Survival} allows. */
@@ -34,6 +34,7 @@ export class FaultyCluster {
         if (hooks.isJudged?.(violation) !== false) simulation.fail(violation.message, violation)
       },
       harmless: (process) => this.injector.rebuilt(process),
+      openNode: hooks.openNode,
       stepped: hooks.stepped,
     })
     this.survival = new Survival(this.cluster, () => simulation.nowMs)

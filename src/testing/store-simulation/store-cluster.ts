@@ -21,12 +21,14 @@ import { isReadOnDemand, judgeDamage, judgeRefusal } from './damage.ts'
 import { GroupUnderTest } from './group-under-test.ts'
 import { simulatedKeys } from './simulated-keys.ts'
 import { SystemRecords } from './system-records.ts'
-import { openClusterNode } from '../../blocks/open-node.ts'
 import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
+import type { ClusterNodeOptions } from '../../cluster/node/cluster-node-options.ts'
 
 export interface StoreClusterOptions {
   readonly simulation: Simulation
   readonly configuration: StoreConfiguration
+  /** `openClusterNode`, which adds the parts of all blocks. */
+  openNode(options: ClusterNodeOptions): Promise<ClusterNode>
   violated(violation: InvariantViolation): void
   /** The damage of this node's disk hit no data: it takes part again. */
   harmless(process: SimulatedProcess): void
@@ -229,7 +231,7 @@ export class StoreCluster {
     const place = this.#places.get(id) as Place
     if (!(await this.#mayTakePart(id, world))) return
     const { configuration } = this.#options
-    const node = await openClusterNode({
+    const node = await this.#options.openNode({
       world,
       id,
       clusterId,

@@ -13,10 +13,11 @@ import {
 import { encodeBlockPart } from '../../../src/blocks/files/server/backup-blocks.ts'
 import { keyBlocks } from '../../../src/blocks/shards/server/backup-shards.ts'
 import { BackupWriter } from '../../../src/server/backup/backup-writer.ts'
-import { type VerifiedBackup, verifyBackup } from '../../../src/programs/backup/verify-backup.ts'
+import { verifyBackup } from '../../../src/programs/backup/verify-backup.ts'
 import { edited, sampleEdits } from '../edits.ts'
 import { type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 import { filledModel } from './filled-model.ts'
+import type { VerifiedBackup } from '../../../src/server/backup/backup-types.ts'
 
 const manifest: BackupManifest = {
   clusterId: 'fuzz',

@@ -13,9 +13,9 @@ import { wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print, write } from '../../../cli/output.ts'
 import { countingProgress } from '../../../cli/progress.ts'
-import { withStore } from '../../../cli/target.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { coresIn } from './work-command.ts'
+import { withStore } from '../../command-store.ts'
 
 const takes = {
   '<job>': "name of the job, as exported by the workers' task module",

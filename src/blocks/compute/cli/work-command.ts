@@ -3,8 +3,8 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { entriesIn, numberIn } from '../../../cli/arguments.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
-import { withStore } from '../../../cli/target.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
+import { withStore } from '../../command-store.ts'
 
 /** `althing compute work ./tasks.mjs`, until SIGTERM or SIGINT. */
 export function registerWorkCommand(compute: Command): void {

@@ -13,8 +13,9 @@ import { formatDifferences, formatDocument } from '../format-config.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { readJsonInput } from '../../../cli/read-input.ts'
-import { type TargetOptions, withStore } from '../../../cli/target.ts'
+import type { TargetOptions } from '../../../cli/target.ts'
 import { noteIfStale } from '../../../cli/stale-notice.ts'
+import { withStore } from '../../command-store.ts'
 
 const scope = {
   '<scope>': "name of the service, or '*' for the global layer that all services share",

@@ -6,7 +6,7 @@ import { nodeServicesOf } from './node-services.ts'
 import { lookUp } from './service-lookup.ts'
 import { watchRoute } from './service-routes.ts'
 
-declare module '../../../programs/http/live/live-snapshot.ts' {
+declare module '../../../server/http/http-plugin.ts' {
   interface LiveParts {
     readonly services: readonly ServiceView[] | null
     /** Null: `services` are as of now. Else the cluster cannot say, and they are what this node knew last. */

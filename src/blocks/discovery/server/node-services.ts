@@ -5,14 +5,13 @@ import { type Freshness, ServiceCatalogue } from '../service-catalogue.ts'
 import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import type { ClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { DnsServer } from './dns/dns-server.ts'
-import { NodeStores } from '../../../server/node-stores.ts'
-import type { BackgroundPlugin, BackgroundService } from '../../../server/background-plugin.ts'
-import type { NodeChecks } from '../../../programs/node/node-server.ts'
+import type { NodeStores } from '../../../server/node-stores.ts'
+import type { BackgroundPlugin, BackgroundService, NodeChecks } from '../../../server/background-plugin.ts'
 
 export interface NodeServicesOptions {
   readonly world: World
   readonly node: ClusterNode
-  readonly clusterId: string
+  readonly stores: NodeStores
   readonly checks: NodeChecks
   /** `host:port`; absent: no answers over DNS. */
   readonly dns?: string
@@ -45,7 +44,7 @@ export class NodeServices {
   private constructor(options: NodeServicesOptions) {
     this.#options = options
     const { world, node } = options
-    this.#store = new NodeStores(options).openOwn()
+    this.#store = options.stores.openOwn()
     this.#catalogue = new ServiceCatalogue({
       store: this.#store,
       world,
@@ -113,8 +112,8 @@ export class NodeServices {
   }
 }
 
-export const plugin: BackgroundPlugin = ({ clusterId, dns, checks = 'network' }) => ({
-  start: (node, world) => NodeServices.start({ world, node, clusterId, checks, dns }),
+export const plugin: BackgroundPlugin = ({ dns, checks = 'network' }) => ({
+  start: (node, world, stores) => NodeServices.start({ world, node, stores, checks, dns }),
 })
 
 /** `undefined`: the node does not follow the services. */

@@ -1,8 +1,8 @@
 import { isOutage } from '../../../core/block/last-known.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
-import type { StoreContext } from '../../../programs/http/http-context.ts'
 import { instancesIn, type Lookup, type LookupOptions, readRegistry } from '../service-view.ts'
 import { nodeServicesOf } from './node-services.ts'
+import type { StoreContext } from '../../../server/http/store-context.ts'
 
 /**
  * Reads a part of the registry as the caller may read it. When the cluster cannot say (no quorum, no leader), the last that this node knows, marked as such: an old

@@ -5,8 +5,8 @@ import { serviceRange } from '../instance-entry.ts'
 import { filterFields } from '../service-operations.ts'
 import { matches, type ServiceFilter } from '../service-view.ts'
 import { type EventMessage, eventStream } from '../../../server/http/live/event-stream.ts'
-import type { StoreContext } from '../../../programs/http/http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
+import type { StoreContext } from '../../../server/http/store-context.ts'
 
 const staleAfterMs = 10_000
 

@@ -1,7 +1,7 @@
 import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { type ElectionOverview, listElections } from '../election-overview.ts'
 
-declare module '../../../programs/http/live/live-snapshot.ts' {
+declare module '../../../server/http/http-plugin.ts' {
   interface LiveParts {
     readonly elections: readonly ElectionOverview[] | null
   }

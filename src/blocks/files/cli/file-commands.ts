@@ -8,13 +8,13 @@ import { adoptBlobs, existingEntry, withFiles } from '../operating/file-context.
 import { formatCheck, formatStorage, formatUsage } from '../operating/format-files.ts'
 import { type ContextOptions, withContext } from '../../command-context.ts'
 import { addCommand } from '../../../cli/command-form.ts'
-import { registerOperation } from '../../../programs/command/operation-commands.ts'
 import { print } from '../../../cli/output.ts'
 import { withSlowProgress } from '../../../cli/progress.ts'
 import { registerCatCommand } from './cat-command.ts'
 import { registerCopyCommand } from './copy-command.ts'
 import { registerListCommand } from './list-command.ts'
 import { pathBelow, storePath } from './store-place.ts'
+import { registerOperation } from '../../operation-command.ts'
 
 /** `althing fs …`: under the names that a shell has for them. */
 export function registerFileCommands(parent: Command): void {

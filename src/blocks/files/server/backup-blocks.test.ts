@@ -16,16 +16,12 @@ import { get, sleep } from '../../../cluster/node/growing-cluster.test-support.t
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { SystemStore } from '../../../cluster/node/system-store.ts'
 import { readBackup } from '../../../programs/backup/backup-reader.ts'
-import {
-  planRestore,
-  restoreNode,
-  type RestorePlanOptions,
-  restoreFiles,
-} from '../../../programs/backup/restore-backup.ts'
-import { takeBackup, type TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
+import { planRestore, restoreNode, restoreFiles } from '../../../programs/backup/restore-backup.ts'
+import { takeBackup } from '../../../programs/backup/take-backup.ts'
 import { verifyBackup } from '../../../programs/backup/verify-backup.ts'
 import { openClusterNode } from '../../open-node.ts'
 import { openClusterStore } from '../../open-stores.ts'
+import type { RestorePlanOptions, TakeBackupOptions } from '../../../server/backup/backup-types.ts'
 
 type Backup = () => AsyncIterable<Uint8Array>
 

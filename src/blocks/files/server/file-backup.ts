@@ -4,11 +4,10 @@ import { AlthingError } from '../../../core/contracts/errors.ts'
 import { chunksOf, section } from '../../../server/backup/backup-sections.ts'
 import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
 import type { BegunStore, BlockBackup } from '../../../server/backup/block-backup.ts'
-import type { TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
-import type { VerifiedGroup } from '../../../programs/backup/verify-backup.ts'
 import { BlocksTally, blocksIn, type BackupBlocks, type SavedBlocks } from './backup-blocks.ts'
 import { planFiles } from './restore-blocks.ts'
 import { fileListing, hasBytesElsewhere, marksIn } from './restored-files.ts'
+import type { TakeBackupOptions, VerifiedGroup } from '../../../server/backup/backup-types.ts'
 
 declare module '../../../cluster/backup/backup-format.ts' {
   interface SectionHeads {
@@ -16,13 +15,10 @@ declare module '../../../cluster/backup/backup-format.ts' {
   }
 }
 
-declare module '../../../programs/backup/take-backup.ts' {
+declare module '../../../server/backup/backup-types.ts' {
   interface TakenBackup {
     readonly blocks?: SavedBlocks
   }
-}
-
-declare module '../../../programs/backup/verify-backup.ts' {
   interface VerifiedBackup {
     /** Absent: the backup holds no blocks. */
     readonly blocks: Pick<BlocksTally, 'saved' | 'whole'> | undefined

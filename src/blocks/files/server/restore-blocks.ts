@@ -9,11 +9,11 @@ import { jsonOf, settingsFrom } from './block-catalog.ts'
 import { blobKeys, type BlockRecord, fileName, pieceName, whole } from './block-record.ts'
 import { PieceFiles } from './piece-files.ts'
 import { blocksIn, decodeBlockPart } from './backup-blocks.ts'
-import type { BackupPart } from '../../../programs/backup/backup-reader.ts'
 import { withoutPrefix } from '../../../cluster/backup/backup-state.ts'
 import { replaceJson } from '../../../server/backup/restored-state.ts'
 import type { BlockRestore, RestoreStart } from '../../../server/backup/block-backup.ts'
 import { assertBytesRestored, marksIn, withoutIdleIdentity } from './restored-files.ts'
+import type { BackupPart } from '../../../server/backup/backup-types.ts'
 
 interface RestoredBlocks {
   /** Of the cluster's own group. */

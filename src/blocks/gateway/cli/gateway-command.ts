@@ -13,11 +13,11 @@ import { readKeyFiles } from './key-files.ts'
 import { withRetiredSetting } from './retired-flag.ts'
 import { namingOptions } from '../../../cli/address-options.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
-import { registerOperation } from '../../../programs/command/operation-commands.ts'
 import { readTextFile } from '../../../cli/read-input.ts'
 import { commandWorld, targetUrl, withAcceptOption } from '../../../cli/target.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { leaveRoomForBuffers } from '../../../world/heap-room.ts'
+import { registerOperation } from '../../operation-command.ts'
 
 const takes = {
   '--url <url>':

@@ -1,4 +1,3 @@
-import { callOptions } from '../../../programs/http/http-context.ts'
 import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { plainRoute } from '../../../server/http/route.ts'
 import { serviceRange } from '../../discovery/instance-entry.ts'
@@ -6,8 +5,9 @@ import { nodeServicesOf } from '../../discovery/server/node-services.ts'
 import { readRegistry } from '../../discovery/service-view.ts'
 import { gatewayService } from './gateway-service.ts'
 import { gatewayAnswer, liveGatewayMetrics, type GatewayView, gatewayViews } from './gateway-stats.ts'
+import { callOptions } from '../../../server/http/store-context.ts'
 
-declare module '../../../programs/http/live/live-snapshot.ts' {
+declare module '../../../server/http/http-plugin.ts' {
   interface LiveParts {
     readonly gateway: readonly GatewayView[] | null
   }

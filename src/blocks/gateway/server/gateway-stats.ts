@@ -3,8 +3,8 @@ import { z } from 'zod'
 import type { Sent } from '../../../core/block/operation.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 import { askGateway } from './gateway-admin.ts'
-import { type Figures, sum } from '../../../programs/http/live/live-metrics.ts'
 import type { GatewayMetrics } from '../gateway-metrics.ts'
+import { type Figures, sum } from '../../../server/http/live/live-sample.ts'
 
 export const gatewayAnswer = z
   .object({

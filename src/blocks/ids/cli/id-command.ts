@@ -7,8 +7,9 @@ import { wholeNumber } from '../../../cli/arguments.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
-import { commandWorld, withStore } from '../../../cli/target.ts'
+import { commandWorld } from '../../../cli/target.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
+import { withStore } from '../../command-store.ts'
 
 const kinds = ['snowflake', 'segment', 'uuid-v7', 'uuid-v4', 'ulid'] as const
 const maxCount = 1_000_000

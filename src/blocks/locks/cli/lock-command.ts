@@ -12,8 +12,8 @@ import { durationMs, wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { withSlowProgress } from '../../../cli/progress.ts'
 import { reportFailure } from '../../../cli/report.ts'
-import { withStore } from '../../../cli/target.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
+import { withStore } from '../../command-store.ts'
 
 const takes = {
   '<name>': '',

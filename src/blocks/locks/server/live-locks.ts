@@ -2,7 +2,7 @@ import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { LockOverview } from '../lock-overview.ts'
 import type { LockExplanation } from '../lock-types.ts'
 
-declare module '../../../programs/http/live/live-snapshot.ts' {
+declare module '../../../server/http/http-plugin.ts' {
   interface LiveParts {
     readonly locks: readonly LockExplanation[] | null
   }

@@ -4,9 +4,8 @@ import { LockService } from '../lock.ts'
 import { lockQueueRange } from '../lock-entry.ts'
 import type { Lock } from '../lock-types.ts'
 import { checkFirstInLine } from '../../../testing/invariants/first-in-line.ts'
-import { checkFencedWrites } from '../../../testing/invariants/lock-exclusive.ts'
+import { checkFencedWrites, guardedKey } from '../../../testing/invariants/lock-exclusive.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { guardedKey } from '../../../programs/testing/store-simulation/lock-client.ts'
 import {
   partsOf,
   insisted,

@@ -8,9 +8,9 @@ import { QueueService } from '../queue-service.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { NewestWrite } from './newest-write.ts'
 import { checkQueueRules, checkRate } from './queue-rules.ts'
-import { workTtlMs } from '../../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import { workTtlMs } from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 const effects = '/effects/'
 const names = ['a', 'b', 'c']

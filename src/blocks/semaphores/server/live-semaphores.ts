@@ -2,7 +2,7 @@ import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { SemaphoreOverview } from '../semaphore-overview.ts'
 import type { SemaphoreExplanation } from '../semaphore-types.ts'
 
-declare module '../../../programs/http/live/live-snapshot.ts' {
+declare module '../../../server/http/http-plugin.ts' {
   interface LiveParts {
     readonly semaphores: readonly SemaphoreExplanation[] | null
   }

@@ -10,10 +10,11 @@ import { get, put, sleep } from '../../../cluster/node/growing-cluster.test-supp
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { readBackup } from '../../../programs/backup/backup-reader.ts'
 import { planRestore, restoreNode } from '../../../programs/backup/restore-backup.ts'
-import { takeBackup, type TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
+import { takeBackup } from '../../../programs/backup/take-backup.ts'
 import { verifyBackup } from '../../../programs/backup/verify-backup.ts'
 import { openShardedStore } from '../../open-sharded-store.ts'
 import { openClusterNode } from '../../open-node.ts'
+import type { TakeBackupOptions } from '../../../server/backup/backup-types.ts'
 
 const everything = { key: '', end: null }
 

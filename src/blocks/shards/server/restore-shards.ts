@@ -8,7 +8,6 @@ import { shardSnapshot } from '../model/shard-snapshot.ts'
 import { CopyState } from '../../../protocols/convergent/copy-state.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { BlockRestore, ReadAgain, RestoreStart } from '../../../server/backup/block-backup.ts'
-import type { ScratchKeys } from '../../../programs/backup/verify-backup.ts'
 import { cacheBytesDefault } from '../../../cluster/state/cache-shares.ts'
 import { KeySpill } from '../../../cluster/state/key-spill.ts'
 import type { GroupBeginning } from '../../../cluster/storage/group-beginning.ts'
@@ -19,6 +18,7 @@ import { fileIdentityKey } from '../../../core/contracts/file-marks.ts'
 import { keysInBlock, shardMapsIn } from './backup-shards.ts'
 import { positionOf } from '../model/division.ts'
 import { shardsPrefix } from './shard-catalog.ts'
+import type { ScratchKeys } from '../../../server/backup/backup-types.ts'
 
 /** A sharded store of the new cluster. */
 interface RestoredShards {

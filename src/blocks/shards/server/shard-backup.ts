@@ -8,7 +8,6 @@ import type { StoreState } from '../../../core/model/snapshot.ts'
 import { chunksOf, endBackup, readOf, section, wholeIn } from '../../../server/backup/backup-sections.ts'
 import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
 import type { BlockBackup } from '../../../server/backup/block-backup.ts'
-import type { TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
 import {
   type ListedShards,
   ShardsTally,
@@ -19,6 +18,7 @@ import {
 } from './backup-shards.ts'
 import { planShards } from './restore-shards.ts'
 import { shardSource } from './shard-backup-source.ts'
+import type { TakeBackupOptions } from '../../../server/backup/backup-types.ts'
 
 declare module '../../../cluster/backup/backup-format.ts' {
   interface SectionHeads {
@@ -26,13 +26,10 @@ declare module '../../../cluster/backup/backup-format.ts' {
   }
 }
 
-declare module '../../../programs/backup/take-backup.ts' {
+declare module '../../../server/backup/backup-types.ts' {
   interface TakenBackup {
     readonly shards?: readonly SavedShards[]
   }
-}
-
-declare module '../../../programs/backup/verify-backup.ts' {
   interface VerifiedBackup {
     readonly shards: readonly SavedShards[]
     /** By the name of each sharded store. */

@@ -1,8 +1,7 @@
 import { spaceOf } from '../../../cluster/store/store-admission.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { countedBytes } from '../../../core/model/store-size.ts'
-import { type Finding, problem, warning } from '../../../server/diagnosis/finding.ts'
-import { shownBytes } from '../../../programs/diagnosis/machine-findings.ts'
+import { type Finding, problem, shownBytes, warning } from '../../../server/diagnosis/finding.ts'
 
 /** The shards that are full or nearly full. */
 export async function shardFindings(store: Store, quotaBytes: number): Promise<Finding[]> {

@@ -2,8 +2,8 @@ import { errorText } from '../../../core/base/error-text.ts'
 import type { JsonValue } from '../../../core/base/json-value.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Operation } from '../../../testing/history/operation.ts'
-import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import type { ShardUser } from './shard-user.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 /** A transaction as the checkers take it, with what the workload says of it. */
 export type Call<Tag> = Operation & { readonly tag: Tag }

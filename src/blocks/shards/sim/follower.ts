@@ -2,8 +2,8 @@ import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { KeyValue, WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
 import { eventKey, eventRevision } from '../../../testing/checkers/event-log.ts'
 import type { Operation } from '../../../testing/history/operation.ts'
-import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { type ShardUser, textOf } from './shard-user.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 /**
  * Follows all keys with one watch, from an empty store on, and keeps a copy of them. Each event must continue its key where the last one left it, so an event that is lost, repeated or

@@ -1,9 +1,9 @@
 import { isConvergent, type ShardAdmin, type ShardsStatus } from '../../../core/contracts/shards.ts'
-import { attempt, think } from '../../../programs/testing/store-simulation/client-process.ts'
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 import type { Survival } from '../../../testing/store-simulation/survival.ts'
 import { allKeys } from './keys.ts'
 import type { ShardUser } from './shard-user.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 const maxShards = 5
 /** Another change is under way, or was faster; or the shard cannot be cut there. */

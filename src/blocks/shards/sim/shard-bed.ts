@@ -5,7 +5,6 @@ import type { World } from '../../../core/contracts/world.ts'
 import { shardsPrefix } from '../server/shard-catalog.ts'
 import type { ShardMap } from '../model/shard-map.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { clientFaults } from '../../../testing/store-simulation/client-faults.ts'
 import { FaultyCluster } from '../../../testing/store-simulation/faulty-cluster.ts'
 import { countsOf } from '../../../testing/store-simulation/run-report.ts'
@@ -14,6 +13,8 @@ import type { Simulation } from '../../../testing/world/simulation.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 import type { ShardUser } from './shard-user.ts'
 import { openShardedStore } from '../../open-sharded-store.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
+import { openClusterNode } from '../../open-node.ts'
 
 export interface Program {
   readonly process: SimulatedProcess
@@ -28,7 +29,10 @@ export class ShardBed extends FaultyCluster {
   #strikes = 0
 
   constructor(simulation: Simulation, configuration: ShardConfiguration) {
-    super(simulation, configuration.cluster, { mayDamage: (process) => this.#mayDamage(process) })
+    super(simulation, configuration.cluster, {
+      openNode: openClusterNode,
+      mayDamage: (process) => this.#mayDamage(process),
+    })
     this.configuration = configuration
     simulation.network.setBase({ delayMsMean: configuration.linkDelayMsMean })
   }

@@ -9,7 +9,6 @@ import {
   type ShardSettings,
 } from '../../../core/contracts/shards.ts'
 import { checkNewShards } from '../model/shard-settings.ts'
-import { bareStore } from '../../../programs/testing/recipe-simulation/recipe-configuration.ts'
 import {
   calm,
   drawConfiguration,
@@ -18,6 +17,7 @@ import {
 import type { FaultClass } from '../../../testing/world/fault-classes.ts'
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import { allKeys } from './keys.ts'
+import { bareStore } from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 export interface ShardSimulationOptions {
   readonly seed: number

@@ -1,11 +1,11 @@
 import { pause } from '../../../core/contracts/waiting.ts'
 import { checkEventualConsistency } from '../../../testing/checkers/consistency/eventual.ts'
-import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { mustComeIn, mustHold } from '../../../testing/store-simulation/within.ts'
 import { judgementOf } from './judge-shards.ts'
 import { rangeOf, registers } from './keys.ts'
 import type { ShardUser } from './shard-user.ts'
 import type { ShardRun } from './simulate-shards.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 /** Of virtual time, for each step after the end of all faults. A node that went dark is noticed after the 25 s of silence that a watch bears. */
 export const healingLimitMs = 90_000

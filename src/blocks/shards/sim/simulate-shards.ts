@@ -1,6 +1,5 @@
 import { isConvergent, type ShardAdmin } from '../../../core/contracts/shards.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { think } from '../../../programs/testing/store-simulation/client-process.ts'
 import {
   judged,
   type Judgement,
@@ -21,6 +20,7 @@ import { healingLimitMs, mustConverge, mustSettle } from './shard-healing.ts'
 import type { ShardUser } from './shard-user.ts'
 import { Tenants } from './tenants.ts'
 import { openClusterStore } from '../../open-stores.ts'
+import { think } from '../../../testing/store-simulation/client-calls.ts'
 
 /**
  * Runs one seed of a sharded store: users and an operator at work under faults, a phase without faults in which all must settle, and one partition that shows what the minority does.

@@ -1,7 +1,7 @@
 import { pause } from '../../../core/contracts/waiting.ts'
-import { attempt } from '../../../programs/testing/store-simulation/client-process.ts'
 import { leased, rangeOf } from './keys.ts'
 import { putting, type ShardUser } from './shard-user.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 const ttlMs = 1_500
 /** Clocks of nodes may run fast. */

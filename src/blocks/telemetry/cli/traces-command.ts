@@ -2,9 +2,9 @@ import type { Command } from 'commander'
 import { operations as counterOperations } from '../server/counters/counter-operations.ts'
 import { operations as logOperations } from '../server/logs/log-operations.ts'
 import { operations } from '../server/traces/trace-operations.ts'
-import { registerOperation } from '../../../programs/command/operation-commands.ts'
 import { formatChanges } from '../server/traces/format-traces.ts'
 import { orAtConsole } from './ask-console.ts'
+import { registerOperation } from '../../operation-command.ts'
 
 /** `althing traces` */
 export function registerTracesCommand(program: Command): void {

@@ -6,10 +6,10 @@ import { invalidArgument, isAlthingError, refusal } from '../../../core/contract
 import { countsForm } from './counts/count-store.ts'
 import { receiverHeader, rejectedSpans } from '../otlp/otlp-messages.ts'
 import type { OtlpFormat } from '../otlp/otlp-codec.ts'
-import type { StoreContext } from '../../../programs/http/http-context.ts'
 import { bytesRoute, jsonRoute, type Route } from '../../../server/http/route.ts'
 import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { startConsoleTelemetry } from './console-telemetry.ts'
+import type { StoreContext } from '../../../server/http/store-context.ts'
 
 /** Of a body, unpacked too: reading it takes the node some tenths of a second. */
 const maxBytes = 2 * 1_024 * 1_024

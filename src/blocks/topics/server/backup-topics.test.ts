@@ -10,10 +10,11 @@ import { GrowingCluster, sleep } from '../../../cluster/node/growing-cluster.tes
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { readBackup } from '../../../programs/backup/backup-reader.ts'
 import { planRestore, restoreNode } from '../../../programs/backup/restore-backup.ts'
-import { takeBackup, type TakeBackupOptions } from '../../../programs/backup/take-backup.ts'
+import { takeBackup } from '../../../programs/backup/take-backup.ts'
 import { verifyBackup } from '../../../programs/backup/verify-backup.ts'
 import { openClusterNode } from '../../open-node.ts'
 import { openClusterStore } from '../../open-stores.ts'
+import type { TakeBackupOptions } from '../../../server/backup/backup-types.ts'
 
 const small = { log: { segmentBytes: 400, upkeepMs: 500 } }
 const at = (partition: number): Partition => ({ topic: 'orders', partition })

@@ -16,12 +16,12 @@ import {
 import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
 import type { BlockBackup, ReadAgain, SectionCheck } from '../../../server/backup/block-backup.ts'
 import { beginWith } from '../../../server/backup/restored-state.ts'
-import type { TakeBackupOptions, TakenBackup } from '../../../programs/backup/take-backup.ts'
 import { PartitionModel } from '../model/partition-model.ts'
 import { partitionsIn, topicSource, type BackupPartition, type ListedPartition } from './backup-topics.ts'
 import { framesIn } from './log/frame.ts'
 import { PartitionRestorer } from './log/frozen-partition.ts'
 import { logModel } from './log/topic-catalog.ts'
+import type { TakeBackupOptions, TakenBackup } from '../../../server/backup/backup-types.ts'
 
 interface VerifiedPartition extends BackupPartition {
   /** Of its model. Its records are not kept in memory. */
@@ -34,15 +34,12 @@ declare module '../../../cluster/backup/backup-format.ts' {
   }
 }
 
-declare module '../../../programs/backup/take-backup.ts' {
+declare module '../../../server/backup/backup-types.ts' {
   interface TakenBackup {
     readonly partitions?: readonly BackupPartition[]
     /** Partitions of which no copy was left. Only a `serializable` backup goes on without them. */
     readonly missing?: readonly ListedPartition[]
   }
-}
-
-declare module '../../../programs/backup/verify-backup.ts' {
   interface VerifiedBackup {
     readonly partitions: readonly VerifiedPartition[]
     /** Partitions that the cluster's own group lists, and the backup lacks. */

@@ -4,7 +4,7 @@ import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
 import { reportFailure } from '../../../cli/report.ts'
-import { commandWorld, type TargetOptions, withStore } from '../../../cli/target.ts'
+import { commandWorld, type TargetOptions } from '../../../cli/target.ts'
 import { counted } from '../../../core/base/counted.ts'
 import { endingWith } from '../../../core/base/ending-with.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
@@ -16,6 +16,7 @@ import { type Finding, RunCheck } from '../api/check-runs.ts'
 import { engine } from '../api/workflow-service.ts'
 import { OperatorService, operations } from '../operations/workflow-operations.ts'
 import { loadDefinitions } from './load-definitions.ts'
+import { withStore } from '../../command-store.ts'
 
 const shownIds = 10
 const waitingHint =

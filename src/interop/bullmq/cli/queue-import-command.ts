@@ -4,7 +4,7 @@ import { importQueue, type QueueImportReport } from '../queue-import.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { countingProgress } from '../../../cli/progress.ts'
-import { withStore } from '../../../cli/target.ts'
+import { withStore } from '../../../blocks/command-store.ts'
 
 /** `althing queue import REDIS QUEUE` */
 export function registerQueueImportCommand(queues: Command): void {

@@ -3,8 +3,8 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { rabbit } from '../rabbit.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
-import { withStore } from '../../../cli/target.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
+import { withStore } from '../../../blocks/command-store.ts'
 
 /** `althing queues bridge URL QUEUE --to QUEUE`, until SIGTERM or SIGINT. */
 export function registerQueueBridgeCommand(queues: Command): void {

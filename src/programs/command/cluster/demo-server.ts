@@ -7,7 +7,7 @@ import { consoleTokenFor, keepConsoleToken } from '../../../server/kept-console-
 import { commandScript, type LocalCluster } from '../../node/local-cluster.ts'
 import { Supervisor } from '../../node/supervisor.ts'
 import { makeFolder } from '../../../world/make-folder.ts'
-import { openStore } from '../../../cli/target.ts'
+import { openStore } from '../../../blocks/command-store.ts'
 
 /** What the demo runs on: its own cluster, or a server that is running already and has no `places`. */
 export type DemoServer = Pick<

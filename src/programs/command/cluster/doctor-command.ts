@@ -22,7 +22,7 @@ import { workerVersions } from '../../diagnosis/process-versions.ts'
 import { workerFindings } from '../../diagnosis/version-findings.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { openedStores } from '../../../core/block/opened-store.ts'
-import { type HomeAccess, loadHomesPlugin } from '../../../server/homes-plugin.ts'
+import type { HomeAccess } from '../../../server/homes-plugin.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { askMembers } from './ask-members.ts'
 import { formatFindings } from './format-findings.ts'
@@ -36,6 +36,7 @@ import { processFindings, workFindings } from '../../diagnosis/work-findings.ts'
 import { withContext } from '../../../blocks/command-context.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { commandOptions } from '../../../core/contracts/format-level.ts'
+import { loadHomesPlugin } from '../../load-plugins.ts'
 
 const takes = {
   '--data <folder>': ['measure the speed of the disk in this folder', './data'],

@@ -1,9 +1,9 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { type EndpointName, endpointNames } from '../../../cluster/node/node-status.ts'
-import type { EndpointAddresses } from '../../../interop/endpoints/node-endpoints.ts'
 import type { EndpointPorts } from '../../../interop/endpoints/endpoint-ports.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
 import type { Typed } from '../../../cli/command-form.ts'
+import type { EndpointAddresses } from '../../../server/cluster-note.ts'
 
 /** The front doors of `dev` and `up`. */
 export const localEndpointsForm = {

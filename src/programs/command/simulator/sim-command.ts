@@ -11,7 +11,6 @@ import {
 import { isSyncProtocol } from '../../../protocols/machine.ts'
 import { consensusFaults } from '../../../testing/consensus/consensus-faults.ts'
 import { checkConsensusOptions } from '../../../testing/consensus/simulate-consensus.ts'
-import type { RecipeEngine } from '../../testing/recipe-simulation/recipe-configuration.ts'
 import { type RecipeName, recipeNames } from '../../testing/recipe-simulation/recipe-names.ts'
 import { clusterSizes } from '../../../testing/store-simulation/configuration.ts'
 import type { RunReport } from '../../../testing/store-simulation/run-report.ts'
@@ -26,6 +25,7 @@ import { registerMachineSims } from './machine-sim.ts'
 import { parseSeeds } from './seed-range.ts'
 import { SimJob } from './sim-jobs.ts'
 import { type BlockSimName, blockSims, isBlockSim, runSimTask, type SimTask } from './sim-task.ts'
+import type { RecipeEngine } from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 const shared = {
   '--seeds <range>': ['random seed to run, or a range FIRST..LAST', '1..100'],

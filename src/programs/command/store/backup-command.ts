@@ -7,7 +7,7 @@ import { retry } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { writeBackupFile } from '../../backup/backup-file.ts'
 import { reportBackup } from '../../../server/backup/report-backup.ts'
-import { type TakenBackup, takeBackup } from '../../backup/take-backup.ts'
+import { takeBackup } from '../../backup/take-backup.ts'
 import type { NodeClient } from '../../../cluster/client/node-client.ts'
 import type { GroupStatus } from '../../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../../cluster/operating/operator-links.ts'
@@ -26,7 +26,9 @@ import { print, write } from '../../../cli/output.ts'
 import { countingProgress } from '../../../cli/progress.ts'
 import { addressesOf, commandWorld, targetUrl } from '../../../cli/target.ts'
 import { registerVerifyCommand } from './verify-command.ts'
-import { openExistingShards } from '../../../blocks/declared-adapters.ts'
+import { openExistingShards } from '../../../engines/cluster/cluster-store.ts'
+import { declaredAdapters } from '../../../blocks/declared-adapters.ts'
+import type { TakenBackup } from '../../../server/backup/backup-types.ts'
 
 const takes = {
   '<file>': 'file to write, or - for standard output; on PostgreSQL or with --exec, a new folder',
@@ -125,7 +127,7 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
       withoutMessages: options.withoutMessages === true,
       withoutBlobs: options.withoutBlobs === true,
       nodeOf,
-      openSharded: (name) => openExistingShards(world, client, name),
+      openSharded: (name) => openExistingShards(world, client, name, declaredAdapters()),
       serializable,
       prepare: serializable ? undefined : (freeze) => freezeHomes({ world, client, sources, all }, freeze),
       onProgress: progress.show,

@@ -5,9 +5,9 @@ import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { connectCluster } from '../../../engines/cluster/cluster-store.ts'
-import type { FreezeGroup } from '../../backup/take-backup.ts'
-import { loadHomesPlugin } from '../../../server/homes-plugin.ts'
 import type { BackupSource } from './backup-plan.ts'
+import { loadHomesPlugin } from '../../load-plugins.ts'
+import type { FreezeGroup } from '../../../server/backup/backup-types.ts'
 
 interface Options {
   readonly world: World

@@ -8,11 +8,12 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { actorsPrefix } from '../../../core/block/actor-placement.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { type DumpCall, type DumpSource, openDumpSource } from '../../../engines/postgres/dump-source.ts'
-import { type HomeAccess, loadHomesPlugin } from '../../../server/homes-plugin.ts'
+import type { HomeAccess } from '../../../server/homes-plugin.ts'
 import { withContext } from '../../../blocks/command-context.ts'
 import { print } from '../../../cli/output.ts'
 import { withSlowProgress } from '../../../cli/progress.ts'
 import type { TargetOptions } from '../../../cli/target.ts'
+import { loadHomesPlugin } from '../../load-plugins.ts'
 
 interface Options extends TargetOptions {
   readonly file: string

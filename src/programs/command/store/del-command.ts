@@ -7,7 +7,7 @@ import { sparingOwnKeys } from '../../../core/store/own-keys.ts'
 import { keyRange, prefixKeyRange } from '../../http/store/key-range.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
-import { withRawStore } from '../../../cli/target.ts'
+import { withRawStore } from '../../../blocks/command-store.ts'
 
 /** `althing del KEY` */
 export function registerDelCommand(program: Command): void {

@@ -1,15 +1,14 @@
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
 import type { BackupGap, BackupGroup, BackupManifest } from '../../../cluster/backup/backup-format.ts'
-import { isIncomplete } from '../../backup/backup-gaps.ts'
 import type { SavedParts } from '../../../server/backup/block-backup.ts'
 import { declaredBackups } from '../../backup/declared-backups.ts'
-import type { TakenBackup } from '../../backup/take-backup.ts'
-import type { VerifiedGroup } from '../../backup/verify-backup.ts'
 import type { TlsOptions } from '../../../world/tls-options.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
 import { securityFlags } from '../access/security-flags.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../../protocols/consensus.ts'
+import type { TakenBackup, VerifiedGroup } from '../../../server/backup/backup-types.ts'
+import { isIncomplete } from '../../../server/backup/report-backup.ts'
 
 export function formatTaken(file: string, taken: TakenBackup): string {
   const { manifest, groups, bytes } = taken

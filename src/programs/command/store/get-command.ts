@@ -7,7 +7,7 @@ import { durationMs, wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { formatItems, formatValue } from './format-items.ts'
 import { print, write } from '../../../cli/output.ts'
-import { withRawStore } from '../../../cli/target.ts'
+import { withRawStore } from '../../../blocks/command-store.ts'
 
 const takes = {
   '<key>': '',

@@ -2,8 +2,8 @@ import { readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { BackupManifest } from '../../../cluster/backup/backup-format.ts'
-import { isIncomplete } from '../../backup/backup-gaps.ts'
 import { readBackupFile } from './verify-command.ts'
+import { isIncomplete } from '../../../server/backup/report-backup.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */
 const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z(\.incomplete)?\.bak(\.partial)?$/

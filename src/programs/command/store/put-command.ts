@@ -9,7 +9,7 @@ import { wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { readInput } from '../../../cli/read-input.ts'
-import { withRawStore } from '../../../cli/target.ts'
+import { withRawStore } from '../../../blocks/command-store.ts'
 
 const help = `
 To write a value that begins with a dash: althing put KEY -- -x

@@ -6,7 +6,7 @@ import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/
 import { partsOf } from '../../backup/declared-backups.ts'
 import { clusterNameOf, newClusterId, planRestore } from '../../backup/restore-backup.ts'
 import { readBackup } from '../../backup/backup-reader.ts'
-import { type ScratchKeys, verifyBackup } from '../../backup/verify-backup.ts'
+import { verifyBackup } from '../../backup/verify-backup.ts'
 import { bumpRevisionDefault } from '../../../server/backup/restored-state.ts'
 import { tlsOf } from '../../../engines/open/client-security.ts'
 import { storeDirectory } from '../../../engines/open/data-folder.ts'
@@ -23,6 +23,7 @@ import { withSlowProgress } from '../../../cli/progress.ts'
 import { makeFolder } from './restored-folder.ts'
 import { withScratchKeys } from './scratch-keys.ts'
 import { bytesOfFile } from './verify-command.ts'
+import type { ScratchKeys } from '../../../server/backup/backup-types.ts'
 
 const takes = {
   '<file>': 'backup file, or - for standard input',

@@ -1,10 +1,10 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { BackupPart } from '../../backup/backup-reader.ts'
 import { type RestorePlan, restoreNode, restoreFiles } from '../../backup/restore-backup.ts'
 import { storeDirectory } from '../../../engines/open/data-folder.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
 import { openNodeStorage } from '../../../cluster/storage/node-storage.ts'
+import type { BackupPart } from '../../../server/backup/backup-types.ts'
 
 /** The store gets its name when it is whole, so no node ever starts from half a backup. */
 export async function makeFolder(

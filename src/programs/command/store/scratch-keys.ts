@@ -7,7 +7,7 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { cacheBytesDefault } from '../../../cluster/state/cache-shares.ts'
 import type { KeyFiles } from '../../../cluster/state/key-files.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
-import type { ScratchKeys } from '../../backup/verify-backup.ts'
+import type { ScratchKeys } from '../../../server/backup/backup-types.ts'
 
 /** Gives `work` room in a temporary folder for the large stores of a backup. Where there is none, they stay in memory. */
 export function withScratchKeys<T>(

@@ -2,10 +2,8 @@ import { endingWith } from '../../../core/base/ending-with.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { Connection, World } from '../../../core/contracts/world.ts'
-import type { BackupPart } from '../../backup/backup-reader.ts'
 import { backupState } from '../../../cluster/backup/backup-state.ts'
-import { planRestore, type RestoredGroup } from '../../backup/restore-backup.ts'
-import type { VerifiedBackup } from '../../backup/verify-backup.ts'
+import { planRestore } from '../../backup/restore-backup.ts'
 import { readBack } from '../../inventory/read-back.ts'
 import { storeDirectory } from '../../../engines/open/data-folder.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
@@ -15,7 +13,9 @@ import { openClusterNode } from '../../../blocks/open-node.ts'
 import { openClusterStore } from '../../../blocks/open-stores.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
 import { declaredBackups } from '../../backup/declared-backups.ts'
-import { openExistingShards } from '../../../blocks/declared-adapters.ts'
+import { openExistingShards } from '../../../engines/cluster/cluster-store.ts'
+import { declaredAdapters } from '../../../blocks/declared-adapters.ts'
+import type { BackupPart, RestoredGroup, VerifiedBackup } from '../../../server/backup/backup-types.ts'
 
 export interface ReadStore extends Pick<Awaited<ReturnType<typeof readBack>>, 'holdings' | 'problems'> {
   readonly store: string
@@ -50,7 +50,7 @@ export async function trialRestore(
     for (const { id, name, state } of plan.groups)
       await readStore(name, openClusterStore(world, { ...client, group: id === 1 ? undefined : name }), state)
     for (const name of declaredBackups().flatMap((each) => each.storesIn?.(backup) ?? []))
-      await readStore(name, await openExistingShards(world, client, name))
+      await readStore(name, await openExistingShards(world, client, name, declaredAdapters()))
   } finally {
     await node.close()
   }

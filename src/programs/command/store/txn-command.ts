@@ -7,7 +7,7 @@ import { addCommand } from '../../../cli/command-form.ts'
 import { formatTxn } from './format-items.ts'
 import { print } from '../../../cli/output.ts'
 import { readJsonInput } from '../../../cli/read-input.ts'
-import { withStore } from '../../../cli/target.ts'
+import { withStore } from '../../../blocks/command-store.ts'
 
 const example = `
 The document, as in POST /api/v1/txn:

@@ -6,7 +6,8 @@ import { type UpgradeReport, type UpgradeStep, upgradeStore } from '../../migrat
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { withLongProgress } from '../../../cli/progress.ts'
-import { commandWorld, targetUrl, withStore } from '../../../cli/target.ts'
+import { commandWorld, targetUrl } from '../../../cli/target.ts'
+import { withStore } from '../../../blocks/command-store.ts'
 
 const takes = {
   '--dry-run': 'change nothing; show what would move, and exit with code 1 if something prevents it',

@@ -8,13 +8,14 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { readBackup } from '../../backup/backup-reader.ts'
 import { fileBytes } from '../../backup/backup-file.ts'
 import { partsOf } from '../../backup/declared-backups.ts'
-import { type VerifiedBackup, verifyBackup } from '../../backup/verify-backup.ts'
+import { verifyBackup } from '../../backup/verify-backup.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
 import { fileReason } from '../../../world/system-errors.ts'
 import { exitCodeOf, formatGaps, formatVerified, formatParts } from './format-backup.ts'
 import { print } from '../../../cli/output.ts'
 import { withScratchKeys } from './scratch-keys.ts'
 import type { ReadStore } from './trial-restore.ts'
+import type { VerifiedBackup } from '../../../server/backup/backup-types.ts'
 
 interface VerifyOptions {
   readonly json?: boolean

@@ -5,8 +5,8 @@ import { wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand } from '../../../cli/command-form.ts'
 import { formatWatchBatch } from './format-items.ts'
 import { print } from '../../../cli/output.ts'
-import { withStore } from '../../../cli/target.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
+import { withStore } from '../../../blocks/command-store.ts'
 
 /** `althing watch KEY`, until Ctrl-C. */
 export function registerWatchCommand(program: Command): void {

@@ -1,8 +1,8 @@
 import { z } from 'zod'
 import type { MemberAnswer } from '../../../server/diagnosis/member-answer.ts'
 import { nodeVersions, workerVersions } from '../../diagnosis/process-versions.ts'
-import { callTimeoutMs, type StoreContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
+import { callTimeoutMs, type StoreContext } from '../../../server/http/store-context.ts'
 
 const processVersion = z.object({
   name: z.string(),

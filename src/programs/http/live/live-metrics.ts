@@ -1,10 +1,5 @@
-import type { z } from 'zod'
-import type { Sent } from '../../../core/block/operation.ts'
-import type { figures } from '../answers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-
-/** What the console draws, of one moment and over the whole cluster. Absent: not known then. */
-export type Figures = Sent<z.output<typeof figures>>
+import { type Figures, sum } from '../../../server/http/live/live-sample.ts'
 
 export function liveMetricsOf({ members, at }: ClusterView, ofBlocks: Partial<Figures>): Figures {
   const statuses = members.flatMap(({ status }) => status ?? [])
@@ -26,10 +21,4 @@ export function liveMetricsOf({ members, at }: ClusterView, ofBlocks: Partial<Fi
 function most(values: readonly (number | undefined)[]): number | undefined {
   const known = values.filter((value) => value !== undefined)
   return known.length === 0 ? undefined : Math.max(...known)
-}
-
-/** `undefined` when some part of it is not known: a sum that lacks a part is not the sum. */
-export function sum(values: readonly (number | undefined)[]): number | undefined {
-  if (values.length === 0 || values.includes(undefined)) return undefined
-  return values.reduce<number>((total, value) => total + (value ?? 0), 0)
 }

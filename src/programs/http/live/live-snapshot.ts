@@ -2,13 +2,12 @@ import { asAlthingError } from '../../../core/contracts/errors.ts'
 import type { Finding } from '../../../server/diagnosis/finding.ts'
 import type { ProcessStatus } from '../../node/supervisor.ts'
 import { answersOf, type ClusterView, clusterView } from '../cluster/cluster-view.ts'
-import { type Figures, liveMetricsOf } from './live-metrics.ts'
+import { liveMetricsOf } from './live-metrics.ts'
 import type { HttpContext } from '../http-context.ts'
 import { type TrafficView, TrafficMeter } from './traffic-meter.ts'
-import { type HttpPlugin, merged, type NodeContext, type ReadPart } from '../../../server/http/http-plugin.ts'
-
-/** Each block adds its fields to this interface, beside the `HttpPlugin` that reads them. */
-export interface LiveParts {}
+import type { HttpPlugin, LiveParts, NodeContext, ReadPart } from '../../../server/http/http-plugin.ts'
+import { merged } from '../../load-plugins.ts'
+import type { Figures } from '../../../server/http/live/live-sample.ts'
 
 /** All that the console shows, at about one moment. A part that cannot be read now is null, and `problems` says why. */
 export interface LiveSnapshot extends LiveParts {

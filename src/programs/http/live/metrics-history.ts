@@ -1,4 +1,4 @@
-import type { Figures } from './live-metrics.ts'
+import type { Figures } from '../../../server/http/live/live-sample.ts'
 
 const keptMs = 5 * 60_000
 /** Those who ask more often are given the same. */

@@ -11,11 +11,11 @@ import { keyRange, prefixKeyRange } from './key-range.ts'
 import { keyValueView, shownValue } from './key-value-view.ts'
 import * as answers from '../answers.ts'
 import { wholeField } from '../fields.ts'
-import type { StoreContext } from '../http-context.ts'
 import { type KeySearchReply, searchKeys } from './key-search.ts'
 import { assertPrecondition, preconditionOf } from './precondition.ts'
 import { bytesRoute, plainRoute, type Route } from '../../../server/http/route.ts'
 import { levelFields, onChosenStore, sessionHeader, storeFields, type StoreRequest } from './store-choice.ts'
+import type { StoreContext } from '../../../server/http/store-context.ts'
 
 const maxLimit = 10_000
 /** The first key of a page. A key need not be text, so its bytes stand in base64url. */

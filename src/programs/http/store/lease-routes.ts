@@ -3,8 +3,8 @@ import { durationField } from '../../../core/block/operation-fields.ts'
 import { keyView } from './key-value-view.ts'
 import * as answers from '../answers.ts'
 import { wholeField } from '../fields.ts'
-import { callOptions, type StoreContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
+import { callOptions, type StoreContext } from '../../../server/http/store-context.ts'
 
 const grant = z.object({ lease: z.number().int(), ttlMs: z.number() })
 const leaseParam = z.object({ id: wholeField.min(1) })

@@ -10,7 +10,7 @@ import {
 import { durationField, timeoutField } from '../../../core/block/operation-fields.ts'
 import { Session } from '../../../core/store/session.ts'
 import { currentCaller } from '../../../server/http/access/caller-context.ts'
-import { callOptions, type StoreContext } from '../http-context.ts'
+import { callOptions, type StoreContext } from '../../../server/http/store-context.ts'
 
 export const sessionHeader = 'Althing-Session'
 

@@ -4,8 +4,8 @@ import { sparingOwnKeys } from '../../../core/store/own-keys.ts'
 import { onChosenStore, storeFields } from './store-choice.ts'
 import { txnDocument, txnRequestFrom, txnView } from './txn-document.ts'
 import * as answers from '../answers.ts'
-import type { StoreContext } from '../http-context.ts'
 import { jsonRoute, type Route } from '../../../server/http/route.ts'
+import type { StoreContext } from '../../../server/http/store-context.ts'
 
 /** Values may be base64, which takes a third more, in JSON, which escapes. */
 const maxBodyBytes = 2 * storeLimits.txnBytesMax

@@ -6,8 +6,8 @@ import { keyRange, prefixKeyRange } from './key-range.ts'
 import { watchBatchView } from './watch-batch-view.ts'
 import { wholeField } from '../fields.ts'
 import { type EventMessage, eventStream } from '../../../server/http/live/event-stream.ts'
-import type { StoreContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
+import type { StoreContext } from '../../../server/http/store-context.ts'
 
 /** A listener that hears nothing else hears, this often, up to which revision nothing happened. */
 const progressMs = 10_000

@@ -7,6 +7,7 @@ import { clientCounts, sumOver } from '../store-simulation/reached.ts'
 import type { BedOptions, RecipeBed } from './recipe-bed.ts'
 import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
 import { openClusterStore } from '../../../blocks/open-stores.ts'
+import { openClusterNode } from '../../../blocks/open-node.ts'
 
 /** Three nodes, and each user on a machine of its own. */
 export class ClusterBed extends FaultyCluster implements RecipeBed {
@@ -26,7 +27,10 @@ export class ClusterBed extends FaultyCluster implements RecipeBed {
     const { simulation, configuration } = options
     const store = { ...configuration.store, faultPlan: configuration.faultPlan }
     // No topic can be made while a member was never seen.
-    super(simulation, store, { mayDamage: (process) => this.cluster.wasSeen(process) })
+    super(simulation, store, {
+      openNode: openClusterNode,
+      mayDamage: (process) => this.cluster.wasSeen(process),
+    })
     this.#options = options
     this.#processOptions = {
       ...options,

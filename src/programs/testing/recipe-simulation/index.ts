@@ -1,8 +1,5 @@
-export {
-  type RecipeConfiguration,
-  type RecipeEngine,
-  type RecipeSimulationOptions,
-} from './recipe-configuration.ts'
+export type { RecipeConfiguration, RecipeSimulationOptions } from './recipe-configuration.ts'
+export type { RecipeEngine } from '../../../testing/recipe-simulation/workload-configuration.ts'
 export { recipeHealingLimits } from './recipe-healing.ts'
 export { type RecipeName, recipeNames } from './recipe-names.ts'
 export { type RecipeReport, simulateRecipe } from './simulate-recipe.ts'

@@ -1,19 +1,13 @@
-import { outlastingTtlMs } from '../../../core/block/outages.ts'
-import {
-  calm,
-  drawConfiguration,
-  type StoreConfiguration,
-} from '../../../testing/store-simulation/configuration.ts'
+import { calm, drawConfiguration } from '../../../testing/store-simulation/configuration.ts'
 import { diskFaults, type FaultClass, processFaults } from '../../../testing/world/fault-classes.ts'
-import { drawFaultPlan, type FaultPlan } from '../../../testing/world/fault-plan.ts'
+import { drawFaultPlan } from '../../../testing/world/fault-plan.ts'
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import type { RecipeName } from './recipe-names.ts'
-
-/**
- * Where a workload runs. `local`: all clients share one process with an embedded store. `cluster`: three
- * nodes, with each client on its own machine.
- */
-export type RecipeEngine = 'local' | 'cluster'
+import {
+  type RecipeEngine,
+  type WorkloadConfiguration,
+  bareStore,
+} from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 /** Options for `simulateRecipe`. */
 export interface RecipeSimulationOptions {
@@ -30,63 +24,15 @@ export interface RecipeSimulationOptions {
 }
 
 /** The parameters of a simulation run, derived from its seed. */
-export interface RecipeConfiguration {
+export interface RecipeConfiguration extends WorkloadConfiguration {
   /** The workload to simulate. */
   readonly recipe: RecipeName
-  /** Whether the workload runs on an embedded store or a cluster. */
-  readonly engine: RecipeEngine
-  /** The seed of the run. */
-  readonly seed: number
-  /** The length of the fault phase, in simulated seconds. */
-  readonly seconds: number
-  /** The number of store nodes. */
-  readonly nodes: number
-  readonly users: number
-  readonly observers: number
-  /** The TTL of the clients' locks and leases, in milliseconds. */
-  readonly ttlMs: number
-  /** The mean time for which a client holds a lock or lease, in milliseconds. */
-  readonly holdMsMean: number
-  /** The mean pause between a client's operations, in milliseconds. */
-  readonly thinkMsMean: number
-  /** The number of resources, such as locks or elections, that clients contend for. */
-  readonly things: number
-  /** Whether the clients in a process share one `LeaseKeeper`. */
-  readonly sharesKeeper: boolean
-  /** The clients' `maxOutage`, unless they have the default. */
-  readonly maxOutage?: 0 | undefined
-  /** The longest event-loop stall during which leases are still renewed, in milliseconds. */
-  readonly maxStallMs: number
-  /** The maximum drift of a client's clock, as a fraction of its rate. */
-  readonly driftMax: number
-  /** The largest jump of a client's wall clock, in milliseconds. */
-  readonly stepMsMax: number
-  /** The mean time between faults in a cluster's client processes, in milliseconds, or 0 for none. */
-  readonly userFaultMsMean: number
-  /** The faults to inject into the nodes or, with the `local` engine, into the single process. */
-  readonly faultPlan: FaultPlan
-  /** The cluster and storage settings. */
-  readonly store: StoreConfiguration
 }
 
 /** What can happen to a process that is alone with its disk: what a disk forgets is lost where there is no other copy. */
 const localFaults: ReadonlySet<FaultClass> = new Set(
   [...processFaults, ...diskFaults].filter((each) => each !== 'bit-flip' && each !== 'misdirected-write'),
 )
-
-/** No clients of the store but those that use the recipe, and no changes of the members. */
-export const bareStore = {
-  keyClients: 0,
-  watchClients: 0,
-  leaseClients: 0,
-  lockClients: 0,
-  transferMsMean: 0,
-  membersMsMean: 0,
-  groupsMsMean: 0,
-  backupMsMean: 0,
-  hasAccess: false,
-  hasQuota: false,
-} as const
 
 /** Draws the shape of a run: swarm testing (Groce et al., ISSTA 2012), as for the store. */
 export function drawRecipeConfiguration(
@@ -124,12 +70,6 @@ export function drawRecipeConfiguration(
         : calm(store.faultPlan, random.pick([1, 4, 16])),
     store,
   }
-}
-
-/** The TTL that the workers of queues and workflows get. */
-export function workTtlMs({ engine, maxOutage, ttlMs }: RecipeConfiguration): number {
-  const outlasts = engine === 'cluster' && maxOutage !== 0
-  return outlastingTtlMs({ maxOutageMs: outlasts ? 30_000 : undefined }, ttlMs)
 }
 
 /** Goes by the calendar, and so stands still for as long as the clocks of a majority go back. Clocks of a minority that are hours off: `cron-faults.test.ts`. */

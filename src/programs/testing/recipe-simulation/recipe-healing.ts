@@ -5,10 +5,10 @@ import {
   mustEndLeases,
   mustHold,
 } from '../../../testing/store-simulation/within.ts'
-import { workTtlMs } from './recipe-configuration.ts'
 import type { RecipeRun } from './simulate-recipe.ts'
 import type { NamedProgram } from './user-process.ts'
 import type { UserProgram } from '../../../testing/recipe-simulation/user.ts'
+import { workTtlMs } from '../../../testing/recipe-simulation/workload-configuration.ts'
 
 /** How long recovery may take after all faults end, in simulated milliseconds. */
 export const recipeHealingLimits = {

@@ -5,10 +5,11 @@ import { type MemberRecord, memberKeys } from '../../../cluster/members/member-r
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { membersOf } from '../../../protocols/raft/configuration.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import { atNode, attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import { atNode, type ClientContext, type ClientProgram } from './client-process.ts'
 import type { StoreConfiguration } from '../../../testing/store-simulation/configuration.ts'
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 import type { Survival } from '../../../testing/store-simulation/survival.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 export interface AdministratorOptions {
   readonly cluster: StoreCluster

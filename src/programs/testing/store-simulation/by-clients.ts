@@ -4,12 +4,13 @@ import type { MemberStep } from '../../../testing/invariants/cluster-view.ts'
 import { checkRealTimeOrder } from '../../../testing/invariants/real-time-order.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { Ambushes } from './ambushes.ts'
-import { attempt, ClientProcess, type ClientProgram, think } from './client-process.ts'
+import { ClientProcess, type ClientProgram } from './client-process.ts'
 import { expectServing } from './healing.ts'
 import { judgeHistories } from './judge.ts'
 import { observedStore, recordedCalls } from './observed-store.ts'
 import { type Judgement, keepLooking } from '../../../testing/store-simulation/run-report.ts'
 import type { StoreRun } from './simulate-store.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 const lookEveryMs = 250
 

@@ -1,6 +1,7 @@
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { minQuotaBytes } from '../../../cluster/store/store-admission.ts'
-import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import type { ClientContext, ClientProgram } from './client-process.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 /** Of a value of the filler: a few fill the smallest quota that there is. */
 const fillBytes = 1_000_000

@@ -5,7 +5,7 @@ import {
   isInRange,
   type RevisionEvents,
 } from '../../../testing/checkers/event-log.ts'
-import { attempt, ClientProcess, type ClientProgram } from './client-process.ts'
+import { ClientProcess, type ClientProgram } from './client-process.ts'
 import { maxLeaseTtlMs } from './lease-client.ts'
 import { observedStore, recordedCalls } from './observed-store.ts'
 import { isSettled } from '../../../cluster/groups/group-descriptor.ts'
@@ -14,6 +14,7 @@ import type { NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupUnderTest } from '../../../testing/store-simulation/group-under-test.ts'
 import type { StoreRun } from './simulate-store.ts'
 import { mustComeIn, mustEndLeases, mustHold } from '../../../testing/store-simulation/within.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 /** How long recovery may take after all faults end, in simulated milliseconds. */
 export const healingLimits = {

@@ -5,14 +5,17 @@ import { checkAcknowledgedWrites } from '../../../testing/invariants/acknowledge
 import { checkLeaseNeverEarly } from '../../../testing/invariants/lease-never-early.ts'
 import { checkLinearizableHistory } from '../../../testing/invariants/linearizable-history.ts'
 import { checkLocalReadsMonotone } from '../../../testing/invariants/local-reads-monotone.ts'
-import { checkFencedWrites, checkLockExclusive } from '../../../testing/invariants/lock-exclusive.ts'
+import {
+  checkFencedWrites,
+  checkLockExclusive,
+  guardedKey,
+} from '../../../testing/invariants/lock-exclusive.ts'
 import { checkReadsShowPastStates } from '../../../testing/invariants/reads-past-states.ts'
 import { checkRealTimeOrder } from '../../../testing/invariants/real-time-order.ts'
 import { checkWatchDelivery } from '../../../testing/invariants/watch-delivery.ts'
 import { clientRange } from '../../../core/model/system-keys.ts'
 import type { StoreConfiguration } from '../../../testing/store-simulation/configuration.ts'
 import type { GroupUnderTest } from '../../../testing/store-simulation/group-under-test.ts'
-import { guardedKey } from './lock-client.ts'
 import type { LiveWatch, Observations } from '../../../testing/store-simulation/observations.ts'
 import type { Judgement } from '../../../testing/store-simulation/run-report.ts'
 import type { StoreRun } from './simulate-store.ts'

@@ -1,7 +1,8 @@
 import type { Store } from '../../../core/contracts/store.ts'
 import type { RecordedCalls } from '../../../testing/history/recorded-calls.ts'
-import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import type { ClientContext, ClientProgram } from './client-process.ts'
 import { observedStore, recordedCalls } from './observed-store.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 /** Keys of single-key calls begin with `k`, those of transactions over several keys with `m`. */
 export const keyRange = { key: 'k', end: 'l' } as const

@@ -1,6 +1,7 @@
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import type { LeaseId } from '../../../core/contracts/store.ts'
-import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import type { ClientContext, ClientProgram } from './client-process.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 /** The longest ttl that is asked for. */
 export const maxLeaseTtlMs = 4_000

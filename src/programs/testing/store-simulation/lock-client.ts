@@ -3,15 +3,12 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import { fencedTxn } from '../../../core/block/fencing.ts'
 import { LockService } from '../../../blocks/locks/lock.ts'
 import type { Lock } from '../../../blocks/locks/lock-types.ts'
-import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import type { ClientContext, ClientProgram } from './client-process.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
+import { guardedKey } from '../../../testing/invariants/lock-exclusive.ts'
 
 /** The ttl of locks: with it a dead holder's lock passes on within the run. */
 export const lockTtlMs = 1_500
-
-/** The key that a lock guards. */
-export function guardedKey(lock: string): string {
-  return `r/${lock}`
-}
 
 /** Takes locks, works under them, and at times goes on to write after it lost them. */
 export const runLockClient: ClientProgram = async (context) => {

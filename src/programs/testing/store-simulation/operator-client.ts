@@ -1,4 +1,5 @@
-import { atNode, attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import { atNode, type ClientContext, type ClientProgram } from './client-process.ts'
+import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 const callTimeoutMs = 1_000
 

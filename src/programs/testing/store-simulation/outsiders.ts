@@ -5,9 +5,10 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import type { Simulation } from '../../../testing/world/simulation.ts'
-import { atNode, type ClientContext, type ClientProgram, think } from './client-process.ts'
+import { atNode, type ClientContext, type ClientProgram } from './client-process.ts'
 import { keyRange } from './key-client.ts'
 import { openClusterStore } from '../../../blocks/open-stores.ts'
+import { think } from '../../../testing/store-simulation/client-calls.ts'
 
 /** What clients show of themselves once access control is on. */
 export interface Tokens {

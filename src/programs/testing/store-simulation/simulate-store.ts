@@ -31,6 +31,7 @@ import {
 import type { StoreCluster } from '../../../testing/store-simulation/store-cluster.ts'
 import { runWatchClient } from './watch-client.ts'
 import { mustComeIn } from '../../../testing/store-simulation/within.ts'
+import { openClusterNode } from '../../../blocks/open-node.ts'
 
 export interface RunHooks {
   /** A real-time clock, for the time limit on checking histories. */
@@ -103,6 +104,7 @@ function setUp(options: StoreSimulationOptions, stepped: RunHooks['stepped']) {
   const configuration = drawConfiguration(simulation.random('configuration'), options)
   const byClients = options.judge === 'clients'
   const faulty = new FaultyCluster(simulation, configuration, {
+    openNode: openClusterNode,
     isJudged: (violation) => !byClients || isSeenByClients(violation),
     mayDamage: () => !byClients,
     stepped,

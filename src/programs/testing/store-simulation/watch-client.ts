@@ -1,9 +1,10 @@
 import type { WatchRequest } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { clientRange } from '../../../core/model/system-keys.ts'
-import { attempt, type ClientContext, type ClientProgram } from './client-process.ts'
+import type { ClientContext, ClientProgram } from './client-process.ts'
 import { keyRange, txnRange } from './key-client.ts'
 import type { LiveWatch } from '../../../testing/store-simulation/observations.ts'
+import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 const everything = { key: '', end: null } as const
 

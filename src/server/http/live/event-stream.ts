@@ -4,7 +4,7 @@ import { maskedValue } from '../../../core/base/masking.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { every } from '../../../core/contracts/every.ts'
 import { currentCaller } from '../access/caller-context.ts'
-import type { StoreContext } from '../../../programs/http/http-context.ts'
+import type { StoreContext } from '../store-context.ts'
 
 /** Proxies close a connection that is silent for long, often after 30 s or a minute. */
 const heartbeatMs = 15_000

@@ -13,7 +13,6 @@ import { contended } from '../../committer.ts'
 import type { FileInfo, WriteFileOptions } from '../../file-types.ts'
 import { fileInfo } from '../../operating/file-answers.ts'
 import { currentCaller } from '../../../../server/http/access/caller-context.ts'
-import type { StoreContext } from '../../../../programs/http/http-context.ts'
 import {
   type Fields,
   plainRoute,
@@ -26,6 +25,7 @@ import { TransferRoom } from './transfer-room.ts'
 import type { HttpPlugin } from '../../../../server/http/http-plugin.ts'
 import { FileService } from '../../file-service.ts'
 import type { FileContext } from '../../operating/file-context.ts'
+import type { StoreContext } from '../../../../server/http/store-context.ts'
 
 type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
 
