@@ -63,7 +63,7 @@ export const longFiles: readonly string[] = [
   'test/conformance/{blobs-cluster,etcd-door/same-as-etcd}.test.ts',
   'test/compatibility/{examples,outside-data}.processes.test.ts',
   'test/processes/{seals,secured-examples,store-of-a-project,upgrade}.test.ts',
-  'src/programs/migration/zookeeper/zookeeper-migration.test.ts',
+  'src/interop/zookeeper/source/zookeeper-migration.test.ts',
   'test/installed/{agents/agents,bundles}.test.ts',
   // Every test in these is tagged. The list spares CI a process for each file.
   'test/processes/{actor-homes,agora-hosts,console-traces,home-tools,quiet-demo,rolling-deploy,scaling-tutorial}.test.ts',

@@ -506,19 +506,19 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'zookeeper-move-counts-children-left',
-    file: 'programs/migration/zookeeper/tree-pass.ts',
+    file: 'interop/zookeeper/source/tree-pass.ts',
     find: '(cversion + numChildren) >>> 1',
     replace: 'numChildren',
     source: 'a deleted sequential node has used its number',
-    test: 'programs/migration/zookeeper/zookeeper-migration.test.ts',
+    test: 'interop/zookeeper/source/zookeeper-migration.test.ts',
   },
   {
     name: 'zookeeper-move-trusts-one-reading',
-    file: 'programs/migration/zookeeper/zookeeper-migration.ts',
+    file: 'interop/zookeeper/source/zookeeper-migration.ts',
     find: '!isStill || pass.tally.differences > 0',
     replace: 'pass.tally.differences > 0',
     source: 'ZooKeeper has no reads at a revision',
-    test: 'programs/migration/zookeeper/zookeeper-migration.test.ts',
+    test: 'interop/zookeeper/source/zookeeper-migration.test.ts',
   },
   {
     name: 'timeout-signal-is-collected',

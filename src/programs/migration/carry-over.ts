@@ -12,8 +12,8 @@ import { LeaseMover } from './lease-mover.ts'
 import { covers } from '../../server/migration/marker.ts'
 import { patiently } from '../../server/migration/patiently.ts'
 import { isOwn } from './reconcile.ts'
-import type { MigrationTarget } from './take-over.ts'
-import { type Change, maxChanges, type TargetWriter } from './target-writer.ts'
+import type { MigrationTarget } from '../../server/migration/take-over.ts'
+import { type Change, maxChanges, type TargetWriter } from '../../server/migration/target-writer.ts'
 
 export interface CarryOverParts extends MigrationTarget {
   readonly from: Store

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { WatchEvent } from '../../core/contracts/store.ts'
 import { isOwn } from './reconcile.ts'
-import type { Change } from './target-writer.ts'
+import type { Change } from '../../server/migration/target-writer.ts'
 
 /** What the events of whole revisions leave behind: one change for each key, the last one. A key on a lease waits for the cut-over. */
 export function foldEvents(events: readonly WatchEvent[]): Change[] {

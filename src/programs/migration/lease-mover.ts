@@ -2,7 +2,7 @@ import { isAlthingError } from '../../core/contracts/errors.ts'
 import { type LeaseId, limitsOf, type Store } from '../../core/contracts/store.ts'
 import type { KeySurvey } from './key-survey.ts'
 import { patiently } from '../../server/migration/patiently.ts'
-import type { MigrationTarget } from './take-over.ts'
+import type { MigrationTarget } from '../../server/migration/take-over.ts'
 
 interface MovedLease {
   readonly endMs: number

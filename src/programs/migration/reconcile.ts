@@ -5,7 +5,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { familyOf, lifetimeOf } from '../inventory/owners.ts'
 import type { KeySurvey } from './key-survey.ts'
 import { patiently } from '../../server/migration/patiently.ts'
-import type { Change, TargetWriter } from './target-writer.ts'
+import type { Change, TargetWriter } from '../../server/migration/target-writer.ts'
 
 export interface ReconcileOptions {
   readonly from: Store

@@ -156,8 +156,8 @@ async function fromZooKeeper(options: MigrateOptions, world: World): Promise<voi
   if (options.dryRun === true)
     throw invalidArgument('--dry-run', true, 'left out when the source is ZooKeeper')
   if (options.seal === true) throw invalidArgument('--seal', true, 'left out when the source is ZooKeeper')
-  const { sourceSettingsOf } = await import('../../migration/zookeeper/source-settings.ts')
-  const { ZooKeeperMigration } = await import('../../migration/zookeeper/zookeeper-migration.ts')
+  const { sourceSettingsOf } = await import('../../../interop/zookeeper/source/source-settings.ts')
+  const { ZooKeeperMigration } = await import('../../../interop/zookeeper/source/zookeeper-migration.ts')
   const from = sourceSettingsOf(options.from, options.prefix, process.env)
   const to = await openStore(options.to, world)
   try {

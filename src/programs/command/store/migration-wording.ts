@@ -7,7 +7,7 @@ import type {
   MigrationProgress,
   MigrationReport,
 } from '../../migration/migration.ts'
-import type { ZooKeeperProgress } from '../../migration/zookeeper/zookeeper-migration.ts'
+import type { ZooKeeperProgress } from '../../../interop/zookeeper/source/zookeeper-migration.ts'
 
 /** What `althing migrate` says about one kind of source. */
 export interface MigrationWording<Step extends string> {

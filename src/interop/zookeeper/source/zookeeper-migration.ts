@@ -9,10 +9,16 @@ import {
   type MigrationReport,
   maxPasses,
   stillWritten,
-} from '../migration.ts'
+} from '../../../programs/migration/migration.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
-import { filledFromElsewhere, markerIn, type MigrationTarget, occupied, takeOver } from '../take-over.ts'
-import { TargetWriter } from '../target-writer.ts'
+import {
+  filledFromElsewhere,
+  markerIn,
+  type MigrationTarget,
+  occupied,
+  takeOver,
+} from '../../../server/migration/take-over.ts'
+import { TargetWriter } from '../../../server/migration/target-writer.ts'
 import { SourceSession } from './source-session.ts'
 import type { SourceSettings } from './source-settings.ts'
 import { pathsBelow, TreeCopy } from './tree-copy.ts'

@@ -3,7 +3,7 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { isPath } from '../../../blocks/tree/tree-path.ts'
 import { readInputFile } from '../../../world/input-file.ts'
 import { endpointsIn } from '../../../engines/open/cluster-url.ts'
-import type { ZooKeeperClientOptions } from '../../../interop/zookeeper/zookeeper-client.ts'
+import type { ZooKeeperClientOptions } from '../zookeeper-client.ts'
 
 /** Which ZooKeeper a migration reads, and as whom. */
 export interface SourceSettings extends Pick<ZooKeeperClientOptions, 'digest' | 'tls'> {

@@ -2,14 +2,8 @@
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import {
-  decodeMarker,
-  encodeMarker,
-  type Marker,
-  markerKey,
-  type TargetMarker,
-} from '../../server/migration/marker.ts'
-import { patiently } from '../../server/migration/patiently.ts'
+import { decodeMarker, encodeMarker, type Marker, markerKey, type TargetMarker } from './marker.ts'
+import { patiently } from './patiently.ts'
 
 export interface MigrationTarget {
   readonly to: Store

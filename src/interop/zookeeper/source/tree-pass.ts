@@ -1,8 +1,8 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import { checkPath, depthOf, isPath, parentOf } from '../../../blocks/tree/tree-path.ts'
 import type { RestoredNode } from '../../../blocks/tree/tree-plan.ts'
-import type { Tally } from '../reconcile.ts'
-import type { WireStat } from '../../../interop/zookeeper/records.ts'
+import type { Tally } from '../../../programs/migration/reconcile.ts'
+import type { WireStat } from '../records.ts'
 import type { SourceNode, SourceSession } from './source-session.ts'
 import type { TreeCopy, Wanted } from './tree-copy.ts'
 

@@ -1,18 +1,8 @@
 import { type AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { isWithin, parentOf } from '../../../blocks/tree/tree-path.ts'
-import {
-  addWatchModes,
-  errorNumbers,
-  eventTypes,
-  type ReplyOf,
-  type WireStat,
-} from '../../../interop/zookeeper/records.ts'
-import {
-  type Answer,
-  type WatcherEvent,
-  ZooKeeperClient,
-} from '../../../interop/zookeeper/zookeeper-client.ts'
+import { addWatchModes, errorNumbers, eventTypes, type ReplyOf, type WireStat } from '../records.ts'
+import { type Answer, type WatcherEvent, ZooKeeperClient } from '../zookeeper-client.ts'
 import { digestVariable, type SourceSettings } from './source-settings.ts'
 
 /** A node as ZooKeeper shows it. `stat` was read with `data`; `acl` may be newer. */

@@ -6,8 +6,8 @@ import { childrenRange, nodesPrefix, parentOf, pathOf } from '../../../blocks/tr
 import { type RestoredNode, TreePlan } from '../../../blocks/tree/tree-plan.ts'
 import { transactionOf } from '../../../blocks/tree/tree-transaction.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
-import type { MigrationTarget } from '../take-over.ts'
-import { type Change, split, type TargetWriter } from '../target-writer.ts'
+import type { MigrationTarget } from '../../../server/migration/take-over.ts'
+import { type Change, split, type TargetWriter } from '../../../server/migration/target-writer.ts'
 
 /** What the source has at a path. */
 export interface Wanted {

@@ -3,8 +3,8 @@ import type { Operation, Store, TxnReply, TxnRequest } from '../../core/contract
 import type { World } from '../../core/contracts/world.ts'
 import { equalBytes } from '../../core/base/bytes.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { decodeMarker, encodeMarker, markerKey, type TargetMarker } from '../../server/migration/marker.ts'
-import { patiently } from '../../server/migration/patiently.ts'
+import { decodeMarker, encodeMarker, markerKey, type TargetMarker } from './marker.ts'
+import { patiently } from './patiently.ts'
 
 export type Change = Extract<Operation, { op: 'put' | 'delete' }>
 
