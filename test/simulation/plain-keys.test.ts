@@ -18,8 +18,8 @@ function cacheWorkload(stage: WorkloadStage, server: PlainServer): Workload {
   })(stage)
 }
 
-function onPlainKeys(stage: WorkloadStage): Workload {
-  const { recipe, seed } = stage.configuration
+function onPlainKeys(stage: WorkloadStage, recipe: 'cache' | 'resilience'): Workload {
+  const { seed } = stage.configuration
   // An evicted bucket is full, so limits have their bound only without eviction.
   const server = new PlainServer(stage, seed % 2 === 0 ? 1 : 3, recipe === 'cache' && seed % 3 > 0)
   const workload = recipe === 'cache' ? cacheWorkload(stage, server) : limitWorkload(stage)
@@ -41,7 +41,7 @@ test.for([
     const engine = seed % 5 === 0 ? 'cluster' : 'local'
     const { violation, reached } = await simulateWorkload(
       { recipe, engine, seed, faults: faultClasses },
-      onPlainKeys,
+      (stage) => onPlainKeys(stage, recipe),
     )
     expect(violation, `seed ${seed}`).toBeUndefined()
     for (const fault of faults) if ((reached[fault] ?? 0) > 0) met.add(fault)

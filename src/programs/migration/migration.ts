@@ -33,7 +33,7 @@ import {
 } from '../../server/migration/marker.ts'
 import { patiently } from '../../server/migration/patiently.ts'
 import { lastPlainToken, movePlainKeys, plainKeysLeft } from './plain-key-mover.ts'
-import { isOwn, reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
+import { isOwn, reconcile, type ReconcileOptions } from './reconcile.ts'
 import { filledFromElsewhere, markerIn, occupied, takeOver } from '../../server/migration/take-over.ts'
 import type { RunMover } from '../../server/migration/run-mover.ts'
 import { type Change, TargetWriter } from '../../server/migration/target-writer.ts'
@@ -42,6 +42,14 @@ import { declared } from '../../blocks/declared.ts'
 import { forwardingNote, sealBefore, setSeals } from './sealing.ts'
 import { logNotesPrefix } from '../../core/contracts/log.ts'
 import { raiseKey, readSeals, type Seals } from '../../core/contracts/seals.ts'
+import {
+  assertOrdered,
+  maxPasses,
+  type MigrationProgress,
+  type MigrationReport,
+  stillWritten,
+  type Tally,
+} from '../../server/migration/cut-over.ts'
 
 /** Options for {@link Migration.begin} and {@link Migration.plan}. */
 export interface MigrationOptions {
@@ -77,47 +85,6 @@ export interface MigrationOptions {
   readonly progressed?: (progress: MigrationProgress) => void
 }
 
-/** A progress update of a migration. */
-export interface MigrationProgress {
-  /**
-   * The current step: copying keys, following changes, comparing the stores, or raising the target's
-   * revision.
-   */
-  readonly step: 'copying' | 'following' | 'comparing' | 'raising'
-  /** The source revision that the target has reached. During `raising`, the target's own revision. */
-  readonly revision: number
-  /** The number of keys processed so far, while copying or comparing. */
-  readonly keys?: number
-}
-
-/** The result of a completed migration. */
-export interface MigrationReport {
-  /** The number of keys verified as equal in both stores. */
-  readonly keys: number
-  /** The size of the counted keys and their values, in bytes. */
-  readonly bytes: number
-  /** The number of keys migrated with their TTL, in addition to `keys`. Absent if there were none. */
-  readonly expiring?: number
-  /** Human-readable descriptions of the data that was not migrated, if any. */
-  readonly stayed?: readonly string[]
-  /** The number of keys attached to leases that were not migrated. */
-  readonly leased: number
-  /** The source's final revision. */
-  readonly revision: number
-  /** The target's revision after the cut-over, which is greater than `revision`. */
-  readonly newRevision: number
-  /** The number of comparison passes until no difference was found. */
-  readonly passes: number
-  /** The number of jobs copied from or to the native job storage of PostgreSQL or Redis, if any. */
-  readonly jobs?: number
-  /** The number of workflow runs copied from the tables of PostgreSQL and verified, if any. */
-  readonly runs?: number
-  /** The number of topics migrated, if any. */
-  readonly topics?: number
-  /** The number and size of the blobs migrated, including file contents, if any. */
-  readonly blobs?: { readonly count: number; readonly bytes: number }
-}
-
 /** The result of a dry run: what a migration would move and leave behind. */
 export interface MigrationPlan {
   /**
@@ -146,8 +113,6 @@ export interface MigrationPlan {
 }
 
 const everyKey: KeyRange = { key: '\u0001', end: null }
-/** Passes of {@link Migration.cutOver} that may find something to mend. */
-export const maxPasses = 10
 /** Writes that raise the new store's revision, at a time. */
 const raisingAtOnce = 64
 /** A smaller gap is closed by writes, which keep the target's history. */
@@ -565,13 +530,6 @@ function rangeOf({ range }: MigrationOptions): KeyRange {
   return range ?? everyKey
 }
 
-export function assertOrdered({ capabilities: { sharded, watchResume } }: Store): void {
-  if (sharded !== true || watchResume) return
-  const problem =
-    'a migration needs conditions and watches, which quorum and multi-primary stores do not have'
-  throw refusal('missing-guarantee', problem, { recipe: 'migration', missing: ['watch-resume'] })
-}
-
 function topicMoverOf(options: MigrationOptions): LogMover | undefined {
   if (options.withoutTopics === true) return undefined
   return declared('movers').log({ ...options, range: rangeOf(options), replace: options.replace === true })
@@ -623,13 +581,6 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
   if (count > 0) throw occupied(count)
   await jobMoverOf(options).assertNew()
   await runMoverOf(options).assertNew()
-}
-
-export function stillWritten(): AlthingError {
-  return refusal(
-    'conflict',
-    `the old store changed during each of ${maxPasses} comparison passes: stop all writers, then retry the cut-over`,
-  )
 }
 
 function filling(): AlthingError {

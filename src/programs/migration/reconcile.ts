@@ -6,6 +6,7 @@ import { familyOf, lifetimeOf } from '../inventory/owners.ts'
 import type { KeySurvey } from './key-survey.ts'
 import { patiently } from '../../server/migration/patiently.ts'
 import type { Change, TargetWriter } from '../../server/migration/target-writer.ts'
+import type { Tally } from '../../server/migration/cut-over.ts'
 
 export interface ReconcileOptions {
   readonly from: Store
@@ -23,15 +24,6 @@ export interface ReconcileOptions {
   /** Sees each key of the old store. */
   readonly survey?: KeySurvey | undefined
   passed?(tally: Tally): void
-}
-
-export interface Tally {
-  keys: number
-  bytes: number
-  /** Keys on leases, which a pass leaves out. */
-  leased: number
-  /** Keys that were missing in the new store, another there, or too many. */
-  differences: number
 }
 
 const pageKeys = 500

@@ -1,10 +1,10 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import { checkPath, depthOf, isPath, parentOf } from '../../../blocks/tree/tree-path.ts'
 import type { RestoredNode } from '../../../blocks/tree/tree-plan.ts'
-import type { Tally } from '../../../programs/migration/reconcile.ts'
 import type { WireStat } from '../records.ts'
 import type { SourceNode, SourceSession } from './source-session.ts'
 import type { TreeCopy, Wanted } from './tree-copy.ts'
+import type { Tally } from '../../../server/migration/cut-over.ts'
 
 /** For each node that is moved, a text that changes whenever the node or its list of children does. */
 export type Stamps = ReadonlyMap<string, string>

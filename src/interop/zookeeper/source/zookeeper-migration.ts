@@ -3,13 +3,6 @@ import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { isWithin, nodeKey } from '../../../blocks/tree/tree-path.ts'
 import { markerKey, type TargetMarker } from '../../../server/migration/marker.ts'
-import {
-  assertOrdered,
-  type MigrationProgress,
-  type MigrationReport,
-  maxPasses,
-  stillWritten,
-} from '../../../programs/migration/migration.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
 import {
   filledFromElsewhere,
@@ -23,6 +16,13 @@ import { SourceSession } from './source-session.ts'
 import type { SourceSettings } from './source-settings.ts'
 import { pathsBelow, TreeCopy } from './tree-copy.ts'
 import { ancestorsOf, noTop, type Stamps, TreePass } from './tree-pass.ts'
+import {
+  assertOrdered,
+  type MigrationProgress,
+  type MigrationReport,
+  maxPasses,
+  stillWritten,
+} from '../../../server/migration/cut-over.ts'
 
 export interface ZooKeeperMigrationOptions extends MigrationTarget {
   readonly from: SourceSettings

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { ifError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { Migration, type MigrationProgress } from '../../migration/migration.ts'
+import { Migration } from '../../migration/migration.ts'
 import type { Althing } from '../../../blocks/althing.ts'
 import { prefixKeyRange } from '../../http/store/key-range.ts'
 import { folderOf, isZooKeeperUrl } from '../../../engines/open/open-engine.ts'
@@ -21,6 +21,7 @@ import { setSeals } from '../../migration/sealing.ts'
 import { openedStores } from '../../../core/block/opened-store.ts'
 import { openStore, withRawStore } from '../../../blocks/command-store.ts'
 import { loadHomesPlugin } from '../../load-plugins.ts'
+import type { MigrationProgress } from '../../../server/migration/cut-over.ts'
 
 const takes = {
   '<from>': 'URL of the current store, or zookeeper://HOST:PORT,HOST:PORT',

@@ -1,13 +1,9 @@
 import { formatTable } from '../../../core/base/format-table.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
-import type {
-  Migration,
-  MigrationPlan,
-  MigrationProgress,
-  MigrationReport,
-} from '../../migration/migration.ts'
+import type { Migration, MigrationPlan } from '../../migration/migration.ts'
 import type { ZooKeeperProgress } from '../../../interop/zookeeper/source/zookeeper-migration.ts'
+import type { MigrationProgress, MigrationReport } from '../../../server/migration/cut-over.ts'
 
 /** What `althing migrate` says about one kind of source. */
 export interface MigrationWording<Step extends string> {

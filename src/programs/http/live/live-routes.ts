@@ -3,6 +3,7 @@ import * as answers from '../answers.ts'
 import { type EventMessage, eventStream } from '../../../server/http/live/event-stream.ts'
 import type { HttpContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
+import { figures } from '../../../server/http/live/live-sample.ts'
 
 export function liveRoutes(http: HttpContext): Route[] {
   return [
@@ -15,7 +16,7 @@ export function liveRoutes(http: HttpContext): Route[] {
       summary: 'Returns the cluster metrics that this node sampled in the last five minutes, oldest first',
       description:
         'Samples are taken every five seconds, or every second while a client streams `/api/v1/live`.',
-      answer: { json: z.array(answers.figures) },
+      answer: { json: z.array(figures) },
       handle: async () => http.history.kept,
     }),
     plainRoute({
