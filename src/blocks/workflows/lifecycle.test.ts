@@ -1,15 +1,25 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import type { Clock, Random } from '../../core/contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import { History } from './model/history.ts'
 import { unstoredRun } from './storage/run-store.ts'
-import { type AttemptFailure, Lifecycle, type Phase } from './model/lifecycle.ts'
+import { decideAfterFailure, type FailureFacts, runFacts } from './model/after-failure.ts'
+import { Lifecycle, type Phase } from './model/lifecycle.ts'
 import type { Attempts, StepRecord } from './model/run-record.ts'
 import { statusOf } from './model/workflow-status.ts'
 
-const world = { clock: { wallMs: () => 1_000 } as Clock, random: { float: () => 0 } as Random }
-const policy = { attempts: 2, parkAfter: 3, backoff: { minMs: 100, maxMs: 100 } }
-const rejected = { wish: { reason: 'rejected' } } as const
+const world = { clock: { wallMs: () => 1_000 } as Clock }
+const usualFacts = {
+  options: { attempts: 2, backoff: { minMs: 100, maxMs: 100 } },
+  parkAfter: 3,
+  hint: {},
+  isHintInferred: false,
+  isLimitError: false,
+  lateCommit: undefined,
+  nowMs: 1_000,
+  jitter: 0,
+}
+const rejected = { hint: { reason: 'rejected' } } as const
 
 /** A running workflow with one step, which has a compensation. Each event is a word of the table. */
 function play(script: string) {
@@ -26,9 +36,11 @@ function play(script: string) {
   const life = new Lifecycle(history, world)
   const step = life.schedule('a', 'step', {})
   life.declareCompensation(step)
-  const failing = (work: Attempts, failure?: Partial<AttemptFailure>): void => {
+  const failing = (work: Attempts, facts?: Partial<FailureFacts>): void => {
     life.startAttempt(step, work)
-    life.failAttempt(step, work, { error: 'no', wish: {}, ...failure }, policy)
+    const place = { run: runFacts(history.record), step, work, isCompensation: work !== step }
+    const decision = decideAfterFailure({ ...usualFacts, ...place, ...facts })
+    life.failAttempt(step, work, { error: 'no', atMs: step.atMs }, decision)
     life.endAttempt(step, work, work === step)
   }
   const events: Record<string, () => unknown> = {
@@ -39,8 +51,8 @@ function play(script: string) {
     overflow: () => ((history.resultBytes = 2 ** 25), life.complete(step, '1')),
     throw: () => failing(step),
     reject: () => failing(step, rejected),
-    postpone: () => failing(step, { wish: { isUncounted: true } }),
-    exceed: () => failing(step, { ...rejected, isLimit: true }),
+    postpone: () => failing(step, { hint: { isUncounted: true } }),
+    exceed: () => failing(step, { ...rejected, isLimitError: true }),
     unchecked: () => failing(step, { lateCommit: 'unchecked' }),
     unknown: () => failing(step, { lateCommit: 'unknown' }),
     fenced: () => failing(step, { lateCommit: 'impossible' }),

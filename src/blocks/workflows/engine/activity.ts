@@ -1,5 +1,5 @@
 import { type WithWorkWait, workWait } from '../../../core/admission/work-wait.ts'
-import { type BackoffRange, backoffMs } from '../../../core/base/backoff.ts'
+import { backoffMs } from '../../../core/base/backoff.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -17,12 +17,19 @@ import { jsonText } from '../model/json-text.ts'
 import { Attempt, type AttemptLimits } from './attempt.ts'
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import type { Execution } from './execution.ts'
-import { type AttemptFailure, overduePause, type Verdict } from '../model/lifecycle.ts'
+import {
+  decideAfterFailure,
+  defaultParkAfter,
+  type FailureDecision,
+  type FailureFacts,
+  type RetryOptions,
+  runFacts,
+} from '../model/after-failure.ts'
 import type { RunningStep } from './workflow-context.ts'
 import { payloadBytesMax, maxValueBytes, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import { refusalIn, refusalWait } from '../../../core/retries/refusal-wait.ts'
-import { firstFailureHint, patientRetries } from '../../../core/retries/retry-policy.ts'
+import { firstFailureHint } from '../../../core/retries/retry-policy.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
 import { nameIfSlow } from './slow-step.ts'
 import { stepWait } from './step-wait.ts'
@@ -41,19 +48,10 @@ import {
   type StepRecord,
 } from '../model/run-record.ts'
 import { countOverruns } from './overruns.ts'
-import { usualParkAfter } from './workflow-options.ts'
 
-export interface ActivityOptions extends AttemptLimits {
+export interface ActivityOptions extends AttemptLimits, RetryOptions {
   /** Gets `data` if the activity is atomic. */
   readonly run: (context: RunningStep, data: StoreChanges) => unknown
-  readonly attempts?: number
-  /** `attempts` is only the default, after which the run shows as parked. */
-  readonly isOpenEnded?: boolean
-  readonly backoff?: BackoffRange | undefined
-  /** Failures only mean that it has to wait, for up to this long. */
-  readonly waitMs?: number
-  /** A failure is final once the step is this old, or would be after the delay that the error asks for. */
-  readonly retryForMs?: number | undefined
   /** An ordinary step, which may run again whatever became of an earlier attempt. */
   readonly isRepeatable?: boolean
   /** Its only effects are writes to the store, which commit with its result. */
@@ -64,9 +62,6 @@ export interface ActivityOptions extends AttemptLimits {
   readonly shutOut?: (context: RunningStep) => Promise<{ readonly result: unknown } | undefined>
 }
 
-export const pauses = { minMs: 200, maxMs: 30_000 }
-/** A step that outlasts an outage goes on within minutes of its end. */
-const openEndedPauses = { ...patientRetries.backoff, maxMs: overduePause.maxMs }
 /** A commit gives up on a participant, since the others hold locks. */
 const maxCommitInterruptions = 25
 const maxConflicts = 30
@@ -165,7 +160,7 @@ export class Activity {
     const { parkAfter } = definition.options
     const interruptions = (this.#work.unended ?? 1) - 1
     if (isCommit(record)) {
-      if (interruptions >= Math.max(maxCommitInterruptions, parkAfter ?? usualParkAfter))
+      if (interruptions >= Math.max(maxCommitInterruptions, parkAfter ?? defaultParkAfter))
         throw reject(crashReason('this step', interruptions))
     } else if (Math.min(interruptions, journal.job.attempt - 1) >= Math.max(maxCrashes, parkAfter ?? 0))
       throw limitError(reject(crashReason('this step', interruptions)))
@@ -209,68 +204,71 @@ export class Activity {
     }
   }
 
-  async #fail(error: unknown, lateCommit: AttemptFailure['lateCommit']): Promise<void> {
-    const execution = this.#execution
+  async #fail(error: unknown, lateCommit: FailureFacts['lateCommit']): Promise<void> {
+    const { journal, definition, scheduler } = this.#execution
     const step = this.#step
     const work = this.#work
-    const { lifecycle, scheduler, definition, record, world } = execution
-    // Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes.
-    const isPatient = work === step && record.isFinal !== true && isWorkflow(record)
-    const usual = isPatient ? patientRetries.backoff : pauses
-    const { attempts = Infinity, backoff = usual, waitMs, retryForMs = Infinity, shutOut } = this.#options
-    // The other participants of a commit hold locks, so it does not wait for a policy.
-    const refused = isWorkflow(record) ? refusalIn(error) : undefined
-    const wait = refusalWait(world, refused, { maxAttempts: attempts, refusedSinceMs: work.refusedSinceMs })
-    const asked = wait ?? retryHintFor(error)
-    const ageMs = world.clock.wallMs() - step.atMs
-    const isSpent = ageMs + (asked.delayMs ?? asked.minDelayMs ?? 0) >= retryForMs
-    const retryHint = isSpent ? { ...asked, isUncounted: false } : asked
-    const noHold = 'retryAfter ignores hold in a workflow step; only that step waits'
-    if (retryHint.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
-    const isLate = isSpent || ageMs >= (waitMs ?? Infinity)
-    const { parkAfter = usualParkAfter } = definition.options
-    const retriesParked = definition.options.parkAfter === undefined
-    const isOpenEnded = this.#options.isOpenEnded === true && !isLate
-    const isLongWait = waitMs !== undefined && work.isOverdue === true
-    const pace =
-      isOpenEnded && backoff === patientRetries.backoff ? openEndedPauses : isLongWait ? pauses : backoff
-    const policy = { attempts: isLate ? 1 : attempts, isOpenEnded, backoff: pace, parkAfter, retriesParked }
-    const cause = storedError(error)
-    const failure = { ...execution.failureOf(error), cause, isLimit: isLimitError(error) }
-    const isInferred = (retryHintOf(error).reason ?? retryHintOf(error).isDoubtful) === undefined
-    const verdict = lifecycle.failAttempt(
-      step,
-      work,
-      { ...failure, wish: retryHint, isInferred, lateCommit, atMs: this.#startedMs },
-      policy,
-    )
-    if (verdict === 'in-doubt' && shutOut !== undefined) {
-      const found = await this.#invoke(shutOut).catch(() => 'unknown' as const)
+    const options = this.#options
+    const facts = this.#factsOf(error, lateCommit)
+    const decision = decideAfterFailure(facts)
+    const failure = { ...this.#execution.failureOf(error), cause: storedError(error), atMs: this.#startedMs }
+    if (facts.hint.hold !== undefined)
+      warnOnce(
+        'ALTHING_UNKNOWN_OPTION',
+        'step hold',
+        'retryAfter ignores hold in a workflow step; only that step waits',
+      )
+    journal.lifecycle.failAttempt(step, work, failure, decision)
+    if (decision.action === 'check-commit' && options.shutOut !== undefined) {
+      const committed = await this.#invoke(options.shutOut).catch(() => 'unknown' as const)
       scheduler.throwIfOver()
-      if (typeof found === 'object') return this.#succeed(found.result)
-      return await this.#fail(error, found ?? 'impossible')
+      if (typeof committed === 'object') return this.#succeed(committed.result)
+      return await this.#fail(error, committed ?? 'impossible')
     }
-    const wasStopped = work === step && record.state !== 'running' && isAlthingError(error, 'aborted')
-    if (waitMs !== undefined || wasStopped || (verdict === 'declined' && !isInferred)) return
-    if (wait !== undefined && !isSpent) {
-      const { name: workflow, id } = placeOf(execution.journal.path)
-      return definition.refusals?.waits('a step', { workflow, id, step: step.name, error: failure.error })
-    }
-    this.#log(verdict, error, isPatient)
+    const wasStoppedByRollback = work === step && !facts.run.isRunning && isAlthingError(error, 'aborted')
+    if (wasStoppedByRollback || decision.report === 'nothing') return
+    if (decision.report !== 'waiting') return this.#log(error, facts, decision)
+    const { name: workflow, id } = placeOf(journal.path)
+    definition.refusals?.waits('a step', { workflow, id, step: step.name, error: failure.error })
   }
 
-  #log(verdict: Verdict, error: unknown, isPatient: boolean): void {
-    const execution = this.#execution
+  #factsOf(error: unknown, lateCommit: FailureFacts['lateCommit']): FailureFacts {
+    const { record, world } = this.#execution
     const step = this.#step
     const work = this.#work
-    const hint = isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
-    const message = work === step ? 'a workflow step failed' : 'a workflow compensation failed'
-    // The function may catch it. If it does not, the run logs the error.
-    const mayBeCaught = work.state === 'failed' && isWorkflow(execution.record)
-    const level = verdict === 'retrying' || mayBeCaught ? 'warn' : 'error'
-    const parks = verdict === 'exhausted' && work.isOverdue
-    const parked = parks && { hint: 'the run shows as parked, and is retried until this succeeds' }
-    execution.log(level, message, error, { step: step.name, attempt: work.attempts, ...hint, ...parked })
+    const options = this.#options
+    const isCompensation = work !== step
+    // A call that a resilience policy refuses waits, except in a commit protocol, whose participants hold locks.
+    const refused = isWorkflow(record) ? refusalIn(error) : undefined
+    const limits = { maxAttempts: options.attempts ?? Infinity, refusedSinceMs: work.refusedSinceMs }
+    const ownHint = retryHintOf(error)
+    return {
+      ...{ run: runFacts(record), step, work, isCompensation, options, lateCommit },
+      parkAfter: this.#execution.definition.options.parkAfter,
+      hint: refusalWait(world, refused, limits) ?? retryHintFor(error),
+      isHintInferred: ownHint.reason === undefined && ownHint.isDoubtful === undefined,
+      isLimitError: isLimitError(error),
+      nowMs: world.clock.wallMs(),
+      jitter: world.random.float(),
+    }
+  }
+
+  #log(error: unknown, facts: FailureFacts, { report }: FailureDecision): void {
+    const { run, step, work, isCompensation } = facts
+    const isOrdinaryStep = run.isWorkflow && !run.isFinal && !isCompensation
+    const hint = isOrdinaryStep && report === 'retrying' && firstFailureHint(work.attempts)
+    const message = isCompensation ? 'a workflow compensation failed' : 'a workflow step failed'
+    // If the function does not catch a failed step, the run logs that as an error.
+    const mayBeCaught = work.state === 'failed' && run.isWorkflow
+    const level = report === 'retrying' || mayBeCaught ? 'warn' : 'error'
+    const showsAsParked = report === 'exhausted' && work.isOverdue
+    const parked = showsAsParked && { hint: 'the run shows as parked, and is retried until this succeeds' }
+    this.#execution.log(level, message, error, {
+      step: step.name,
+      attempt: work.attempts,
+      ...hint,
+      ...parked,
+    })
   }
 
   async #commitAtomically(): Promise<void> {

@@ -45,6 +45,8 @@ export class FunctionPass {
   spoiled = 0
   /** Each recognizes the errors with which an agent framework ends its run, such as that of a guardrail. */
   readonly verdicts = new Set<(error: unknown) => boolean>()
+  /** How often each event has happened in this pass. A replay counts alike, so the numbers name steps and callbacks. */
+  readonly counts = new Map<string, number>()
   readonly #execution: Execution
   readonly #open = new Set<Scope>()
   #failure: { readonly error: unknown } | undefined
@@ -52,6 +54,13 @@ export class FunctionPass {
   constructor(execution: Execution) {
     this.#execution = execution
     this.world = execution.journal.parts.world
+  }
+
+  /** Counts the event, and returns its number, from 1. */
+  nextCount(event: string): number {
+    const count = (this.counts.get(event) ?? 0) + 1
+    this.counts.set(event, count)
+    return count
   }
 
   /** The step from whose code this call comes. */

@@ -11,7 +11,8 @@ import { backoffFrom } from '../../queues/queue-settings.ts'
 import { inputText, jsonText } from '../model/json-text.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { checkedIsolation } from '../sql/transaction-options.ts'
-import { Activity, type ActivityOptions, pauses } from './activity.ts'
+import { Activity, type ActivityOptions } from './activity.ts'
+import { shortBackoff } from '../model/after-failure.ts'
 import type { Undo } from './compensations.ts'
 import type { Execution } from './execution.ts'
 import { type FunctionPass, functionPass } from './function-pass.ts'
@@ -272,7 +273,7 @@ export class RunContext implements WorkflowContext {
       options.waitTimeout === undefined
         ? { waitMs: Infinity, attempts: lockLooks, isOpenEnded: true }
         : { waitMs }
-    const work = { run, ...limits, timeoutMs: pauses.maxMs, backoff: { ...pauses, maxMs: 1_000 } }
+    const work = { run, ...limits, timeoutMs: shortBackoff.maxMs, backoff: { ...shortBackoff, maxMs: 1_000 } }
     return this.#activity(`lock ${name}`, work, undefined, { lock: { key, waitMs } })
   }
 

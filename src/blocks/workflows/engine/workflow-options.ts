@@ -75,8 +75,6 @@ export interface WorkflowOptions {
   readonly formerly?: string | readonly string[]
 }
 
-export const usualParkAfter = 25
-
 export const workflowOptionNames = [
   'perKey',
   'output',

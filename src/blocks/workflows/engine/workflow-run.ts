@@ -15,7 +15,7 @@ import { RunContext } from './run-context.ts'
 import { payloadBytesMax, updateIdIn, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import type { RefusalLog } from '../../../core/retries/refusal-wait.ts'
-import { usualParkAfter } from './workflow-options.ts'
+import { defaultParkAfter } from '../model/after-failure.ts'
 import { type RunHead, unstoredRun } from '../storage/run-store.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { isWorkflow, type RunRecord } from '../model/run-record.ts'
@@ -133,7 +133,7 @@ export class WorkflowRun {
   /** Code outside the steps stores no start, so only the deliveries of the job show that it kills its process. */
   #parkIfCrashing(): boolean {
     const crashes = this.journal.job.attempt - 1
-    const { parkAfter = usualParkAfter } = this.definition.options
+    const { parkAfter = defaultParkAfter } = this.definition.options
     if (!this.definition.isChecked || crashes <= Math.max(maxTaskCrashes, parkAfter)) return false
     const reason = crashReason('this workflow', crashes)
     this.journal.lifecycle.park(reason)

@@ -3,10 +3,8 @@
 //   workflow    suspended <-> running -> completed          step, or its     open -> done
 //                  parked <-> running -> compensating       compensation     open -> open, with a due time
 //         rollback-parked <-> compensating -> aborted                        open -> failed (never a compensation)
-import { backoffMs } from '../../../core/base/backoff.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import type { RetryHint } from '../../../core/retries/retry-errors.ts'
-import { decideRetry, type RetryPolicy } from '../../../core/retries/retry-policy.ts'
+import type { FailureDecision } from './after-failure.ts'
 import type { History } from './history.ts'
 import { keepMsAfter, retentionUnder } from './retention.ts'
 import {
@@ -27,20 +25,8 @@ import { alarmingOf, mayHaveEffect } from './unresolved.ts'
 export type Phase = RunRecord['state'] | 'suspended' | 'parked' | 'rollback-parked'
 export type Failure = Pick<StepRecord, 'error' | 'stack' | 'cause'>
 
-export interface AttemptFailure extends Failure {
-  readonly wish: RetryHint
-  /** The wish comes from the status of a thrown error. The step's earlier calls may have had effects. */
-  readonly isInferred?: boolean
-  /** When the attempt began. */
-  readonly atMs?: number
-  /** The attempt has exceeded a limit of Althing. */
-  readonly isLimit?: boolean
-  /** For a SQL step: whether one of its attempts can still commit. */
-  readonly lateCommit?: 'unchecked' | 'impossible' | 'unknown' | undefined
-}
-
-/** `in-doubt`: find out about a late commit, and report the failure again. `declined`: the step has said no. */
-export type Verdict = 'retrying' | 'in-doubt' | 'declined' | 'failed' | 'exhausted'
+/** `atMs` is when the attempt began. */
+export type AttemptFailure = Failure & { readonly atMs: number }
 
 /** Fields on which no transition depends. */
 type Notes =
@@ -72,13 +58,6 @@ type StepNotes =
   | 'isUnused'
   | 'lateSignal'
 
-interface Policy extends RetryPolicy {
-  readonly parkAfter: number
-  readonly retriesParked?: boolean | undefined
-  /** Nobody chose `attempts`. Once they are used up, the run shows as parked and the step is still retried. */
-  readonly isOpenEnded?: boolean | undefined
-}
-
 export type StepTraits = Pick<
   StepRecord,
   'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within' | 'isLate'
@@ -91,7 +70,6 @@ const reasonTexts = {
 }
 const maxResultsBytes = 32 * 1024 * 1024
 const resultsTooLarge = `the step results of one run may total at most ${maxResultsBytes} bytes; use continueAsNew or child workflows`
-export const overduePause = { minMs: 300_000, maxMs: 300_000 }
 const maxTries = 5
 /** Of one repair, whose changes must fit into one commit. */
 const maxReopened = 64
@@ -135,12 +113,6 @@ function dueWork({ state, steps }: RunRecord, step: StepRecord): Attempts | unde
   return state !== 'running' ? step.undo : (isUndoing && step.undo) || step
 }
 
-function markOverdue(work: Attempts): Verdict {
-  const verdict = work.isOverdue === true ? 'retrying' : 'exhausted'
-  work.isOverdue = true
-  return verdict
-}
-
 export function resetFailures(step: StepRecord): void {
   for (const work of [step, step.undo])
     if (work?.state === 'open' && work.failures > 0)
@@ -161,9 +133,9 @@ export class Lifecycle {
   earlierBug: RunRecord['bug']
   readonly #history: History
   readonly #record: RunRecord
-  readonly #world: Pick<World, 'clock' | 'random'>
+  readonly #world: Pick<World, 'clock'>
 
-  constructor(history: History, world: Pick<World, 'clock' | 'random'>) {
+  constructor(history: History, world: Pick<World, 'clock'>) {
     this.#history = history
     this.#record = history.record
     this.#world = world
@@ -339,99 +311,25 @@ export class Lifecycle {
     this.hasNews = true
   }
 
-  /** `parkAfter` replaces the policy's attempts for work that must succeed. */
-  failAttempt(step: StepRecord, work: Attempts, failure: AttemptFailure, policy: Policy): Verdict {
-    const record = this.#record
-    const { error, stack, isLimit = false, lateCommit } = failure
-    const isRejected = failure.wish.reason === 'rejected' && lateCommit !== 'unknown'
-    // An earlier attempt may have got through; a first one that says no has not.
-    const saysNo = (isRejected || failure.wish.isDoubtful === true) && !failure.isInferred
-    const isClean = saysNo && !isLimit && step.attempts === 1 && step.isBranch !== true
-    const hasLimit = policy.isOpenEnded !== true && step.retryAtMs === undefined && !failure.wish.needsRepair
-    const isVerdict = (isRejected || hasLimit) && this.#mayCatch(step)
-    const mustSucceed =
-      work !== step || (record.isFinal === true && !isVerdict) || isLimit || lateCommit === 'unknown'
-    // A participant may not postpone a commit for ever, since the others hold locks.
-    const isUncounted = failure.wish.isUncounted && step.isBranch !== true
-    const counted = work.failures === 0 ? 0 : work.failures - (work.uncounted ?? 0)
-    work.refusedSinceMs ??= failure.wish.refusedSinceMs
-    const outlasts = policy.isOpenEnded === true && !mustSucceed && failure.wish.needsRepair !== true
-    const { attempts, delayMs } = decideRetry(
-      { ...policy, attempts: mustSucceed ? policy.parkAfter : outlasts ? Infinity : policy.attempts },
-      counted,
-      { ...failure.wish, isUncounted, reason: isRejected ? 'rejected' : undefined },
-      { jitter: this.#world.random, doublings: work.refusedSinceMs === undefined ? work.failures : counted },
-    )
-    this.#change(step, { error, stack }, work)
-    if (delayMs === undefined && !mustSucceed && !isClean && lateCommit === 'unchecked') return 'in-doubt'
-    const tried = {
-      atMs: failure.atMs ?? step.atMs,
-      endMs: this.#nowMs,
-      error: error?.slice(0, tryErrorChars),
-    }
+  /** Applies what `decideAfterFailure` has decided. */
+  failAttempt(step: StepRecord, work: Attempts, failure: AttemptFailure, decision: FailureDecision): void {
+    const { error, stack, cause, atMs } = failure
+    const { action, retryAtMs } = decision
+    this.#change(step, { refusedSinceMs: decision.refusedSinceMs, error, stack }, work)
+    if (action === 'check-commit') return
+    const tried = { atMs, endMs: this.#nowMs, error: error?.slice(0, tryErrorChars) }
     if (work === step) step.tries = [...(step.tries ?? []).slice(0, -1), tried]
     work.failures += 1
-    work.uncounted = work.failures - attempts || undefined
-    if (delayMs === undefined) {
-      // An expired API key fails every run, and must not undo them.
-      const awaitsFix = failure.wish.needsRepair === true && record.state === 'running'
-      const mayPass = (mustSucceed || policy.attempts > 1) && !isRejected && !isLimit
-      if (mustSucceed || awaitsFix) return this.#exhaust(step, work, failure, mayPass && policy.retriesParked)
-      if (!isRejected && !failure.wish.isDoubtful) record.hasExhaustedStep = true
-      this.#giveUp(
-        step,
-        failure,
-        isClean,
-        isRejected ? undefined : this.#retryAtMs(policy, counted, failure.wish),
-      )
-      return isRejected || isClean ? 'declined' : 'failed'
-    }
-    // The function may expect a refusal that is in doubt. If it does not catch that, the step goes on.
-    if (failure.wish.isDoubtful && work === step && lateCommit === undefined && this.#mayCatch(step))
-      this.#giveUp(step, failure, isClean, this.#nowMs + delayMs)
-    else work.dueMs = this.#nowMs + delayMs
-    if (outlasts && attempts >= policy.attempts) return markOverdue(work)
-    return isClean && step.state === 'failed' ? 'declined' : 'retrying'
-  }
-
-  /** Work that must succeed has used up its attempts. */
-  #exhaust(step: StepRecord, work: Attempts, { error, wish }: AttemptFailure, mayPass = false): Verdict {
-    const record = this.#record
-    if (mayPass && isWorkflow(record)) return this.#retrySlowly(work, wish)
-    if (work !== step || record.state === 'running') this.park(error, step)
-    return 'exhausted'
-  }
-
-  /** Fails the step. `isClean`: it has had no effect. */
-  #giveUp(step: StepRecord, failure: AttemptFailure, isClean: boolean, retryAtMs: number | undefined): void {
-    if (isClean || failure.lateCommit === 'impossible') step.isUncertain = false
-    if (isClean) step.undo = undefined
-    step.isDeclined = (failure.wish.reason === 'rejected' && !failure.isInferred) || undefined
-    step.retryAtMs = retryAtMs
-    this.fail(step, { cause: failure.cause })
-  }
-
-  /** Past the point of no return: when work that must succeed would be tried next. */
-  #retryAtMs(policy: Policy, counted: number, wish: RetryHint): number | undefined {
-    if (this.#record.isFinal !== true) return undefined
-    const { delayMs } = decideRetry({ ...policy, attempts: policy.parkAfter }, counted, wish)
-    if (delayMs === undefined && policy.retriesParked !== true) return undefined
-    return this.#nowMs + (delayMs ?? this.#slowPauseMs(wish))
-  }
-
-  /** Whether the function gets a verdict on this step even past the point of no return. */
-  #mayCatch({ isBranch, isInternal, lock }: StepRecord): boolean {
-    const isOwn = isBranch !== true && isInternal !== true && lock === undefined
-    return isOwn && isWorkflow(this.#record) && this.#record.parked === undefined
-  }
-
-  #retrySlowly(work: Attempts, wish: RetryHint): Verdict {
-    work.dueMs = this.#nowMs + this.#slowPauseMs(wish)
-    return markOverdue(work)
-  }
-
-  #slowPauseMs({ minDelayMs = 0, delayMs = minDelayMs }: RetryHint): number {
-    return Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
+    work.uncounted = decision.uncounted || undefined
+    if (decision.isOverdue) work.isOverdue = true
+    if (decision.isExhausted) this.#record.hasExhaustedStep = true
+    if (action === 'retry' || action === 'retry-slowly') work.dueMs = retryAtMs
+    if (action === 'park') this.park(error, step)
+    if (action !== 'fail' && action !== 'fail-if-caught') return
+    if (decision.isCertain) step.isUncertain = false
+    if (decision.hadNoEffect) step.undo = undefined
+    this.#change(step, { isDeclined: decision.isDeclined || undefined, retryAtMs })
+    this.fail(step, { cause })
   }
 
   /** A result beyond the limit is kept, since the step has happened. Returns what takes back a refused commit. */
