@@ -289,6 +289,15 @@ test('a schema whose result is stored as its input still converts for each reade
     expect(await dataOf(topic)).toEqual([new URL('http://shop.test/')])
   }))
 
+test('such a field is converted beside one that is converted only once', () =>
+  withTopics(async (topics) => {
+    const link = z.string().transform((text) => new URL(text))
+    const price = z.number().transform((euros) => euros * 100)
+    const topic = topics.open<unknown>('t', { schema: z.object({ link, price }) })
+    await topic.publish({ link: 'http://shop.test/', price: 1 })
+    expect(await dataOf(topic)).toEqual([{ link: new URL('http://shop.test/'), price: 100 }])
+  }))
+
 test('reads a stored count of crashes, and a stored converted message', () =>
   withTopics(async (topics, { store, world }) => {
     const topic = topics.open('t', { schema: z.number().transform((euros) => euros * 100) })

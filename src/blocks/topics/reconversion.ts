@@ -1,6 +1,5 @@
 // A publisher stores what its schema returns, and a reader applies its own schema to that. Whether the two share a
 // conversion, as from euros to cents, shows in what they do: the reader would make the same changes a second time.
-import { isDeepStrictEqual } from 'node:util'
 import { isPlainObject } from '../../core/base/any-realm.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { digestOf } from '../../core/block/digest.ts'
@@ -24,7 +23,10 @@ export function reconversionOf(stored: unknown, result: unknown): Reconversion {
       ])
       return Object.fromEntries(fields)
     }
-    if (!isDeepStrictEqual(before, after)) changes.push(`${place} ${exactJson(after, 'lossless+dates')}`)
+    const text = exactJson(after, 'lossless+dates')
+    // A value such as a `URL` is stored as the schema's input, so every reader has to convert it.
+    if (text === exactJson(before, 'lossless+dates')) return after
+    changes.push(`${place} ${text}`)
     return before
   }
   const restored = restore(stored, result, '')
