@@ -8,11 +8,9 @@ import { withCheapSpreads } from './cheap-spreads.mjs'
 import { asCommonJs, assertNoCycle, inlineFacades } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints } from '../entry-points.mjs'
-import { withJoinedLiterals } from './joined-literals.mjs'
 import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
 import { licencesOf } from './licences.mjs'
-import { withShortFields } from './short-fields.mjs'
 import { lineOrigins, onSameLines, sourceMapOf } from './source-maps.mjs'
 import { tracerHints } from './traced-files.mjs'
 import { filesBelow, inTree, treePath } from '../tree.mjs'
@@ -105,7 +103,7 @@ const finalForm = {
     assertNoCycle(chunks)
     for (const chunk of chunks) {
       const origins = lineOrigins(chunk)
-      chunk.code = asCommonJs(withCheapSpreads(withJoinedLiterals(withShortFields(chunk.code), origins)), {
+      chunk.code = asCommonJs(withCheapSpreads(chunk.code), {
         isProgram: isProgram(chunk),
         origins,
       })
