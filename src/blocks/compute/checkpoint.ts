@@ -39,7 +39,7 @@ export function checkpointOver<State>(
   return checkpoint
 }
 
-/** Reads the state and shuts out all who opened it before, in one transaction. */
+/** Opens a named checkpoint. One transaction reads its state and fences off everyone who opened it earlier. */
 export async function openCheckpoint<State>(
   store: Store,
   name: string,

@@ -1,6 +1,7 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
+/** Describes the block's keys to tools that cover the whole store, such as backup and migration. */
 export const computeInventory: BlockData = {
   toFree: 'start a worker, or run althing compute cancel ID or drop ID; results are deleted after keepFor',
   workers: [{ kind: 'compute', prefix: '/althing/compute/live/workers/' }],

@@ -4,24 +4,24 @@ import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { DeadRecord, EndRecord, TaskRecord } from './records.ts'
 
 const root = '/althing/compute/'
-/** The scheduler keeps a copy of everything below this. So inputs and results lie elsewhere. */
+/** The scheduler mirrors every key below this prefix in memory, so inputs and results are stored elsewhere. */
 const live = `${root}live/`
 
-/** Keys, and prefixes to which an id is added as `keySegment` writes it. */
+/** The block's store keys. Those that end in `/` are prefixes, followed by an id encoded with `keySegment`. */
 export const keys = {
   live,
   tasks: `${live}tasks/`,
   /** Followed by `WORKER/ID`. The create revision is the fencing token of the attempt. */
   runs: `${live}runs/`,
-  /** On the worker's lease. */
+  /** Each key is attached to its worker's lease. */
   workers: `${live}workers/`,
   services: `${live}services/`,
   metrics: `${live}metrics/`,
-  /** On the lease of the process that started the job. */
+  /** Each key is attached to the lease of the process that started the job. */
   jobs: `${live}jobs/`,
   settings: `${live}settings`,
   scheduler: `${root}scheduler`,
-  /** On the scheduler's lease. The scheduler sees this write too, which keeps the revision of its next report recent. */
+  /** Attached to the scheduler's lease. The scheduler sees this write too, so its next report has a recent revision. */
   backlog: `${live}backlog`,
   inputs: `${root}inputs/`,
   /** The checkpoints of tasks. */
@@ -43,17 +43,17 @@ export function removal(id: string): Operation[] {
   return [keys.tasks, keys.inputs, keys.saved].map((prefix) => deleteKey(prefix + id))
 }
 
-/** Replaces a task by the record of its end. */
+/** The writes that replace a task by the record of its end, and by a dead letter if it keeps failures. */
 export function ending(id: string, task: TaskRecord, end: Omit<EndRecord, 'name' | 'attempts'>): Operation[] {
   const attempts = (task.retry?.failures ?? 0) + (end.worker === undefined ? 0 : 1)
   const record: EndRecord = { ...end, name: task.name, attempts }
-  const kept = endedTasks.put(id, record, end.atMs + task.keepMs)
-  if (end.failure === undefined || task.keepsFailure !== true) return [...removal(id), ...kept]
+  const endWrites = endedTasks.put(id, record, end.atMs + task.keepMs)
+  if (end.failure === undefined || task.keepsFailure !== true) return [...removal(id), ...endWrites]
   const dead: DeadRecord = { task: { ...task, retry: undefined }, atMs: end.atMs, error: end.failure.message }
-  return [deleteKey(keys.tasks + id), deleteKey(keys.saved + id), putJson(keys.dead + id, dead), ...kept]
+  return [deleteKey(keys.tasks + id), deleteKey(keys.saved + id), putJson(keys.dead + id, dead), ...endWrites]
 }
 
-/** The ids of its gang, or its own. */
+/** The ids of all members of a task's gang, or only the task's own id if it has no gang. */
 export function membersOf(id: string, { gang }: TaskRecord): readonly string[] {
   return gang === undefined ? [id] : Array.from({ length: gang.size }, (_, i) => `${gang.id}.${i}`)
 }

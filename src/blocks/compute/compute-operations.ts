@@ -1,3 +1,4 @@
+// The operations of the compute block. Each one becomes an HTTP route and an `althing compute` command.
 import { z } from 'zod'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { textLines } from '../../core/base/text-lines.ts'
@@ -57,7 +58,7 @@ function optionalJson(field: string, given: string | undefined): unknown {
 
 const quick = quickField("above 1,000 tasks, use the scheduler's counts and only the first waiting tasks")
 
-// The workers decide whether the engine is good enough.
+// Accepts any engine: the workers check its guarantees when they start.
 const computeOf = ({ store, world }: OperationContext) =>
   new ComputeService({ store, world, accept: guarantees })
 const { read, change } = operationsOn(computeOf)

@@ -1,4 +1,4 @@
-// The answers of the block's operations, for the OpenAPI document.
+// The response schemas of the compute operations, for the OpenAPI document.
 import { z } from 'zod'
 import type { Describes } from '../../core/block/operation.ts'
 import { whole } from '../../core/block/operation-fields.ts'

@@ -59,10 +59,7 @@ export interface ComputeOptions extends ServiceOptions {
 
 /** Options for submitting a task. */
 export interface SubmitOptions extends TaskOptions {
-  /**
-   * An idempotency key. Submitting adds nothing while a task or result with this id exists. Default: a
-   * generated id.
-   */
+  /** An idempotency key. While a task or result with this id exists, nothing is added. Default: a generated id. */
   readonly id?: string
   /** Aborts the call. */
   readonly signal?: AbortSignal
@@ -103,7 +100,7 @@ export interface TasksOf<Module> {
   ): Promise<SubmittedTask<ResultOf<Module[Name]>>>
 }
 
-/** A gang ends in one transaction, with five writes for each member. */
+/** The largest gang. A gang ends in one transaction, with five writes for each member. */
 const maxGang = 24
 
 /** Runs tasks, long-lived services and map-reduce jobs on a pool of workers. */
@@ -145,28 +142,25 @@ export class ComputeService extends Service {
     try {
       this.assertOpen()
       const { store, world, keeper } = this
-      const made = detached(
+      const created = detached(
         () =>
           new ComputeWorker(
             { store, world, keeper, machine, program: this.#program, files: this.#files },
             options,
           ),
       )
-      worker = made
-      this.held.set(made, () => made[interrupt]())
-      void made.closed.then(() => this.held.delete(made))
-      await this.whileOpen(options.signal, (signal) => untilAborted(made.joined, signal))
-      return made
+      worker = created
+      this.held.set(created, () => created[interrupt]())
+      void created.closed.then(() => this.held.delete(created))
+      await this.whileOpen(options.signal, (signal) => untilAborted(created.joined, signal))
+      return created
     } catch (error) {
       await (worker?.[interrupt]() ?? machine.close())
       throw error
     }
   }
 
-  /**
-   * Returns a typed view that checks task names, inputs and results:
-   * `compute.of<typeof import('./tasks.ts')>()`.
-   */
+  /** Returns a view that type-checks task names, inputs and results: `compute.of<typeof import('./tasks.ts')>()`. */
   of<Module>(): TasksOf<Module> {
     return this
   }
@@ -200,7 +194,7 @@ export class ComputeService extends Service {
    */
   async run<Result = unknown>(what: Runnable, input?: unknown, options: SubmitOptions = {}): Promise<Result> {
     const { signal } = options
-    // Were the write aborted half way, the task could run without anybody to cancel it.
+    // The submit ignores the signal: after an aborted write, the task could run with nobody to cancel it.
     const task = await this.whileOpen(signal, () =>
       this.#submit<Result>(what, input, { ...options, signal: undefined }, true),
     )
@@ -349,10 +343,7 @@ export class ComputeService extends Service {
     )
   }
 
-  /**
-   * Opens a named checkpoint for long-running work outside a task. Only the caller that opened it last can
-   * save.
-   */
+  /** Opens a named checkpoint for long-running work outside a task. Only its latest opener can save. */
   async checkpoint<State = unknown>(name: string, options?: CallOptions): Promise<NamedCheckpoint<State>> {
     this.assertOpen()
     return await openCheckpoint(this.store, name, callOptions(options), valueDialects.lossless)
@@ -373,10 +364,7 @@ export class ComputeService extends Service {
     }
   }
 
-  /**
-   * Lists workers, tenants, services, jobs, and the oldest running and waiting tasks (`limit` of each,
-   * default 100).
-   */
+  /** Lists workers, tenants, services, jobs, and the oldest running and waiting tasks (`limit` each, default 100). */
   async status(options: ViewOptions & { readonly limit?: number } = {}): Promise<ComputeStatus> {
     options = callOptions(options, ['limit', 'quick', ...callNames])
     return (await this.#view(options)).status(options.limit ?? 100)

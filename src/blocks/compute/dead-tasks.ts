@@ -1,4 +1,5 @@
-// A submitted task that has failed for good keeps its record and input, until it is replayed, dropped or submitted again.
+// Dead letters: a task that has failed for good keeps its record and input until it is replayed, dropped or
+// resubmitted.
 import { prefixRange } from '../../core/base/bytes.ts'
 import {
   deleteKey,
@@ -47,7 +48,7 @@ export async function listDeadTasks(store: Store, options: DeadTaskOptions): Pro
   })
 }
 
-/** Acts on all failed members of a gang, since they can only start together. */
+/** Replays or drops a dead letter, with those of the rest of its gang, since the members can only start together. */
 export async function resolveDeadTask(
   { store, world }: StoreParts,
   name: string,
@@ -55,16 +56,16 @@ export async function resolveDeadTask(
   call: CallOptions | undefined,
 ): Promise<void> {
   const id = keySegment('id', name)
-  const [own] = await readKeys(store, [keys.dead + id], call)
-  const members = own === undefined ? [id] : membersOf(id, recordIn<DeadRecord>(own).task)
-  const found = await readKeys(
+  const [letterKv] = await readKeys(store, [keys.dead + id], call)
+  const members = letterKv === undefined ? [id] : membersOf(id, recordIn<DeadRecord>(letterKv).task)
+  const memberKvs = await readKeys(
     store,
-    members.map((each) => keys.dead + each),
+    members.map((member) => keys.dead + member),
     call,
   )
-  const letters = found.flatMap((kv) => (kv ? { kv, id: kv.key.slice(keys.dead.length) } : []))
+  const letters = memberKvs.flatMap((kv) => (kv ? { kv, id: kv.key.slice(keys.dead.length) } : []))
   if (letters.length === 0) throw refusal('not-found', `there is no dead letter of the task ${name}`)
-  const isCurrent = letters.flatMap(({ kv, id }) => [
+  const ifUnchanged = letters.flatMap(({ kv, id }) => [
     writtenAt(kv.key, kv.modRevision),
     isAbsent(keys.tasks + id),
     isPresent(keys.inputs + id),
@@ -79,7 +80,7 @@ export async function resolveDeadTask(
           deleteKey(keys.ended + id),
         ]),
   ])
-  if ((await store.txn({ compare: isCurrent, then }, call)).succeeded) return
+  if ((await store.txn({ compare: ifUnchanged, then }, call)).succeeded) return
   // A process of the previous release leaves the dead letter behind when it submits the id again.
   const compare = letters.map(({ kv }) => writtenAt(kv.key, kv.modRevision))
   if (action === 'drop') await store.txn({ compare, then: letters.map(({ kv }) => deleteKey(kv.key)) }, call)

@@ -1,3 +1,4 @@
+// Formats the answers of the compute operations as text for the CLI.
 import { formatTable } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'

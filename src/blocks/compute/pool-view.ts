@@ -81,19 +81,17 @@ export interface ComputeStatus {
 
 /** Options for `compute.status` and `compute.why`. */
 export interface ViewOptions extends CallOptions {
-  /**
-   * Above 1,000 tasks, uses the scheduler's counts, and considers only the first
-   * waiting tasks. Default false, which reads all tasks.
-   */
+  /** Above 1,000 tasks, uses the scheduler's counts and only the first waiting tasks. Default false: reads all. */
   readonly quick?: boolean
 }
 
-/** A node answers with this too: a long line of tasks must not block its event loop. */
+/** Nodes run this code too, so tasks are handled in pages that do not block the event loop. */
 const pageSize = 1_000
 const tasksAtOnce = 100
 const dryRunId = 'dry:run'
 
-/** The pool at one moment, for people. It plans a round with the scheduler's own code, so its reasons are the scheduler's. */
+// A snapshot of the worker pool, behind `status`, `why` and `dryRun`. It plans one round with the scheduler's own
+// code, so it reports the scheduler's real reasons.
 export class PoolView {
   readonly #pool = new Pool((wallMs) => wallMs)
   readonly #nowMs: number
@@ -102,7 +100,7 @@ export class PoolView {
   #backlog: Backlog | undefined
   #planned: Plan | undefined
 
-  /** With `quick`, it reads of a reported backlog only the tasks that the report names, and the task `name`. */
+  /** Reads the pool. With `quick` and a backlog report, reads only the reported and running tasks, and `name`. */
   static async read(
     store: Store,
     world: World,
@@ -134,11 +132,11 @@ export class PoolView {
       all.filter(({ id }) => runs.has(id) === isRunning).slice(0, limit)
     return {
       settings,
-      workers: this.#plan.rooms.map(({ id, worker, runs: its }) => ({
+      workers: this.#plan.rooms.map(({ id, worker, runs: ownRuns }) => ({
         ...worker,
         id,
-        running: its.length,
-        promised: its.reduce((sum, { needs }) => plus(sum, needs), noResources),
+        running: ownRuns.length,
+        promised: ownRuns.reduce((sum, { needs }) => plus(sum, needs), noResources),
         alarms: alarmsOf(worker),
       })),
       tenants: this.#tenants(),
@@ -211,9 +209,9 @@ export class PoolView {
     const known = grouped([...tasks.values()], ({ tenant }) => tenant)
     const reported = new Map(this.#backlog?.totals)
     return [...new Set([...known.keys(), ...reported.keys()])].map((name) => {
-      const its = known.get(name) ?? []
-      const running = its.filter(({ id }) => runs.has(id)).length
-      const waiting = (reported.get(name) ?? its.length) - running
+      const tenantTasks = known.get(name) ?? []
+      const running = tenantTasks.filter(({ id }) => runs.has(id)).length
+      const waiting = (reported.get(name) ?? tenantTasks.length) - running
       return { name, share: this.#plan.shares.of(name), running, waiting }
     })
   }
@@ -229,7 +227,7 @@ export class PoolView {
   }
 }
 
-/** The stored id of a submitted task with this name, and that of a service's instance. */
+/** The two stored ids that a name may mean: a submitted task, or an instance of a service. */
 function idsOf(name: string): [string, string] {
   const id = keySegment('id', name)
   return [id, id.replace(/%3A(\w+)$/, ':$1')]
@@ -243,7 +241,7 @@ async function readSpan(
   return (await readWholeRange(store, { ...span, limit: pageSize }, options)).kvs
 }
 
-/** The pool with only the reported, named and running tasks. */
+/** Reads the pool's keys, but of its tasks only the reported, named and running ones. */
 async function readWithTasks(
   store: Store,
   { ids, revision }: Backlog,

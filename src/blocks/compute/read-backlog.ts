@@ -8,7 +8,8 @@ import type { Backlog } from './scheduling/backlog.ts'
 
 const catchUpMs = 2_000
 
-/** The scheduler's report, with its counts brought up to date. `undefined` where the caller must read all tasks. */
+// Reads the scheduler's summary of a large backlog, and updates its counts by replaying the writes since. Returns
+// `undefined` if there is no usable summary, in which case the caller must read all tasks.
 export async function readBacklog(
   store: Store,
   world: World,
@@ -21,7 +22,7 @@ export async function readBacklog(
   const backlog = recordIn<Backlog>(kvs[0])
   const [scheduler] = (await store.range({ key: keys.scheduler }, options)).kvs
   if (backlog.token !== scheduler?.createRevision) return undefined
-  // The only write since is the report itself.
+  // The only write since the summary's revision is the summary itself.
   if (revision === backlog.revision + 1) return { ...backlog, revision }
   const since = { fromRevision: backlog.revision + 1, previous: true, progressMs: 10 }
   const watch = store.watch({ ...prefixRange(keys.live), ...since, signal: options.signal })

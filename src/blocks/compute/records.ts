@@ -1,4 +1,4 @@
-// What the block keeps in the store, as JSON. `compute-keys.ts` says where.
+// The JSON records that the compute block keeps in the store. `compute-keys.ts` has their keys.
 import type { BackoffRange } from '../../core/base/backoff.ts'
 import type { RetryHint } from '../../core/retries/retry-errors.ts'
 import type { ProcessRecord } from '../../core/base/version.ts'
@@ -27,14 +27,14 @@ export interface TaskSpec {
     readonly zones?: readonly string[]
   }
   readonly attempts: number
-  /** The submitter set no limit, so the task may outgrow `memoryMax`. */
+  /** True if the submitter set no memory limit, so the task may outgrow the default. */
   readonly isMemoryUnset?: true | undefined
-  /** The submitter set none, so a lost worker uses no attempt. */
+  /** True if the submitter did not set `attempts`. Losing a worker then uses up no attempt. */
   readonly isAttemptsUnset?: true | undefined
   readonly backoff?: BackoffRange
   readonly timeoutMs?: number
   readonly keepMs: number
-  /** Nobody may be waiting for it, and its submitter set no `keepFor`. So a failure leaves a dead letter. */
+  /** True if a final failure leaves a dead letter: the submitter does not await the task, and set no `keepFor`. */
   readonly keepsFailure?: true | undefined
   readonly isPreemptible: boolean
   readonly isSpeculative: boolean
@@ -45,10 +45,7 @@ export interface TaskRecord extends TaskSpec {
   readonly nonce: string
   readonly atMs: number
   readonly traceparent?: string
-  /**
-   * The gang (a set of tasks that must start together) that the task belongs to. Its members have the ids
-   * `ID.0`, `ID.1` and so on.
-   */
+  /** The task's gang: a set of tasks that must start together. Members have the ids `ID.0`, `ID.1` and so on. */
   readonly gang?: { readonly id: string; readonly size: number }
   readonly service?: { readonly name: string; readonly version: string; readonly index: number }
   /** The map-reduce job that owns this task. The task is removed with the job. */
@@ -58,7 +55,7 @@ export interface TaskRecord extends TaskSpec {
   readonly waitsWhenRefused?: true | undefined
   /** Whether the task's result and checkpoints keep their dates. */
   readonly keepsDates?: true | undefined
-  /** Whether they keep a `Map`, `Set` or small `bigint`. */
+  /** Whether the task's result and checkpoints keep a `Map`, `Set` or small `bigint`. */
   readonly keepsTypes?: true | undefined
   /** The nesting depth of a task that another task submitted: 1 for a child, 2 for a grandchild and so on. */
   readonly depth?: number
@@ -91,17 +88,17 @@ export interface TaskFailure {
   readonly cause?: StoredError | undefined
 }
 
-/** One attempt on one worker. It holds its resources until its key is gone. */
+/** A run: one attempt of a task on one worker. Its resources stay reserved until its key is deleted. */
 export interface RunRecord {
   readonly nonce: string
   readonly needs: Resources
   readonly tenant: string
   readonly atMs: number
-  /** The revision of the store that the scheduler knew when it decided. */
+  /** The store revision on which the scheduler based its decision. */
   readonly asOf: number
-  /** Why the scheduler wants it to end. The worker deletes the key once it has. */
+  /** Why the scheduler wants the run to stop. The worker deletes the key once it has stopped. */
   readonly stop?: string
-  /** Written by the worker. The scheduler decides what follows. */
+  /** Set by the worker when the attempt fails. The scheduler then decides whether to retry. */
   readonly failure?: TaskFailure
   readonly wish?: RetryHint
 }
@@ -146,10 +143,7 @@ export interface WorkerRecord extends ProcessRecord {
   readonly commands: readonly string[]
   readonly capacity: Resources
   readonly isDraining: boolean
-  /**
-   * The ids of this worker's tasks that are waiting for other tasks. Their CPU cores are lent to the tasks
-   * that they wait for.
-   */
+  /** The ids of this worker's tasks that wait for other tasks. Their cores are lent to the tasks they wait for. */
   readonly waiting?: readonly string[]
   readonly measured: Measured
 }
@@ -181,10 +175,7 @@ export interface StageProgress {
   readonly done: number
   /** Tasks that ran again because their output was lost. */
   readonly repeated: number
-  /**
-   * The number of tasks that ran on a machine storing their input. Present only if the input's location is
-   * known.
-   */
+  /** How many tasks ran on a machine that stores their input. Present only if the input's location is known. */
   readonly local?: number
   /** The number of records that the stage's tasks wrote, after combining. */
   readonly records: number

@@ -1,3 +1,4 @@
+// Arithmetic on the resources that tasks need and workers offer.
 import { byteCount, type ByteSize, formatBytes } from '../../core/contracts/byte-size.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 
@@ -5,10 +6,7 @@ export const resourceNames = ['cpu', 'memory', 'disk', 'network'] as const
 
 export type ResourceName = (typeof resourceNames)[number]
 
-/**
- * Resource amounts as integers: CPU in thousandths of a core, memory and disk in bytes, and network in bytes
- * per second.
- */
+/** Integer amounts: CPU in thousandths of a core, memory and disk in bytes, and network in bytes per second. */
 export type Resources = Readonly<Record<ResourceName, number>>
 
 /** The resources that a task needs or a worker offers. */
@@ -37,7 +35,7 @@ export function plus(a: Resources, b: Resources, times = 1): Resources {
   }
 }
 
-/** The first resource of which there is too little. */
+/** The first resource for which `needs` exceeds `free`, or `undefined` if everything fits. */
 export function shortOf(needs: Resources, free: Resources): ResourceName | undefined {
   if (needs.cpu > free.cpu) return 'cpu'
   if (needs.memory > free.memory) return 'memory'
@@ -48,12 +46,12 @@ export function shortOf(needs: Resources, free: Resources): ResourceName | undef
 /** The largest share of any one resource (Ghodsi et al., "Dominant Resource Fairness", NSDI 2011). */
 export function dominantShare(used: Resources, total: Resources): number {
   return resourceNames.reduce(
-    (most, name) => Math.max(most, total[name] > 0 ? used[name] / total[name] : 0),
+    (largest, name) => Math.max(largest, total[name] > 0 ? used[name] / total[name] : 0),
     0,
   )
 }
 
-/** Throws `invalid-argument`. */
+/** Converts a user's options to amounts, or throws `invalid-argument`. */
 export function resourcesFrom(given: ResourceOptions, defaults: Resources): Resources {
   const { cpu } = given
   if (cpu !== undefined && !(typeof cpu === 'number' && cpu >= 0.001 && cpu <= 100_000))
@@ -61,7 +59,7 @@ export function resourcesFrom(given: ResourceOptions, defaults: Resources): Reso
   const bytes = (name: Exclude<ResourceName, 'cpu'>): number =>
     given[name] === undefined ? defaults[name] : byteCount(name, given[name])
   const memory = bytes('memory')
-  // A small number was surely meant as MiB.
+  // Such a small number was probably meant as MiB.
   if (memory < 1024 ** 2) throw invalidArgument('memory', given.memory, "at least 1 MiB, such as '256MiB'")
   return {
     cpu: cpu === undefined ? defaults.cpu : Math.round(cpu * milliPerCore),

@@ -1,6 +1,6 @@
 import { Ambient } from '../../core/base/ambient.ts'
 
-/** A task's module may import another copy of this package than the one that runs it. */
+/** A global symbol, because a task's module may import a different installation of this package than its worker. */
 const ambientKey = Symbol.for('althing.running-task')
 
 function ambient(): Ambient<RunningTask> {
@@ -9,7 +9,7 @@ function ambient(): Ambient<RunningTask> {
 
 /** Lets `compute.run` know that a task has called it, so that the task can lend its cores while it waits. */
 export class RunningTask {
-  /** 0 for a task that no other task submitted. */
+  /** The nesting depth: 0 for a task that no other task submitted. */
   readonly depth: number
   readonly #onWaiting: (isWaiting: boolean) => void
   #waits = 0

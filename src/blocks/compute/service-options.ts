@@ -29,7 +29,7 @@ const ownOptions = ['input', 'instances', 'scale', 'cooldown']
 const maxInstances = 1_000
 const maxInputBytes = 64 * 1024
 
-/** Throws `invalid-argument`. */
+/** Converts the options of `deploy` to the stored record of a service, or throws `invalid-argument`. */
 export function serviceRecord(
   what: Runnable,
   options: DeployOptions,
@@ -38,23 +38,23 @@ export function serviceRecord(
   const { input, instances = 1, scale, cooldown = '1m' } = options
   const spec = taskSpec(what, { ...options, speculate: false, timeout: undefined }, ownOptions)
   const isRange = typeof instances === 'object' && instances !== null
-  // Without an instance there is no load to measure.
-  const least = scale?.by === 'cpu' ? 1 : 0
+  // Scaling by CPU needs at least one instance to measure.
+  const fewestAllowed = scale?.by === 'cpu' ? 1 : 0
   const min = wholeNumber(
     isRange ? 'instances.min' : 'instances',
     isRange ? instances.min : instances,
-    least,
+    fewestAllowed,
     maxInstances,
   )
   const max = isRange ? wholeNumber('instances.max', instances.max, min, maxInstances) : min
   if (min < max || scale !== undefined) checkScaling(scale)
-  const hashed = keepsTypes(dialect) ? 'quiet+types' : 'quiet'
+  const hashDialect = keepsTypes(dialect) ? 'quiet+types' : 'quiet'
   const hash = createHash('sha256')
     .update(JSON.stringify({ ...spec, isMemoryUnset: undefined, isAttemptsUnset: undefined }))
-    .update(boundedJson('input', input, maxInputBytes, dialect === 'internal' ? dialect : hashed))
+    .update(boundedJson('input', input, maxInputBytes, dialect === 'internal' ? dialect : hashDialect))
   return {
     spec,
-    // A date that was read as one is written as one.
+    // Round-trip the input, so that a value which was read as a date is written as one.
     input: dialect === 'internal' ? input : valueIn(valueJson('input', input, dialect)),
     version: hash.digest('hex').slice(0, 16),
     min,

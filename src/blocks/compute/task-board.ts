@@ -24,7 +24,7 @@ import { annotate } from '../../core/contracts/tracing.ts'
 import { revivedError } from '../../core/retries/stored-error.ts'
 
 export const maxTasks = 100_000
-/** The tasks are counted anew after this long, or when the limit is reached. */
+/** The cached count of tasks is read again after this long, or when the limit is reached. */
 const countMs = 1_000
 
 /** Adds, cancels and awaits tasks. Takes ids in the escaped form used in store keys. */
@@ -49,13 +49,13 @@ export class TaskBoard {
     const world = this.#world
     const hasGivenId = options.id !== undefined
     const parent = RunningTask.current
-    // The steps of a map-reduce job are Althing's own tasks.
-    const isUsers = spec.job === undefined
-    const dialect = isUsers ? valueDialects.internal : 'internal'
+    // False for the steps of a map-reduce job, which Althing submits itself.
+    const isUserTask = spec.job === undefined
+    const dialect = isUserTask ? valueDialects.internal : 'internal'
     const record: TaskRecord = {
       ...spec,
-      backoff: spec.backoff ?? (isUsers ? taskBackoff : undefined),
-      waitsWhenRefused: isUsers || undefined,
+      backoff: spec.backoff ?? (isUserTask ? taskBackoff : undefined),
+      waitsWhenRefused: isUserTask || undefined,
       keepsDates: dialect.includes('+dates') || undefined,
       keepsTypes: keepsTypes(dialect) || undefined,
       depth: parent && parent.depth + 1,
@@ -77,11 +77,7 @@ export class TaskBoard {
     return (await this.#store.txn({ compare, then }, { signal: options.signal })).succeeded
   }
 
-  /**
-   * Waits for the task's result. Any process may have submitted the task.
-   * @throws `failed` if the task failed, `aborted` if it was cancelled, or `not-found` if it is unknown or
-   * its result has expired.
-   */
+  /** Waits for a task's result. Throws `failed`, `aborted` if it was cancelled, or `not-found`. */
   async result(id: string, signal: AbortSignal): Promise<unknown> {
     annotate({ 'messaging.message.id': id })
     const ended = this.#ends.of(id, signal)
@@ -118,6 +114,7 @@ export class TaskBoard {
     }
   }
 
+  /** Throws `overloaded` if `count` more tasks would exceed the pool's limit. */
   async #admit(count: number): Promise<void> {
     const atMs = this.#world.clock.monotonicMs()
     if (this.#counted === undefined || atMs - this.#counted.atMs > countMs) {

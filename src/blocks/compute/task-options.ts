@@ -9,10 +9,7 @@ import { checkedName } from '../../core/block/names.ts'
 import { type Labels, taskBackoff, type TaskSpec } from './records.ts'
 import { resourceNames, type ResourceOptions, type Resources, resourcesFrom } from './resources.ts'
 
-/**
- * What a task runs: the name of a function that the workers' module exports, or a program with its arguments.
- * No shell is involved.
- */
+/** What a task runs: a function that the workers' module exports, or a program and its arguments, without a shell. */
 export type Runnable = string | { readonly command: readonly string[] }
 
 /** Options for a task. By default it reserves one core and 256 MiB of memory, and may use more. */
@@ -25,10 +22,7 @@ export interface TaskOptions extends ResourceOptions {
   readonly tenant?: string
   /** Restricts the task to workers that have all of these labels. */
   readonly labels?: Labels
-  /**
-   * Preferred placement. The task waits briefly for this worker or these hosts, then for these zones, and
-   * then runs anywhere.
-   */
+  /** Preferred placement. The task waits briefly for this worker or these hosts, then these zones, then any. */
   readonly near?: TaskSpec['near']
   /** The maximum number of attempts, including the first. Default: 3, not counting up to four lost workers in a row. */
   readonly attempts?: number
@@ -45,16 +39,16 @@ export interface TaskOptions extends ResourceOptions {
 }
 
 const defaultNeeds: Resources = { cpu: 1_000, memory: 256 * 1024 ** 2, disk: 0, network: 0 }
-const placing = ['priority', 'tenant', 'labels', 'near', 'preemptible', 'speculate']
-const running = ['maxMemory', 'attempts', 'backoff', 'timeout', 'keepFor', 'signal']
+const placementOptions = ['priority', 'tenant', 'labels', 'near', 'preemptible', 'speculate']
+const runOptions = ['maxMemory', 'attempts', 'backoff', 'timeout', 'keepFor', 'signal']
 const maxLabels = 32
-/** Of the hosts, and of the zones, that a task may be near. */
+/** The most hosts, and the most zones, that `near` may list. */
 export const maxPlaces = 16
 const maxCommandChars = 16_384
 
-/** `others`: the options that the caller takes beside those of a task. Throws `invalid-argument`. */
+/** Converts a user's options to a spec, or throws `invalid-argument`. `others` names further allowed options. */
 export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']): TaskSpec {
-  assertKnownOptions(options, [...resourceNames, ...placing, ...running, ...others])
+  assertKnownOptions(options, [...resourceNames, ...placementOptions, ...runOptions, ...others])
   const { priority = 0, tenant = 'default', attempts = 3, keepFor = '1h', timeout } = options
   const needs = resourcesFrom(options, defaultNeeds)
   const maxMemory = byteCount('maxMemory', options.maxMemory ?? needs.memory)

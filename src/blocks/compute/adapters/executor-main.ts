@@ -1,4 +1,4 @@
-// The first module of a process or thread that runs tasks.
+// The entry point of an executor: a child process or thread that loads the task module and runs one task at a time.
 import { existsSync } from 'node:fs'
 import { parentPort } from 'node:worker_threads'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
@@ -14,36 +14,36 @@ import {
 import { inputFiles } from './input-files.ts'
 
 const { moduleUrl, folders } = JSON.parse(process.env[executorVariable] as string) as ExecutorStart
-const asked = new Map<number, Deferred<unknown>>()
+const pendingReplies = new Map<number, Deferred<unknown>>()
 const startRss = process.memoryUsage.rss()
-/** Where each task starts. The module may choose it while it loads. */
-let home: string | undefined
+/** The working directory that is restored after each task. The task module may change it while it loads. */
+let startFolder: string | undefined
 let lastId = 0
-let current: AbortController | undefined
+let runningTask: AbortController | undefined
 
 function send(message: FromExecutor): void {
   if (parentPort === null) process.send?.(message)
   else parentPort.postMessage(message, [])
 }
 
-/** The worker may kill this thread once it has the outcome, and a thread's output leaves it only piece by piece. */
-async function end(althing: 'done' | 'broken', outcome: TaskOutcome): Promise<void> {
+/** Flushes a thread's output, then reports the outcome. The worker may kill the thread as soon as it has that. */
+async function reportOutcome(althing: 'done' | 'broken', outcome: TaskOutcome): Promise<void> {
   for (const stream of parentPort === null ? [] : [process.stdout, process.stderr])
     if (stream.writableLength > 0) await new Promise((written) => stream.write('', written))
   send({ althing, outcome })
 }
 
 async function run(performer: Performer, call: TaskCall): Promise<void> {
-  const own = new AbortController()
-  current = own
+  const controller = new AbortController()
+  runningTask = controller
   const ask =
     (method: keyof TaskServices) =>
     async (...args: unknown[]): Promise<unknown> => {
-      // A timer that an earlier task left behind must not write for the present one.
-      if (current !== own)
+      // A timer that an earlier task left behind must not write on behalf of the current task.
+      if (runningTask !== controller)
         throw refusal('stale-token', 'this task attempt has ended, so its context can no longer be used')
       const reply = createDeferred<unknown>()
-      asked.set(++lastId, reply)
+      pendingReplies.set(++lastId, reply)
       send({ althing: 'ask', id: lastId, method, args })
       return await reply.promise
     }
@@ -54,36 +54,37 @@ async function run(performer: Performer, call: TaskCall): Promise<void> {
     fetch: ask('fetch'),
     read: ask('read'),
   } as TaskServices
-  home ??= process.cwd()
-  const outcome = await perform(performer, call, services, own.signal)
-  current = undefined
-  if (parentPort === null && existsSync(home)) process.chdir(home)
-  // Cheaper than a new process. The second collection waits until the first has freed its buffers.
+  startFolder ??= process.cwd()
+  const outcome = await perform(performer, call, services, controller.signal)
+  runningTask = undefined
+  if (parentPort === null && existsSync(startFolder)) process.chdir(startFolder)
+  // Collecting garbage is cheaper than a new process. The second pass waits until the first has freed its buffers.
   if (parentPort === null && process.memoryUsage.rss() - startRss > call.task.needs.memory / 4)
     for (const _ of [1, 2]) globalThis.gc?.()
-  await end('done', outcome)
+  await reportOutcome('done', outcome)
 }
 
-function take(performer: Performer, message: ToExecutor): void {
+function onMessage(performer: Performer, message: ToExecutor): void {
   if (message.althing === 'run') return void run(performer, message.call)
-  if (message.althing === 'abort') return current?.abort(errorFromJson(message.reason))
-  const reply = asked.get(message.id)
-  asked.delete(message.id)
+  if (message.althing === 'abort') return runningTask?.abort(errorFromJson(message.reason))
+  const reply = pendingReplies.get(message.id)
+  pendingReplies.delete(message.id)
   if (message.error === undefined) reply?.resolve(message.value)
   else reply?.reject(errorFromJson(message.error))
 }
 
-const giveUp = (error: unknown): void => void end('broken', failed(error))
+const giveUp = (error: unknown): void => void reportOutcome('broken', failed(error))
 process.on('uncaughtException', giveUp)
 process.on('disconnect', () => process.exit(1))
 import(moduleUrl).then((loaded: Readonly<Record<string, unknown>>) => {
-  // CommonJS has its exports in the default one, which may itself be a function.
-  const common = ['object', 'function'].includes(typeof loaded['default'])
+  // A CommonJS module keeps its exports on `default`, which may itself be a function.
+  const commonJsExports = ['object', 'function'].includes(typeof loaded['default'])
     ? (loaded['default'] as object)
     : {}
-  const exports = { ...common, ...loaded }
+  const exports = { ...commonJsExports, ...loaded }
   const performer = { exports, files: inputFiles(folders) }
-  const parent: { on(event: 'message', take: (message: ToExecutor) => void): unknown } = parentPort ?? process
-  parent.on('message', (message: ToExecutor) => take(performer, message))
+  const parent: { on(event: 'message', onMessage: (message: ToExecutor) => void): unknown } =
+    parentPort ?? process
+  parent.on('message', (message: ToExecutor) => onMessage(performer, message))
   send({ althing: 'ready', names: namesIn(exports) })
 }, giveUp)

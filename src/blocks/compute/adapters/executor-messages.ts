@@ -1,8 +1,8 @@
-// Between a worker and a process or thread that runs its tasks, one at a time.
+// The messages between a worker and an executor: the process or thread that runs its tasks, one at a time.
 import type { TaskCall, TaskOutcome, TaskServices } from '../workers/machine.ts'
 import type { ErrorJson } from '../../../core/contracts/errors.ts'
 
-/** Holds an {@link ExecutorStart} as JSON. */
+/** The environment variable that holds an {@link ExecutorStart} as JSON. */
 export const executorVariable = 'ALTHING_EXECUTOR'
 
 export interface ExecutorStart {
@@ -15,7 +15,7 @@ export type ToExecutor =
   | { readonly althing: 'abort'; readonly reason: ErrorJson }
   | { readonly althing: 'reply'; readonly id: number; readonly value?: unknown; readonly error?: ErrorJson }
 
-/** The field `althing` tells these from what a task itself may send to its parent. */
+/** The field `althing` distinguishes these messages from any that a task itself sends to its parent. */
 export type FromExecutor =
   | { readonly althing: 'ready'; readonly names: readonly string[] }
   | {

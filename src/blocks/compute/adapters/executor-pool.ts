@@ -7,20 +7,20 @@ import type { Warden } from './warden.ts'
 const idleMs = 30_000
 const maxIdle = 32
 
-/** Uses processes and threads again, since starting one costs more than many tasks do. */
+/** Reuses executors (the processes or threads that run tasks), since starting one costs more than many tasks do. */
 export class ExecutorPool {
   readonly #world: World
   readonly #warden: Warden
   readonly #options: ExecutorOptions
-  /** Oldest first. */
+  /** The idle executors, oldest first, with the bytes that each still occupies. */
   readonly #idle = new Map<Executor, { readonly timer: Timer; readonly memory: number }>()
-  #unpromised: number
+  #unreservedMemory: number
 
   constructor(world: World, warden: Warden, options: ExecutorOptions, memory: number) {
     this.#world = world
     this.#warden = warden
     this.#options = options
-    this.#unpromised = memory
+    this.#unreservedMemory = memory
   }
 
   get idleMemory(): number {
@@ -30,18 +30,18 @@ export class ExecutorPool {
   async run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome> {
     const { memoryMax, needs } = call.task
     const executor =
-      [...this.#idle.keys()].findLast((each) => each.isAlive && each.memory === memoryMax) ??
+      [...this.#idle.keys()].findLast((idle) => idle.isAlive && idle.memory === memoryMax) ??
       new Executor(this.#options, memoryMax)
-    this.#wake(executor)
-    this.#unpromised -= needs.memory
+    this.#removeFromIdle(executor)
+    this.#unreservedMemory -= needs.memory
     for (const other of this.#idle.keys())
-      if (this.idleMemory > this.#unpromised || this.#idle.size >= maxIdle) void this.#retire(other)
+      if (this.idleMemory > this.#unreservedMemory || this.#idle.size >= maxIdle) void this.#retire(other)
     const { group } = executor
     const work = withinGrace(this.#world, executor.run(call, services, signal), signal)
     const outcome = await (group === undefined ? work : this.#warden.watch(group, call, signal, work))
-    this.#unpromised += needs.memory
+    this.#unreservedMemory += needs.memory
     const memory = group?.use()?.memory ?? 0
-    // What a task leaves behind must not count against the next one.
+    // Memory or state that a task leaves behind must not count against the next task.
     if (signal.aborted || 'failure' in outcome || memory > needs.memory / 2) await executor.kill()
     else
       this.#idle.set(executor, {
@@ -55,13 +55,13 @@ export class ExecutorPool {
     await Promise.all([...this.#idle.keys()].map((executor) => this.#retire(executor)))
   }
 
-  #wake(executor: Executor): void {
+  #removeFromIdle(executor: Executor): void {
     this.#idle.get(executor)?.timer.cancel()
     this.#idle.delete(executor)
   }
 
   #retire(executor: Executor): Promise<void> {
-    this.#wake(executor)
+    this.#removeFromIdle(executor)
     return executor.kill()
   }
 }

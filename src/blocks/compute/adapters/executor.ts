@@ -20,10 +20,10 @@ export interface ExecutorOptions extends ExecutorStart {
 const main = new URL('./executor-main.js', import.meta.url)
 const mebibyte = 1024 ** 2
 
-/** A process or thread that has loaded the module of tasks, and runs one at a time. */
+/** A child process or thread that has loaded the task module, and runs one task at a time. */
 export class Executor {
   readonly memory: number
-  /** Absent for a thread. */
+  /** The child process with its descendants. Undefined if the executor is a thread. */
   readonly group: ProcessGroup | undefined
   readonly #thread: Worker | undefined
   readonly #names = createDeferred<readonly string[] | undefined>()
@@ -34,10 +34,10 @@ export class Executor {
   constructor({ isolation, ...start }: ExecutorOptions, memory: number) {
     this.memory = memory
     const env = { ...process.env, [executorVariable]: JSON.stringify(start) }
-    // Below the limit, so that garbage is collected before the task is killed for it.
+    // The heap stays below the memory limit, so that garbage is collected before the task is killed for it.
     const oldMiB = Math.max(16, Math.floor((0.7 * memory) / mebibyte))
     const youngMiB = Math.max(1, Math.min(16, Math.floor(memory / mebibyte / 32)))
-    const full: TaskOutcome = {
+    const outOfMemory: TaskOutcome = {
       failure: {
         reason: 'out-of-memory',
         message: `the task ran out of heap memory (limit: ${formatBytes(memory)})`,
@@ -46,9 +46,9 @@ export class Executor {
     if (isolation === 'thread') {
       const resourceLimits = { maxOldGenerationSizeMb: oldMiB, maxYoungGenerationSizeMb: 3 * youngMiB }
       const thread = new Worker(main, { env, resourceLimits, execArgv: loaderFlags() })
-      thread.on('message', (message) => this.#take(message))
+      thread.on('message', (message) => this.#onMessage(message))
       thread.on('error', (error: NodeJS.ErrnoException) =>
-        this.#die(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? full : failed(error)),
+        this.#die(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? outOfMemory : failed(error)),
       )
       this.#thread = thread
       this.#ended = new Promise<number>((resolve) => thread.once('exit', resolve)).then((code) =>
@@ -68,15 +68,15 @@ export class Executor {
       stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
       serialization: 'advanced',
     })
-    let isFull = false
-    group.child.on('message', (message) => this.#take(message as FromExecutor))
+    let isHeapFull = false
+    group.child.on('message', (message) => this.#onMessage(message as FromExecutor))
     group.child.stderr?.on('data', (bytes: Buffer) => {
-      isFull ||= bytes.includes('JavaScript heap out of memory')
+      isHeapFull ||= bytes.includes('JavaScript heap out of memory')
       process.stderr.write(bytes)
     })
     this.group = group
     this.#ended = group.ended.then((how = 'exited before the task finished') =>
-      this.#die(isFull ? full : failed(`the task's process ${how}`)),
+      this.#die(isHeapFull ? outOfMemory : failed(`the task's process ${how}`)),
     )
   }
 
@@ -84,7 +84,7 @@ export class Executor {
     return this.#death === undefined
   }
 
-  /** What the module exports. Rejects if it cannot be loaded. */
+  /** The names that the task module exports. Rejects if the module cannot be loaded. */
   async names(): Promise<readonly string[]> {
     const names = await this.#names.promise
     if (names !== undefined) return names
@@ -106,7 +106,7 @@ export class Executor {
     return outcome
   }
 
-  /** Resolves when it is gone. */
+  /** Resolves once the process or thread has exited. */
   async kill(): Promise<void> {
     this.#die(failed('the task was killed'))
     await this.#ended
@@ -120,7 +120,7 @@ export class Executor {
     this.#current?.end(this.#death)
   }
 
-  #take(message: FromExecutor | undefined): void {
+  #onMessage(message: FromExecutor | undefined): void {
     if (message?.althing === 'ready') this.#names.resolve(message.names)
     else if (message?.althing === 'done') this.#current?.end(message.outcome)
     else if (message?.althing === 'broken') this.#die(message.outcome)
@@ -145,7 +145,7 @@ export class Executor {
   }
 }
 
-/** The flags of this process that make TypeScript load. Others, such as `--eval` and `--inspect`, must not be passed on. */
+/** The flags of this process that make TypeScript load. Others, such as `--inspect`, must not be passed on. */
 function loaderFlags(): string[] {
   const takesValue = /^(-r|--(import|require|loader|experimental-loader|conditions))$/
   const standsAlone = /^--(experimental-(strip|transform)-types|enable-source-maps|no-warnings)$/

@@ -10,15 +10,15 @@ import { fileReason } from '../../../world/system-errors.ts'
 
 const pieceBytes = 64 * 1024
 
-/** Reads only below `folders`: whoever may submit a job must not get at every file of the workers. */
+/** Reads a job's input files, but only below `folders`: a submitter must not reach every file on the workers. */
 export function inputFiles(folders: readonly string[]): InputFiles {
   return {
     list: (path) => list(resolve(expandHome(path))),
     async *read(path, start) {
       const real = await realpath(path).catch(unreadable(path))
       const isBelow = (folder: string): boolean => {
-        const way = relative(folder, real)
-        return way.split(sep)[0] !== '..' && !isAbsolute(way)
+        const relativePath = relative(folder, real)
+        return relativePath.split(sep)[0] !== '..' && !isAbsolute(relativePath)
       }
       if (!folders.some(isBelow))
         throw refusal(
@@ -27,7 +27,7 @@ export function inputFiles(folders: readonly string[]): InputFiles {
         )
       yield* createReadStream(real, { start, highWaterMark: pieceBytes })
     },
-    // An error ends the last stream, and so reaches its reader.
+    // `pipeline` destroys the last stream with any error, so the reader sees it and the callback need not.
     gunzip: (pieces) => pipeline(pieces, createGunzip({ chunkSize: pieceBytes }), () => {}),
   }
 }
@@ -39,15 +39,17 @@ export async function realFolders(folders: readonly string[] = ['.']): Promise<s
   )
 }
 
-/** In a folder, hidden entries and links to folders are left out. */
+/** Lists a file, or a folder recursively. Skips hidden entries and links to folders. */
 async function list(path: string, isLink = false): ReturnType<InputFiles['list']> {
-  const found = await stat(path).catch(unreadable(path))
-  if (found.isFile()) return [{ path, bytes: found.size }]
-  if (!found.isDirectory()) throw invalidArgument('files', path, 'a file or a folder')
+  const stats = await stat(path).catch(unreadable(path))
+  if (stats.isFile()) return [{ path, bytes: stats.size }]
+  if (!stats.isDirectory()) throw invalidArgument('files', path, 'a file or a folder')
   const entries = isLink ? [] : await readdir(path, { withFileTypes: true }).catch(unreadable(path))
-  const shown = entries.filter(({ name }) => !name.startsWith('.')).sort((a, b) => (a.name < b.name ? -1 : 1))
+  const visible = entries
+    .filter(({ name }) => !name.startsWith('.'))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
   return (
-    await Promise.all(shown.map((entry) => list(join(path, entry.name), entry.isSymbolicLink())))
+    await Promise.all(visible.map((entry) => list(join(path, entry.name), entry.isSymbolicLink())))
   ).flat()
 }
 

@@ -8,10 +8,11 @@ import { NodeLoopDelayMeter } from '../../../world/loop-delay.ts'
 import type { Warden } from './warden.ts'
 
 const bytesPerMegabit = 125_000
-const loopLookMs = 200
+const loopSampleMs = 200
 const megabitsDefault = 1_000
 
-/** What a worker has and uses. Where it was given a part of the machine, only the use of its tasks counts; otherwise that of all programs. */
+// Measures a worker's capacity and resource use. If the worker was given only a part of the machine, only its own
+// tasks count. Otherwise every process on the machine counts.
 export class MachineMeter {
   readonly capacity: Resources
   readonly #clock: Clock
@@ -21,20 +22,19 @@ export class MachineMeter {
   #loop: NodeLoopDelayMeter | undefined
   #tasksHere = 0
   #ranHere = false
-  /** Of this process, before its running tasks began. */
+  /** The resident memory of this process before its running tasks began. */
   #idleRss = 0
   #last: ReturnType<typeof counters>
 
-  /** Throws `invalid-argument`. */
   constructor(clock: Clock, folder: string, given: ResourceOptions) {
     const { blocks, bsize } = statfsSync(folder)
-    // A container's limit.
+    // The CPU limit of the container, if there is one.
     const [quota = 0, period = 1] = systemText('/sys/fs/cgroup/cpu.max').split(' ').map(Number)
     this.capacity = resourcesFrom(given, {
       cpu: Math.round(milliPerCore * Math.min(availableParallelism(), quota / period || Infinity)),
       memory: Math.min(totalmem(), process.constrainedMemory() || Infinity),
       disk: blocks * bsize,
-      network: bytesPerMegabit * (Math.max(0, ...ofInterfaces(interfaceNames(), 'speed')) || megabitsDefault),
+      network: bytesPerMegabit * (Math.max(0, ...nicStats(interfaceNames(), 'speed')) || megabitsDefault),
     })
     this.#clock = clock
     this.#folder = folder
@@ -43,7 +43,7 @@ export class MachineMeter {
     this.#last = counters(clock, this.#sharesCpu)
   }
 
-  /** This process counts only while tasks run in it. */
+  /** Runs a task in this process. The process's own use counts only while such tasks run. */
   async runHere<T>(task: () => Promise<T>): Promise<T> {
     if (!this.#ranHere) this.#idleRss = process.memoryUsage.rss()
     this.#ranHere = true
@@ -68,12 +68,12 @@ export class MachineMeter {
     const cpuHere = this.#ranHere ? perSecond('ownMs') : 0
     const memoryHere = this.#tasksHere > 0 ? Math.max(0, rss - this.#idleRss) : 0
     this.#ranHere = this.#tasksHere > 0
-    // Only Linux counts caches that it can drop as free.
+    // Only Linux reports droppable caches as free memory.
     const freeMemory = process.platform === 'linux' ? freemem() : totalmem() - ownMemory
-    const disk = this.#disk()
+    const disk = this.#freeDiskBytes()
     const heap = getHeapStatistics()
     if (this.#clock.isFake) this.#loop?.close()
-    else this.#loop ??= new NodeLoopDelayMeter(loopLookMs)
+    else this.#loop ??= new NodeLoopDelayMeter(loopSampleMs)
     const loopDelayMs = Math.round(this.#loop?.read().maxMs ?? 0)
     this.#loop?.reset()
     return {
@@ -94,12 +94,12 @@ export class MachineMeter {
     this.#loop?.close()
   }
 
-  #disk(): number {
+  #freeDiskBytes(): number {
     try {
       const { bavail, bsize } = statfsSync(this.#folder)
       return bavail * bsize
     } catch {
-      // A folder that is gone has no room.
+      // A deleted folder has no free space.
       return 0
     }
   }
@@ -113,23 +113,23 @@ function counters(clock: Clock, sharesCpu: boolean) {
     atMs: clock.monotonicMs(),
     ownMs: (user + system) / 1_000,
     busyMs: sharesCpu ? 0 : sum(cpus().map(({ times }) => times.user + times.nice + times.sys + times.irq)),
-    received: sum(ofInterfaces(names, 'statistics/rx_bytes')),
-    sent: sum(ofInterfaces(names, 'statistics/tx_bytes')),
+    received: sum(nicStats(names, 'statistics/rx_bytes')),
+    sent: sum(nicStats(names, 'statistics/tx_bytes')),
   }
 }
 
 function interfaceNames(): string[] {
-  const outer = Object.entries(networkInterfaces()).filter(
+  const external = Object.entries(networkInterfaces()).filter(
     ([, addresses]) => addresses?.[0]?.internal === false,
   )
-  return outer.map(([name]) => name)
+  return external.map(([name]) => name)
 }
 
-function ofInterfaces(names: readonly string[], file: string): number[] {
+function nicStats(names: readonly string[], file: string): number[] {
   return names.map((name) => Number(systemText(`/sys/class/net/${name}/${file}`)))
 }
 
-/** Empty where the system has no such file. */
+/** Reads a file under /sys. Returns '' if the system has no such file. */
 function systemText(path: string): string {
   try {
     return readFileSync(path, 'latin1')

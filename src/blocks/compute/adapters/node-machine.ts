@@ -22,7 +22,7 @@ import { atMyEnd } from './process-group.ts'
 import { runCommand } from './run-command.ts'
 import { Warden } from './warden.ts'
 
-/** A folder that is made at its first use, and removed even if this process is killed. */
+/** A temporary folder that is created on first use, and removed even if this process is killed. */
 class ScratchDisk extends NodeDisk {
   readonly #folder: string
   #dismissGuard: (() => void) | undefined
@@ -42,7 +42,7 @@ class ScratchDisk extends NodeDisk {
   }
 }
 
-/** This machine. Holds nothing open until it is used. */
+/** Opens the real machine on which a worker runs its tasks. It holds no process or socket until it is used. */
 export async function openNodeMachine(world: World, options: MachineOptions): Promise<Machine> {
   const { tasks = {}, isolation = 'process', scratch = tmpdir() } = options
   if (isolation !== 'process' && isolation !== 'thread')
@@ -56,24 +56,24 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
   const isModule = typeof tasks === 'string' || tasks instanceof URL
   const module = isModule ? { moduleUrl: await urlOf(tasks), folders, isolation } : undefined
   const pool = module && new ExecutorPool(world, warden, module, capacity.memory)
-  const here = { exports: isModule ? {} : tasks, files: inputFiles(folders) }
+  const local = { exports: isModule ? {} : tasks, files: inputFiles(folders) }
   const disk = new ScratchDisk(join(parent, `althing-compute-${randomId(world)}`))
   const perform = inHandlerContext(world, performHere)
   return {
     name: hostname(),
     capacity,
     functions:
-      module === undefined ? namesIn(here.exports) : await namesOf(module, capacity.memory, options.signal),
+      module === undefined ? namesIn(local.exports) : await namesOf(module, capacity.memory, options.signal),
     // Workers use peer keys, and never a secured cluster's certificates.
     network: new NodeNetwork(world.logger),
     disk,
-    files: here.files,
+    files: local.files,
     measure: () => meter.measure(warden, pool?.idleMemory ?? 0),
     run: (call, services, signal) => {
       if (call.task.args !== undefined) return runCommand(world, warden, call, signal).catch(failed)
       return (
         pool?.run(call, services, signal).catch(failed) ??
-        meter.runHere(() => perform(world, here, call, services, signal))
+        meter.runHere(() => perform(world, local, call, services, signal))
       )
     },
     close: async () => {
@@ -84,7 +84,7 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
 }
 
 async function urlOf(given: string | URL): Promise<string> {
-  // Otherwise each process would start another.
+  // Otherwise each executor that loads the module would start another executor.
   if (process.env[executorVariable] !== undefined)
     throw refusal(
       'invalid-argument',

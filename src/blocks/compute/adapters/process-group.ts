@@ -3,25 +3,26 @@ import { hasGroups, ownGroup, signalGroup } from '../../../world/child-group.ts'
 import { spawnReason } from '../../../world/spawn-reason.ts'
 import { ProcessTree, type ProcessUse } from './process-tree.ts'
 
-/** Runs a shell script when the returned function is called, or when this process dies, even by SIGKILL: both close the script's input. */
+// Runs a shell script when the returned function is called, or when this process dies, even by SIGKILL. Both events
+// close the script's input, for which it waits.
 export function atMyEnd(script: string, argument: string): () => void {
   if (!hasGroups) return () => {}
   const guard = spawn('/bin/sh', ['-c', `read _; ${script}`, 'althing-guard', argument], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   })
-  // An image without a shell does without the guard.
+  // A container image may have no shell. The script is then skipped.
   guard.on('error', () => {}).unref()
   return () => void guard.stdin?.destroy()
 }
 
-/** A child process and all that it starts. None of them outlives the first, or this process. */
+/** A child process and its descendants. All are killed when the child or this process exits. */
 export class ProcessGroup {
   readonly child: ChildProcess
-  /** How it ended, in words; `undefined` for exit code 0. */
+  /** Resolves to a description of how the child ended, or to `undefined` for exit code 0. */
   readonly ended: Promise<string | undefined>
   readonly #tree: ProcessTree
-  #isOver = false
+  #hasExited = false
 
   constructor(program: string, args: readonly string[], options: SpawnOptions) {
     const child = spawn(program, args, { ...options, ...ownGroup })
@@ -36,7 +37,7 @@ export class ProcessGroup {
       )
       child.once('exit', (code, signal) => {
         this.signal('SIGKILL')
-        this.#isOver = true
+        this.#hasExited = true
         dismissGuard?.()
         resolve(code === 0 ? undefined : `ended with ${signal ?? `exit code ${code}`}`)
       })
@@ -44,11 +45,11 @@ export class ProcessGroup {
   }
 
   signal(signal: NodeJS.Signals): void {
-    if (!this.#isOver) signalGroup(this.child, signal)
+    if (!this.#hasExited) signalGroup(this.child, signal)
   }
 
-  /** `undefined` once it has ended, and on other systems than Linux. */
+  /** The group's CPU time and memory. Undefined once it has ended, and on systems other than Linux. */
   use(): ProcessUse | undefined {
-    return this.#isOver ? undefined : this.#tree.use()
+    return this.#hasExited ? undefined : this.#tree.use()
   }
 }

@@ -1,43 +1,43 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
 export interface ProcessUse {
-  /** Since its start. */
+  /** CPU time since the process started. */
   readonly cpuMs: number
-  /** Resident, without what it shares with other processes, such as the code of Node.js. */
+  /** Resident bytes, without pages shared with other processes, such as the code of Node.js. */
   readonly memory: number
 }
 
 /** Linux counts processor time in hundredths of a second. */
 const msPerTick = 10
-/** Children of other threads than the first are rare, and dear to look for. */
-const looksPerSearch = 20
+/** Only the main thread's children are found on each sample. Other threads rarely have any, and cost more to scan. */
+const samplesPerFullScan = 20
 
-/** Measures a process and its descendants in Linux's `/proc`. For one whose memory is at rest, a look reads one file. */
+/** Measures a process and its descendants in Linux's `/proc`. While memory is unchanged, a sample reads one file. */
 export class ProcessTree {
   readonly #pid: string
   readonly #children = new Map<string, ProcessTree>()
   #memory = 0
   #pages = ''
-  #looks = 0
+  #samples = 0
 
   constructor(pid: string) {
     this.#pid = pid
   }
 
-  /** `undefined` when it is gone. */
+  /** Takes a sample. Returns `undefined` if the process has exited. */
   use(): ProcessUse | undefined {
     const stat = this.#read('stat')
     if (stat === '') return undefined
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    // Page faults and resident pages: neither memory nor children come without them.
+    // Page faults and resident pages. While they are unchanged, the process has gained no memory and no children.
     const pages = `${fields[7]} ${fields[8]} ${fields[21]}`
-    const isSearch = ++this.#looks % looksPerSearch === 0
-    if (pages !== this.#pages || isSearch) {
+    const isFullScan = ++this.#samples % samplesPerFullScan === 0
+    if (pages !== this.#pages || isFullScan) {
       this.#pages = pages
       this.#memory = Number(/^RssAnon:\s+(\d+)/m.exec(this.#read('status'))?.[1] ?? 0) * 1024
-      this.#findChildren(isSearch ? this.#threads() : [this.#pid])
+      this.#findChildren(isFullScan ? this.#threads() : [this.#pid])
     }
-    // Its own time and that of children that have ended, each as user and in the kernel.
+    // User and kernel time of the process itself and of its exited children.
     let cpuMs = fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks) * msPerTick, 0)
     let memory = this.#memory
     for (const [pid, child] of this.#children) {
@@ -62,7 +62,7 @@ export class ProcessTree {
     }
   }
 
-  /** Empty when the process or thread has ended. */
+  /** Returns '' if the process or thread has ended. */
   #read(file: string): string {
     try {
       return readFileSync(`/proc/${this.#pid}/${file}`, 'utf8')

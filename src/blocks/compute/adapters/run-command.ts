@@ -10,10 +10,10 @@ import type { Warden } from './warden.ts'
 
 const tailChars = 32 * 1024
 const maxResultBytes = 512 * 1024
-/** A daemon that has left the group may hold the output open for ever. */
+/** How long to wait for output after the exit. A daemon that has left the group may keep the pipes open forever. */
 const outputMs = 5_000
 
-/** Runs a program with the task's input as JSON on its standard input. The result is its output, or the end if that does not fit. */
+/** Runs a program with the task's input as JSON on stdin. The result is its output, or the tail if that is too big. */
 export async function runCommand(
   world: World,
   warden: Warden,
@@ -34,11 +34,11 @@ export async function runCommand(
   child.stdin?.on('error', () => {}).end(call.input)
   signal.addEventListener('abort', () => group.signal('SIGTERM'))
   const closed = new Promise((resolve) => child.once('close', resolve))
-  const work = group.ended.then(async (how): Promise<TaskOutcome> => {
+  const work = group.ended.then(async (exitError): Promise<TaskOutcome> => {
     await settledWithin(world, closed, outputMs)
     for (const stream of child.stdio) stream?.destroy()
-    if (how === undefined) return { result: resultOf(stdout(), stderr()), writes: [] }
-    return failed([`${name} ${how}`, stderr().trim().slice(-1_000)].filter(Boolean).join(': '))
+    if (exitError === undefined) return { result: resultOf(stdout(), stderr()), writes: [] }
+    return failed([`${name} ${exitError}`, stderr().trim().slice(-1_000)].filter(Boolean).join(': '))
   })
   void withinGrace(world, work, signal).then(() => group.signal('SIGKILL'))
   return await warden.watch(group, call, signal, work)

@@ -9,29 +9,30 @@ interface Watched extends Account {
   readonly id: string
   readonly group: ProcessGroup
   readonly signal: AbortSignal
-  /** Since the last report. */
+  /** CPU time used since the last report. */
   recentMs: number
   isPaused: boolean
   killedFor?: string
 }
 
-const lookMs = 200
+const sampleMs = 200
 
-/** Measures the processes of running tasks five times a second, and pauses or kills them as {@link Limits} says. Needs no privileges. */
+// Enforces the CPU and memory limits of tasks, without privileges. It measures their processes five times a second,
+// and pauses or kills them as `Limits` decides.
 export class Warden {
   readonly #world: World
   readonly #limits: Limits
   readonly #watched = new Set<Watched>()
-  /** A process may serve one task after another. */
+  /** The CPU time already charged for each process, since a process may run one task after another. */
   readonly #countedMs = new WeakMap<ProcessGroup, number>()
   #timer: Timer | undefined
-  #lookedMs: number
+  #enforcedAtMs: number
   #recentMs = 0
 
   constructor(world: World, capacity: Resources) {
     this.#world = world
     this.#limits = new Limits(capacity)
-    this.#lookedMs = world.clock.monotonicMs()
+    this.#enforcedAtMs = world.clock.monotonicMs()
   }
 
   async watch(
@@ -52,19 +53,19 @@ export class Warden {
       isPaused: false,
     }
     this.#watched.add(watched)
-    this.#judge()
-    if (this.#timer === undefined) this.#timer = this.#world.timers.after(lookMs, () => this.#look())
+    this.#enforceLimits()
+    if (this.#timer === undefined) this.#timer = this.#world.timers.after(sampleMs, () => this.#sample())
     const outcome = await work
     const { killedFor } = watched
     this.#measure(watched)
     watched.memory = 0
-    this.#judge()
+    this.#enforceLimits()
     this.#watched.delete(watched)
     this.#pause(watched, false)
     return killedFor === undefined ? outcome : { failure: { reason: 'out-of-memory', message: killedFor } }
   }
 
-  /** What the tasks have used since the last report, which was `passedMs` ago. */
+  /** The resource use of the tasks since the last report, which was `passedMs` ago. */
   report(passedMs: number): Pick<Measured, 'tasks'> & Pick<Resources, 'cpu' | 'memory'> {
     const rate = (usedMs: number): number => Math.round((milliPerCore * usedMs) / passedMs)
     const all = [...this.#watched]
@@ -73,14 +74,15 @@ export class Warden {
     )
     const cpu = rate(this.#recentMs)
     this.#recentMs = 0
-    for (const each of all) each.recentMs = 0
+    for (const watched of all) watched.recentMs = 0
     return { tasks, cpu, memory: all.reduce((sum, { memory }) => sum + memory, 0) }
   }
 
-  #look(): void {
-    this.#timer = this.#watched.size === 0 ? undefined : this.#world.timers.after(lookMs, () => this.#look())
+  #sample(): void {
+    this.#timer =
+      this.#watched.size === 0 ? undefined : this.#world.timers.after(sampleMs, () => this.#sample())
     for (const watched of this.#watched) if (!watched.isPaused) this.#measure(watched)
-    this.#judge()
+    this.#enforceLimits()
   }
 
   #measure(watched: Watched): void {
@@ -94,19 +96,19 @@ export class Warden {
     this.#recentMs += usedMs
   }
 
-  #judge(): void {
+  #enforceLimits(): void {
     const nowMs = this.#world.clock.monotonicMs()
     const all = [...this.#watched]
-    for (const [i, verdict] of this.#limits.judge(all, nowMs - this.#lookedMs).entries()) {
+    for (const [i, verdict] of this.#limits.judge(all, nowMs - this.#enforcedAtMs).entries()) {
       const watched = all[i] as Watched
-      // A task that was told to stop must be able to.
+      // An aborted task is never paused, so that it can shut down.
       if (typeof verdict === 'string') this.#pause(watched, verdict === 'pause' && !watched.signal.aborted)
       else {
         watched.killedFor ??= verdict.kill
         watched.group.signal('SIGKILL')
       }
     }
-    this.#lookedMs = nowMs
+    this.#enforcedAtMs = nowMs
   }
 
   #pause(watched: Watched, isPaused: boolean): void {

@@ -40,7 +40,7 @@ type FormatFlags = Partial<
   Record<'format' | 'encoding' | 'delimiter' | 'skipLines' | 'input', string | undefined>
 >
 
-/** `althing compute map-reduce wordCount ./books > counts.jsonl`. */
+/** Registers the command that runs a job: `althing compute map-reduce wordCount ./books > counts.jsonl`. */
 export function registerMapReduceCommand(compute: Command): void {
   addCommand(compute, 'map-reduce', {
     about: 'run a map-reduce job over text files, and print each result as a line of JSON',
@@ -59,7 +59,7 @@ export function registerMapReduceCommand(compute: Command): void {
     }) =>
       withStore(target, async (althing) => {
         if (save !== undefined) parseInnerPath('--save', save)
-        const reading = formatOf(target)
+        const fileFormat = formatOf(target)
         const needs = { cpu: coresIn(cpu), memory }
         const { reason, summary } = await althing.compute.dryRun(job, needs)
         if (reason !== 'starting' && target.json !== true)
@@ -70,7 +70,7 @@ export function registerMapReduceCommand(compute: Command): void {
         try {
           const results = await althing.compute.mapReduce(job, {
             ...needs,
-            input: { ...reading, ...(stored === true ? { stored: files } : { files }) },
+            input: { ...fileFormat, ...(stored === true ? { stored: files } : { files }) },
             params: params === undefined ? undefined : jsonFrom('--params', params),
             partitions: wholeNumber('--partitions', partitions),
             compress,

@@ -6,7 +6,7 @@ import { print } from '../../../cli/output.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { withStore } from '../../command-store.ts'
 
-/** `althing compute work ./tasks.mjs`, until SIGTERM or SIGINT. */
+/** Registers `althing compute work ./tasks.mjs`, which runs a worker until SIGTERM or SIGINT. */
 export function registerWorkCommand(compute: Command): void {
   addCommand(compute, 'work', {
     about: 'run a worker that executes compute tasks, until you stop it',

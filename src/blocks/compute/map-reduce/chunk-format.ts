@@ -15,13 +15,13 @@ import { parseWorkingJson } from '../../../core/contracts/values.ts'
 import { type Column, type Texts, textsOf } from './column.ts'
 import type { Key } from './job-definition.ts'
 
-/** The value at an index belongs to the key there: no array for each pair. */
+/** Key-value pairs as two parallel arrays, which avoids one array for each pair. */
 export interface Pairs {
   readonly keys: Key[]
   readonly values: unknown[]
 }
 
-/** Pairs as they were read. */
+/** The pairs of a decoded chunk. */
 export interface Chunk {
   readonly keys: Column<Key>
   readonly values: Column
@@ -29,7 +29,7 @@ export interface Chunk {
 
 export interface ChunkStyle {
   readonly compress: boolean
-  /** Absent while a caller or a worker of the job is of a release that reads only JSON. */
+  /** Unset while the job's caller or one of its workers runs a release that reads only JSON chunks. */
   readonly hasColumns?: boolean
 }
 
@@ -37,20 +37,20 @@ type Written = Pick<Texts, 'text'> & Partial<Texts>
 
 const [columns, deflated, json, texts] = Buffer.from('czjt') as unknown as [number, number, number, number]
 
-/** `chars` is about its size as JSON, known before the bytes are made. */
+/** Prepares a chunk. `chars` estimates its size as JSON, so the caller can check that before encoding it. */
 export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; bytes(): Uint8Array } {
-  const packed = (bytes: Uint8Array) =>
+  const finish = (bytes: Uint8Array) =>
     style.compress ? Buffer.concat([Buffer.of(deflated), deflateRawSync(bytes, { level: 1 })]) : bytes
   if (style.hasColumns !== true) {
     const flat: unknown[] = []
     for (const [at, key] of pairs.keys.entries()) flat.push(key, pairs.values[at])
     const text = taskJson('a value', flat)
-    return { chars: text.length, bytes: () => packed(Buffer.from(text)) }
+    return { chars: text.length, bytes: () => finish(Buffer.from(text)) }
   }
-  const both = [columnOf(pairs.keys), columnOf(pairs.values)]
+  const encoded = [columnOf(pairs.keys), columnOf(pairs.values)]
   return {
-    chars: both.reduce((sum, { text, ends }) => sum + text.length + 3 * (ends?.length ?? 0), 0),
-    bytes: () => packed(Buffer.concat([Buffer.of(columns), ...both.flatMap(bytesOfColumn)])),
+    chars: encoded.reduce((sum, { text, ends }) => sum + text.length + 3 * (ends?.length ?? 0), 0),
+    bytes: () => finish(Buffer.concat([Buffer.of(columns), ...encoded.flatMap(bytesOfColumn)])),
   }
 }
 
@@ -60,10 +60,10 @@ export function readChunk(given: Uint8Array): Chunk {
     const flat = parseWorkingJson(chunk.toString()) as unknown[]
     return { keys: flat.filter((_, i) => i % 2 === 0) as Key[], values: flat.filter((_, i) => i % 2 === 1) }
   }
-  const second = 6 + chunk.readUInt32LE(2)
+  const valuesOffset = 6 + chunk.readUInt32LE(2)
   return {
-    keys: readColumn(chunk.subarray(1, second)) as Column<Key>,
-    values: readColumn(chunk.subarray(second)),
+    keys: readColumn(chunk.subarray(1, valuesOffset)) as Column<Key>,
+    values: readColumn(chunk.subarray(valuesOffset)),
   }
 }
 
@@ -74,8 +74,8 @@ function columnOf(items: readonly unknown[]): Written {
 }
 
 /**
- * For what travels between tasks. `combine` gets some values as they were emitted and others from a chunk, so a part
- * whose content would be lost is refused. An invalid date, as from a bad row, becomes `null`.
+ * Encodes data that travels between tasks. `combine` gets some values as emitted and others from a chunk, so a value
+ * that would lose content is refused. An invalid date, such as from a bad row, becomes `null`.
  */
 export function taskJson(field: string, value: unknown): string {
   return exactJson(value, 'lossless+dates', ({ kind, part, place, shown, allowed }) => {

@@ -1,4 +1,4 @@
-// Intermediate data: pairs in chunks, and chunks in segments.
+// Writes and reads the intermediate data of map-reduce jobs. Pairs are grouped in chunks, and chunks in segments.
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { ShelfFile, TaskServices } from '../workers/machine.ts'
 import { type Chunk, type ChunkStyle, draftChunk, readChunk } from './chunk-format.ts'
@@ -11,7 +11,7 @@ export interface Segment extends ShelfFile {
   readonly bytes: number
 }
 
-/** A chunk could not be fetched from this address. */
+/** Thrown when a chunk cannot be fetched from the worker at `address`. */
 export class LostData extends Error {
   readonly address: string
 
@@ -21,7 +21,7 @@ export class LostData extends Error {
   }
 }
 
-/** In UTF-8 this still fits a frame. */
+/** The largest chunk, in characters. As UTF-8 it still fits in one network frame. */
 const maxChunkChars = 4 * 1024 * 1024
 
 /** Writes segments to one file, one after the other. */
@@ -30,19 +30,19 @@ export class ChunkWriter {
   readonly #style: ChunkStyle
   readonly #chunkChars: number
   #file: ShelfFile | undefined
-  /** The last chunk is stored while the next one is made. */
+  /** The pending write of the previous chunk, which overlaps with building the next one. */
   #storing: Promise<ShelfFile> | undefined
   #keys: Key[] = []
   #values: unknown[] = []
-  /** Follows the size of the values seen. */
+  /** Adapts to the size of the values seen so far. */
   #pairsPerChunk = 64
   #from = 0
   #to = 0
   #bytes = 0
-  /** Whether the chunks from now on stay in the worker's memory. */
+  /** Whether further chunks stay in the worker's memory. */
   isKept = false
   records = 0
-  /** Of the JSON in the segment that is being written. */
+  /** The size of the current segment, in characters of JSON. */
   chars = 0
 
   constructor(shelve: TaskServices['shelve'], style: ChunkStyle, chunkChars = 256 * 1024) {
@@ -51,7 +51,7 @@ export class ChunkWriter {
     this.#style = style
   }
 
-  /** Time to {@link flush}. */
+  /** True when the caller should {@link flush}. */
   get isFull(): boolean {
     return this.#keys.length >= this.#pairsPerChunk
   }
@@ -68,7 +68,7 @@ export class ChunkWriter {
     this.#keys = []
     this.#values = []
     for (let at = 0; at < keys.length; ) {
-      // A little over the aim is better than a tiny chunk for the rest.
+      // A chunk a little over the target size is better than a tiny chunk for the remainder.
       const end = Math.min(keys.length, at + Math.floor(1.5 * this.#pairsPerChunk))
       const draft = draftChunk({ keys: keys.slice(at, end), values: values.slice(at, end) }, this.#style)
       this.#pairsPerChunk = Math.max(1, Math.floor(((end - at) * this.#chunkChars) / draft.chars))
@@ -82,7 +82,7 @@ export class ChunkWriter {
       const chunk = draft.bytes()
       await this.stored()
       this.#storing = this.#shelve(chunk, this.isKept)
-      // It is awaited before the next chunk, unless the task fails first.
+      // The write is awaited before the next chunk, unless the task fails first.
       this.#storing.catch(() => {})
       this.#file ??= await this.#storing
       this.#to += 1
@@ -96,7 +96,7 @@ export class ChunkWriter {
     await this.#storing
   }
 
-  /** Ends the segment; there is none if nothing was added. It can be read after {@link stored}. */
+  /** Ends the current segment and returns it, or nothing if it is empty. It is readable after {@link stored}. */
   async cut(): Promise<Segment[]> {
     await this.flush()
     if (this.#file === undefined || this.chars === 0) return []
@@ -108,14 +108,14 @@ export class ChunkWriter {
   }
 }
 
-/** Throws {@link LostData}. Fetches the next chunk while the caller works on this one. */
+/** Yields a segment's chunks, fetching the next while the caller works on one. Throws {@link LostData}. */
 export async function* readSegment(fetch: TaskServices['fetch'], segment: Segment): AsyncGenerator<Chunk> {
-  const ask = (index: number) =>
+  const prefetch = (index: number) =>
     index < segment.to ? fetch(segment, index).catch(() => undefined) : undefined
-  for (let index = segment.from, next = ask(index); next !== undefined; ) {
+  for (let index = segment.from, next = prefetch(index); next !== undefined; ) {
     const chunk = await next
     if (chunk === undefined) throw new LostData(segment.address)
-    next = ask(++index)
+    next = prefetch(++index)
     yield readChunk(chunk)
   }
 }

@@ -1,16 +1,16 @@
 /**
- * Values in a row. Many strings are kept as one, and cut only when they are asked for: the collector then has one object to move instead of thousands, and they lie
- * together in the processor's cache.
+ * The keys or the values of a chunk. Strings are joined into one and sliced on demand. The garbage collector then
+ * moves one object instead of thousands, and the characters are adjacent in the CPU cache.
  */
 export type Column<T = unknown> = readonly T[] | Texts
 
 export interface Texts {
   readonly text: string
-  /** Where each string ends in it. */
+  /** The offset in `text` at which each string ends. */
   readonly ends: Uint32Array
 }
 
-/** `undefined` unless all are strings. */
+/** Joins the items into one text. Returns `undefined` unless all of them are strings. */
 export function textsOf(items: readonly unknown[]): Texts | undefined {
   if (typeof items[0] !== 'string') return undefined
   const ends = new Uint32Array(items.length)

@@ -23,12 +23,12 @@ export class DataSet<K extends Key = string, Value = unknown> {
     const { input, inputs = [input as JobInput], signal } = options
     if (!Array.isArray(inputs) || (input !== undefined && options.inputs !== undefined))
       throw invalidArgument('inputs', options.inputs, 'a list, given in place of input')
-    for (const each of inputs) checkInput(each)
+    for (const source of inputs) checkInput(source)
     const machine = await parts.openMachine({})
     let run: JobRun | undefined
     try {
       run = new JobRun(parts, name, options, machine)
-      const sources = inputs.map((each: JobInput) => (each instanceof DataSet ? each.#run : each))
+      const sources = inputs.map((source: JobInput) => (source instanceof DataSet ? source.#run : source))
       await untilAborted(run.compute(sources, signal), signal)
       return new DataSet(run, parts)
     } catch (error) {
@@ -47,10 +47,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
     return this.#run.stages
   }
 
-  /**
-   * Yields the key-value pairs in batches of a few thousand. Pass `sorted: false` for more speed if key order
-   * does not matter.
-   */
+  /** Yields the key-value pairs in batches of a few thousand. `sorted: false` is faster if order does not matter. */
   async *batches(options: { readonly sorted?: boolean } = {}): AsyncGenerator<[K, Value][]> {
     assertKnownOptions(options, ['sorted'])
     for await (const chunk of options?.sorted === false ? this.#run.chunks() : this.#run.pairs()) {
@@ -81,7 +78,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
   async *#lines(): AsyncGenerator<string> {
     for await (const batch of this.batches()) {
       const lines = batch.map((pair) => `${resultJson('pair', pair, valueDialects.store)}\n`).join('')
-      // Other programs read the file, and need no marks of types.
+      // Strip the type marks (spaces and a tab) from the JSON, since other programs read the file.
       yield lines.includes('\t') ? lines.replace(/(?<! ) *\t/g, '') : lines
     }
   }

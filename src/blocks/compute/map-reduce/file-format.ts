@@ -1,20 +1,14 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 
-/**
- * How a map-reduce job parses its input files. Gzip is detected automatically, and lines may end in LF, CRLF
- * or CR.
- */
+/** How a map-reduce job parses its input files. Gzip is detected, and lines may end in LF, CRLF or CR. */
 export interface FileFormat {
   /**
    * What `map` gets. `'lines'`, the default: each line as a string. `'jsonl'`: each line parsed as JSON. `'csv'` and `'tsv'`: each row as an object of strings, keyed
    * by the header.
    */
   readonly format?: 'lines' | 'jsonl' | 'csv' | 'tsv'
-  /**
-   * The encoding of files without a byte-order mark, as a `TextDecoder` label such as `'gbk'`. Default:
-   * UTF-8.
-   */
+  /** The encoding of files without a byte-order mark, as a `TextDecoder` label such as `'gbk'`. Default: UTF-8. */
   readonly encoding?: string
   /**
    * How to handle bytes that are invalid in the encoding. `'replace'` substitutes U+FFFD, which can merge
@@ -25,9 +19,7 @@ export interface FileFormat {
   readonly skipLines?: number
   /** The field delimiter. Default for CSV: detected from the file (comma, semicolon, tab or bar). */
   readonly delimiter?: string
-  /**
-   * Whether the first row names the columns. If false, `map` receives each row as an array. Default: true.
-   */
+  /** Whether the first row names the columns. If false, `map` receives each row as an array. Default: true. */
   readonly header?: boolean
   /** The character around cells, or false if quotes are ordinary text. Default `'"'`. */
   readonly quote?: string | false
@@ -42,7 +34,7 @@ const formats = ['lines', 'jsonl', 'csv', 'tsv']
 const tableOptions = ['delimiter', 'header', 'quote', 'multiline'] as const
 export const formatOptions = ['format', 'encoding', 'invalidBytes', 'skipLines', ...tableOptions]
 
-/** `undefined` for plain lines with no options. Throws `invalid-argument`. */
+/** Validates a format, or throws `invalid-argument`. Returns `undefined` for plain lines with no options. */
 export function checkedFormat(input: FileFormat): FileFormat | undefined {
   const { format = 'lines', encoding, invalidBytes, skipLines, delimiter, header, quote, multiline } = input
   if (!formats.includes(format)) throw invalidArgument('format', format, "'lines', 'jsonl', 'csv' or 'tsv'")
@@ -54,9 +46,9 @@ export function checkedFormat(input: FileFormat): FileFormat | undefined {
       throw invalidArgument(name, input[name], "left out unless format is 'csv' or 'tsv'")
   for (const name of ['header', 'multiline'] as const)
     if (typeof (input[name] ?? true) !== 'boolean') throw invalidArgument(name, input[name], 'true or false')
-  if (quote !== undefined && quote !== false && !isMark(quote))
+  if (quote !== undefined && quote !== false && !isOneCharacter(quote))
     throw invalidArgument('quote', quote, 'one character, or false')
-  if (delimiter !== undefined && (!isMark(delimiter) || delimiter === '"' || delimiter === quote))
+  if (delimiter !== undefined && (!isOneCharacter(delimiter) || delimiter === '"' || delimiter === quote))
     throw invalidArgument('delimiter', delimiter, "one character other than a quote, such as ';'")
   if (format === 'lines' && (encoding ?? invalidBytes ?? skipLines) === undefined) return undefined
   const name = encoding === undefined ? undefined : encodingName(encoding)
@@ -67,12 +59,12 @@ export function isTable({ format }: FileFormat): boolean {
   return format === 'csv' || format === 'tsv'
 }
 
-/** Whether a record may span lines. Then nothing tells where one begins, except reading from the top. */
+/** Whether a record may span lines. If so, record boundaries can only be found by reading from the top. */
 export function spansLines(format: FileFormat): boolean {
   return isTable(format) && format.multiline !== false && format.quote !== false
 }
 
-function isMark(text: unknown): boolean {
+function isOneCharacter(text: unknown): boolean {
   return typeof text === 'string' && /^[^\r\n\ufeff]$/.test(text)
 }
 

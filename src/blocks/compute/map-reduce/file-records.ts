@@ -1,4 +1,4 @@
-// The items that a map task reads from its range of a file, and where each came from.
+// Parses a map task's byte range of an input file into records, and remembers their line numbers for errors.
 import { errorText } from '../../../core/base/error-text.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -9,11 +9,11 @@ import { type Numbered, sampleLines, Table } from './table.ts'
 
 export interface Items {
   readonly items: readonly unknown[]
-  /** For an error: `a.csv, line 7`. May have to read the file. */
+  /** Describes where an item came from, such as `a.csv, line 7`. May have to read the file. */
   placeOf(index: number): Promise<string> | string
 }
 
-/** Ranges that adjoin give each record exactly once. Throws `invalid-argument`, with the file and the line. */
+/** Adjacent ranges yield each record exactly once. Throws `invalid-argument`, naming the file and the line. */
 export async function* readRecords(
   files: Reader,
   range: FileRange,
@@ -21,25 +21,25 @@ export async function* readRecords(
 ): AsyncGenerator<Items> {
   const file = await FileText.open(files, range.path, format)
   const isWhole = !file.isDivisible || spansLines(format)
-  // The first range reads it all.
+  // A file that cannot be split is read in full by its first range.
   if (isWhole && range.from > 0) return
   const { from } = range
   const table = isTable(format) ? await tableOf(file, format) : undefined
-  const top = table?.top ?? format.skipLines ?? 0
-  const skipped = top === 0 ? 0 : top - (await linesBefore(file, from, top))
+  const headerLines = table?.top ?? format.skipLines ?? 0
+  const skipped = headerLines === 0 ? 0 : headerLines - (await linesBefore(file, from, headerLines))
   const placeOf = async (line: number) => placeIn(file, (await linesBefore(file, from)) + line)
-  let next = 0
+  let linesRead = 0
   try {
     for await (const batch of linesOf(file.read(from, isWhole ? Infinity : range.to))) {
-      const lines = next < skipped ? batch.slice(skipped - next) : batch
-      next += batch.length
-      const first = next - lines.length
+      const lines = linesRead < skipped ? batch.slice(skipped - linesRead) : batch
+      linesRead += batch.length
+      const first = linesRead - lines.length
       const parsed = format.format === 'jsonl' ? jsonValues(lines, first) : table?.rows(lines, first)
       yield { items: parsed?.items ?? lines, placeOf: (at) => placeOf(parsed?.lines[at] ?? first + at) }
     }
-    table?.end(next)
+    table?.end(linesRead)
   } catch (error) {
-    throw error instanceof BadLine ? refused(await placeOf(error.line), error) : error
+    throw error instanceof BadLine ? badLineError(await placeOf(error.line), error) : error
   }
 }
 
@@ -53,7 +53,7 @@ async function tableOf(file: FileText, format: FileFormat): Promise<Table> {
     }
     return new Table(format, lines.slice(skipLines, skipLines + sampleLines))
   } catch (error) {
-    throw error instanceof BadLine ? refused(placeIn(file, error.line), error) : error
+    throw error instanceof BadLine ? badLineError(placeIn(file, error.line), error) : error
   }
 }
 
@@ -73,7 +73,7 @@ function jsonValues(lines: readonly string[], first: number): Numbered {
   return result
 }
 
-/** The lines of earlier ranges, counted up to `max`. A fault among them is thrown: it comes first in the file. */
+/** Counts the lines before offset `from`, up to `max`. Throws for a bad line there, as it comes first in the file. */
 async function linesBefore(file: FileText, from: number, max = Infinity): Promise<number> {
   let count = 0
   try {
@@ -82,7 +82,7 @@ async function linesBefore(file: FileText, from: number, max = Infinity): Promis
       if (count >= max) return max
     }
   } catch (error) {
-    throw error instanceof BadLine ? refused(placeIn(file, error.line), error) : error
+    throw error instanceof BadLine ? badLineError(placeIn(file, error.line), error) : error
   }
   return count
 }
@@ -91,6 +91,6 @@ function placeIn(file: FileText, line: number): string {
   return `${file.path}, line ${line + 1}`
 }
 
-function refused(place: string, { message }: BadLine): Error {
+function badLineError(place: string, { message }: BadLine): Error {
   return refusal('invalid-argument', `${place}: ${message}`)
 }

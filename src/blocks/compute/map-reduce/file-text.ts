@@ -1,4 +1,4 @@
-// From the bytes of a file to its text: compression, encoding, and where a task's share begins and ends.
+// Turns the bytes of an input file into text. Handles gzip, encodings, and the boundaries of a task's byte range.
 import { isUtf8 } from 'node:buffer'
 import { gunzipSync } from 'node:zlib'
 import { asBuffer } from '../../../core/base/bytes.ts'
@@ -9,21 +9,21 @@ import type { FileFormat } from './file-format.ts'
 
 export type Reader = Pick<InputFiles, 'read' | 'gunzip'>
 
-/** Throws at bytes that are no text. Without bytes: the input has ended. */
+/** Decodes the next bytes, and throws if they are invalid. A call without bytes marks the end of the input. */
 type Decode = (bytes?: Uint8Array) => string
 
-/** The text before it was delivered. */
+/** Thrown at invalid bytes, after all the text before them has been yielded. */
 export class Undecodable extends Error {}
 
 const headBytes = 4_096
 const lf = 0x0a
 const cr = 0x0d
-const marks = [
+const byteOrderMarks = [
   ['efbbbf', 'utf-8'],
   ['fffe', 'utf-16le'],
   ['feff', 'utf-16be'],
 ] as const
-const otherKinds = [
+const badFormats = [
   [/^504b0304/, 'a ZIP archive or a workbook: unpack it, or save it as CSV'],
   [/^d0cf11e0/, 'an Excel workbook: save it as CSV'],
   [/^(28b52ffd|fd377a585a00|425a683.314159)/, 'compressed, but not with gzip: unpack it'],
@@ -31,71 +31,72 @@ const otherKinds = [
   [/^(fffe0000|0000feff)/, 'UTF-32: save it as UTF-8'],
 ] as const
 
-/** One file. Every task that opens it comes to the same view, from its first bytes. */
+/** One input file. Its format is detected from its first bytes, so every task that opens it sees it alike. */
 export class FileText {
   readonly path: string
-  /** False: it can be read only from its start. */
+  /** False if the file can only be read from its start, and so cannot be split among tasks. */
   readonly isDivisible: boolean
   readonly #files: Reader
-  readonly #isPacked: boolean
+  readonly #isGzip: boolean
   readonly #encoding: string
   readonly #isStrict: boolean
   readonly #markBytes: number
-  /** Shares end behind this byte. */
+  /** The byte that ends a line. A task's range is extended to just after it. */
   readonly #lineEnd: number
 
   static async open(files: Reader, path: string, format: FileFormat): Promise<FileText> {
     const raw = await headOf(files.read(path, 0))
-    const isPacked = raw.toString('hex', 0, 2) === '1f8b'
-    return new FileText(files, path, isPacked ? await headOf(unpacked(files, path)) : raw, isPacked, format)
+    const isGzip = raw.toString('hex', 0, 2) === '1f8b'
+    return new FileText(files, path, isGzip ? await headOf(unpacked(files, path)) : raw, isGzip, format)
   }
 
-  private constructor(files: Reader, path: string, head: Buffer, isPacked: boolean, format: FileFormat) {
+  private constructor(files: Reader, path: string, head: Buffer, isGzip: boolean, format: FileFormat) {
     const start = head.toString('hex', 0, 8)
     const isTar = head.toString('latin1', 257, 263) === 'ustar\0' || head.includes('ustar  \0')
-    const kind = isTar ? 'a tar archive: unpack it' : otherKinds.find(([magic]) => magic.test(start))?.[1]
+    const kind = isTar ? 'a tar archive: unpack it' : badFormats.find(([magic]) => magic.test(start))?.[1]
     if (kind !== undefined) throw refusal('invalid-argument', `${path} is ${kind}`)
-    const [mark = '', marked] = marks.find(([bytes]) => start.startsWith(bytes)) ?? []
+    const [mark = '', marked] = byteOrderMarks.find(([bytes]) => start.startsWith(bytes)) ?? []
     const isWide = decodeText(head.subarray(0, 64)).encoding === 'UTF-16'
     this.path = path
     this.#files = files
-    this.#isPacked = isPacked
+    this.#isGzip = isGzip
     this.#isStrict = format.invalidBytes !== 'replace'
     this.#markBytes = mark.length / 2
     this.#encoding = marked ?? format.encoding ?? (isWide ? `utf-16${head[0] === 0 ? 'be' : 'le'}` : 'utf-8')
     this.#lineEnd = head.includes(cr) && !head.includes(lf) ? cr : lf
     // In all other encodings, the byte of a line end is never part of a character.
-    this.isDivisible = !isPacked && !/^(utf-16|iso-2022)/.test(this.#encoding)
+    this.isDivisible = !isGzip && !/^(utf-16|iso-2022)/.test(this.#encoding)
   }
 
-  /** The lines that begin at `from <= offset < to`, in pieces. Ranges that adjoin give all of the text once. Throws {@link Undecodable}. */
+  // Yields, in pieces, the lines that begin at `from <= offset < to`. Adjacent ranges yield all of the text exactly
+  // once. Throws `Undecodable`.
   async *read(from: number, to: number): AsyncGenerator<string> {
     const decode = decoderOf(this.#encoding, this.#isStrict)
     let goodBytes = 0
-    for await (const bytes of this.#share(from, to)) {
-      const text = attempt(decode, bytes)
+    for await (const bytes of this.#bytesOfRange(from, to)) {
+      const text = tryDecode(decode, bytes)
       if (text === undefined) return yield* this.#upToFault(from, to, goodBytes, bytes)
       goodBytes += bytes.length
       yield text
     }
-    const rest = attempt(decode)
+    const rest = tryDecode(decode)
     if (rest === undefined)
       throw new Undecodable(`the file ends in the middle of a ${this.#encoding} character`)
     yield rest
   }
 
-  /** A decoder does not say where it failed. So a second one reads the same, and the last piece byte by byte. */
+  /** Yields the text up to the invalid byte, then throws. A decoder gives no position, so this decodes again. */
   async *#upToFault(from: number, to: number, goodBytes: number, last: Uint8Array): AsyncGenerator<string> {
     const decode = decoderOf(this.#encoding, true)
     let left = goodBytes
-    for await (const bytes of this.#share(from, to)) {
+    for await (const bytes of this.#bytesOfRange(from, to)) {
       if (left <= 0) break
       decode(bytes.subarray(0, left))
       left -= bytes.length
     }
     let text = ''
     for (const byte of last) {
-      const more = attempt(decode, Uint8Array.of(byte))
+      const more = tryDecode(decode, Uint8Array.of(byte))
       if (more === undefined) break
       text += more
     }
@@ -105,17 +106,17 @@ export class FileText {
     )
   }
 
-  async *#share(from: number, to: number): AsyncGenerator<Uint8Array> {
+  async *#bytesOfRange(from: number, to: number): AsyncGenerator<Uint8Array> {
     const source = (offset: number) => this.#files.read(this.path, offset)
     let offset = Math.max(0, from - 1)
     let hasBegun = from === 0
     let isFirst = from > 0
-    for await (const bytes of this.#isPacked ? unpacked(this.#files, this.path) : source(offset)) {
+    for await (const bytes of this.#isGzip ? unpacked(this.#files, this.path) : source(offset)) {
       let start = hasBegun ? 0 : bytes.indexOf(this.#lineEnd) + 1
       hasBegun ||= start > 0
       const last = bytes.indexOf(this.#lineEnd, Math.max(0, to - 1 - offset))
       if (hasBegun && start < bytes.length) {
-        // The rest of a CRLF, in a file whose other lines end in CR.
+        // Skip the LF of a CRLF, in a file whose other lines end in CR.
         if (isFirst && this.#lineEnd === cr && bytes[start] === lf) start++
         isFirst = false
         yield bytes.subarray(Math.max(start, this.#markBytes - offset), last < 0 ? undefined : last + 1)
@@ -151,7 +152,7 @@ async function headOf(pieces: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return head
 }
 
-function attempt(decode: Decode, bytes?: Uint8Array): string | undefined {
+function tryDecode(decode: Decode, bytes?: Uint8Array): string | undefined {
   try {
     return decode(bytes)
   } catch {
@@ -165,19 +166,19 @@ function decoderOf(encoding: string, isStrict: boolean): Decode {
   return (bytes) => decoder.decode(bytes, { stream: bytes !== undefined })
 }
 
-/** Several times as fast as a streaming `TextDecoder`. */
+/** A streaming UTF-8 decoder that is several times as fast as `TextDecoder`. */
 function utf8Decoder(isStrict: boolean): Decode {
-  let open: Uint8Array = new Uint8Array()
+  let tail: Uint8Array = new Uint8Array()
   return (bytes) => {
-    const all = asBuffer(open.length === 0 ? (bytes ?? open) : Buffer.concat([open, bytes ?? Buffer.of()]))
+    const all = asBuffer(tail.length === 0 ? (bytes ?? tail) : Buffer.concat([tail, bytes ?? Buffer.of()]))
     const whole = all.subarray(0, bytes === undefined ? all.length : wholeCharacters(all))
     if (isStrict && !isUtf8(whole)) throw new Undecodable()
-    open = all.subarray(whole.length)
+    tail = all.subarray(whole.length)
     return whole.toString()
   }
 }
 
-/** The length without a last character that lacks bytes. */
+/** The length of `bytes` without an incomplete last character. */
 function wholeCharacters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3; back++) {
     const byte = bytes[bytes.length - back] ?? 0

@@ -4,7 +4,7 @@ import { failureText } from '../../../core/base/failure-text.ts'
 
 const maxShownChars = 200
 
-/** What a job's function threw, with the record or key that it was given. The stack stays that of the user's code. */
+/** Wraps an error of a job's function with the record or key that caused it. Keeps the stack of the user's code. */
 export function thrownAt(place: string, thrown: unknown): Error {
   const error = new Error(`${place}: ${failureText(thrown)}`)
   if (thrown instanceof Error) error.stack = thrown.stack
@@ -16,12 +16,12 @@ export function shown(value: unknown): string {
     const text = exactJson(value, 'store')
     return text.length > maxShownChars ? `${text.slice(0, maxShownChars)}...` : text
   } catch (error) {
-    // The function may have changed it.
+    // The job's function may have changed the value into one that cannot be written as JSON.
     return `(${errorText(error)})`
   }
 }
 
-/** Other products take what these functions return. Here the job would succeed with no results. */
+/** The error for a function that returns its results, as in other products. Here the job would yield nothing. */
 export function notEmitted(name: 'map' | 'reduce' | 'reduceStream'): Error {
   const parameters = name === 'map' ? 'item, emit' : 'key, values, emit'
   return new Error(

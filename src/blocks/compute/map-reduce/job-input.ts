@@ -1,3 +1,4 @@
+// Validates the input of a map-reduce job, and divides it into splits: one for each map task.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { FileService } from '../../files/file-service.ts'
 import type { InputFiles } from '../workers/machine.ts'
@@ -9,10 +10,7 @@ import { type Split, withFormat } from './step.ts'
 import { splitBlocks, storedBlocks, type StoredSplit } from './stored-files.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 
-/**
- * The input of a job: `files` that all workers see at the same path, `stored` paths in `althing.files`, or an
- * iterable of JSON values.
- */
+/** A job's input: `files` at one path on all workers, `stored` paths in `althing.files`, or iterable JSON values. */
 export type JobInput =
   | ({ readonly files: string | readonly string[] } & FileFormat)
   | ({ readonly stored: string | readonly string[] } & FileFormat)
@@ -21,9 +19,9 @@ export type JobInput =
 
 const mebibyte = 1024 ** 2
 const maxSplitBytes = 64 * mebibyte
-/** Enough tasks that a lost one costs little. */
+/** Aim for enough map tasks that losing one costs little. */
 const splitsWanted = 16
-/** A reduce task's input lists a segment of each. */
+/** The input of each reduce task lists a segment from every split, which limits their number. */
 const maxSplits = 2_000
 
 export function checkInput(input: JobInput): void {
@@ -44,11 +42,11 @@ export async function fileSplits(
   splitBytes: number | undefined,
   { format, inputs = 1 }: { readonly format?: FileFormat; readonly inputs?: number } = {},
 ): Promise<Split[]> {
-  const listed = (await Promise.all(paths.map((path) => files.list(path)))).flat()
-  const total = listed.reduce((sum, { bytes }) => sum + bytes, 0)
-  // Workers go by the bytes. The name only spares tasks that would find nothing to do.
+  const inputFiles = (await Promise.all(paths.map((path) => files.list(path)))).flat()
+  const total = inputFiles.reduce((sum, { bytes }) => sum + bytes, 0)
+  // Workers detect gzip from the content. Checking the name here only avoids tasks that would have nothing to read.
   const staysWhole = (path: string): boolean => spansLines(format ?? {}) || path.endsWith('.gz')
-  return splitFiles(listed, splitBytesFor(total, splitBytes, inputs), staysWhole).map((ranges) =>
+  return splitFiles(inputFiles, splitBytesFor(total, splitBytes, inputs), staysWhole).map((ranges) =>
     withFormat({ kind: 'lines', ranges }, format),
   )
 }
@@ -64,7 +62,6 @@ export async function storedSplits(
   return splitBlocks(blocks, splitBytesFor(total, splitBytes))
 }
 
-/** Throws `invalid-argument`. */
 export function checkSplitCount(count: number, splitSize: unknown): void {
   if (count > maxSplits)
     throw invalidArgument(
@@ -75,15 +72,16 @@ export function checkSplitCount(count: number, splitSize: unknown): void {
 }
 
 function splitBytesFor(total: number, given: number | undefined, inputs = 1): number {
-  // The inputs of a join share them.
+  // The inputs of a join share the wanted number of splits.
   const wanted = Math.max(splitsWanted / 2, Math.ceil(splitsWanted / inputs))
   const bytes = given ?? Math.min(maxSplitBytes, Math.max(mebibyte, Math.ceil(total / wanted)))
-  // Before the splits are made: they could fill the memory.
+  // Check before creating the splits, since too many could exhaust memory.
   checkSplitCount(Math.ceil(total / bytes), given)
   return bytes
 }
 
-/** Stores the values on the caller's disk, so that a lost task can read them again. Their total is unknown, so splits grow as more arrives. */
+// Stores an iterable's values on the caller's disk, so that a lost task can read them again. The total size is
+// unknown, so each split is larger than the one before.
 export async function valueSplits(
   values: Iterable<unknown> | AsyncIterable<unknown>,
   writer: ChunkWriter,

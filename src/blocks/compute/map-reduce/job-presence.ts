@@ -16,36 +16,38 @@ export interface PresenceParts extends LeaseParts {
 }
 
 const ttl = '30s'
-const tellMs = 1_000
+const publishMs = 1_000
 
-/** A job's key in the store, on a lease. When it goes, the scheduler cancels the job's tasks and the workers remove its data. */
+// Registers a running map-reduce job in the store, under a lease, and publishes its progress. When the key
+// disappears, the scheduler cancels the job's tasks and the workers remove its data.
 export class JobPresence {
   readonly #parts: PresenceParts
   readonly #id: string
   readonly #record: () => JobRecord
-  readonly #over = sharedAbortController()
-  readonly #entered: Promise<void>
+  readonly #ended = sharedAbortController()
+  readonly #registered: Promise<void>
   #lease: KeptLease | undefined
-  #told = ''
+  #publishedJson = ''
 
   constructor(parts: PresenceParts, record: () => JobRecord) {
     this.#parts = parts
     this.#id = randomId(parts.world)
     this.#record = record
-    this.#entered = this.#enter()
-    this.#entered.then(() => this.#keepTelling()).catch((error: unknown) => this.#over.abort(error))
+    this.#registered = this.#register()
+    this.#registered.then(() => this.#keepPublishing()).catch((error: unknown) => this.#ended.abort(error))
   }
 
-  /** Its lease has ended, though it was not closed. */
+  /** True if the lease ended without a call to `close`. */
   get isLost(): boolean {
-    const { reason } = this.#over.signal
+    const { reason } = this.#ended.signal
     return isAlthingError(reason, 'lost') || isAlthingError(reason, 'lease-not-found')
   }
 
+  /** Submits one map or reduce task, and waits for its result. */
   async run(spec: TaskSpec, input: StepInput): Promise<StepResult> {
     const { world, board } = this.#parts
-    const { signal } = this.#over
-    await this.#entered
+    const { signal } = this.#ended
+    await this.#registered
     const id = `${input.stage}-${randomId(world)}`
     const task = { ...spec, job: { id: this.#id, stage: input.stage } }
     await insist(world, signal, () => board.add(task, new Map([[id, input]]), { signal }))
@@ -53,31 +55,31 @@ export class JobPresence {
   }
 
   async close(): Promise<void> {
-    this.#over.abort(refusal('closed', 'the data set was closed'))
-    await this.#entered.catch(() => {})
-    // Otherwise it expires.
+    this.#ended.abort(refusal('closed', 'the data set was closed'))
+    await this.#registered.catch(() => {})
+    // If the release fails, the lease expires by itself.
     await this.#lease?.release().catch(() => {})
   }
 
-  async #enter(): Promise<void> {
+  async #register(): Promise<void> {
     const { world, keeper } = this.#parts
-    const { signal } = this.#over
+    const { signal } = this.#ended
     this.#lease = await insist(world, signal, () => keeper.keep(ttl, { signal }))
-    this.#lease.onLost((reason) => this.#over.abort(reason))
-    await this.#tell()
+    this.#lease.onLost((reason) => this.#ended.abort(reason))
+    await this.#publish()
   }
 
-  async #keepTelling(): Promise<void> {
-    const { signal } = this.#over
-    for (; !signal.aborted; await pause(this.#parts.world, tellMs, signal)) await this.#tell()
+  async #keepPublishing(): Promise<void> {
+    const { signal } = this.#ended
+    for (; !signal.aborted; await pause(this.#parts.world, publishMs, signal)) await this.#publish()
   }
 
-  async #tell(): Promise<void> {
+  async #publish(): Promise<void> {
     const { store, world } = this.#parts
-    const { signal } = this.#over
+    const { signal } = this.#ended
     const record = this.#record()
-    if (JSON.stringify(record) === this.#told) return
-    this.#told = JSON.stringify(record)
+    if (JSON.stringify(record) === this.#publishedJson) return
+    this.#publishedJson = JSON.stringify(record)
     await insist(world, signal, () =>
       store.txn({ then: [putJson(keys.jobs + this.#id, record, this.#lease?.id)] }, { signal }),
     )

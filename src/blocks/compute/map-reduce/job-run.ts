@@ -19,14 +19,11 @@ import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits }
 import { JobPresence, type PresenceParts } from './job-presence.ts'
 import { maxLosses, Part, unreachable } from './lineage.ts'
 import { merge } from './merge.ts'
-import { Shelf } from './shelf.ts'
+import { ShuffleStore } from './shelf.ts'
 import { bytesOf, reducePieces } from './skew.ts'
 import { type Split, type StepParams, type StepResult, type StepWork, withFormat } from './step.ts'
 
-/**
- * Options of a map-reduce job. Task options apply to each map and reduce task. By default, `memory` is 512
- * MiB and `speculate` is on.
- */
+/** Options of a map-reduce job. Task options apply to each task. By default `memory` is 512 MiB, `speculate` on. */
 export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> {
   /** The data to process. Set either this or `inputs`. */
   readonly input?: JobInput
@@ -71,16 +68,18 @@ const ownOptions = [
   'address',
   'onProgress',
 ]
-/** The smallest split of an iterable. */
+/** The chunk size for an iterable's values, which is also its smallest split. */
 const inputChunkChars = 128 * 1024
 const lossPauseMs = 200
 
 /**
- * One job, in the process that started it. It submits the tasks and knows where their outputs lie; the data do not pass through it.
+ * Coordinates one map-reduce job in the process that started it. It submits the tasks and tracks where their outputs
+ * are stored. The data does not pass through it.
  *
  *     input --> splits --> map tasks --> sorted segments --> reduce tasks --> segments --> DataSet
  *
- * Each task is a `Part` here, and a `Step` on its worker. Segments lie on the `Shelf` of the worker that wrote them, while the job's `JobPresence` lasts.
+ * Each task is a `Part` here, and a `Step` on its worker. Segments stay in the `ShuffleStore` of the worker that
+ * wrote them, for as long as the job's `JobPresence` lasts.
  */
 export class JobRun {
   readonly #parts: JobRunParts
@@ -88,25 +87,25 @@ export class JobRun {
   readonly #params: StepParams
   readonly #spec: TaskSpec
   readonly #machine: Machine
-  readonly #shelf: Shelf
+  readonly #shuffle: ShuffleStore
   readonly #atMs: number
   readonly #parents: JobRun[] = []
   readonly #maps: { readonly part: Part; readonly input: number }[] = []
-  /** Of the map tasks whose blocks have any. */
+  /** The hosts that store each map task's input, where they are known. */
   readonly #hosts = new Map<Part, readonly string[]>()
   #reduces: readonly Part[] = []
   #partitions = 1
   #style: ChunkStyle = { compress: false }
   #presence: JobPresence | undefined
   #isClosed = false
-  /** Itself while it is open, and each data set that may have to be computed from it. */
-  #users = 1
+  /** A reference count: this job while it is open, plus each data set that may have to be recomputed from it. */
+  #references = 1
 
   constructor(parts: JobRunParts, name: string, options: MapReduceOptions, machine: Machine) {
     const { memory = '512MiB', speculate = true, partitions = 1, params, address } = options
     wholeNumber('partitions', partitions, 1, maxPartitions)
     this.#parts = parts
-    // A copy: a lost part must be computed with the same parameters, whatever the caller has done to them since.
+    // Copy the parameters: a lost part must be recomputed with the same ones, even if the caller has changed them.
     const text = textFromBytes(bounded('params', taskJson('params', params), maxParamsBytes))
     this.#params = { params: jsonIn(jsonBytes(params)), markedParams: text.includes('\t') ? text : undefined }
     this.#options = { ...options, input: undefined, inputs: undefined, params: undefined }
@@ -115,7 +114,7 @@ export class JobRun {
       isMemoryUnset: (options.memory ?? options.maxMemory) === undefined || undefined,
     }
     this.#machine = machine
-    this.#shelf = new Shelf({ ...parts, machine, address, maxKeptBytes: 0 })
+    this.#shuffle = new ShuffleStore({ ...parts, machine, address, maxKeptBytes: 0 })
     this.#atMs = parts.world.clock.wallMs()
     parts.held.set(this, () => this.close())
   }
@@ -151,8 +150,8 @@ export class JobRun {
   async compute(inputs: readonly (JobInput | JobRun)[], signal: AbortSignal): Promise<void> {
     const { partitions, cache: isKept = false, splitSize, compress = false } = this.#options
     this.#style = { compress, hasColumns: true }
-    for (const [input, each] of inputs.entries())
-      for (const part of await this.#mapsOf(each, [input, inputs.length], signal))
+    for (const [input, source] of inputs.entries())
+      for (const part of await this.#mapsOf(source, [input, inputs.length], signal))
         this.#maps.push({ part, input })
     const { length } = this.#maps
     checkSplitCount(length, splitSize)
@@ -167,12 +166,12 @@ export class JobRun {
         this.#run({
           stage: 'reduce',
           isKept,
-          segments: mapped.flatMap((each) => each.partitions[partition] ?? []),
+          segments: mapped.flatMap((source) => source.partitions[partition] ?? []),
         }),
       )
     })
     await Promise.all(this.#reduces.map((part) => this.#awaitPart(part)))
-    // The job has ended for its caller: parts that are lost from now on are computed again in silence.
+    // The job is complete for its caller, so parts that are recomputed later report no progress.
     for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onMade = undefined
   }
 
@@ -192,7 +191,7 @@ export class JobRun {
     this.#assertOpen()
     if (given instanceof JobRun) {
       given.#assertOpen()
-      given.#users += 1
+      given.#references += 1
       this.#parents.push(given)
       return given.#reduces.map(
         (source) =>
@@ -219,7 +218,7 @@ export class JobRun {
           })
         : await valueSplits(
             given,
-            new ChunkWriter(this.#shelf.writer(undefined), this.#style, inputChunkChars),
+            new ChunkWriter(this.#shuffle.writer(undefined), this.#style, inputChunkChars),
             bytes,
             signal,
           )
@@ -228,7 +227,7 @@ export class JobRun {
 
   async #run(work: StepWork, near?: TaskSpec['near']): Promise<StepResult> {
     for (;;) {
-      if (this.#users === 0) this.#assertOpen()
+      if (this.#references === 0) this.#assertOpen()
       const record = () => ({ name: this.#spec.name, atMs: this.#atMs, stages: this.stages })
       const presence =
         this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#parts, record)
@@ -241,30 +240,30 @@ export class JobRun {
         if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
         return result
       } catch (error) {
-        // The task went with its job's key, or its result expired unseen: it is submitted again.
+        // Submit the task again if it was cancelled with the job's lease, or if its result expired unread.
         if (!presence.isLost && presence === this.#presence && !isAlthingError(error, 'not-found'))
           throw error
       }
     }
   }
 
-  /** After a loss it goes on behind the pairs that it has given already. */
+  /** Yields a part's output. If it is lost midway, recomputes it and skips the pairs already yielded. */
   async *#read(part: Part): AsyncGenerator<Chunk> {
-    for (let given = 0, losses = 1; ; losses++) {
+    for (let yielded = 0, losses = 1; ; losses++) {
       this.#assertOpen()
       const output = await part.get()
       const [segment] = output.partitions.flat()
       if (segment === undefined) return
       try {
         let seen = 0
-        for await (const chunk of readSegment((file, index) => this.#shelf.fetch(file, index), segment)) {
-          const from = given - seen
+        for await (const chunk of readSegment((file, index) => this.#shuffle.fetch(file, index), segment)) {
+          const from = yielded - seen
           const length = lengthOf(chunk.keys)
           if (from <= 0) yield chunk
           else if (from < length)
             yield { keys: copyItems(chunk.keys, [], from), values: copyItems(chunk.values, [], from) }
           seen += length
-          given = Math.max(given, seen)
+          yielded = Math.max(yielded, seen)
         }
         return
       } catch (error) {
@@ -276,15 +275,15 @@ export class JobRun {
   }
 
   async #release(): Promise<void> {
-    const isUnused = --this.#users === 0
+    const isUnused = --this.#references === 0
     if (!this.#isClosed) return
     const presence = this.#presence
     this.#presence = undefined
-    // Whoever needs its parts now has them computed again.
+    // The workers now drop the outputs. A derived data set that needs them has them recomputed.
     for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.output = undefined
     await presence?.close()
     if (!isUnused) return
-    await this.#shelf.close()
+    await this.#shuffle.close()
     await this.#machine.close()
     for (const parent of this.#parents) await parent.#release()
   }

@@ -1,17 +1,18 @@
 import { compareKeys, type Key } from './job-definition.ts'
 
-/** Fewer keys than this are compared. */
+/** Fewer keys than this are sorted by comparison. */
 const minRadix = 48
 const digitBits = 11
 const maxLead = 2 ** 32
-/** Characters behind the common prefix that are looked at in one round. */
+/** How many characters after the common prefix one round examines. */
 const leadChars = 12
 const maxDepth = 8
 
 /**
- * The indexes of the keys in sorted order. Equal keys keep theirs.
+ * Returns the indexes of the keys in sorted order. The sort is stable.
  *
- * Comparing keys is slow. So the start of each is packed into 32 bits, and these are sorted by their digits. Ties are then sorted by what follows.
+ * Comparing keys is slow, so the start of each key is packed into a 32-bit integer, its "lead", and the leads are
+ * radix-sorted. Keys with equal leads are then sorted recursively.
  */
 export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
   const packed = keys.length < minRadix || depth === maxDepth ? undefined : pack(keys)
@@ -41,7 +42,7 @@ export function keyOrder(keys: readonly Key[], depth = 0): Uint32Array {
 interface Packed {
   /** A smaller key never has a larger lead. */
   readonly leads: Uint32Array
-  /** Equal leads are equal keys. */
+  /** True if equal leads imply equal keys. */
   readonly isWhole: boolean
 }
 
@@ -62,7 +63,7 @@ function packNumbers(keys: readonly number[]): Packed | undefined {
   return { leads, isWhole }
 }
 
-/** Each character is a digit in the smallest base that holds those in use. 0 is the end of a key. */
+/** Packs characters as digits, in the smallest base that covers those in use. Digit 0 marks the end of a key. */
 function packTexts(keys: readonly string[]): Packed {
   const from = commonLength(keys)
   let low = 0xffff
@@ -100,7 +101,7 @@ function commonLength(keys: readonly string[]): number {
   return length
 }
 
-/** A stable sort from the lowest digit up. */
+/** A stable radix sort, least significant digit first. */
 function radixOrder(leads: Uint32Array): Uint32Array {
   const { length } = leads
   const mask = 2 ** digitBits - 1

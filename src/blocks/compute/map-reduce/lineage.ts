@@ -7,15 +7,16 @@ export const maxLosses = 10
 
 type Compute = (inputs: readonly StepOutput[]) => Promise<StepResult>
 
-/** The output of one task, and how to compute it again from those before it (Zaharia et al., "Resilient Distributed Datasets", NSDI 2012). */
+// The output of one map or reduce task, with its lineage: the parts from which it is recomputed if it is lost
+// (Zaharia et al., "Resilient Distributed Datasets", NSDI 2012).
 export class Part {
-  /** As long as it is believed to exist. */
+  /** Undefined until the output is computed, and again after it is reported lost. */
   output: StepOutput | undefined
   losses = 0
   readonly #sources: readonly Part[]
   readonly #compute: Compute
   #computing: Promise<StepOutput> | undefined
-  /** Called each time it has been computed, also after a loss. */
+  /** Called each time the output has been computed, including after a loss. */
   onMade: (() => void) | undefined
 
   constructor(sources: readonly Part[], compute: Compute) {
@@ -23,7 +24,7 @@ export class Part {
     this.#compute = compute
   }
 
-  /** All callers share one computation. */
+  /** Returns the output, computing it if needed. Concurrent callers share one computation. */
   async get(): Promise<StepOutput> {
     if (this.output !== undefined) return this.output
     this.#computing ??= this.#make().finally(() => {
@@ -32,7 +33,7 @@ export class Part {
     return await this.#computing
   }
 
-  /** Forgets `used` if it lies at this address. A newer output stays: several readers report the same loss. */
+  /** Forgets the output `used` if it is stored at `address`. Keeps a newer one: several readers may report one loss. */
   lose(used: StepOutput | undefined, address: string): void {
     if (this.output !== used || used?.partitions.flat()[0]?.address !== address) return
     this.output = undefined

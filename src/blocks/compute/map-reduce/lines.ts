@@ -1,3 +1,4 @@
+// Divides input files into byte ranges for map tasks, and cuts their text into lines.
 import type { InputFiles } from '../workers/machine.ts'
 import { Undecodable } from './file-text.ts'
 
@@ -8,7 +9,7 @@ export interface FileRange {
   readonly to: number
 }
 
-/** Its line is counted from 0, and from where the reading began. */
+/** Thrown for a line that cannot be parsed. `line` counts from 0, starting where the read began. */
 export class BadLine extends Error {
   readonly line: number
 
@@ -28,25 +29,25 @@ export function splitFiles(
   staysWhole: (path: string) => boolean = () => false,
 ): FileRange[][] {
   const splits: FileRange[][] = []
-  let room = 0
+  let bytesLeft = 0
   for (const { path, bytes } of files) {
     for (let from = 0; from < bytes; ) {
-      if (room <= 0 || splits.at(-1)?.length === maxRanges) {
+      if (bytesLeft <= 0 || splits.at(-1)?.length === maxRanges) {
         splits.push([])
-        room = splitBytes
+        bytesLeft = splitBytes
       }
-      const to = staysWhole(path) ? bytes : Math.min(bytes, from + room)
+      const to = staysWhole(path) ? bytes : Math.min(bytes, from + bytesLeft)
       splits.at(-1)?.push({ path, from, to })
-      room -= to - from
+      bytesLeft -= to - from
       from = to
     }
   }
   return splits
 }
 
-/** Batches of lines without their ends: LF, CRLF or CR. Throws {@link BadLine}. */
+/** Yields batches of lines without their endings (LF, CRLF or CR). Throws {@link BadLine}. */
 export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<string[]> {
-  let rest = ''
+  let partialLine = ''
   let count = 0
   let followsCr = false
   try {
@@ -55,15 +56,15 @@ export async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<st
       const text: string = followsCr && piece.startsWith('\n') ? piece.slice(1) : piece
       followsCr = text.endsWith('\r')
       const lines = text.split(text.includes('\r') ? /\r\n?|\n/ : '\n')
-      lines[0] = rest + lines[0]
-      rest = lines.pop() as string
+      lines[0] = partialLine + lines[0]
+      partialLine = lines.pop() as string
       if (lines.length > 0) yield lines
       count += lines.length
-      if (rest.length > maxLineChars)
+      if (partialLine.length > maxLineChars)
         throw new BadLine(count, `the line has more than ${maxLineChars} characters`)
     }
   } catch (error) {
     throw error instanceof Undecodable ? new BadLine(count, error.message) : error
   }
-  if (rest !== '') yield [rest]
+  if (partialLine !== '') yield [partialLine]
 }

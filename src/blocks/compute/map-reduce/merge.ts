@@ -5,16 +5,17 @@ import { keyOrder } from './key-order.ts'
 
 interface Cursor {
   readonly source: AsyncIterator<Chunk>
-  /** Absent once the source has ended. */
+  /** Undefined once the source has ended. */
   chunk?: Chunk
   length: number
   at: number
 }
 
 /**
- * Merges sources that are sorted by key. Equal keys keep the order of the sources. Holds one batch of each.
+ * Merges sources that are sorted by key, holding one batch of each. Equal keys keep the order of the sources.
  *
- * A round takes all pairs that no later batch can precede, and sorts them together. That is faster than comparing the heads of the sources for each pair.
+ * Each round takes all pairs that no later batch can precede, and sorts them together. That is faster than comparing
+ * the heads of the sources for each pair.
  */
 export async function* merge(sources: readonly AsyncIterator<Chunk>[]): AsyncGenerator<Pairs> {
   let cursors = sources.map((source): Cursor => ({ source, length: 0, at: 0 }))
@@ -34,22 +35,22 @@ async function refill(cursor: Cursor): Promise<void> {
 }
 
 function nextRound(cursors: readonly Cursor[]): Pairs {
-  const lasts = cursors.map(({ chunk, length }) => itemAt((chunk as Chunk).keys, length - 1))
-  const bound = lasts.reduce((a, b) => (compareKeys(b, a) < 0 ? b : a))
-  // Its next batch may go on with the same key, so later sources must keep theirs.
-  const bounding = lasts.indexOf(bound)
+  const lastKeys = cursors.map(({ chunk, length }) => itemAt((chunk as Chunk).keys, length - 1))
+  const bound = lastKeys.reduce((a, b) => (compareKeys(b, a) < 0 ? b : a))
+  // This source's next batch may continue with the key `bound`, so later sources hold back their pairs with that key.
+  const boundingSource = lastKeys.indexOf(bound)
   const keys: Key[] = []
   const values: unknown[] = []
-  let runs = 0
+  let contributingSources = 0
   for (const [rank, cursor] of cursors.entries()) {
     const chunk = cursor.chunk as Chunk
     const from = cursor.at
-    cursor.at = endOf(chunk.keys, from, bound, rank <= bounding)
+    cursor.at = endOf(chunk.keys, from, bound, rank <= boundingSource)
     copyItems(chunk.keys, keys, from, cursor.at)
     copyItems(chunk.values, values, from, cursor.at)
-    if (cursor.at > from) runs++
+    if (cursor.at > from) contributingSources++
   }
-  if (runs === 1) return { keys, values }
+  if (contributingSources === 1) return { keys, values }
   const order = keyOrder(keys)
   return { keys: picked(keys, order), values: picked(values, order) }
 }

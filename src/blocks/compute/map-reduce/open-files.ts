@@ -7,10 +7,10 @@ interface Entry {
 
 const maxOpen = 64
 
-/** Keeps the files that were used last open. Opening one costs more than reading a chunk. */
+/** An LRU cache of open files, since opening a file costs more than reading a chunk. */
 export class OpenFiles {
   readonly #disk: Disk
-  /** The least recently used first. */
+  /** Ordered from least to most recently used. */
   readonly #entries = new Map<string, Entry>()
 
   constructor(disk: Disk) {
@@ -33,7 +33,7 @@ export class OpenFiles {
     }
   }
 
-  /** A file in use is closed by its last user. Never rejects. */
+  /** Closes a file now, or leaves that to its last user if it is in use. Never rejects. */
   async close(name: string): Promise<void> {
     const entry = this.#entries.get(name)
     this.#entries.delete(name)
@@ -41,7 +41,7 @@ export class OpenFiles {
   }
 }
 
-/** Nothing here is synced, and a damaged chunk is noticed when it is read. */
+/** Ignores errors: these files are never synced, and a damaged chunk is detected when it is read. */
 async function release({ file }: Entry): Promise<void> {
   await file.then((opened) => opened.close()).catch(() => {})
 }

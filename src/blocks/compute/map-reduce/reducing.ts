@@ -1,4 +1,4 @@
-// From sorted pairs to results: the values of each key go to `reduce` as an array, or to `reduceStream` one by one.
+// Groups sorted pairs by key, and passes each key's values to `reduce` as an array or to `reduceStream` one by one.
 import type { Pairs } from './chunk-format.ts'
 import type { ChunkWriter } from './chunks.ts'
 import type { AnyJob, Key } from './job-definition.ts'
@@ -12,7 +12,7 @@ export interface ReducingParts {
   readonly signal: AbortSignal
 }
 
-/** A pass before the last one only combines. */
+/** Runs one merge pass. Only the last pass calls `reduce`; earlier ones only call `combine`. */
 export async function reduceAll(
   batches: AsyncIterable<Pairs>,
   { job, params, writer, signal }: ReducingParts,
@@ -30,7 +30,7 @@ export async function reduceAll(
     if (reduce === undefined) writer.add(key, values[0])
     else if (reduce(key, values, emit, params) !== undefined && lacksEmit) throw notEmitted('reduce')
   }
-  /** Until the writer is full. Returns where it stopped. */
+  /** Consumes pairs until the writer is full. Returns the index at which it stopped. */
   const take = (pairs: Pairs, from: number): number => {
     let at = from
     for (; at < pairs.keys.length && !writer.isFull; at++) {
@@ -43,7 +43,7 @@ export async function reduceAll(
     }
     return at
   }
-  const named = <T>(work: () => T): T => {
+  const withKeyInErrors = <T>(work: () => T): T => {
     try {
       return work()
     } catch (error) {
@@ -53,11 +53,11 @@ export async function reduceAll(
   for await (const pairs of batches) {
     signal.throwIfAborted()
     for (let at = 0; at < pairs.keys.length; ) {
-      at = named(() => take(pairs, at))
+      at = withKeyInErrors(() => take(pairs, at))
       if (writer.isFull) await writer.flush()
     }
   }
-  named(endKey)
+  withKeyInErrors(endKey)
 }
 
 export async function streamAll(batches: AsyncIterator<Pairs>, parts: ReducingParts): Promise<void> {
@@ -81,12 +81,12 @@ export async function streamAll(batches: AsyncIterator<Pairs>, parts: ReducingPa
       const returned: unknown = await job.reduceStream?.(key, values(), emit, params)
       if (returned !== undefined && job.reduceStream?.length === 2) throw notEmitted('reduceStream')
     } catch (error) {
-      // A failed fetch counts, whatever the function has made of it.
+      // If a fetch failed, throw that error, whatever the function turned it into.
       await cursor.settle()
       throw thrownAt(`key ${shown(key)}`, error)
     }
     isOver = true
-    // The function may have left its loop early.
+    // Skip the key's remaining values, since the function may have left its loop early.
     for (await cursor.settle(); cursor.key === key; ) {
       cursor.take()
       if (cursor.isUnsettled) await cursor.settle()
@@ -106,7 +106,7 @@ class PairCursor {
     this.#parts = parts
   }
 
-  /** Of the next pair, once settled. `undefined` at the end. */
+  /** The key of the next pair, valid after `settle`. Undefined at the end. */
   get key(): Key | undefined {
     return this.#pairs?.keys[this.#at]
   }
@@ -119,7 +119,7 @@ class PairCursor {
     return this.#pairs?.values[this.#at++]
   }
 
-  /** Writes the results so far, and fetches the next batch if one is due. After a failure it always rejects. */
+  /** Flushes a full writer, and fetches the next batch if this one is used up. Keeps rejecting after a failure. */
   async settle(): Promise<void> {
     if (!this.isUnsettled) return
     await (this.#settling ??= this.#advance())

@@ -12,14 +12,14 @@ export interface Dialect {
 export class RowSplitter {
   readonly #dialect: Dialect
   #cells: string[] = []
-  /** The text so far of a cell whose quote is open. */
+  /** The text read so far of a cell whose quote is still open. */
   #quoted: string | undefined
 
   constructor(dialect: Dialect) {
     this.#dialect = dialect
   }
 
-  /** The row that this line completes. `'open'`: it continues on the next line. `'malformed'`: text follows a closing quote. */
+  /** Returns the completed row, `'open'` if it continues on the next line, or `'malformed'` if text follows a quote. */
   add(line: string): string[] | 'open' | 'malformed' {
     const { delimiter, quote, space } = this.#dialect
     if (this.#quoted === undefined) {
@@ -35,7 +35,7 @@ export class RowSplitter {
     }
   }
 
-  /** -1 if the cell is not quoted. */
+  /** The offset after the cell's opening quote, or -1 if the cell is not quoted. */
   #afterOpeningQuote(line: string, from: number): number {
     const { delimiter, quote, space } = this.#dialect
     if (line[from] === quote) return from + 1
@@ -43,13 +43,13 @@ export class RowSplitter {
     let at = from
     while (line[at] === ' ') at++
     if (line[at] !== quote) return -1
-    // After stray spaces a quote is text, unless that reading would tear a quoted cell apart.
+    // A quote after leading spaces is ordinary text, unless that would split a quoted cell at a delimiter.
     const closing = this.#closingQuote(line, at + 1)
     const isCell = closing >= 0 && this.#endAfterQuote(line, closing) >= 0
     return isCell && (space !== 'data' || line.slice(at, closing).includes(delimiter)) ? at + 1 : -1
   }
 
-  /** Returns the end of the cell. */
+  /** Adds an unquoted cell, and returns the offset of its end. */
   #takePlain(line: string, from: number): number {
     const { delimiter, quote, space } = this.#dialect
     let end = line.indexOf(delimiter, from)
@@ -80,7 +80,7 @@ export class RowSplitter {
     return at
   }
 
-  /** -1 if anything but white space comes before the next delimiter. */
+  /** The offset at which a quoted cell ends, or -1 if anything but white space precedes the next delimiter. */
   #endAfterQuote(line: string, closing: number): number {
     let at = closing + 1
     for (; at < line.length && line[at] !== this.#dialect.delimiter; at++)
@@ -89,7 +89,7 @@ export class RowSplitter {
   }
 }
 
-/** The complete rows before the first malformed one. */
+/** Splits lines into rows, up to the first malformed one. */
 export function splitRows(
   dialect: Dialect,
   lines: readonly string[],

@@ -1,4 +1,5 @@
-// How chunks travel. A request is the text `FILE/INDEX`; the reply is the sealed chunk, or one byte if there is none.
+// The protocol by which workers fetch chunks of map-reduce data from each other. A request is the text `FILE/INDEX`.
+// The reply is the encrypted chunk, or a single byte if there is none.
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
@@ -7,13 +8,13 @@ import type { Connection, Network, PeerKey, Timer, Timers } from '../../../core/
 export const addressOption = '`address` in work() or mapReduce()'
 
 const checkMs = 1_000
-/** Checks in a row without a byte, after which a request is repeated on a new connection, and after which it fails. */
+/** After this many checks without a received byte, a request is hedged on a new connection, or fails. */
 const silentChecks = { hedge: 2, max: 15 }
 const maxIdle = 64
 const maxRequestBytes = 64
 const maxQueuedBytes = 1024 * 1024
 
-/** Answers one request at a time. A caller that does not wait for its answer is cut off. */
+/** Answers one request at a time. Disconnects a caller that does not wait for its answer. */
 export function serveChunks(
   connection: Connection,
   read: (name: string) => Promise<Uint8Array | undefined>,
@@ -39,7 +40,7 @@ interface Link {
   waiting?: (reply: Uint8Array | undefined) => void
 }
 
-/** Asks other shelves, and uses its connections again. */
+/** Fetches chunks from other processes, over pooled connections. */
 export class ChunkClient {
   readonly #network: Network
   readonly #timers: Timers
@@ -51,7 +52,7 @@ export class ChunkClient {
     this.#timers = timers
   }
 
-  /** `undefined` when there is no answer. */
+  /** Requests a chunk. Resolves to `undefined` if no answer arrives. */
   async ask(address: string, name: string, peerKey?: PeerKey): Promise<Uint8Array | undefined> {
     const link = this.#idleTo(address)[0] ?? (await this.#dial(address, peerKey))
     if (link === undefined) return undefined
@@ -59,7 +60,7 @@ export class ChunkClient {
     const first = this.#askOver(link, name, () => silent.resolve(undefined))
     const reply = await Promise.race([first, silent.promise])
     if (reply !== undefined || this.#isClosed) return reply
-    // A firewall may have dropped all of these connections. Or the worker is only busy, so the first request stays open.
+    // A firewall may have dropped all these connections. The first request stays open in case the worker is only busy.
     for (const idle of this.#idleTo(address)) this.#drop(idle)
     const second = this.#dial(address, peerKey).then((fresh) => fresh && this.#askOver(fresh, name))
     return (await Promise.race([first, second])) ?? (await first) ?? (await second)
@@ -87,7 +88,7 @@ export class ChunkClient {
     const { signal } = this.#closing
     const connection = await this.#network.connect(address, { peerKey, signal }).catch(() => undefined)
     if (connection === undefined) return undefined
-    // It starts out busy, so that no other request takes it.
+    // The link starts as busy, so that no other request takes it.
     const link: Link = { address, connection, waiting: () => {} }
     this.#links.add(link)
     connection.handle({

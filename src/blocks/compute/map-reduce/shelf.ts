@@ -15,44 +15,45 @@ import type { Machine, ShelfFile, TaskServices } from '../workers/machine.ts'
 import { OpenFiles } from './open-files.ts'
 import { addressOption, ChunkClient, serveChunks } from './shelf-link.ts'
 
-export interface ShelfOptions extends StoreParts {
+export interface ShuffleStoreOptions extends StoreParts {
   readonly machine: Pick<Machine, 'disk' | 'network'>
   readonly address: string | undefined
   readonly maxKeptBytes: number
 }
 
-interface Stored {
-  /** Absent: it stays until the shelf is closed. */
+interface StoredFile {
+  /** The job that owns the file. If undefined, the file stays until the store is closed. */
   readonly job: string | undefined
   readonly chunks: (Uint8Array | { readonly offset: number; readonly length: number })[]
   diskBytes: number
   peerKey?: PeerKey | undefined
 }
 
-/** Starts the name of a file that is served over TLS. The names of other files are hexadecimal. */
+/** The first character in the name of a file that is served over TLS. Other names are hexadecimal. */
 const tlsMark = 't'
-const tidyMs = 2_000
+const cleanupMs = 2_000
 const cipher = new NodeAesGcm()
 const nothing = new Uint8Array()
 
 /**
- * The intermediate data of one process, which others fetch from it. Nothing is synced: lost data are computed again.
+ * Stores the intermediate map-reduce data of one process, and serves it to other processes. Nothing is synced,
+ * because lost data is recomputed.
  *
- * Each file is sealed with a key of its own that travels only through the store. So a chunk is of no use to others on the network, and damage is noticed.
- * Off loopback, a connection uses TLS with a peer key derived from the first file that it fetches.
+ * Each file is encrypted with its own key, which travels only through the store. So eavesdroppers cannot read a
+ * chunk, and damage is detected. Off loopback, a connection uses TLS with a peer key derived from its first file.
  */
-export class Shelf {
-  readonly #options: ShelfOptions
+export class ShuffleStore {
+  readonly #options: ShuffleStoreOptions
   readonly #peerKeys = new Map<string, PeerKey>()
   readonly #client: ChunkClient
   readonly #open: OpenFiles
-  readonly #files = new Map<string, Stored>()
+  readonly #files = new Map<string, StoredFile>()
   readonly #closing = new AbortController()
   #keptBytes = 0
   #listener: Promise<Listener> | undefined
 
-  /** Listens only once it has data. Throws `invalid-argument`. */
-  constructor(options: ShelfOptions) {
+  /** Starts to listen only when the first file is written. Throws `invalid-argument`. */
+  constructor(options: ShuffleStoreOptions) {
     const { address, machine, world } = options
     if (address !== undefined && ['0.0.0.0', '::'].includes(parseAddress(address).host))
       throw invalidArgument('address', address, "one that other machines can reach, such as '10.0.0.5:7500'")
@@ -61,26 +62,26 @@ export class Shelf {
     this.#client = new ChunkClient(machine.network, world.timers)
   }
 
-  /** Where it listens, or will listen. */
+  /** The address at which other processes fetch chunks. */
   async address(): Promise<string> {
     const { address, world, store } = this.#options
     return address ?? (await defaultPeerAddress(world, store.serverHosts, addressOption))
   }
 
-  /** Appends to one new file, one chunk at a time. The file is removed when its job is gone. */
+  /** Returns a function that appends chunks to one new file. The file is removed when its job has ended. */
   writer(job: string | undefined): TaskServices['shelve'] {
-    const stored: Stored = { job, chunks: [], diskBytes: 0 }
-    let made: ShelfFile | undefined
+    const stored: StoredFile = { job, chunks: [], diskBytes: 0 }
+    let location: ShelfFile | undefined
     return async (chunk, isKept) => {
       this.#closing.signal.throwIfAborted()
-      made ??= await this.#newFile()
-      if (stored.chunks.length > 0 && !this.#files.has(made.file))
+      location ??= await this.#newFile()
+      if (stored.chunks.length > 0 && !this.#files.has(location.file))
         throw new Error('the map-reduce job that owns this data has ended')
-      this.#files.set(made.file, stored)
-      stored.peerKey ??= this.#peerKeyOf(made)
+      this.#files.set(location.file, stored)
+      stored.peerKey ??= this.#peerKeyOf(location)
       if (stored.peerKey !== undefined) this.#peerKeys.set(stored.peerKey.id, stored.peerKey)
       const sealed = cipher.seal(
-        Buffer.from(made.secret, 'base64'),
+        Buffer.from(location.secret, 'base64'),
         nonceOf(stored.chunks.length),
         chunk,
         nothing,
@@ -92,13 +93,13 @@ export class Shelf {
         const offset = stored.diskBytes
         stored.diskBytes += sealed.length
         stored.chunks.push({ offset, length: sealed.length })
-        await this.#open.use(`shelf/${made.file}`, offset === 0, (file) => file.write(offset, [sealed]))
+        await this.#open.use(`shelf/${location.file}`, offset === 0, (file) => file.write(offset, [sealed]))
       }
-      return made
+      return location
     }
   }
 
-  /** `undefined`: it cannot be reached, is gone, or is damaged. */
+  /** Reads a local or remote chunk. Resolves to `undefined` if it is unreachable, deleted or damaged. */
   async fetch(from: ShelfFile, index: number): Promise<Uint8Array | undefined> {
     const { address, file, secret } = from
     const name = `${file}/${index}`
@@ -128,7 +129,7 @@ export class Shelf {
       throw error
     })
     this.#closing.signal.throwIfAborted()
-    // Each time: systems remove old temporary folders.
+    // Create the folder every time, since operating systems remove old temporary folders.
     await machine.disk.makeDirectory('shelf')
     const mark = machine.network.supportsPeerKeys === true && !isLoopback(address) ? tlsMark : ''
     return {
@@ -145,7 +146,7 @@ export class Shelf {
       (connection) => serveChunks(connection, (name) => this.#read(name)),
       { peerKeys: this.#peerKeys },
     )
-    void this.#keepTidy()
+    void this.#removeFilesOfEndedJobs()
     return listener
   }
 
@@ -158,11 +159,11 @@ export class Shelf {
       .catch(() => undefined)
   }
 
-  async #keepTidy(): Promise<void> {
+  async #removeFilesOfEndedJobs(): Promise<void> {
     const { store, world } = this.#options
     const { signal } = this.#closing
-    for (; !signal.aborted; await pause(forUpkeep(world), tidyMs, signal)) {
-      // Listed before the read, so the read knows the job of each.
+    for (; !signal.aborted; await pause(forUpkeep(world), cleanupMs, signal)) {
+      // List the files before reading the jobs, so that a job which starts in between does not look ended.
       const files = [...this.#files].filter(([, { job }]) => job !== undefined)
       if (files.length === 0) continue
       const jobs = await readWholeRange(
@@ -170,13 +171,13 @@ export class Shelf {
         { ...prefixRange(keys.jobs), keysOnly: true },
         { signal },
       ).catch(() => undefined)
-      const open = jobs && new Set(jobs.kvs.map(({ key }) => key))
+      const liveJobs = jobs && new Set(jobs.kvs.map(({ key }) => key))
       for (const [file, stored] of files)
-        if (open?.has(keys.jobs + stored.job) === false) await this.#remove(file, stored)
+        if (liveJobs?.has(keys.jobs + stored.job) === false) await this.#remove(file, stored)
     }
   }
 
-  async #remove(file: string, { chunks, peerKey }: Stored): Promise<void> {
+  async #remove(file: string, { chunks, peerKey }: StoredFile): Promise<void> {
     const { machine, world } = this.#options
     if (!this.#files.delete(file)) return
     if (peerKey !== undefined) this.#peerKeys.delete(peerKey.id)
@@ -192,7 +193,7 @@ export class Shelf {
   }
 }
 
-/** A key seals one file, so the chunk's index is a nonce that is never used twice. */
+/** Each key encrypts one file only, so the chunk's index is a unique nonce. */
 function nonceOf(index: number): Uint8Array {
   const nonce = Buffer.alloc(12)
   nonce.writeUInt32BE(index)

@@ -1,16 +1,17 @@
+// Plans the reduce tasks of a job, and divides a skewed partition among several of them.
 import type { Segment } from './chunks.ts'
 
-/** A partition is skewed if it is so many times the median, and not tiny. */
+/** A partition is skewed if it is this many times the median size, and not tiny. */
 const skewFactor = 4
 const minBytes = 64 * 1024
 
 export interface MapOutput {
   readonly partitions: readonly (readonly Pick<Segment, 'bytes'>[])[]
-  /** Its values need not all reach the same call of `reduce`. */
+  /** True if this output's values for one key may go to different calls of `reduce`. */
   readonly isDivisible: boolean
 }
 
-/** One reduce task: a partition, as far as these map tasks wrote it. */
+/** One reduce task: the part of a partition that the map tasks `maps` wrote. */
 export interface Piece {
   readonly partition: number
   readonly maps: readonly number[]
@@ -20,7 +21,8 @@ export function bytesOf(segments: readonly Pick<Segment, 'bytes'>[] = []): numbe
   return segments.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** One piece for each partition that has data. A skewed one gets several: they share the divisible outputs, and each reads all the others. */
+// Returns one piece for each partition that has data, and several for a skewed one. Those divide the divisible
+// outputs among them, and each reads all the other outputs.
 export function reducePieces(outputs: readonly MapOutput[], count: number): Piece[] {
   const shares = Array.from({ length: count }, (_, partition) =>
     outputs
@@ -33,17 +35,18 @@ export function reducePieces(outputs: readonly MapOutput[], count: number): Piec
   )
   const median = shares.map((each) => bytesOf(each)).sort((a, b) => a - b)[(count - 1) >> 1] ?? 0
   return shares.flatMap((all, partition) => {
-    const whole = all.filter(({ isDivisible }) => !isDivisible)
-    // A piece should not consist mostly of what all pieces read.
-    const aim = bytesOf(all) > skewFactor * median ? Math.max(median, minBytes, bytesOf(whole)) : Infinity
+    const indivisible = all.filter(({ isDivisible }) => !isDivisible)
+    // A piece's own share should be no smaller than the data that every piece reads.
+    const targetBytes =
+      bytesOf(all) > skewFactor * median ? Math.max(median, minBytes, bytesOf(indivisible)) : Infinity
     const groups: (typeof all)[] = all.length === 0 ? [] : [[]]
     for (const share of all.filter(({ isDivisible }) => isDivisible)) {
-      if (bytesOf(groups.at(-1)) >= aim) groups.push([])
+      if (bytesOf(groups.at(-1)) >= targetBytes) groups.push([])
       groups.at(-1)?.push(share)
     }
     return groups.map((group) => ({
       partition,
-      maps: [...whole, ...group].map(({ map }) => map).sort((a, b) => a - b),
+      maps: [...indivisible, ...group].map(({ map }) => map).sort((a, b) => a - b),
     }))
   })
 }

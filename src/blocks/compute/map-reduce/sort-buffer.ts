@@ -7,28 +7,28 @@ import type { AnyJob, Key } from './job-definition.ts'
 import { keyOrder } from './key-order.ts'
 import { snapshot } from '../../../core/base/snapshot.ts'
 
-/** Of a key or a value in the heap, beside its text. */
+/** The estimated heap cost of a key or a value, in addition to its text. */
 const overheadBytes = 40
 const samples = 16
-/** So many pairs are still in the processor's cache when they are dealt out. */
+/** This many pairs are still in the CPU cache when they are distributed to partitions. */
 const maxFresh = 8_192
 
-/** What `map` has emitted and is not written yet. */
+/** Buffers the pairs that `map` emits, until they are partitioned, sorted and written. */
 export class SortBuffer {
   readonly emit: (key: Key, value: unknown) => void
   readonly #job: AnyJob
-  /** Not dealt out to the partitions yet. With `combine`, all stay here until they are written. */
+  /** Pairs not yet distributed to partitions. With `combine`, all pairs stay here until they are written. */
   readonly #fresh: Pairs = { keys: [], values: [] }
-  readonly #places = new Map<Key, number>()
-  readonly #dealt: Chunk[][]
-  #dealtBytes = 0
-  #estimated = 0
+  readonly #indexByKey = new Map<Key, number>()
+  readonly #partitioned: Chunk[][]
+  #partitionedBytes = 0
+  #pairsAtLastEstimate = 0
 
   constructor(job: AnyJob, partitions: number) {
     this.#job = job
-    this.#dealt = Array.from({ length: partitions }, () => [])
+    this.#partitioned = Array.from({ length: partitions }, () => [])
     const { keys, values } = this.#fresh
-    const places = this.#places
+    const places = this.#indexByKey
     const combine = job.combine?.bind(job)
     const append = (key: Key, value: unknown): number => {
       if (typeof key !== 'string' && !Number.isFinite(key))
@@ -46,26 +46,26 @@ export class SortBuffer {
           }
   }
 
-  /** By a quarter since the last estimate, so a new one is due. */
+  /** True if the buffer has grown by a quarter since its size was last estimated. */
   get hasGrown(): boolean {
-    return this.#fresh.keys.length > 1.25 * this.#estimated
+    return this.#fresh.keys.length > 1.25 * this.#pairsAtLastEstimate
   }
 
-  /** Compacts what it can. The size is estimated from a few pairs, since measuring each would cost as much as the job. */
+  /** Compacts the buffer and estimates its size by sampling. Measuring each pair would cost as much as the job. */
   settledBytes(): number {
     const { keys, values } = this.#fresh
-    this.#estimated = keys.length
+    this.#pairsAtLastEstimate = keys.length
     const freshBytes = bytesOf(keys) + bytesOf(values)
-    if (this.#job.combine !== undefined || keys.length < maxFresh) return this.#dealtBytes + freshBytes
-    this.#deal(true)
-    return this.#dealtBytes
+    if (this.#job.combine !== undefined || keys.length < maxFresh) return this.#partitionedBytes + freshBytes
+    this.#partition(true)
+    return this.#partitionedBytes
   }
 
   /** Adds one sorted segment to each partition that has pairs, and empties the buffer. */
   async spill(writer: ChunkWriter, partitions: readonly Segment[][]): Promise<void> {
-    this.#places.clear()
-    this.#deal(false)
-    for (const [index, chunks] of this.#dealt.entries()) {
+    this.#indexByKey.clear()
+    this.#partition(false)
+    for (const [index, chunks] of this.#partitioned.entries()) {
       const pairs: Pairs = { keys: [], values: [] }
       for (const { keys, values } of chunks.splice(0)) {
         copyItems(keys, pairs.keys)
@@ -75,13 +75,13 @@ export class SortBuffer {
       for (let at = 0; at < order.length; await writer.flush()) at = fill(writer, pairs, order, at)
       partitions[index]?.push(...(await writer.cut()))
     }
-    this.#dealtBytes = 0
-    this.#estimated = 0
+    this.#partitionedBytes = 0
+    this.#pairsAtLastEstimate = 0
   }
 
-  #deal(isKept: boolean): void {
+  #partition(isKept: boolean): void {
     const { keys, values } = this.#fresh
-    const shares = this.#dealt.map((): Pairs => ({ keys: [], values: [] }))
+    const shares = this.#partitioned.map((): Pairs => ({ keys: [], values: [] }))
     const count = shares.length
     for (let at = 0; at < keys.length; at++) {
       const key = keys[at] as Key
@@ -99,13 +99,13 @@ export class SortBuffer {
     values.length = 0
     for (const [index, share] of shares.entries()) {
       const chunk = isKept ? { keys: compact(share.keys), values: compact(share.values) } : share
-      this.#dealt[index]?.push(chunk)
-      if (isKept) this.#dealtBytes += bytesOf(chunk.keys) + bytesOf(chunk.values)
+      this.#partitioned[index]?.push(chunk)
+      if (isKept) this.#partitionedBytes += bytesOf(chunk.keys) + bytesOf(chunk.values)
     }
   }
 }
 
-/** Until the writer is full. Returns where it stopped. */
+/** Adds pairs in sorted order until the writer is full. Returns the position at which it stopped. */
 function fill(writer: ChunkWriter, { keys, values }: Pairs, order: Uint32Array, from: number): number {
   let place = from
   for (; place < order.length && !writer.isFull; place++) {
@@ -119,7 +119,7 @@ function compact<T>(items: readonly T[]): Column<T> {
   return textsOf(items) ?? items
 }
 
-/** Joined strings count as if they were cut, which they will be. */
+/** Estimates a column's heap size. Joined strings count as separate ones, since they are sliced later. */
 function bytesOf(column: Column): number {
   const length = lengthOf(column)
   if ('text' in column) return length * overheadBytes + 2 * column.text.length

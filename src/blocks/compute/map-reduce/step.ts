@@ -1,4 +1,4 @@
-// One map or reduce task, as it runs on a worker.
+// Runs one step of a map-reduce job on a worker: either a map task or a reduce task.
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { parseWorkingJson } from '../../../core/contracts/values.ts'
 import type { InputFiles, TaskServices } from '../workers/machine.ts'
@@ -35,9 +35,9 @@ export type StepWork =
   | { readonly stage: 'reduce'; readonly segments: readonly Segment[]; readonly isKept: boolean }
 
 export interface StepParams {
-  /** As plain JSON. */
+  /** The job's parameters, as plain JSON. */
   readonly params: unknown
-  /** Their `taskJson`, if plain JSON may have lost a part. */
+  /** The parameters encoded by `taskJson`. Set only if plain JSON might lose part of them. */
   readonly markedParams?: string
 }
 
@@ -50,27 +50,27 @@ export interface StepOutput {
   readonly partitions: readonly (readonly Segment[])[]
   readonly records: number
   readonly bytes: number
-  /** Of the job: only the workers have its definition. */
+  /** The job's `splitInput`. It is reported here because only the workers have the job's definition. */
   readonly splitInput?: number
 }
 
-/** Lost input is no failure of the task: another attempt would miss it too. */
+/** Lost input is a result rather than a failure, because a retry of the task would miss it too. */
 export type StepResult = StepOutput | { readonly lost: string }
 
 export interface StepParts {
   readonly job: AnyJob
   readonly services: TaskServices
   readonly files: InputFiles
-  /** The task's limit. */
+  /** The task's memory limit, in bytes. */
   readonly memory: number
   readonly worker: string
   readonly host: string
   readonly signal: AbortSignal
 }
 
-/** The rest of the memory is for input, sorting and garbage. */
+/** The share of a task's memory that buffers emitted pairs. The rest is for input, sorting and garbage. */
 const bufferShare = 0.25
-/** What merging needs for each segment: a parsed chunk and the next one. */
+/** The memory that merging needs for each segment: one parsed chunk and the next one. */
 const bytesPerSource = 4 * 1024 ** 2
 
 export async function performStep(input: StepInput, parts: StepParts): Promise<StepResult> {
@@ -193,7 +193,7 @@ class Step {
   }
 }
 
-/** Until the buffer is due for an estimate. If `map` throws, the cursor stays at its item. */
+/** Maps items until the buffer's size should be estimated again. If `map` throws, the cursor stays at that item. */
 function mapSome(
   job: AnyJob,
   items: readonly unknown[],

@@ -1,4 +1,4 @@
-// A job's input from `althing.files`: the caller divides it where its blocks end, and each task reads its share through its worker.
+// Job input from `althing.files`. The caller splits it at block boundaries, and each task reads through its worker.
 import { grouped } from '../../../core/base/grouped.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { FileService } from '../../files/file-service.ts'
@@ -9,12 +9,12 @@ import { maxPlaces } from '../task-options.ts'
 import type { InputFiles, TaskServices } from '../workers/machine.ts'
 import { type FileRange, maxRanges } from './lines.ts'
 
-/** Of one version of a file. */
+/** A byte range of one version of a file. */
 export interface StoredRange extends FileRange {
   readonly etag: string
 }
 
-/** Bytes that lie together. */
+/** A range that is stored in one piece, with the hosts and zones that hold it. */
 export interface StoredBlock extends StoredRange {
   readonly hosts: readonly string[]
   readonly zones: readonly string[]
@@ -28,7 +28,7 @@ export interface StoredSplit {
 const pieceBytes = 64 * 1024
 const maxReadBytes = 4 * 1024 ** 2
 
-/** Of these files, and of all below these directories but the hidden ones. */
+/** Locates the blocks of the given files, and of all files below the given directories except hidden ones. */
 export async function storedBlocks(
   files: FileService,
   paths: readonly string[],
@@ -56,30 +56,27 @@ async function addBelow(
   found: FileInfo[],
   signal: AbortSignal,
 ): Promise<void> {
-  let after: string | undefined
-  do {
-    const { entries, next } = await files.list(path, { after, signal })
-    for (const entry of entries.filter(({ name }) => !name.startsWith('.')))
-      if (entry.kind === 'file') found.push(entry)
-      else await addBelow(files, entry.path, found, signal)
-    after = next
-  } while (after !== undefined)
+  for await (const entry of files.list(path, { signal })) {
+    if (entry.name.startsWith('.')) continue
+    if (entry.kind === 'file') found.push(entry)
+    else await addBelow(files, entry.path, found, signal)
+  }
 }
 
-/** A block that is larger than a split is cut into equal parts. Smaller neighbours share a split, whole. */
+/** Groups blocks into splits. A large block is cut into equal parts; small neighbours share a split, uncut. */
 export function splitBlocks(blocks: readonly StoredBlock[], splitBytes: number): StoredSplit[] {
   const splits: StoredBlock[][] = []
-  let room = 0
+  let bytesLeft = 0
   for (const block of blocks) {
     const step = Math.ceil((block.to - block.from) / Math.ceil((block.to - block.from) / splitBytes))
     for (let { from } = block; from < block.to; from += step) {
       const to = Math.min(block.to, from + step)
-      if (to - from > room || splits.at(-1)?.length === maxRanges) {
+      if (to - from > bytesLeft || splits.at(-1)?.length === maxRanges) {
         splits.push([])
-        room = splitBytes
+        bytesLeft = splitBytes
       }
       splits.at(-1)?.push({ ...block, from, to })
-      room -= to - from
+      bytesLeft -= to - from
     }
   }
   return splits.map((parts) => {
@@ -89,16 +86,16 @@ export function splitBlocks(blocks: readonly StoredBlock[], splitBytes: number):
   })
 }
 
-/** Sorted, so that tasks with the same wish share a line in the scheduler. */
+/** The hosts or zones that hold the most bytes. Sorted, so that like tasks share a wait queue in the scheduler. */
 function holdingMost(parts: readonly StoredBlock[], kind: 'hosts' | 'zones'): string[] {
   const shares = parts.flatMap((part) => part[kind].map((name) => ({ name, bytes: part.to - part.from })))
   const held = [...grouped(shares, ({ name }) => name)].map(([name, own]) => ({
     name,
     bytes: own.reduce((sum, { bytes }) => sum + bytes, 0),
   }))
-  const most = Math.max(0, ...held.map(({ bytes }) => bytes))
+  const maxBytes = Math.max(0, ...held.map(({ bytes }) => bytes))
   return held
-    .flatMap(({ name, bytes }) => (bytes === most ? [name] : []))
+    .flatMap(({ name, bytes }) => (bytes === maxBytes ? [name] : []))
     .sort()
     .slice(0, maxPlaces)
 }
@@ -113,7 +110,7 @@ function joined(parts: readonly StoredBlock[]): StoredRange[] {
   return ranges
 }
 
-/** Reads begin small, and again at the end of the range: the start of the file and the end of the last line lie on other nodes. */
+/** Reads the range in large requests, and the file's head and the last line's end in small ones: those are remote. */
 export function storedReader(
   services: Pick<TaskServices, 'read'>,
   { etag, from, to }: StoredRange,
@@ -121,21 +118,21 @@ export function storedReader(
   return {
     async *read(path, start) {
       const isWithin = (offset: number): boolean => offset >= from - 1 && offset < to && offset > 0
-      const ask = (offset: number) => {
+      const startRead = (offset: number) => {
         const wanted = isWithin(offset) ? to - offset : Math.max(pieceBytes, offset - to)
         const length = Math.min(wanted, maxReadBytes)
         const reading = services.read(path, { ifMatch: etag, offset, length })
-        // It is awaited in its turn, unless the task leaves first.
+        // The read is awaited later, unless the task stops first.
         reading.catch(() => {})
         return { reading, length, end: offset + length }
       }
-      for (let next = ask(start); ; ) {
+      for (let next = startRead(start); ; ) {
         const { reading, length, end } = next
         const bytes = await reading
-        const ahead = bytes.length === maxReadBytes && isWithin(end) ? ask(end) : undefined
+        const ahead = bytes.length === maxReadBytes && isWithin(end) ? startRead(end) : undefined
         for (let at = 0; at < bytes.length; at += pieceBytes) yield bytes.subarray(at, at + pieceBytes)
         if (bytes.length < length) return
-        next = ahead ?? ask(end)
+        next = ahead ?? startRead(end)
       }
     },
   }

@@ -1,4 +1,4 @@
-// Rows of CSV and TSV: finds the delimiter and the header, and refuses rows that do not fit them.
+// Parses CSV and TSV rows. Detects the delimiter and the header, and refuses rows that do not match them.
 import { type FileFormat, spansLines } from './file-format.ts'
 import { BadLine, maxLineChars } from './lines.ts'
 import { type Dialect, RowSplitter, splitRows } from './row-splitter.ts'
@@ -10,30 +10,30 @@ export interface Numbered {
 }
 
 const delimiters = [',', ';', '\t', '|']
-/** Looked at to find the delimiter. */
+/** How many lines are examined to detect the delimiter. */
 export const sampleLines = 100
 const titleAdvice = 'If there are title lines above the header, set skipLines'
 
-/** The shape of one file. */
+/** The row parser for one file. */
 export class Table {
-  /** Lines above the first row of data. */
+  /** The number of lines above the first row of data. */
   readonly top: number
   readonly #format: FileFormat
   readonly #dialect: Dialect
   readonly #splitter: RowSplitter
-  /** Cells in the first row. */
+  /** The number of cells in the first row. */
   readonly #width: number
   readonly #names: readonly string[] | undefined
-  /** Own properties, so that a column may be called `__proto__`. */
-  readonly #blank: Record<string, string>
+  /** The template for a row. It has each column as an own property, so that one may be called `__proto__`. */
+  readonly #emptyRow: Record<string, string>
   /** The lines of a row that is not complete yet. */
   #open: string[] = []
   #openChars = 0
 
-  /** `sample`: the first lines of the file behind those skipped. Throws {@link BadLine}. */
+  /** `sample` holds the first lines of the file after the skipped ones. Throws {@link BadLine}. */
   constructor(format: FileFormat, sample: readonly string[]) {
     const skipped = format.skipLines ?? 0
-    // Excel names the delimiter like this.
+    // Excel may name the delimiter in a first line such as `sep=;`.
     const named = /^"?sep=(.)"?$/i.exec(sample[0] ?? '')?.[1]
     const lines = sample.slice(named === undefined ? 0 : 1)
     this.top = skipped + sample.length - lines.length
@@ -46,21 +46,21 @@ export class Table {
     const { rows: data, isMalformed } = splitRows(this.#dialect, lines)
     const at = data.findIndex((cells) => !isBlank(cells))
     this.#width = data[at]?.length ?? 0
-    this.#blank = {}
+    this.#emptyRow = {}
     if (format.header === false) return
     if (at < 0 && isMalformed) throw badQuote(this.top)
     if (at < 0 && lines.length >= sampleLines)
       throw new BadLine(this.top, `the header row does not end within the first ${sampleLines} lines`)
     const names = (data[at] ?? []).map((name) => name.trim())
-    const twice = names.find((name, i) => name !== '' && names.indexOf(name) < i)
-    if (twice !== undefined)
+    const duplicate = names.find((name, i) => name !== '' && names.indexOf(name) < i)
+    if (duplicate !== undefined)
       throw new BadLine(
         this.top + at,
-        `the header row has the column ${JSON.stringify(twice)} twice. Set header to false`,
+        `the header row has the column ${JSON.stringify(duplicate)} twice. Set header to false`,
       )
     for (const cells of data.slice(0, at + 1)) this.top += heightOf(cells)
     this.#names = names
-    this.#blank = Object.fromEntries(names.flatMap((name, i) => (isNamed(names, i) ? [[name, '']] : [])))
+    this.#emptyRow = Object.fromEntries(names.flatMap((name, i) => (isNamed(names, i) ? [[name, '']] : [])))
   }
 
   /** The rows that these lines complete. `first` is the number of the first line. Throws {@link BadLine}. */
@@ -86,12 +86,12 @@ export class Table {
     return result
   }
 
-  /** `next`: the number behind the last line. */
+  /** Throws if a quote is still open at the end of the input. `next` is the line number after the last line. */
   end(next: number): void {
     if (this.#open.length > 0) throw this.#unclosed(next - this.#open.length)
   }
 
-  /** A short row may lack the space after one of its delimiters. */
+  /** Splits a row with too few cells again, in case it lacks the space after one of its delimiters. */
   #widened(cells: string[], lastLine: string): string[] {
     if (this.#dialect.space !== 'expected' || cells.length >= this.#width) return cells
     return splitRows({ ...this.#dialect, space: 'optional' }, [...this.#open, lastLine]).rows[0] ?? cells
@@ -100,7 +100,7 @@ export class Table {
   #itemOf(cells: string[], line: number): unknown {
     const names = this.#names
     if (names === undefined) return cells
-    const row = { ...this.#blank }
+    const row = { ...this.#emptyRow }
     for (let at = 0; at < names.length || at < cells.length; at++) {
       const cell = cells[at]
       if (!isNamed(names, at)) {
@@ -119,7 +119,7 @@ export class Table {
   }
 }
 
-/** The one that divides the first row, or else the one that divides all rows alike. Nothing is guessed. */
+/** Detects the delimiter: the only one that splits the first row, or else all rows alike. Throws rather than guess. */
 function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: number): Dialect {
   const readingOf = (delimiter: string, space: Dialect['space']) => {
     const rows = splitRows({ delimiter, quote, space }, lines).rows.filter((cells) => !isBlank(cells))
@@ -155,7 +155,7 @@ function dialectOf(quote: Dialect['quote'], lines: readonly string[], top: numbe
   return { delimiter, quote, space: others.every((width) => width === first) ? 'expected' : 'optional' }
 }
 
-/** Data frames save their index in a first column without a name. */
+/** The first column always counts as named, since data frames save their index there without a name. */
 function isNamed(names: readonly string[], at: number): boolean {
   return at === 0 || (names[at] ?? '') !== ''
 }

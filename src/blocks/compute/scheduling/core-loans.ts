@@ -9,8 +9,8 @@ interface Use {
 }
 
 /**
- * The cores of tasks that wait for other tasks, in one round of planning. Only more deeply nested tasks may borrow
- * them. Otherwise new parents would start until the memory is full, and no child could.
+ * Lends the cores of tasks that wait for other tasks, within one round of planning. Only more deeply nested tasks may
+ * borrow them. Otherwise new parents would start until memory is full, and no child could start.
  */
 export class CoreLoans {
   readonly #shares: Shares
@@ -32,14 +32,16 @@ export class CoreLoans {
   /** Finds a worker on whose lent cores the task can start, and counts them as borrowed. */
   borrow(task: Task): Room | undefined {
     const { depth = 0, tenant, needs } = task
-    const isAbove = (use: Use): boolean => (use.task.depth ?? 0) < depth
+    const isLessNested = (use: Use): boolean => (use.task.depth ?? 0) < depth
     for (const [room, uses] of this.#uses) {
-      const lenders = uses.filter((use) => use.isWaiting && isAbove(use))
+      const lenders = uses.filter((use) => use.isWaiting && isLessNested(use))
       const cpu = coresOf(lenders)
-      if (cpu <= coresOf(uses.filter((use) => !isAbove(use)))) continue
+      if (cpu <= coresOf(uses.filter((use) => !isLessNested(use)))) continue
       if (!room.fits(task, plus(room.free, { ...noResources, cpu }))) continue
-      const own = [...this.#uses.values()].flat().filter((use) => use.isWaiting && use.task.tenant === tenant)
-      if (!this.#shares.allows(tenant, { ...needs, cpu: needs.cpu - coresOf(own) })) return undefined
+      const tenantWaits = [...this.#uses.values()]
+        .flat()
+        .filter((use) => use.isWaiting && use.task.tenant === tenant)
+      if (!this.#shares.allows(tenant, { ...needs, cpu: needs.cpu - coresOf(tenantWaits) })) return undefined
       uses.push({ task, isWaiting: false })
       return room
     }

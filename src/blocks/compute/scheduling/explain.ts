@@ -1,4 +1,4 @@
-// Why a task waits, read from a plan.
+// Explains why a task is waiting, from the scheduler's plan.
 import { grouped } from '../../../core/base/grouped.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { formatResource, plus, type ResourceName, resourceNames } from '../resources.ts'

@@ -4,7 +4,7 @@ import { dominantShare, noResources, plus, type Resources } from '../resources.t
 import { Heap } from '../../../core/base/heap.ts'
 import { CoreLoans } from './core-loans.ts'
 import { type FitScore, pack, spread } from './fit-score.ts'
-import { isActive, type Line, type Pool, type Run, type Task } from './pool.ts'
+import { isActive, type WaitQueue, type Pool, type Run, type Task } from './pool.ts'
 import { victimsFor } from './preemption.ts'
 import { Room } from './room.ts'
 import { Shares } from './shares.ts'
@@ -25,23 +25,25 @@ export interface Start {
   readonly worker: string
 }
 
-/** The first task of a line that has not been dealt with. */
+/** The next undecided task of a wait queue, and its position there. */
 interface Turn {
-  readonly line: Line
+  readonly queue: WaitQueue
   readonly place: number
   readonly task: Task
 }
 
 /**
- * One round of decisions: which tasks start where, and which make room. Pure: the scheduler carries it out, and `why` and the dry run only read it.
+ * One round of scheduling: which tasks start on which workers, and which are preempted. It is pure: the scheduler
+ * carries it out, while `why` and the dry run only read it. A `Room` is one worker's capacity during the round.
  *
- * Tasks take turns by priority, then by the rank of their tenant, then by age. One that does not fit is passed over, until its patience ends.
+ * Tasks are considered by priority, then by their tenant's rank, then by age. Smaller tasks overtake one that does
+ * not fit, until it has waited for `reserveAfter`.
  */
 export class Plan {
-  /** The starts of one entry are written together. */
+  /** The tasks to start. Each entry, such as a gang, is written in one transaction. */
   readonly starts: (readonly Start[])[] = []
   readonly stops: { readonly run: Run; readonly forTask: string }[] = []
-  /** By the shape of the tasks that go on waiting. */
+  /** Why tasks keep waiting, by task shape. */
   readonly waits = new Map<string, WaitReason>()
   readonly rooms: readonly Room[]
   readonly shares: Shares
@@ -49,7 +51,7 @@ export class Plan {
   readonly #nowMs: number
   readonly #score: FitScore
   readonly #victims = new Set<Run>()
-  /** By job: the hosts for which its tasks wait. */
+  /** By job id: the hosts that the job's waiting tasks prefer. */
   #awaited: Map<string, Set<string>> | undefined
 
   constructor(pool: Pool, nowMs: number, score?: FitScore) {
@@ -72,7 +74,7 @@ export class Plan {
     this.#takeTurns(this.#lendCores())
   }
 
-  /** Starts a second copy on another worker, if room is left over. */
+  /** Starts a speculative duplicate of a slow task on another worker, if capacity is left. */
   copy(task: Task, { worker }: Run): void {
     if (!this.shares.allows(task.tenant, task.needs)) return
     const room = this.#best(
@@ -82,18 +84,18 @@ export class Plan {
     if (room !== undefined) this.starts.push([this.#book(task, room)])
   }
 
-  /** Starts nested tasks on the cores of waiting ones, deepest first. Returns how many of each line have started. */
-  #lendCores(): Map<Line, number> {
-    const started = new Map<Line, number>()
-    const depthOf = ({ tasks }: Line): number => tasks[0]?.depth ?? 0
-    const nested = [...this.#pool.lines.values()].filter((line) => depthOf(line) > 0)
+  /** Starts nested tasks on the cores of waiting ones, deepest first. Returns how many started from each queue. */
+  #lendCores(): Map<WaitQueue, number> {
+    const started = new Map<WaitQueue, number>()
+    const depthOf = ({ tasks }: WaitQueue): number => tasks[0]?.depth ?? 0
+    const nested = [...this.#pool.queues.values()].filter((queue) => depthOf(queue) > 0)
     const loans = new CoreLoans(this.#pool, this.rooms, this.shares)
-    for (const line of nested.sort((a, b) => depthOf(b) - depthOf(a)))
-      for (const [place, task] of line.tasks.entries()) {
+    for (const queue of nested.sort((a, b) => depthOf(b) - depthOf(a)))
+      for (const [place, task] of queue.tasks.entries()) {
         const room = task.gang === undefined && !this.#isPaused(task) ? loans.borrow(task) : undefined
         if (room === undefined) break
         this.starts.push([this.#book(task, room)])
-        started.set(line, place + 1)
+        started.set(queue, place + 1)
       }
     return started
   }
@@ -102,11 +104,11 @@ export class Plan {
     return retry !== undefined && this.#nowMs < sinceMs + retry.pauseMs
   }
 
-  #takeTurns(started: ReadonlyMap<Line, number>): void {
-    const firsts = [...this.#pool.lines.values()].flatMap((line) => {
-      const place = started.get(line) ?? 0
-      const task = line.tasks[place]
-      return task === undefined ? [] : { line, place, task }
+  #takeTurns(started: ReadonlyMap<WaitQueue, number>): void {
+    const firsts = [...this.#pool.queues.values()].flatMap((queue) => {
+      const place = started.get(queue) ?? 0
+      const task = queue.tasks[place]
+      return task === undefined ? [] : { queue, place, task }
     })
     const isBefore = ({ task: a }: Turn, { task: b }: Turn, byRank = 0): boolean =>
       (b.priority - a.priority || byRank || a.order - b.order) < 0
@@ -117,67 +119,69 @@ export class Plan {
       const first = turns.pop()
       if (first !== undefined) tenants.push({ turns, first, rank: this.shares.rank(first.task.tenant) })
     }
-    for (const own of grouped(firsts, ({ task }) => task.tenant).values()) {
+    for (const tenantTurns of grouped(firsts, ({ task }) => task.tenant).values()) {
       const turns = new Heap<Turn>(isBefore)
-      for (const turn of own) turns.push(turn)
+      for (const turn of tenantTurns) turns.push(turn)
       queueUp(turns)
     }
     for (let next = tenants.pop(); next !== undefined; next = tenants.pop()) {
-      const { line, place, task } = next.first
+      const { queue, place, task } = next.first
       const reason = this.#decide(
-        task.gang === undefined ? [task] : line.tasks,
-        place === 0 ? line.sinceMs : this.#nowMs,
+        task.gang === undefined ? [task] : queue.tasks,
+        place === 0 ? queue.sinceMs : this.#nowMs,
       )
       if (reason !== undefined) this.waits.set(task.shape, reason)
-      const goesOn = task.gang === undefined && (reason === undefined || reason === 'preempting')
-      const following = goesOn ? line.tasks[place + 1] : undefined
-      if (following !== undefined) next.turns.push({ line, place: place + 1, task: following })
+      const triesNext = task.gang === undefined && (reason === undefined || reason === 'preempting')
+      const following = triesNext ? queue.tasks[place + 1] : undefined
+      if (following !== undefined) next.turns.push({ queue, place: place + 1, task: following })
       queueUp(next.turns)
     }
   }
 
-  /** Starts all of these tasks, or says why none starts. */
+  /** Starts all of these tasks, or returns the reason why none starts. */
   #decide(tasks: readonly Task[], firstSinceMs: number): WaitReason | undefined {
     const { settings, runs } = this.#pool
     const first = tasks[0] as Task
     if (tasks.some((task) => this.#isPaused(task))) return 'retry-pause'
     if (membersOf(first.id, first).some((id) => runs.has(id))) return 'gang'
     if (!this.shares.allows(first.tenant, plus(noResources, first.needs, tasks.length))) return 'tenant-limit'
-    const rooms = this.#wanted(first)
-    const starts = this.#bookAll(tasks, (task) => this.#best(task, this.#leftBySiblings(task, rooms)))
+    const rooms = this.#allowedByLocality(first)
+    const starts = this.#bookAll(tasks, (task) => this.#best(task, this.#withoutSiblingHosts(task, rooms)))
     if (starts !== undefined) {
       this.starts.push(starts)
       return undefined
     }
     if (rooms !== this.rooms) return 'locality'
     if (settings.preempt && this.#preempt(tasks)) return 'preempting'
-    if (this.#nowMs - firstSinceMs >= settings.patienceMs) this.#saveRoom(tasks)
+    if (this.#nowMs - firstSinceMs >= settings.patienceMs) this.#reserveFor(tasks)
     return first.gang === undefined ? 'no-room' : 'gang'
   }
 
-  /** Delay scheduling (Zaharia et al., EuroSys 2010): the choice widens as the task waits. It never waits for a worker that could not take it. */
-  #wanted(task: Task): readonly Room[] {
+  // The workers on which a task may start now, by delay scheduling (Zaharia et al., EuroSys 2010). The choice widens
+  // as the task waits. It never waits for a worker that could not take it.
+  #allowedByLocality(task: Task): readonly Room[] {
     if (task.near === undefined && task.retry === undefined) return this.rooms
     const steps =
       (this.#nowMs - task.sinceMs - (task.retry?.pauseMs ?? 0)) / this.#pool.settings.localityWaitMs
     if (!(steps < 2)) return this.rooms
     const distanceOf = this.#distances(task)
-    const able = this.rooms.filter((room) => room.fits(task, room.freeAtLast))
+    const capable = this.rooms.filter((room) => room.fits(task, room.freeAtLast))
     const reach =
-      able.reduce((least, room) => Math.min(least, distanceOf(room)), Infinity) + Math.max(0, steps)
-    const near = able.filter((room) => distanceOf(room) <= reach)
-    return near.length === able.length ? this.rooms : near
+      capable.reduce((least, room) => Math.min(least, distanceOf(room)), Infinity) + Math.max(0, steps)
+    const near = capable.filter((room) => distanceOf(room) <= reach)
+    return near.length === capable.length ? this.rooms : near
   }
 
-  /** All tasks of a long job outlast their wait. So that they still run near their data, each leaves another host to a sibling that waits for it. */
-  #leftBySiblings({ job, near }: Task, rooms: readonly Room[]): readonly Room[] {
+  // Leaves out the hosts that other tasks of the same job are waiting for. In a long job every task outlasts its
+  // locality wait, so without this rule few would run near their data.
+  #withoutSiblingHosts({ job, near }: Task, rooms: readonly Room[]): readonly Room[] {
     if (job === undefined || near?.hosts === undefined) return rooms
     this.#awaited ??= awaitedHosts(this.#pool)
     const awaited = this.#awaited.get(job.id)
     return rooms.filter(({ worker: { host = '' } }) => near.hosts?.includes(host) || !awaited?.has(host))
   }
 
-  /** 0: a worker that it wants. 1: its zone. 2: any other. 3: one on which it has failed. */
+  /** Ranks workers for a task. 0: a preferred worker. 1: a preferred zone. 2: any other. 3: the task failed there. */
   #distances({ near, retry }: Task): (room: Room) => number {
     const isNamed = ({ id, worker }: Room): boolean => id === near?.worker || worker.name === near?.worker
     const zones = near?.zones ?? []
@@ -185,8 +189,8 @@ export class Plan {
     return (room) => {
       if (retry?.workers.includes(room.id) === true) return 3
       if (isNamed(room) || near?.hosts?.includes(room.worker.host ?? '') === true) return 0
-      const own = room.worker.zone
-      return own !== undefined && (own === zone || zones.includes(own)) ? 1 : 2
+      const workerZone = room.worker.zone
+      return workerZone !== undefined && (workerZone === zone || zones.includes(workerZone)) ? 1 : 2
     }
   }
 
@@ -195,7 +199,7 @@ export class Plan {
     let best: { readonly room: Room; readonly distance: number; readonly score: number } | undefined
     for (const room of rooms) {
       if (!room.fits(task)) continue
-      // Instances of a service keep apart, so that one failure takes few of them.
+      // Spread the instances of a service over workers, so that one failure takes down few of them.
       const siblings = task.service && room.services.filter((name) => name === task.service?.name).length
       const distance = distanceOf(room) + 4 * (siblings ?? 0)
       const score = this.#score(task.needs, room)
@@ -211,7 +215,7 @@ export class Plan {
     return { task, worker: room.id }
   }
 
-  /** All or none. */
+  /** Reserves capacity for all of these tasks, or for none. */
   #bookAll(tasks: readonly Task[], find: (task: Task) => Room | undefined): readonly Start[] | undefined {
     const booked: [Start, Room][] = []
     for (const task of tasks) {
@@ -229,7 +233,7 @@ export class Plan {
     this.shares.add(tenant, needs, -1)
   }
 
-  /** Chooses victims for all of these tasks, or for none. The tasks start in a later round, when the victims are gone. */
+  /** Chooses runs to preempt for all of these tasks, or for none. The tasks start in a later round, once those end. */
   #preempt(tasks: readonly Task[]): boolean {
     const parts = { pool: this.#pool, shares: this.shares, taken: this.#victims }
     const chosen: Run[] = []
@@ -256,32 +260,33 @@ export class Plan {
     return starts !== undefined
   }
 
-  /** Keeps later tasks from using what these need, on the workers that lack least of it. */
-  #saveRoom(tasks: readonly Task[]): void {
+  /** Reserves capacity for these tasks on the workers closest to fitting them, so later tasks cannot use it. */
+  #reserveFor(tasks: readonly Task[]): void {
     const task = tasks[0] as Task
     const counts = new Map<Room, number>()
-    const after = (room: Room, free: Resources): Resources => plus(free, task.needs, -(counts.get(room) ?? 0))
+    const remaining = (room: Room, free: Resources): Resources =>
+      plus(free, task.needs, -(counts.get(room) ?? 0))
     for (const _ of tasks) {
-      const able = this.rooms.filter((room) => room.fits(task, after(room, room.freeAtLast)))
-      const room = least(able, (each) =>
-        dominantShare(plus(task.needs, after(each, each.free), -1), each.worker.capacity),
+      const capable = this.rooms.filter((room) => room.fits(task, remaining(room, room.freeAtLast)))
+      const room = least(capable, (each) =>
+        dominantShare(plus(task.needs, remaining(each, each.free), -1), each.worker.capacity),
       )
       if (room === undefined) return
       counts.set(room, (counts.get(room) ?? 0) + 1)
     }
     for (const room of counts.keys()) {
-      // An empty worker that is short of measured memory gains nothing by waiting.
+      // A worker without tasks that is short of measured memory would gain nothing from a reservation.
       if (room.runs.length === room.services.length && task.gang === undefined) continue
-      room.free = after(room, room.free)
+      room.free = remaining(room, room.free)
       room.savedFor ??= task.id
     }
   }
 }
 
-/** Not of tasks that have failed: they may pause, or avoid that host. */
-function awaitedHosts({ lines }: Pool): Map<string, Set<string>> {
+/** The hosts that each job's waiting tasks prefer. Skips failed tasks, which may back off or avoid that host. */
+function awaitedHosts({ queues }: Pool): Map<string, Set<string>> {
   const awaited = new Map<string, Set<string>>()
-  for (const { tasks } of lines.values()) {
+  for (const { tasks } of queues.values()) {
     const { job, near, retry } = tasks[0] as Task
     if (job === undefined || near?.hosts === undefined || retry !== undefined) continue
     const hosts = awaited.get(job.id) ?? new Set()
@@ -291,7 +296,7 @@ function awaitedHosts({ lines }: Pool): Map<string, Set<string>> {
   return awaited
 }
 
-/** The first of those with the lowest cost. */
+/** The first item with the lowest cost. */
 function least<Item>(items: readonly Item[], costOf: (item: Item) => number): Item | undefined {
   const costs = items.map(costOf)
   return items[costs.indexOf(costs.reduce((a, b) => Math.min(a, b), Infinity))]

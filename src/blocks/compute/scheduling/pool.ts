@@ -7,12 +7,12 @@ import { defaultSettings, type SchedulerSettings } from './settings.ts'
 
 export interface Task extends TaskRecord {
   readonly id: string
-  /** Lower was submitted earlier. */
+  /** The task's create revision, so a lower value means an earlier submission. */
   readonly order: number
   readonly revision: number
-  /** When it was submitted, or last failed. */
+  /** When the task was submitted, or last failed. */
   readonly sinceMs: number
-  /** Tasks of one shape fit the same workers. */
+  /** A key for the task's requirements. Tasks of the same shape fit the same workers. */
   readonly shape: string
 }
 
@@ -24,32 +24,33 @@ export interface Run extends RunRecord {
   readonly sinceMs: number
 }
 
-/** Waiting tasks of one shape, oldest first. If the first cannot start, none can: so planning costs the same for ten of them as for a hundred thousand. */
-export interface Line {
+// The waiting tasks of one shape, oldest first. If the first cannot start, none can, so planning costs the same for
+// ten of them as for a hundred thousand.
+export interface WaitQueue {
   readonly tasks: Task[]
-  /** Since when its first task is the first. */
+  /** When the first task reached the head of the queue. */
   sinceMs: number
 }
 
-/** Workers, tasks and attempts as the store has them. Pure: it is told each change. */
+/** The scheduler's in-memory mirror of workers, tasks and runs (attempts). It does no I/O: `apply` feeds it. */
 export class Pool {
   settings: SchedulerSettings = defaultSettings
   readonly workers = new Map<string, WorkerRecord>()
   readonly tasks = new Map<string, Task>()
-  /** By task id. Two where a straggler has a copy. */
+  /** The runs of each task, by task id. A straggler with a speculative duplicate has two. */
   readonly runs = new Map<string, readonly Run[]>()
-  readonly lines = new Map<string, Line>()
+  readonly queues = new Map<string, WaitQueue>()
   readonly services = new Map<string, ServiceRecord>()
   readonly metrics = new Map<string, number>()
   readonly jobs = new Map<string, JobRecord>()
   readonly #timeOf: (wallMs: number) => number
 
-  /** `timeOf` turns the wall time in a record into the time by which this pool is planned. */
+  /** `timeOf` converts a record's wall time to the clock that planning uses. */
   constructor(timeOf: (wallMs: number) => number) {
     this.#timeOf = timeOf
   }
 
-  /** `kv` is absent when the key was deleted. */
+  /** Applies one change of the store. `kv` is undefined if the key was deleted. */
   apply(key: string, kv: KeyValue | undefined): void {
     const [kind, id = '', taskId = ''] = key.slice(keys.live.length).split('/')
     if (kind === 'tasks') this.#change(id, () => assign(this.tasks, id, kv && this.#taskIn(id, kv)))
@@ -59,7 +60,7 @@ export class Pool {
       assign<unknown>(this[kind], id, kv && recordIn(kv))
   }
 
-  /** `undefined` when the task has ended. */
+  /** The task that a run belongs to, or `undefined` if that task has ended. */
   taskOf(run: Run): Task | undefined {
     const task = this.tasks.get(run.id)
     return task?.nonce === run.nonce ? task : undefined
@@ -103,7 +104,7 @@ export class Pool {
     assign(this.runs, id, runs.length > 0 ? runs : undefined)
   }
 
-  /** A task stands in its line exactly while it has no run. */
+  /** Applies a change, and keeps the invariant that a task is in its wait queue exactly while it has no run. */
   #change(id: string, change: () => void): void {
     const waiting = (): Task | undefined => (this.runs.has(id) ? undefined : this.tasks.get(id))
     const before = waiting()
@@ -111,27 +112,27 @@ export class Pool {
     const now = waiting()
     if (before !== undefined) this.#leave(before)
     if (now === undefined) return
-    const line = this.lines.get(now.shape) ?? { tasks: [], sinceMs: now.sinceMs }
-    line.tasks.splice(placeIn(line, now), 0, now)
-    this.lines.set(now.shape, line)
+    const queue = this.queues.get(now.shape) ?? { tasks: [], sinceMs: now.sinceMs }
+    queue.tasks.splice(placeIn(queue, now), 0, now)
+    this.queues.set(now.shape, queue)
   }
 
   #leave(task: Task): void {
-    const line = this.lines.get(task.shape) as Line
-    const place = placeIn(line, task)
-    line.tasks.splice(place, 1)
-    const [first] = line.tasks
-    if (first === undefined) this.lines.delete(task.shape)
-    else if (place === 0) line.sinceMs = this.#timeOf(first.atMs)
+    const queue = this.queues.get(task.shape) as WaitQueue
+    const place = placeIn(queue, task)
+    queue.tasks.splice(place, 1)
+    const [first] = queue.tasks
+    if (first === undefined) this.queues.delete(task.shape)
+    else if (place === 0) queue.sinceMs = this.#timeOf(first.atMs)
   }
 }
 
-/** It has neither failed nor been told to stop. */
+/** Whether a run has neither failed nor been asked to stop. */
 export function isActive({ stop, failure }: Run): boolean {
   return stop === undefined && failure === undefined
 }
 
-function placeIn({ tasks }: Line, { order, id }: Task): number {
+function placeIn({ tasks }: WaitQueue, { order, id }: Task): number {
   return firstWhere(tasks.length, (index) => {
     const other = tasks[index] as Task
     return other.order > order || (other.order === order && other.id >= id)

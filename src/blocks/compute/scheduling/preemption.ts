@@ -4,19 +4,21 @@ import type { Room } from './room.ts'
 import type { Shares } from './shares.ts'
 
 /**
- * The runs that must end so that a task fits here; `undefined` if it may not stop enough. Runs that are ending anyway come first, then the lowest priority, then
- * the youngest, which loses least. `taken` have been promised to other tasks.
+ * Chooses the runs to preempt so that a task fits on one worker, or returns `undefined` if too few may be preempted.
+ * Prefers runs that are ending anyway, then the lowest priority, then the youngest, which loses the least work. The
+ * runs in `taken` are already being preempted for other tasks.
  */
 export function victimsFor(
   task: Task,
   room: Room,
   { pool, shares, taken }: { readonly pool: Pool; readonly shares: Shares; readonly taken: ReadonlySet<Run> },
 ): readonly Run[] | undefined {
-  const worth = (run: Run): number => (isActive(run) ? (pool.taskOf(run)?.priority ?? -Infinity) : -Infinity)
+  const priorityOf = (run: Run): number =>
+    isActive(run) ? (pool.taskOf(run)?.priority ?? -Infinity) : -Infinity
   const runs = room.runs
     .filter((run) => !taken.has(run))
-    .sort((a, b) => worth(a) - worth(b) || b.revision - a.revision)
-  const lost = new Map<string, Resources>()
+    .sort((a, b) => priorityOf(a) - priorityOf(b) || b.revision - a.revision)
+  const lossByTenant = new Map<string, Resources>()
   const victims: Run[] = []
   const promised = room.runs.filter((run) => taken.has(run))
   const isEnough = (ended: readonly Run[]): boolean =>
@@ -28,16 +30,16 @@ export function victimsFor(
     if (isEnough(victims)) break
     const other = isActive(run) ? pool.taskOf(run) : undefined
     if (other !== undefined) {
-      const loss = plus(lost.get(run.tenant) ?? noResources, run.needs)
+      const loss = plus(lossByTenant.get(run.tenant) ?? noResources, run.needs)
       if (!other.isPreemptible || other.priority > task.priority) continue
       if (other.priority === task.priority && !shares.mayTake(task.tenant, task.needs, run.tenant, loss))
         continue
-      lost.set(run.tenant, loss)
+      lossByTenant.set(run.tenant, loss)
     }
     victims.push(run)
   }
   if (!isEnough(victims)) return undefined
-  // A large victim may make small ones before it needless.
+  // Spare the earlier, smaller victims that a large one has made unnecessary.
   return victims.reduceRight((kept, run) => {
     const others = kept.filter((each) => each !== run)
     return isEnough(others) ? others : kept

@@ -8,7 +8,7 @@ export const mismatches = ['unknown-task', 'labels', 'draining', 'event-loop', '
 
 export type Mismatch = (typeof mismatches)[number]
 
-/** Above these shares of real use a worker raises an alarm. */
+/** A worker raises an alarm when its measured use exceeds these shares of its capacity. */
 export const alarmLevels: Resources = { cpu: 0.9, memory: 0.85, disk: 0.8, network: 0.8 }
 
 const maxLoopDelayMs = 1_000
@@ -25,17 +25,17 @@ function strainOf({ loopDelayMs, heap }: WorkerRecord['measured']): 'event-loop'
   return heap > maxHeap ? 'heap' : undefined
 }
 
-/** One worker during one round of planning. */
+/** The capacity of one worker during one round of planning. */
 export class Room implements Candidate {
   readonly id: string
   readonly worker: WorkerRecord
   readonly load: number
   readonly runs: Run[] = []
-  /** The services with an instance here, once for each. */
+  /** The service name of each instance on this worker. */
   readonly services: string[] = []
-  /** Below zero where room is saved for a task. */
+  /** The unreserved resources. Negative if capacity is being reserved for a large task. */
   free: Resources
-  /** What is free once all tasks have ended. Services stay. */
+  /** The resources that are free once all tasks have ended. Services keep theirs. */
   freeAtLast: Resources
   savedFor: string | undefined
 
@@ -54,7 +54,7 @@ export class Room implements Candidate {
     this.freeAtLast = plus(this.freeAtLast, needs, -1)
   }
 
-  /** Other programs use the machine too, so it may have less than the books say. */
+  /** Lowers `free` to the measured memory and disk, since other programs may use the machine too. */
   limitToMeasured(): void {
     const { free } = this
     const { memory, disk } = this.worker.measured.available

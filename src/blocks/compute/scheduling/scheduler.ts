@@ -32,30 +32,31 @@ export interface SchedulerParts extends LeaseParts {
   readonly score?: FitScore
 }
 
-/** Pauses and patience end without a change in the store. */
-const lookMs = 250
-const emptyLookMs = 10_000
+/** How often to plan without a change in the store, since retry delays and other waits end by time alone. */
+const replanMs = 250
+const idleReplanMs = 10_000
 const choresMs = 1_000
-/** Readers replay the history since a report, so an unchanged one is written again this often. */
+/** Readers replay the history since the last backlog report, so even an unchanged one is rewritten this often. */
 const reportMs = 10_000
-/** A round costs more in a larger pool. So it rests a millisecond for this many workers and runs, and more changes share the next round. */
+/** Rounds cost more in a large pool. The scheduler rests 1 ms per this many workers and runs, to batch changes. */
 const sizePerRestMs = 50
 
-/** Stands for the role of the scheduler until the signal fires. */
+/** Campaigns to be the pool's scheduler, and schedules tasks whenever elected, until the signal fires. */
 export function schedule(parts: SchedulerParts, signal: AbortSignal): Promise<void> {
   const role = { ...parts, key: keys.scheduler, what: 'the role of the scheduler' }
   return holdRole(role, signal, (hold, lease) => new SchedulerTerm(parts, hold, signal).run(lease))
 }
 
 /**
- * One term of the scheduler. It follows the store, decides, writes under its fence, and waits until it has seen its own writes. So it never gives the same room away
- * twice. If the outcome of a write is unknown, the term ends.
+ * One term of the elected scheduler. It watches the store, decides, writes under its fencing token, and waits until
+ * it has seen its own writes, so it never allocates the same capacity twice. A write of unknown outcome ends the
+ * term.
  */
 class SchedulerTerm {
   readonly #parts: SchedulerParts
   readonly #hold: ExclusiveHold
   readonly #end = new AbortController()
-  readonly #over: AbortSignal
+  readonly #ended: AbortSignal
   readonly #writes: SharedWrites
   readonly #pool: Pool
   readonly #services: ServiceKeeper
@@ -63,8 +64,8 @@ class SchedulerTerm {
   #queueLengths = new Map<string, number>()
   #areChoresDue = false
   #hasScoreFailed = false
-  #seenAt = -1
-  /** No result expires before this wall time, unless a task has changed since it was read. */
+  #revision = -1
+  /** No result expires before this wall time, unless tasks have changed since it was read. */
   #sweepAtMs = 0
   #haveTasksChanged = false
   #reported: string | undefined
@@ -73,9 +74,9 @@ class SchedulerTerm {
   constructor(parts: SchedulerParts, hold: ExclusiveHold, signal: AbortSignal) {
     this.#parts = parts
     this.#hold = hold
-    this.#over = anySignal([signal, hold.lost, this.#end.signal])
+    this.#ended = anySignal([signal, hold.lost, this.#end.signal])
     this.#writes = new SharedWrites(parts.store, addsJob)
-    // Wall clocks differ and are set. Waits count from when this scheduler first sees a record.
+    // Wall clocks differ and can jump, so waits count from when this scheduler first sees a record.
     this.#pool = new Pool(() => parts.world.clock.monotonicMs())
     this.#services = new ServiceKeeper(this.#pool, () => randomId(parts.world))
   }
@@ -87,7 +88,7 @@ class SchedulerTerm {
       store,
       world,
       range: prefixRange(keys.live),
-      signal: this.#over,
+      signal: this.#ended,
       onState,
     })
     try {
@@ -99,13 +100,13 @@ class SchedulerTerm {
   }
 
   #onState({ revision, kvs, changed }: RangeState): void {
-    // Changes were missed: the next term reads everything anew.
-    if (changed === undefined && this.#seenAt >= 0) return this.#end.abort()
+    // The watch missed changes. End the term, so that the next one reads everything again.
+    if (changed === undefined && this.#revision >= 0) return this.#end.abort()
     for (const key of changed ?? kvs.keys()) {
       this.#pool.apply(key, kvs.get(key))
       this.#haveTasksChanged ||= key.startsWith(keys.tasks)
     }
-    this.#seenAt = revision
+    this.#revision = revision
     this.#changed.resolve()
     this.#changed = createDeferred()
   }
@@ -114,15 +115,15 @@ class SchedulerTerm {
     const { world } = this.#parts
     const pool = this.#pool
     await this.#untilSeen(0)
-    while (!this.#over.aborted) {
+    while (!this.#ended.aborted) {
       const changed = this.#changed.promise
       await this.#write(this.#upkeep())
       await this.#write(this.#plan())
       const restMs = (pool.workers.size + pool.runs.size) / sizePerRestMs
-      if (restMs >= 1) await pause(world, restMs, this.#over)
+      if (restMs >= 1) await pause(world, restMs, this.#ended)
       const isEmpty = pool.tasks.size + pool.runs.size + pool.services.size === 0
       const polling = forUpkeep(world, world.clock.isFake ? this.#untilRetryMs() : Infinity)
-      await settledWithin(polling, changed, isEmpty ? emptyLookMs : lookMs, false)
+      await settledWithin(polling, changed, isEmpty ? idleReplanMs : replanMs, false)
     }
   }
 
@@ -148,11 +149,11 @@ class SchedulerTerm {
   #plan(): readonly QueueWrite[] {
     const { wallMs: atMs, monotonicMs } = this.#now()
     const slow = this.#stragglers.look(this.#pool, monotonicMs)
-    if (this.#pool.lines.size === 0 && slow.length === 0) return []
+    if (this.#pool.queues.size === 0 && slow.length === 0) return []
     const plan = new Plan(this.#pool, monotonicMs, this.#score())
     for (const [run, task] of slow) plan.copy(task, run)
     const starting = ({ task: { id, nonce, needs, tenant }, worker }: Start) =>
-      putJson(runKey(worker, id), { nonce, needs, tenant, atMs, asOf: this.#seenAt } satisfies RunRecord)
+      putJson(runKey(worker, id), { nonce, needs, tenant, atMs, asOf: this.#revision } satisfies RunRecord)
     return [
       ...plan.starts.map((starts) => ({ compare: [], then: starts.map(starting) })),
       ...plan.stops.map(({ run, forTask }) =>
@@ -161,7 +162,7 @@ class SchedulerTerm {
     ]
   }
 
-  /** A user's score that throws must not stop all tasks. */
+  /** Wraps the user's score function, so that an error in it does not stop all scheduling. */
   #score(): FitScore | undefined {
     const { score, world } = this.#parts
     if (score === undefined) return undefined
@@ -184,7 +185,7 @@ class SchedulerTerm {
   }
 
   async #write(writes: readonly QueueWrite[]): Promise<void> {
-    if (this.#over.aborted) return
+    if (this.#ended.aborted) return
     const fence = fenceCompare(this.#hold.fence)
     const written = writes.map(({ compare, then }) =>
       this.#writes.write({ compare: [fence, ...compare], then }),
@@ -193,13 +194,13 @@ class SchedulerTerm {
   }
 
   async #untilSeen(revision: number): Promise<void> {
-    while (this.#seenAt < revision && !this.#over.aborted) await this.#changed.promise
+    while (this.#revision < revision && !this.#ended.aborted) await this.#changed.promise
   }
 
-  /** What needs reads of its own, or a look at every task. */
+  /** The periodic work that needs its own reads, or a scan of every task. */
   async #doChores(lease: LeaseId): Promise<void> {
     const { world } = this.#parts
-    const signal = this.#over
+    const signal = this.#ended
     while (!signal.aborted) {
       this.#areChoresDue = true
       try {
@@ -226,18 +227,18 @@ class SchedulerTerm {
     if (text === this.#reported) return
     const then = [
       backlog
-        ? putJson(keys.backlog, { ...backlog, revision: this.#seenAt }, lease)
+        ? putJson(keys.backlog, { ...backlog, revision: this.#revision }, lease)
         : deleteKey(keys.backlog),
     ]
     try {
-      await store.txn({ compare: [fenceCompare(fence)], then }, { signal: this.#over })
+      await store.txn({ compare: [fenceCompare(fence)], then }, { signal: this.#ended })
       this.#reported = text
     } catch (error) {
       // The write may have been applied, so the next round writes in any case.
       this.#reported = ''
       await loopFailed(
         world,
-        this.#over,
+        this.#ended,
         'the compute scheduler could not report its waiting tasks; retrying',
         error,
       )
@@ -248,12 +249,12 @@ class SchedulerTerm {
     const { store, world } = this.#parts
     const nowMs = world.clock.wallMs()
     // A task may end before the first state is read.
-    if (this.#seenAt < 0 || (!this.#haveTasksChanged && nowMs < this.#sweepAtMs)) return
+    if (this.#revision < 0 || (!this.#haveTasksChanged && nowMs < this.#sweepAtMs)) return
     this.#haveTasksChanged = false
-    // After a failure, the next round tries again.
+    // Reset first, so that the next round tries again if this read fails.
     this.#sweepAtMs = 0
-    this.#sweepAtMs = await endedTasks.firstDueMs(store, this.#over)
-    if (this.#sweepAtMs <= nowMs) await endedTasks.sweep(store, nowMs, this.#over)
+    this.#sweepAtMs = await endedTasks.firstDueMs(store, this.#ended)
+    if (this.#sweepAtMs <= nowMs) await endedTasks.sweep(store, nowMs, this.#ended)
   }
 
   async #measureQueues(): Promise<void> {
@@ -263,7 +264,7 @@ class SchedulerTerm {
       const { store, world } = this.#parts
       lengths.set(
         scale.queue,
-        await withLinks(store, world, (links) => queueLength(links.to(scale.queue), { signal: this.#over })),
+        await withLinks(store, world, (links) => queueLength(links.to(scale.queue), { signal: this.#ended })),
       )
     }
     this.#queueLengths = lengths

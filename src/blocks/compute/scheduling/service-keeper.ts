@@ -7,22 +7,22 @@ import { isActive, type Pool, type Run, type Task } from './pool.ts'
 import { Room } from './room.ts'
 import { type Now, removing } from './upkeep.ts'
 
-/** A new instance must run this long before the next one is replaced, and before its use counts. */
+/** A new instance must run this long before the next one is replaced, and before its CPU use counts. */
 const settleMs = 5_000
-/** Demand within a tenth of the present size changes nothing. */
+/** Demand within a tenth of the current size causes no scaling. */
 const tolerance = 0.1
 
-/** The instances of all services, by the name in their keys. */
+/** The instances of all services, grouped by the service's key segment. */
 export function instancesIn(pool: Pool): Map<string, Task[]> {
   const instances = [...pool.tasks.values()].filter(({ service }) => service !== undefined)
   return grouped(instances, ({ service }) => service?.name as string)
 }
 
-/** Keeps the right number of tasks for each service. An instance is a task that starts again whenever it ends. Pure: it returns writes. */
+/** Scales and updates services. An instance is a task that restarts whenever it ends. Pure: it returns writes. */
 export class ServiceKeeper {
   readonly #pool: Pool
   readonly #nonce: () => string
-  /** Since when each service has had too many instances, and the most that it needed since. */
+  /** By service: since when it has had too many instances, and its peak demand since then. */
   readonly #surplus = new Map<string, { readonly sinceMs: number; readonly needed: number }>()
 
   constructor(pool: Pool, nonce: () => string) {
@@ -44,7 +44,7 @@ export class ServiceKeeper {
     return writes
   }
 
-  /** In instances; `undefined` where nothing is measured. */
+  /** The demand as a number of instances, or `undefined` if there is no measurement. */
   #demand(
     name: string,
     { scale, spec }: ServiceRecord,
@@ -64,7 +64,7 @@ export class ServiceKeeper {
     return uses.length === 0 ? undefined : uses.reduce((a, b) => a + b) / (spec.needs.cpu * scale.target)
   }
 
-  /** Grows at once, and shrinks only after the cooldown. */
+  /** The number of instances to run. Grows at once, and shrinks only after the cooldown. */
   #size(
     name: string,
     { min, max, cooldownMs }: ServiceRecord,
@@ -100,7 +100,7 @@ export class ServiceKeeper {
       const task = byIndex.get(index)
       if (task !== undefined && (isCurrent(task) || (!mayReplace && this.#pool.runs.has(task.id)))) continue
       mayReplace = false
-      // No id of a user has a colon: `keySegment` escapes it.
+      // This cannot clash with a user's task id, since `keySegment` escapes colons.
       const id = `${name}:${index}`
       const { spec, version, input = null } = service
       const record: TaskRecord = {

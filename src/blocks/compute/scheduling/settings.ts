@@ -12,10 +12,7 @@ export const placements = ['spread', 'pack'] as const
 export interface TenantRules {
   /** With policy `fair`: a tenant of weight 2 gets twice the share. Default 1. */
   readonly weight?: number
-  /**
-   * With the `capacity` policy: the tenant's guaranteed share of the pool. While it uses less, its tasks are
-   * scheduled first. Default: 0.
-   */
+  /** Under the `capacity` policy: the tenant's guaranteed share. Below it, its tasks go first. Default: 0. */
   readonly guaranteed?: number
   /** The largest share of the pool that the tenant may use, from 0 to 1. Default: 1. */
   readonly max?: number
@@ -23,10 +20,7 @@ export interface TenantRules {
 
 /** Changes to the scheduler's settings. Omitted options keep their current values. */
 export interface SchedulerOptions {
-  /**
-   * How tasks of equal priority are ordered: by weighted fair share, guaranteed capacity, or arrival.
-   * Default: `'fair'`.
-   */
+  /** Orders tasks of equal priority by weighted fair share, guaranteed capacity, or arrival. Default: `'fair'`. */
   readonly policy?: (typeof policies)[number]
   /** Whether tasks go to the emptiest worker (`'spread'`, the default) or the fullest (`'pack'`). */
   readonly placement?: (typeof placements)[number]
@@ -45,13 +39,13 @@ export interface SchedulerOptions {
 
 /** A tenant's rules as they are stored and reported. */
 export interface TenantSettings extends Omit<TenantRules, 'max'> {
-  /** The option `max`. */
+  /** The stored name of the option `max`. */
   readonly most?: number
 }
 
 export interface SchedulerSettings
   extends Required<Pick<SchedulerOptions, 'policy' | 'placement' | 'preempt'>> {
-  /** The option `reserveAfter`. */
+  /** The stored name of the option `reserveAfter`. */
   readonly patienceMs: number
   readonly localityWaitMs: number
   readonly tenants: Readonly<Record<string, TenantSettings>>
@@ -66,7 +60,7 @@ export const defaultSettings: SchedulerSettings = {
   tenants: {},
 }
 
-/** Throws `invalid-argument`. */
+/** Applies a user's changes to the stored settings, or throws `invalid-argument`. */
 export function changedSettings(before: SchedulerSettings, options: SchedulerOptions): SchedulerSettings {
   assertKnownOptions(options, ['policy', 'placement', 'preempt', 'reserveAfter', 'localityWait', 'tenants'])
   const { policy = before.policy, placement = before.placement, preempt = before.preempt } = options
@@ -81,8 +75,8 @@ export function changedSettings(before: SchedulerSettings, options: SchedulerOpt
       ] as const,
   )
   const tenants = { ...before.tenants, ...Object.fromEntries(changed) }
-  const promised = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)
-  if (promised > 1 + 1e-9) throw invalidArgument('the sum of the guaranteed shares', promised, 'at most 1')
+  const total = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)
+  if (total > 1 + 1e-9) throw invalidArgument('the sum of the guaranteed shares', total, 'at most 1')
   return {
     policy,
     placement,

@@ -1,7 +1,7 @@
 import { dominantShare, noResources, plus, type Resources } from '../resources.ts'
 import type { SchedulerSettings, TenantSettings } from './settings.ts'
 
-/** What each tenant holds of the pool, and what the policy makes of that. */
+/** Tracks each tenant's share of the pool during planning, and applies the scheduling policy to it. */
 export class Shares {
   readonly #settings: SchedulerSettings
   readonly #total: Resources
@@ -16,7 +16,7 @@ export class Shares {
     this.#held.set(tenant, plus(this.#held.get(tenant) ?? noResources, needs, times))
   }
 
-  /** Its dominant share, if it had `more` as well. */
+  /** The tenant's dominant share, if it also held `more`. */
   of(tenant: string, more = noResources): number {
     return dominantShare(plus(this.#held.get(tenant) ?? noResources, more), this.#total)
   }
@@ -34,7 +34,7 @@ export class Shares {
     return most === 1 || this.of(tenant, more) <= most
   }
 
-  /** Whether one tenant may take from another. The loser must not end up behind the winner, or they would take turns for ever. */
+  /** Whether one tenant may preempt another. The loser must not fall behind the winner, or they would swap forever. */
   mayTake(winner: string, gained: Resources, loser: string, lost: Resources): boolean {
     const { policy } = this.#settings
     if (policy === 'fifo' || winner === loser) return false
@@ -43,10 +43,11 @@ export class Shares {
     return policy === 'fair' ? won <= left : won <= 1 && left >= 1
   }
 
+  /** The tenant's share divided by its entitlement: its weight, or its guaranteed share. */
   #filled(tenant: string, more: Resources): number {
     const { weight = 1, guaranteed = 0 } = this.#rulesOf(tenant)
-    const due = this.#settings.policy === 'fair' ? weight : guaranteed
-    return due === 0 ? Infinity : this.of(tenant, more) / due
+    const entitlement = this.#settings.policy === 'fair' ? weight : guaranteed
+    return entitlement === 0 ? Infinity : this.of(tenant, more) / entitlement
   }
 
   #rulesOf(tenant: string): TenantSettings {

@@ -10,31 +10,31 @@ export class Stragglers {
   readonly #tookMs = new Map<string, readonly number[]>()
   #running = new Map<Run, Task>()
 
-  /** Learns from the tasks that have ended since the last look. */
+  /** Records the durations of tasks that ended since the last call, and returns the runs that are too slow. */
   look(pool: Pool, nowMs: number): readonly (readonly [Run, Task])[] {
     for (const [run, task] of this.#running)
-      if (!pool.tasks.has(task.id)) this.#note(task, nowMs - run.sinceMs)
+      if (!pool.tasks.has(task.id)) this.#recordDuration(task, nowMs - run.sinceMs)
     this.#running = new Map()
-    for (const [run, copy] of pool.runs.values()) {
-      if (run === undefined || copy !== undefined || !isActive(run)) continue
+    for (const [run, duplicate] of pool.runs.values()) {
+      if (run === undefined || duplicate !== undefined || !isActive(run)) continue
       const task = pool.taskOf(run)
       if (task?.isSpeculative === true) this.#running.set(run, task)
     }
     return [...this.#running].filter(([run, task]) => this.#isSlow(task, nowMs - run.sinceMs))
   }
 
-  #note(task: Task, tookMs: number): void {
+  #recordDuration(task: Task, tookMs: number): void {
     const kind = kindOf(task)
-    const known = this.#tookMs.get(kind) ?? []
+    const durationsMs = this.#tookMs.get(kind) ?? []
     this.#tookMs.delete(kind)
-    this.#tookMs.set(kind, [...known, tookMs].slice(-samples.max))
+    this.#tookMs.set(kind, [...durationsMs, tookMs].slice(-samples.max))
     if (this.#tookMs.size > maxKinds) this.#tookMs.delete(this.#tookMs.keys().next().value as string)
   }
 
   #isSlow(task: Task, runMs: number): boolean {
-    const known = this.#tookMs.get(kindOf(task)) ?? []
-    if (runMs < minRunMs || known.length < samples.min) return false
-    return known.filter((tookMs) => runMs > slowFactor * tookMs).length > known.length / 2
+    const durationsMs = this.#tookMs.get(kindOf(task)) ?? []
+    if (runMs < minRunMs || durationsMs.length < samples.min) return false
+    return durationsMs.filter((tookMs) => runMs > slowFactor * tookMs).length > durationsMs.length / 2
   }
 }
 

@@ -1,4 +1,5 @@
-// What follows from failed, lost and needless attempts. Pure: it looks at the pool and returns writes, so a new scheduler needs no memory of the last.
+// Decides what follows failed, lost and obsolete attempts: a retry, a stop or a final failure. These pure functions
+// read the pool and return writes, so a new scheduler needs no state from the previous one.
 import { decideRetry } from '../../../core/retries/retry-policy.ts'
 import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import type { RetryHint } from '../../../core/retries/retry-errors.ts'
@@ -11,11 +12,11 @@ import { isActive, type Pool, type Run, type Task } from './pool.ts'
 export interface Now {
   readonly wallMs: number
   readonly monotonicMs: number
-  /** Hears of a task that failed for good, and has no worker left to log that. */
+  /** Called for a task that failed for good and has no worker left to log that. */
   onLost?(task: Task, failure: TaskFailure): void
 }
 
-/** After a run of this length, a failure is no part of a crash loop. */
+/** A failure after running this long does not count as part of a crash loop. */
 const stableMs = 60_000
 const workersRemembered = 3
 const workerLost: TaskFailure = { reason: 'worker-lost', message: 'its worker stopped or lost its lease' }
@@ -28,7 +29,7 @@ export function runUpkeep(pool: Pool, now: Now): QueueWrite[] {
     if (failure !== undefined) writes.push(afterFailure(pool, run, failure, now))
     else if (run.stop !== undefined) continue
     else if (task === undefined) writes.push(stopping(run, 'the task has ended or was cancelled'))
-    else if (task.gang !== undefined && pool.lines.has(task.shape))
+    else if (task.gang !== undefined && pool.queues.has(task.shape))
       writes.push(stopping(run, 'another member of its gang has to start again'))
   }
   return writes
@@ -54,9 +55,9 @@ export function removing({ id, revision }: Task): QueueWrite {
 
 function afterFailure(pool: Pool, run: Run, failure: TaskFailure, now: Now): QueueWrite {
   const task = pool.taskOf(run)
-  const hasCopy = pool.runs.get(run.id)?.some((other) => isActive(other) && pool.workers.has(other.worker))
-  const counts = task !== undefined && run.stop === undefined && hasCopy !== true
-  const writes = counts ? retryOrEnd(pool, task, run, failure, now) : []
+  const hasTwin = pool.runs.get(run.id)?.some((other) => isActive(other) && pool.workers.has(other.worker))
+  const countsAsFailure = task !== undefined && run.stop === undefined && hasTwin !== true
+  const writes = countsAsFailure ? retryOrEnd(pool, task, run, failure, now) : []
   return {
     compare: [writtenAt(run.key, run.revision), ...writes.flatMap(({ compare }) => compare)],
     then: [deleteKey(run.key), ...writes.flatMap(({ then }) => then)],
@@ -67,8 +68,8 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
   const { failures = 0, workers = [], pauseMs = 0, uncounted = 0 } = task.retry ?? {}
   const atMs = now.wallMs
   const { minMs, maxMs } = task.backoff ?? taskBackoff
-  // A `backoff` of the user's also applies to a task that fails late.
-  const isLoop =
+  // If the user set `backoff`, it also applies to a task that fails after a long run.
+  const backsOff =
     failure.reason !== 'worker-lost' &&
     (task.backoff !== undefined || now.monotonicMs - run.sinceMs < stableMs)
   const isService = task.service !== undefined
@@ -77,7 +78,7 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
   const { attempts, delayMs } = decideRetry(
     {
       attempts: isService ? Infinity : task.attempts,
-      backoff: { minMs: isLoop ? Math.max(minMs, 2 * pauseMs) : 0, maxMs },
+      backoff: { minMs: backsOff ? Math.max(minMs, 2 * pauseMs) : 0, maxMs },
     },
     failures - uncounted,
     isService ? {} : grown ? { isUncounted: true } : (afterLosses(task, losses) ?? run.wish ?? {}),
@@ -114,7 +115,7 @@ function afterLosses({ isAttemptsUnset }: Task, losses: number | undefined): Ret
   return losses < maxCrashes ? { isUncounted: true } : { reason: 'rejected' }
 }
 
-/** A task that has outgrown the default reserves twice as much, as long as its worker has that much. */
+/** Doubles the memory of a task that outgrew the default, up to its worker's capacity. */
 function withMoreMemory(pool: Pool, task: Task, run: Run, { reason }: TaskFailure) {
   if (reason !== 'out-of-memory' || task.isMemoryUnset !== true || (task.gang ?? task.service))
     return undefined

@@ -6,6 +6,7 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { keys } from '../compute-keys.ts'
 import { PoolView } from '../pool-view.ts'
 
+/** The Prometheus metrics and `doctor` findings of the compute block. */
 export const plugin = blockMetrics({
   read: async ({ store, world, timeoutMs }) => ({
     ...(await PoolView.read(store, world, { timeoutMs, quick: true })).status(0),

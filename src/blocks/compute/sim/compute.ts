@@ -13,7 +13,7 @@ const effects = '/effects/'
 const cores = 4
 const maxBacklog = 40
 
-/** What both workloads of the block share: a task passes to another worker when its own dies. */
+/** The base of the block's two simulation workloads. Checks that a task moves to another worker when its own dies. */
 export abstract class PoolWorkload extends Workload {
   readonly leavesNothingUnder = [keys.tasks, keys.runs, keys.workers, keys.jobs, keys.inputs, keys.saved]
 
@@ -27,13 +27,13 @@ export abstract class PoolWorkload extends Workload {
     await untilIdle(user)
   }
 
-  /** The worker and the scheduler die together. */
+  /** Allows extra time, since the worker and the scheduler die together. */
   override get takeOverMs(): number {
     return super.takeOverMs + 1_000
   }
 }
 
-/** Every user is a worker, and submits tasks of all sizes for several tenants. Each task writes an effect together with its result. */
+/** Each simulated user is a worker, and submits mixed tasks for several tenants. A task commits a write as it ends. */
 class ComputeWorkload extends PoolWorkload {
   readonly counts = { submitted: 0, gangs: 0, begun: 0, resumed: 0, stopped: 0, cancelled: 0 }
   readonly #acknowledged = new Set<string>()
@@ -52,8 +52,8 @@ class ComputeWorkload extends PoolWorkload {
           'scheduler-rules',
           `${user.name} runs tasks for ${busy} of its ${cores} cores`,
         )
-      // A real worker kills a task that outlasts its signal.
-      await untilAborted(this.#do(user, context), context.signal).finally(() => (busy -= cpu))
+      // Abandon the task at the signal, as a real worker would kill it.
+      await untilAborted(this.#runTask(user, context), context.signal).finally(() => (busy -= cpu))
     }
     await compute.work({
       tasks: { work },
@@ -102,7 +102,7 @@ class ComputeWorkload extends PoolWorkload {
     else for (const { id } of tasks) this.#acknowledged.add(id)
   }
 
-  async #do({ world, random }: User, context: TaskContext): Promise<void> {
+  async #runTask({ world, random }: User, context: TaskContext): Promise<void> {
     const { signal, checkpoint, id } = context
     this.counts.begun++
     if (checkpoint.state === undefined) await checkpoint.save('half')
@@ -119,13 +119,13 @@ async function countOf({ store }: User, prefix: string): Promise<number> {
   return (await store.range({ ...prefixRange(prefix), countOnly: true })).count
 }
 
-/** A task that waits for ever keeps the user from ending, which fails the run. */
+/** Waits until no task or run is left. A stuck task keeps this from returning, which fails the simulation. */
 export async function untilIdle(user: User): Promise<void> {
   for (const prefix of [keys.tasks, keys.runs])
     while ((await insisted(user, () => countOf(user, prefix))) > 0) await pause(user.world, 100)
 }
 
-/** Resolves when this user runs the task. */
+/** Starts a worker, and resolves once it runs the task `hold`. */
 function holdTask(user: User, then: (context: TaskContext) => unknown): Promise<void> {
   return new Promise((resolve, reject) => {
     const hold = (_: unknown, context: TaskContext): unknown => {

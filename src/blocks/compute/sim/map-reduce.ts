@@ -15,7 +15,8 @@ const byParity: MapReduceJob<[number, number], number, number> = {
   reduce: (_, sums, emit) => emit(sums.reduce((a, b) => a + b)),
 }
 
-/** Every user is a worker, and runs two jobs, the second on the result of the first. Whatever dies meanwhile, each number counts once, and a `NaN` shows in its sum. */
+// A simulation workload. Each user is a worker, and runs two jobs, the second on the result of the first. Whichever
+// processes die, each number must count exactly once, and a `NaN` must show in its sum.
 class MapReduceWorkload extends PoolWorkload {
   readonly counts = { jobs: 0, repeated: 0, failed: 0 }
 
@@ -44,11 +45,12 @@ class MapReduceWorkload extends PoolWorkload {
     const second = await compute.mapReduce<number, number>('byParity', { ...options, input: first })
     if (random.chance(0.5)) await first.close()
     await rest(user)
-    const got = (await second.toArray()).join(' ')
+    const actual = (await second.toArray()).join(' ')
     const sumOf = (parity: number): number =>
       inputs.flat().reduce((sum, value) => sum + ((value % 2 || 0) === parity ? value : 0), 0)
-    const due = [0, 1].map((parity) => [parity, sumOf(parity)]).join(' ')
-    if (got !== due) user.observations.violated('scheduler-rules', `a job gave ${got} instead of ${due}`)
+    const expected = [0, 1].map((parity) => [parity, sumOf(parity)]).join(' ')
+    if (actual !== expected)
+      user.observations.violated('scheduler-rules', `a job gave ${actual} instead of ${expected}`)
     for (const { repeated } of [...first.stages, ...second.stages]) this.counts.repeated += repeated
     this.counts.jobs += 2
     this.rounds++

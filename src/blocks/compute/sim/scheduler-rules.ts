@@ -8,7 +8,7 @@ import { firstViolation, type InvariantViolation } from '../../../testing/invari
 /** One value of a key, which it had at the revisions `from <= r < to`. */
 interface Version<Value> {
   readonly id: string
-  /** Of a run. */
+  /** The worker's id, if the key is a run. */
   readonly worker: string
   readonly value: Value
   readonly isFirst: boolean
@@ -23,14 +23,15 @@ interface History {
 }
 
 export interface SchedulerRules {
-  /** Each of these tasks has written `effects/ID` once. */
+  /** The ids of the tasks that must each have written the key `effects + id` exactly once. */
   readonly acknowledged: ReadonlySet<string>
   readonly effects: string
-  /** The policy is `fair`, with equal weights and without preemption. */
+  /** True if the policy is `fair`, with equal weights and without preemption. */
   readonly isFair: boolean
 }
 
-/** Each result counts once, no worker is promised more than it has, gangs start whole, and tenants take fair turns (Ghodsi et al., NSDI 2011, section 4). */
+// Checks the scheduler's invariants on a simulation's log: each result counts once, no worker is overbooked, gangs
+// start together, and tenants get fair shares (Ghodsi et al., NSDI 2011, section 4).
 export function checkSchedulerRules(
   log: CommittedLog,
   rules: SchedulerRules,
@@ -75,16 +76,16 @@ function overbooking({ runs, workers }: History, start: Version<RunRecord>): str
 function brokenGang({ runs, tasks }: History, start: Version<RunRecord>): string | undefined {
   const known = at(tasks, start.from)
   const gang = known.find(({ id }) => id === start.id)?.value.gang?.id
-  const left = known.find(
+  const leftBehind = known.find(
     ({ id, value }) =>
       gang !== undefined &&
       value.gang?.id === gang &&
       !runs.some((run) => run.id === id && run.isFirst && run.from === start.from),
   )
-  return left && `task ${start.id} started without ${left.id} of its gang`
+  return leftBehind && `task ${start.id} started without ${leftBehind.id} of its gang`
 }
 
-/** No task starts while a higher priority, or a tenant with a smaller share, could have used its room. Judged by what the scheduler knew. */
+/** Reports a start that overtook a higher priority, or a tenant with a smaller share, as far as the scheduler knew. */
 function unfairness({ runs, tasks, workers }: History, start: Version<RunRecord>): string | undefined {
   const { asOf, tenant, needs } = start.value
   const task = at(tasks, asOf).find(({ id }) => id === start.id)?.value
@@ -100,9 +101,9 @@ function unfairness({ runs, tasks, workers }: History, start: Version<RunRecord>
     )
     return dominantShare(sum(own.map(({ value }) => value.needs)), total)
   }
-  // The log does not tell the order of the starts within one round.
+  // The log does not record the order of starts within a round, so use the share from before the round.
   const before = shareOf(tenant, at(runs, asOf))
-  const passed = at(tasks, asOf).find(({ id, value }) => {
+  const overtaken = at(tasks, asOf).find(({ id, value }) => {
     const couldStart =
       (value.retry ?? value.near ?? value.gang) === undefined &&
       isWithin(value.needs, needs) &&
@@ -110,8 +111,8 @@ function unfairness({ runs, tasks, workers }: History, start: Version<RunRecord>
     return couldStart && (value.priority - task.priority || before - shareOf(value.tenant, held)) > 0
   })
   return (
-    passed &&
-    `task ${start.id} of ${tenant} started, though it was the turn of ${passed.id} of ${passed.value.tenant}`
+    overtaken &&
+    `task ${start.id} of ${tenant} started, though it was the turn of ${overtaken.id} of ${overtaken.value.tenant}`
   )
 }
 
@@ -147,6 +148,6 @@ function sum(all: readonly Resources[]): Resources {
   return all.reduce((a, b) => plus(a, b), noResources)
 }
 
-function isWithin(some: Resources, most: Resources): boolean {
-  return resourceNames.every((name) => some[name] <= most[name])
+function isWithin(some: Resources, limit: Resources): boolean {
+  return resourceNames.every((name) => some[name] <= limit[name])
 }

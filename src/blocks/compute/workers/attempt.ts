@@ -15,39 +15,39 @@ import type { FileService } from '../../files/file-service.ts'
 import { jsonIn } from '../../queues/job-record.ts'
 import { handleTraced } from '../../../core/messages/traced-handler.ts'
 import { ending, keys } from '../compute-keys.ts'
-import type { Shelf } from '../map-reduce/shelf.ts'
+import type { ShuffleStore } from '../map-reduce/shelf.ts'
 import type { RunRecord, TaskFailure, TaskRecord } from '../records.ts'
 import type { Machine, TaskCall, TaskOutcome, TaskServices } from './machine.ts'
 import { type RefusalLog, refusalWait } from '../../../core/retries/refusal-wait.ts'
 
 export interface AttemptParts extends StoreParts {
   readonly machine: Machine
-  readonly shelf: Shelf
+  readonly shuffle: ShuffleStore
   readonly refusals: RefusalLog
   readonly commands: readonly string[]
   readonly program: string
   readonly worker: string
   readonly host: string
   files(): FileService
-  /** {@link Attempt.isWaiting} has changed. */
+  /** Called when {@link Attempt.isWaiting} changes. */
   onWaiting(): void
-  /** Fires when the store need not be told anything more. */
+  /** Fires when the worker's lease has ended, after which the attempt stops writing to the store. */
   readonly gone: AbortSignal
 }
 
-/** One run on its worker, from reading the task to telling the store how it ended. */
+/** One attempt of a compute task on its worker: reads the task, runs it, and stores the outcome. */
 export class Attempt {
   readonly fence: Fence
   readonly #parts: AttemptParts
   readonly #id: string
   readonly #run: RunRecord
   readonly #stop = new AbortController()
-  /** The task is waiting for other tasks. */
+  /** True while the task waits for other tasks. */
   isWaiting = false
   #isService = false
   #isDraining = false
   #hasEnded = false
-  #unname: (() => void) | undefined
+  #cancelStuckReport: (() => void) | undefined
 
   constructor(parts: AttemptParts, kv: KeyValue) {
     this.#parts = parts
@@ -60,18 +60,18 @@ export class Attempt {
     return this.#id
   }
 
-  /** Ends it without a result. This is no failure of the task. */
+  /** Stops the attempt without a result. This does not count as a failure of the task. */
   stop(why: string): void {
     this.#stop.abort(new AlthingError('aborted', why))
   }
 
-  /** A task may finish. A service never would. */
+  /** Lets a task finish, but stops a service, which would never end by itself. */
   drain(): void {
     this.#isDraining = true
     if (this.#isService) this.stop("the task's worker is draining")
   }
 
-  /** Rejects when the store cannot be told. */
+  /** Rejects if the outcome cannot be stored. */
   async run(): Promise<void> {
     const { store, world, worker, host, gone } = this.#parts
     const id = this.#id
@@ -85,7 +85,7 @@ export class Attempt {
       !this.#isDraining
     ) {
       this.#isService = task.service !== undefined
-      const isSame = writtenAt(stored.key, stored.modRevision)
+      const isUnchanged = writtenAt(stored.key, stored.modRevision)
       const call = {
         id,
         task: this.#withLimit(task),
@@ -99,26 +99,26 @@ export class Attempt {
       const traced = { id, header: task, destination: task.name, waitedMs }
       const outcome = await handleTraced(
         traced,
-        () => this.#execute(call, isSame),
+        () => this.#execute(call, isUnchanged),
         (end) => end !== undefined && 'failure' in end,
       )
-      if (outcome !== undefined && (await this.#report(task, outcome, isSame))) return
+      if (outcome !== undefined && (await this.#report(task, outcome, isUnchanged))) return
     }
     await this.#write([fenceCompare(this.fence)], [deleteKey(this.fence.key)])
   }
 
-  /** A step of a map-reduce job is safe to repeat with more memory, and its limit keeps its garbage small. */
+  /** Lifts the default memory limit. A map-reduce step keeps it: it limits garbage, and the step is safe to repeat. */
   #withLimit(task: TaskRecord): TaskRecord {
     const mayGrow = task.isMemoryUnset === true && task.job === undefined
     return mayGrow ? { ...task, memoryMax: this.#parts.machine.capacity.memory } : task
   }
 
-  /** Starts the time again after which a task without a `timeout` is reported as stuck. */
-  #expectLife({ name, timeoutMs, service, job }: TaskRecord): void {
-    this.#unname?.()
+  /** Restarts the timer after which a task without a `timeout` is reported as stuck. */
+  #restartStuckTimer({ name, timeoutMs, service, job }: TaskRecord): void {
+    this.#cancelStuckReport?.()
     if (this.#hasEnded || this.isWaiting || (timeoutMs ?? service ?? job) !== undefined) return
     const id = nameOfSegment(this.#id)
-    this.#unname = nameWhenSlow(this.#parts, () => ({
+    this.#cancelStuckReport = nameWhenSlow(this.#parts, () => ({
       subject: `task ${this.#id} (silent)`,
       message: `the task '${id}' (${name}) has shown no sign of life for over ${formatDurationMs(stuckAfterMs)}`,
       advice:
@@ -127,9 +127,9 @@ export class Attempt {
     }))
   }
 
-  /** `undefined`: it was stopped. */
-  async #execute(call: TaskCall, isSame: Compare): Promise<TaskOutcome | undefined> {
-    const { world, machine, shelf, commands, files } = this.#parts
+  /** Runs the task. Resolves to `undefined` if it was stopped. */
+  async #execute(call: TaskCall, isUnchanged: Compare): Promise<TaskOutcome | undefined> {
+    const { world, machine, shuffle, commands, files } = this.#parts
     const { name, args, timeoutMs, job } = call.task
     if (args !== undefined && !commands.includes(name))
       return { failure: { reason: 'failed', message: `this worker may not start ${name}` } }
@@ -141,26 +141,26 @@ export class Attempt {
         ),
       )
     const timer = timeoutMs === undefined ? undefined : expire(timeoutMs)
-    this.#expectLife(call.task)
+    this.#restartStuckTimer(call.task)
     const services: TaskServices = {
       setWaiting: async (isWaiting) => {
         this.isWaiting = isWaiting
-        this.#expectLife(call.task)
+        this.#restartStuckTimer(call.task)
         this.#parts.onWaiting()
       },
       save: async (value) => {
-        this.#expectLife(call.task)
+        this.#restartStuckTimer(call.task)
         const put = { op: 'put', key: keys.saved + call.id, value } as const
-        if (!(await this.#write([fenceCompare(this.fence), isSame], [put]))) throw staleToken(this.fence)
+        if (!(await this.#write([fenceCompare(this.fence), isUnchanged], [put]))) throw staleToken(this.fence)
       },
-      shelve: shelf.writer(job?.id),
-      fetch: (file, index) => shelf.fetch(file, index),
+      shelve: shuffle.writer(job?.id),
+      fetch: (file, index) => shuffle.fetch(file, index),
       read: async (path, options) => await files().read(path, { ...options, signal }),
     }
     const outcome = await machine.run(call, services, signal)
     timer?.cancel()
     this.#hasEnded = true
-    this.#unname?.()
+    this.#cancelStuckReport?.()
     if ('failure' in outcome) {
       noteFailure(outcome.failure, currentOperation())
       currentOperation()?.end('failed', new Error(outcome.failure.message))
@@ -170,9 +170,9 @@ export class Attempt {
     return signal.aborted ? undefined : outcome
   }
 
-  /** False: the run may still be there, and must be given back. */
-  async #report(task: TaskRecord, outcome: TaskOutcome, isSame: Compare): Promise<boolean> {
-    if ('failure' in outcome) return await this.#fail(outcome.failure, this.#judge(task, outcome))
+  /** Stores the outcome. Returns false if the run's key may still exist, in which case the caller deletes it. */
+  async #report(task: TaskRecord, outcome: TaskOutcome, isUnchanged: Compare): Promise<boolean> {
+    if ('failure' in outcome) return await this.#fail(outcome.failure, this.#logFailure(task, outcome))
     if (this.#isService)
       return await this.#fail({
         reason: 'failed',
@@ -190,7 +190,7 @@ export class Attempt {
     try {
       const { compare = [] } = outcome
       const isWritten = await this.#write(
-        [writtenAt(key, token), isSame, ...compare],
+        [writtenAt(key, token), isUnchanged, ...compare],
         [deleteKey(key), ...ending(this.#id, task, end), ...outcome.writes],
       )
       if (isWritten || compare.length === 0) return isWritten
@@ -207,8 +207,8 @@ export class Attempt {
     }
   }
 
-  /** Logs a failure, and returns what it asks of the scheduler. */
-  #judge(task: TaskRecord, outcome: Extract<TaskOutcome, { failure: unknown }>): RunRecord['wish'] {
+  /** Logs a failure, and returns the retry hint for the scheduler. */
+  #logFailure(task: TaskRecord, outcome: Extract<TaskOutcome, { failure: unknown }>): RunRecord['wish'] {
     const { world, refusals } = this.#parts
     const { failures = 0, uncounted = 0, refusedSinceMs } = task.retry ?? {}
     const maxAttempts = this.#isService ? Infinity : task.attempts
@@ -218,7 +218,7 @@ export class Attempt {
       refusals.waits('a task', { ...subject, error: outcome.failure.message })
       return wait
     }
-    const retryHint = heeded(task, outcome.wish)
+    const retryHint = applicableHint(task, outcome.wish)
     const level = failureLevel(maxAttempts, failures - uncounted, retryHint)
     logUserError(
       world,
@@ -230,7 +230,7 @@ export class Attempt {
     return retryHint
   }
 
-  /** The scheduler removes a failed run. A run that it has stopped meanwhile keeps that mark, so the failure does not count. */
+  /** Marks the run as failed, for the scheduler to handle. A run that it has stopped meanwhile stays unmarked. */
   async #fail(failure: TaskFailure, retryHint?: RunRecord['wish']): Promise<boolean> {
     const { store, world, gone } = this.#parts
     const { key, token } = this.fence
@@ -238,7 +238,7 @@ export class Attempt {
       await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure, wish: retryHint })])
     )
       return true
-    // The first try may have got through, though its reply was lost.
+    // An earlier try of the write may have been applied although its reply was lost.
     const [now] = await insist(world, gone, () => readKeys(store, [key], { signal: gone }))
     return now === undefined || recordIn<RunRecord>(now).failure !== undefined
   }
@@ -250,6 +250,6 @@ export class Attempt {
 }
 
 /** A task without `backoff`, such as a step of a map-reduce job, ignores `retryAfter`. */
-function heeded({ backoff }: TaskRecord, retryHint: RunRecord['wish']): RunRecord['wish'] {
+function applicableHint({ backoff }: TaskRecord, retryHint: RunRecord['wish']): RunRecord['wish'] {
   return backoff !== undefined || retryHint?.reason !== undefined ? retryHint : undefined
 }

@@ -6,21 +6,21 @@ import { milliPerCore, type Resources } from '../resources.ts'
 export interface Account {
   readonly task: Pick<TaskSpec, 'needs' | 'memoryMax'>
   memory: number
-  /** Processor time since the last judgement. */
+  /** CPU time used since the last call of `judge`. */
   usedMs: number
-  /** Processor time that it has asked for and not used. */
+  /** CPU time that the task has reserved but not used. */
   creditMs: number
 }
 
 export type Verdict = 'run' | 'pause' | { readonly kill: string }
 
-/** Unused time can be saved up for this long. */
+/** Unused CPU time accumulates for at most this long. */
 const burstMs = 1_000
 
 /**
- * Keeps tasks within their limits, and a worker within its own. Pure.
+ * Decides which tasks to pause or kill, to keep them and their worker within their limits. It does no I/O.
  *
- * A task may use processor time that others leave. Once the worker has used up its own, every task that has had its share is paused.
+ * A task may use CPU time that others leave. Once the worker has none left, tasks beyond their share are paused.
  */
 export class Limits {
   readonly #capacity: Resources
@@ -30,7 +30,7 @@ export class Limits {
     this.#capacity = capacity
   }
 
-  /** One verdict for each account. */
+  /** Returns one verdict for each account, `passedMs` after the previous call. */
   judge(accounts: readonly Account[], passedMs: number): Verdict[] {
     const earned = (creditMs: number, cpu: number, usedMs: number): number =>
       Math.min(creditMs + (cpu / milliPerCore) * passedMs - usedMs, (cpu / milliPerCore) * burstMs)
@@ -40,7 +40,7 @@ export class Limits {
     const greediest = this.#greediest(accounts)
     return accounts.map((account) => {
       const { task, memory } = account
-      // What it borrowed from an idle worker is not held against it.
+      // CPU time that a task took from an idle worker does not count as debt.
       account.creditMs = Math.max(debtMs, earned(account.creditMs, task.needs.cpu, account.usedMs))
       account.usedMs = 0
       const used = `it used ${formatBytes(memory)} of memory`
@@ -49,17 +49,17 @@ export class Limits {
         return {
           kill: `${used}, more than the ${formatBytes(task.needs.memory)} it asked for, and its worker was full`,
         }
-      // Each new task gets a moment before it is measured. Many short ones must not run up a debt without end.
+      // A new task runs briefly before it is measured. Many short tasks must not build up an unbounded debt.
       const isDeepInDebt = -debtMs > (this.#capacity.cpu / milliPerCore) * burstMs * 2
       return account.creditMs < 0 || isDeepInDebt ? 'pause' : 'run'
     })
   }
 
-  /** Who has to go because the worker is out of memory. */
+  /** The task to kill if the worker is out of memory: the one that most exceeds its reservation. */
   #greediest(accounts: readonly Account[]): Account | undefined {
     const staying = accounts.filter(({ memory, task }) => memory <= task.memoryMax)
     if (staying.reduce((sum, { memory }) => sum + memory, 0) <= this.#capacity.memory) return undefined
     const excess = ({ memory, task }: Account): number => memory - task.needs.memory
-    return staying.reduce((most, each) => (excess(each) > excess(most) ? each : most))
+    return staying.reduce((worst, each) => (excess(each) > excess(worst) ? each : worst))
   }
 }

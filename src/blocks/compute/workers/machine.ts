@@ -1,4 +1,4 @@
-// What a worker needs of the machine that it runs on. The real one is in `src/blocks/compute/adapters`; `world-machine.ts` serves in the simulator.
+// The interface between a worker and its machine. `node-machine.ts` is the real one, `world-machine.ts` the simulated.
 import type { RetryHint } from '../../../core/retries/retry-errors.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
 import type { Disk, Network } from '../../../core/contracts/world.ts'
@@ -36,10 +36,7 @@ export interface Machine {
   readonly files: InputFiles
   /** Measures resource usage. Rates cover the time since the previous call. */
   measure(): Measured
-  /**
-   * Runs one attempt, and never rejects. After an abort, the task has {@link graceMs} to stop before it is
-   * killed.
-   */
+  /** Runs one attempt, and never rejects. After an abort, the task is killed unless it stops in {@link graceMs}. */
   run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome>
   /** Closes this handle and releases its resources. */
   close(): Promise<void>

@@ -1,3 +1,4 @@
+// Calls a task's function with its context, and turns the result or error into an outcome.
 import { RunningTask } from '../running-task.ts'
 import { stackOf } from '../../../core/base/error-text.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
@@ -36,7 +37,7 @@ export interface TaskContext<State = unknown> {
   atEnd(operations: EndWrites): void
 }
 
-/** Where functions are called: in the worker itself, or in one of its threads or processes. */
+/** The environment that calls task functions: the worker itself, or one of its threads or processes. */
 export interface Performer {
   readonly exports: object
   readonly files: InputFiles
@@ -104,7 +105,7 @@ export async function perform(
         checks.push(assertSameStore(operations, context.fence))
       },
     }
-    const running = new RunningTask(task.depth ?? 0, (is) => void services.setWaiting?.(is).catch(() => {}))
+    const running = new RunningTask(task.depth ?? 0, (on) => void services.setWaiting?.(on).catch(() => {}))
     const returned = await running.run(() => asAttempt(context, () => exported(input, context)))
     unlessFailedResponse(returned)
     const result = boundedResult('result', returned, undefined, `internal${marks}`)
@@ -115,7 +116,7 @@ export async function perform(
   }
 }
 
-/** The outcome, or a failure if the work outlasts its signal by the grace period. */
+/** Resolves to the work's outcome, or to a failure if the work continues for `graceMs` after the signal. */
 export async function withinGrace(
   world: World,
   work: Promise<TaskOutcome>,
@@ -132,7 +133,7 @@ export async function withinGrace(
   }
 }
 
-/** On the worker's own event loop. A function that ignores its signal cannot be killed there: it is left behind. */
+/** Runs a task on the worker's own event loop. A function that ignores its signal cannot be killed, only abandoned. */
 export async function performHere(
   world: World,
   ...[performer, call, services, signal]: Parameters<typeof perform>

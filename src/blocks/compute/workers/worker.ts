@@ -21,7 +21,7 @@ import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { keys, runKey } from '../compute-keys.ts'
-import { Shelf } from '../map-reduce/shelf.ts'
+import { ShuffleStore } from '../map-reduce/shelf.ts'
 import type { Labels, RunRecord, WorkerRecord } from '../records.ts'
 import { resourceNames } from '../resources.ts'
 import type { FitScore } from '../scheduling/fit-score.ts'
@@ -74,10 +74,10 @@ export interface WorkerParts extends LeaseParts {
 const machineOptions = [...resourceNames, 'tasks', 'isolation', 'folders', 'scratch', 'signal']
 const ownOptions = ['name', 'zone', 'labels', 'commands', 'address', 'ttl', 'schedules', 'score']
 const measureMs = 2_000
-/** Data sets that are kept in memory may take this share of a worker's. More goes to its disk. */
-const keptShare = 0.25
+/** The share of a worker's memory that cached data sets may use. The excess goes to disk. */
+const cacheShare = 0.25
 
-/** Runs the tasks that the scheduler gives it. After losing its lease it stops them all, and joins again under a new id. */
+/** Runs the tasks that the scheduler assigns. If it loses its lease, it stops them all and rejoins under a new id. */
 export class ComputeWorker {
   /** Resolves when the worker has first registered in the store. */
   readonly joined: Promise<void>
@@ -85,11 +85,11 @@ export class ComputeWorker {
   readonly closed: Promise<void>
   readonly #parts: WorkerParts
   readonly #facts: Omit<WorkerRecord, 'isDraining' | 'measured'>
-  readonly #shelf: Shelf
+  readonly #shuffle: ShuffleStore
   readonly #joined = createDeferred<void>()
   readonly #closing = new AbortController()
   readonly #running = new Map<Attempt, Promise<void>>()
-  #hurry = new AbortController()
+  #wake = new AbortController()
   #isDraining = false
 
   /** Throws `invalid-argument`. */
@@ -98,10 +98,10 @@ export class ComputeWorker {
     this.#parts = parts
     assertKnownOptions(options, [...machineOptions, ...ownOptions])
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
-    this.#shelf = new Shelf({
+    this.#shuffle = new ShuffleStore({
       ...parts,
       address: options.address,
-      maxKeptBytes: machine.capacity.memory * keptShare,
+      maxKeptBytes: machine.capacity.memory * cacheShare,
     })
     this.#facts = factsOf(parts, options)
     const { signal } = this.#closing
@@ -109,26 +109,24 @@ export class ComputeWorker {
       if (isPermanent(error)) this.#joined.reject(error)
     }
     const ownTtlMs = outlastingTtlMs(world, ttlMs, options.ttl !== undefined)
-    const lasting = { ...parts, ttl: `${ownTtlMs}ms`, retryMs: 500, what: 'the worker', onError }
-    const serving = onOwnLease(lasting, signal, (lease, ended) => this.#serve(lease, ended))
+    const leaseOptions = { ...parts, ttl: `${ownTtlMs}ms`, retryMs: 500, what: 'the worker', onError }
+    const serving = onOwnLease(leaseOptions, signal, (lease, ended) => this.#serve(lease, ended))
     const scheduling =
       options.schedules === false ? undefined : schedule({ ...parts, ttlMs, score: options.score }, signal)
     this.joined = this.#joined.promise
     this.closed = Promise.all([serving, scheduling])
-      .then(() => this.#shelf.close())
+      .then(() => this.#shuffle.close())
       .then(() => machine.close())
       .catch((error: unknown) =>
         world.logger.log(
           'warn',
           'a compute worker could not clean up while closing; temporary files may remain',
-          {
-            error: String(error),
-          },
+          { error: String(error) },
         ),
       )
   }
 
-  /** Takes no more tasks, lets its tasks finish, hands its services over, and closes. The signal ends only the wait. */
+  /** Takes no more tasks, finishes its own, hands its services over, and closes. The signal only ends the wait. */
   async drain(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     assertKnownOptions(options, ['signal'])
     await untilAborted(this.#drain(), options.signal)
@@ -146,7 +144,7 @@ export class ComputeWorker {
   }
 
   async #drain(): Promise<void> {
-    this.#leave()
+    this.#startDraining()
     while (this.#running.size > 0) await Promise.all(this.#running.values())
     await this[interrupt]()
   }
@@ -159,7 +157,7 @@ export class ComputeWorker {
 
   /** Stops without letting the tasks finish. `althing.close()` calls this for you. */
   async [interrupt](): Promise<void> {
-    this.#leave()
+    this.#startDraining()
     await settledWithin(this.#parts.world, this.#stopAll("the task's worker is closing"), 2 * graceMs)
     this.#closing.abort()
     await this.closed
@@ -169,9 +167,9 @@ export class ComputeWorker {
     await this.drain()
   }
 
-  #leave(): void {
+  #startDraining(): void {
     this.#isDraining = true
-    this.#hurry.abort()
+    this.#wake.abort()
     for (const attempt of this.#running.keys()) attempt.drain()
   }
 
@@ -183,7 +181,7 @@ export class ComputeWorker {
   async #serve(lease: KeptLease, ended: AbortSignal): Promise<void> {
     const { store, world } = this.#parts
     const { name, commands } = this.#facts
-    const host = hostOf(await this.#shelf.address())
+    const host = hostOf(await this.#shuffle.address())
     const worker = `${name.replace(/[^\w.-]+/g, '_').slice(0, 64)}-${randomId(world).slice(0, 8)}`
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
@@ -193,20 +191,20 @@ export class ComputeWorker {
       },
     )
     if (ended.aborted) return
-    const onWaiting = (): void => this.#hurry.abort()
+    const onWaiting = (): void => this.#wake.abort()
     const refusals = new RefusalLog(world)
     const parts = {
       ...this.#parts,
       refusals,
       onWaiting,
-      shelf: this.#shelf,
+      shuffle: this.#shuffle,
       commands,
       worker,
       host,
       gone: over.signal,
     }
     const known = new Map<string, Attempt>()
-    // A run whose end the store refuses would stay for ever. A new lease frees it.
+    // If the store refuses a run's outcome, the run would stay forever. Rejoining under a new lease frees it.
     const onState = (state: RangeState): void => this.#onRuns(state, known, parts, () => over.abort())
     try {
       const range = prefixRange(runKey(worker, ''))
@@ -229,31 +227,31 @@ export class ComputeWorker {
     for (const kv of kvs.values()) {
       let attempt = known.get(kv.key)
       if (attempt === undefined) {
-        const begun = new Attempt(parts, kv)
-        known.set(kv.key, begun)
-        if (this.#isDraining) begun.drain()
+        const started = new Attempt(parts, kv)
+        known.set(kv.key, started)
+        if (this.#isDraining) started.drain()
         this.#running.set(
-          begun,
-          begun
+          started,
+          started
             .run()
             .catch(giveUp)
-            .finally(() => this.#running.delete(begun)),
+            .finally(() => this.#running.delete(started)),
         )
-        attempt = begun
+        attempt = started
       }
       const stop = kv.version > 1 ? recordIn<RunRecord>(kv).stop : undefined
       if (stop !== undefined) attempt.stop(stop)
     }
   }
 
-  /** Tells the store what it measures, whenever that has changed noticeably. */
+  /** Publishes the worker's record whenever its measurements have changed noticeably. */
   async #report(worker: string, host: string, lease: LeaseId, signal: AbortSignal): Promise<void> {
     const { store, world, machine } = this.#parts
-    signal.addEventListener('abort', () => this.#hurry.abort(), { once: true })
+    signal.addEventListener('abort', () => this.#wake.abort(), { once: true })
     // Rates need at least a second between two measurements.
     const restMs = (): number => 1_000 + untilTickMs(world.clock, measureMs - 1_000)
-    for (let told = ''; !signal.aborted; await pause(forUpkeep(world), restMs(), this.#hurry.signal, true)) {
-      this.#hurry = new AbortController()
+    for (let sent = ''; !signal.aborted; await pause(forUpkeep(world), restMs(), this.#wake.signal, true)) {
+      this.#wake = new AbortController()
       const waiting = [...this.#running.keys()].filter((each) => each.isWaiting).map(({ id }) => id)
       const record: WorkerRecord = {
         ...this.#facts,
@@ -262,8 +260,8 @@ export class ComputeWorker {
         waiting: waiting.length > 0 ? waiting : undefined,
         measured: machine.measure(),
       }
-      if (gistOf(record) === told) continue
-      told = gistOf(record)
+      if (summaryOf(record) === sent) continue
+      sent = summaryOf(record)
       await insist(world, signal, () =>
         store.txn({ then: [putJson(keys.workers + worker, record, lease)] }, { signal }),
       )
@@ -301,7 +299,8 @@ function factsOf(
   }
 }
 
-function gistOf(record: WorkerRecord): string {
+/** A coarse summary of a record, which changes only if the record is worth writing again. */
+function summaryOf(record: WorkerRecord): string {
   const { capacity, measured, isDraining } = record
   const twentieths = (amounts: Partial<typeof capacity>): number[] =>
     resourceNames.map((name) => Math.round(20 * Math.min(1, (amounts[name] ?? 0) / capacity[name])))

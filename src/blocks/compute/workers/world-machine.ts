@@ -7,7 +7,7 @@ import { failed, namesIn, performHere } from './perform.ts'
 
 const size: Resources = { cpu: 4_000, memory: 8 * 1024 ** 3, disk: 100 * 1024 ** 3, network: 125_000_000 }
 
-/** A machine that has nothing but its world, as in the simulator. It starts no processes, and measures no use. */
+/** A machine built only on a `World`, for the simulator. It starts no processes and measures no resource use. */
 export function worldMachine(world: World, options: MachineOptions): Machine {
   const { tasks: exports = {} } = options
   if (typeof exports === 'string' || exports instanceof URL)
