@@ -1,3 +1,4 @@
+// Validates the merged values of a configuration against its stored JSON Schema and the caller's own schema.
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type MergedValues, mergeLayers } from './config-document.ts'
 import { type ConfigRecord, emptyVersion, globalScope, type StoredVersion } from './config-record.ts'
@@ -6,16 +7,16 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import type { SecretBox } from './secret-box.ts'
 import { issueFrom, type SchemaIssue, type StandardSchema } from '../../core/schemas/standard-schema.ts'
 
-/** A merged view with its secrets open, as far as this process has their keys. */
+/** Merged values, with the secrets decrypted for which this process has a master key. */
 export interface OpenedValues {
   readonly values: Readonly<Record<string, JsonValue>>
-  /** Keys left out of it: no key of this process opens them. */
+  /** The keys that are missing from `values`, because this process cannot decrypt them. */
   readonly sealed: readonly string[]
-  /** Keys whose values are secrets, open or not. */
+  /** The keys of all secrets, decrypted or not. */
   readonly secrets: ReadonlySet<string>
 }
 
-/** Throws `corrupt` for a secret that was not sealed for its place. */
+/** Decrypts the secrets it can. Throws `corrupt` for one that was encrypted for another scope, instance or key. */
 export function openValues(merged: MergedValues, box: SecretBox): OpenedValues {
   const values: [string, JsonValue][] = []
   const sealed: string[] = []
@@ -32,41 +33,43 @@ export function openValues(merged: MergedValues, box: SecretBox): OpenedValues {
   return { values: Object.fromEntries(values), sealed, secrets }
 }
 
-/** A place in the configuration of all services, for messages. */
+/** Names the service or instance in error messages. */
 interface ViewName {
   readonly service: string
   readonly instance?: string
 }
 
-/** `invalid-argument`, naming the first field that does not fit, in all its `details.issues`. No word of a secret's value. */
+/** An `invalid-argument` error that names the first bad field and lists the issues. It never quotes a secret. */
 export function refusedBySchema(
   name: ViewName,
   issues: readonly SchemaIssue[],
   secrets: ReadonlySet<string>,
 ): AlthingError {
-  const told = issues.slice(0, 50).map(({ path, message }) => {
+  const safeIssues = issues.slice(0, 50).map(({ path, message }) => {
     const [key = ''] = path
     return {
       field: path.join('.').slice(0, 300),
       message: secrets.has(key) ? 'the secret does not fit its schema' : message,
     }
   })
-  const [first] = told
+  const [first] = safeIssues
   const where = `${name.service === globalScope ? 'the global layer' : name.service}${name.instance === undefined ? '' : ` at instance ${name.instance}`}`
-  const text = told.slice(0, 5).map(({ field, message }) => (field === '' ? message : `${field}: ${message}`))
+  const text = safeIssues
+    .slice(0, 5)
+    .map(({ field, message }) => (field === '' ? message : `${field}: ${message}`))
   return refusal('invalid-argument', `refused by the schema of ${where}: ${text.join('; ')}`, {
     ...(first === undefined ? {} : { field: first.field }),
     ...name,
-    issues: told,
+    issues: safeIssues,
   })
 }
 
-/** What the schema says against the values. What is sealed here cannot be judged here, and is not. */
+/** The violations of the stored schema, except in secrets that this process cannot decrypt. */
 export function storedSchemaIssues(check: JsonSchemaCheck, opened: OpenedValues): readonly SchemaIssue[] {
   return check.issues(opened.values).filter(({ path }) => !opened.sealed.includes(path[0] ?? ''))
 }
 
-/** The values as the schema gives them back (defaults, conversions), or what it says against them. */
+/** Runs a Standard Schema. Returns the values with its defaults and conversions applied, or its issues. */
 export async function standardResult<Output>(
   schema: StandardSchema<Output>,
   opened: OpenedValues,
@@ -78,14 +81,12 @@ export async function standardResult<Output>(
 
 export interface ViewChecks {
   readonly box: SecretBox
-  /** The writer's own. */
+  /** The schema that the writer passed, if any. */
   readonly schema?: StandardSchema | undefined
 }
 
-/**
- * Throws `invalid-argument` when the merged view of the service, or of one of its instances with values of its own, does not fit the schema stored with it or the writer's: with the stable global version as with the
- * staged one.
- */
+// Throws `invalid-argument` if the merged values of the service, or of an instance with overrides, violate the stored
+// schema or the writer's. Checks them with both the stable and the staged global version.
 export async function assertServiceFits(
   service: string,
   version: StoredVersion,
@@ -107,7 +108,7 @@ export async function assertServiceFits(
   }
 }
 
-/** The same for the global layer alone: against the schema stored with it. */
+/** Throws `invalid-argument` if the global layer on its own violates its stored schema or the writer's. */
 export async function assertGlobalFits(
   version: StoredVersion,
   stored: ConfigRecord['schema'],
@@ -130,6 +131,6 @@ async function assertFits(
   if (schema === undefined) return
   const result = await standardResult(schema, opened)
   if (!('issues' in result)) return
-  const own = result.issues.filter(({ path }) => !opened.sealed.includes(path[0] ?? ''))
-  if (own.length > 0) throw refusedBySchema(name, own, opened.secrets)
+  const visibleIssues = result.issues.filter(({ path }) => !opened.sealed.includes(path[0] ?? ''))
+  if (visibleIssues.length > 0) throw refusedBySchema(name, visibleIssues, opened.secrets)
 }

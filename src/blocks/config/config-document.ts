@@ -1,3 +1,4 @@
+// Pure functions on the stored values of a configuration: merging its layers, applying a change, and diffing.
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import { checkedKey, type StoredValue, type StoredValues, type StoredVersion } from './config-record.ts'
@@ -10,21 +11,21 @@ export type ConfigLayer = 'global' | 'service' | 'instance'
 export interface MergedValue {
   readonly stored: StoredValue
   readonly layer: ConfigLayer
-  /** Of the scope that it is stored in: what a secret is bound to. */
+  /** Where the value is stored, which is needed to decrypt a secret. */
   readonly place: SecretPlace
 }
 
-/** Where a secret stands: its ciphertext opens nowhere else. */
+/** The location of a secret. Its ciphertext is bound to this location, and cannot be decrypted at another. */
 export interface SecretPlace {
   readonly scope: string
-  /** Absent: the values of the scope itself. */
+  /** Undefined for a value of the scope itself, as opposed to an instance's override. */
   readonly instance?: string
   readonly key: string
 }
 
 export type MergedValues = ReadonlyMap<string, MergedValue>
 
-/** Global, then the service's, then the instance's own: the later wins, key by key. */
+/** Merges the global values, the service's values and the instance's overrides. For each key, the last one wins. */
 export function mergeLayers(
   scopes: { readonly global: string; readonly service: string },
   global: StoredVersion,
@@ -61,13 +62,13 @@ export function changedContent(
     if (Object.hasOwn(set, key))
       throw invalidArgument(key, 'set and unset', 'either set or unset in one change, not both')
   }
-  const gone = new Set(unset)
-  const layer = Object.fromEntries(Object.entries({ ...old, ...set }).filter(([key]) => !gone.has(key)))
+  const removed = new Set(unset)
+  const layer = Object.fromEntries(Object.entries({ ...old, ...set }).filter(([key]) => !removed.has(key)))
   if (instance === undefined) return { values: layer, instances: before.instances }
   registryName('instance', instance)
   const others = Object.entries(before.instances).filter(([id]) => id !== instance)
-  const own = Object.keys(layer).length === 0 ? [] : [[instance, layer] as const]
-  return { values: before.values, instances: Object.fromEntries([...others, ...own]) }
+  const overrides = Object.keys(layer).length === 0 ? [] : [[instance, layer] as const]
+  return { values: before.values, instances: Object.fromEntries([...others, ...overrides]) }
 }
 
 export function layerOf(version: StoredVersion, instance: string | undefined): StoredValues {
@@ -83,7 +84,7 @@ export interface StoredDifference {
   readonly after?: StoredValue
 }
 
-/** Ordered by layer (the scope's own first), then by key. */
+/** Lists the differences by layer, starting with the scope's own values, and then by key. */
 export function differences(before: StoredVersion, after: StoredVersion): readonly StoredDifference[] {
   const instances = [
     ...new Set([...Object.keys(before.instances), ...Object.keys(after.instances)]),
@@ -93,15 +94,15 @@ export function differences(before: StoredVersion, after: StoredVersion): readon
     const now = layerOf(after, instance)
     const keys = [...new Set([...Object.keys(old), ...Object.keys(now)])].toSorted()
     return keys.flatMap((key): StoredDifference[] => {
-      const x = Object.hasOwn(old, key) ? old[key] : undefined
-      const y = Object.hasOwn(now, key) ? now[key] : undefined
-      if (x !== undefined && y !== undefined && isSameStored(x, y)) return []
-      return [{ key, instance, before: x, after: y }]
+      const oldValue = Object.hasOwn(old, key) ? old[key] : undefined
+      const newValue = Object.hasOwn(now, key) ? now[key] : undefined
+      if (oldValue !== undefined && newValue !== undefined && isSameStored(oldValue, newValue)) return []
+      return [{ key, instance, before: oldValue, after: newValue }]
     })
   })
 }
 
-/** Secrets are the same when their ciphertext is: the same secret written twice differs. */
+/** Compares secrets by their ciphertext, so the same secret written twice counts as different. */
 export function isSameStored(a: StoredValue, b: StoredValue): boolean {
   if ('secret' in a || 'secret' in b) {
     return 'secret' in a && 'secret' in b && a.secret.data === b.secret.data

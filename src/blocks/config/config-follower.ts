@@ -36,19 +36,19 @@ export interface FollowerOptions<Values> extends StoreParts {
 
 type ScopeName = keyof Records
 
-/** The newest that the store has said of a scope. */
-interface Heard {
+/** The latest record of one scope that was received from the store. */
+interface Received {
   readonly record: ConfigRecord | undefined
   readonly revision: number
-  /** False: from one replica, without a quorum. */
+  /** False if the record came from a single replica, without a quorum. */
   readonly isConfirmed: boolean
 }
 
 /**
- * Follows the two records that an instance's view is made of.
- *
- *     watch of each, pull of both ──▶ newest records ──▶ chosen, merged, opened, checked ──▶ state, local copy, report
- *     local copy (until the store is heard) ──┘                      └── refused: the last good one stays
+ * The live configuration reader behind `config.open()`. It watches and polls two records: the global one and the
+ * service's. On each change it picks this instance's versions, merges them, decrypts secrets and validates the
+ * result. A valid result is published, saved to the local copy and reported. Otherwise the last valid one stays.
+ * Until the store answers, the reader uses the local copy.
  */
 export class ConfigFollower<Values> implements ConfigReader<Values> {
   readonly service: string
@@ -59,9 +59,9 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   readonly #states = new Conflated<ConfigState<Values>>()
   readonly #closing = new AbortController()
   readonly #silence: Silence
-  readonly #heard = new Map<ScopeName, Heard>()
-  /** What the state was made of. */
-  #run: { readonly records: Records; readonly isLocal: boolean } | undefined
+  readonly #latest = new Map<ScopeName, Received>()
+  /** The records from which the current state was built. */
+  #applied: { readonly records: Records; readonly isLocal: boolean } | undefined
   #problem: ConfigProblem | undefined
   #copyProblem: ConfigProblem | undefined
   #evaluating: Promise<void> | undefined
@@ -75,8 +75,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     this.instance = options.identity.instance
     this.ready = this.#ready.promise
     this.ready.catch(() => {})
-    this.#silence = new Silence(options.world, options.staleAfterMs, (isSilent) => this.#mark(isSilent))
-    this.#tell()
+    this.#silence = new Silence(options.world, options.staleAfterMs, (isSilent) => this.#setStale(isSilent))
+    this.#report()
     void detached(() => this.#useLocalCopy())
     for (const scope of ['global', 'service'] as const) this.#follow(scope)
     void detached(() => this.#pullForever())
@@ -96,7 +96,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
 
   get ageMs(): number | undefined {
     const { world } = this.#options
-    if (this.#run?.isLocal === false) return this.#isConfirmed ? this.#silence.lengthMs() : undefined
+    if (this.#applied?.isLocal === false) return this.#isConfirmed ? this.#silence.lengthMs() : undefined
     return this.#confirmedAtMs === undefined
       ? undefined
       : Math.max(0, world.clock.wallMs() - this.#confirmedAtMs)
@@ -127,7 +127,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   async pull(): Promise<void> {
     this.#closing.signal.throwIfAborted()
     const { store } = this.#options
-    const before = new Map([...this.#heard].map(([scope, { revision }]) => [scope, revision]))
+    const before = new Map([...this.#latest].map(([scope, { revision }]) => [scope, revision]))
     const scopes = ['global', 'service'] as const
     const keys = scopes.map((scope) => this.#keyOf(scope))
     const reply = await store.txn(
@@ -136,9 +136,9 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     )
     scopes.forEach((scope, i) => {
       const [kv] = kvsOf(reply, i)
-      // The store itself has gone back (restored, or another): what it says now holds.
-      if (reply.revision < (before.get(scope) ?? 0)) this.#heard.delete(scope)
-      this.#take(scope, kv, reply.revision)
+      // The store's revision went back, because it was restored or replaced. Accept what it holds now.
+      if (reply.revision < (before.get(scope) ?? 0)) this.#latest.delete(scope)
+      this.#receive(scope, kv, reply.revision)
     })
     this.#silence.heard('global')
     this.#silence.heard('service')
@@ -163,7 +163,9 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   get #isConfirmed(): boolean {
-    return this.#heard.get('global')?.isConfirmed === true && this.#heard.get('service')?.isConfirmed === true
+    return (
+      this.#latest.get('global')?.isConfirmed === true && this.#latest.get('service')?.isConfirmed === true
+    )
   }
 
   #keyOf(scope: ScopeName): string {
@@ -182,24 +184,21 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       survivesDenial: true,
       onDenied: () => this.#silence.denied(scope),
       onHeard: () => this.#silence.heard(scope),
-      onState: ({ revision, kvs }) => this.#take(scope, kvs.get(key), revision),
+      onState: ({ revision, kvs }) => this.#receive(scope, kvs.get(key), revision),
       onLastKnown: ({ revision, kvs }) => {
-        // A replica may know less than the local copy does.
-        if (this.#run === undefined && !this.#heard.has(scope))
-          this.#take(scope, kvs.get(key), revision, false)
+        // A lone replica may be older than the local copy, so use it only if nothing else has loaded.
+        if (this.#applied === undefined && !this.#latest.has(scope))
+          this.#receive(scope, kvs.get(key), revision, false)
       },
     })
     following.catch((error: unknown) => {
       world.logger.log(
         'error',
         'stopped watching a configuration after an error; changes may no longer reach this process',
-        {
-          service: this.service,
-          error: String(error),
-        },
+        { service: this.service, error: String(error) },
       )
       this.#ready.reject(error)
-      this.#mark(true)
+      this.#setStale(true)
       if (isAlthingError(error, 'closed')) this.#states.end()
     })
   }
@@ -224,7 +223,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       const copy = await localCopy?.read(this.service)
       if (copy === undefined || (this.#isConfirmed && !isLastResort) || this.#closing.signal.aborted) return
       await this.#evaluate(copy.records, true)
-      if (this.#run?.isLocal === true) this.#confirmedAtMs = copy.confirmedAtMs
+      if (this.#applied?.isLocal === true) this.#confirmedAtMs = copy.confirmedAtMs
     } catch (error) {
       const { message } = asAlthingError(error)
       this.#copyProblem = { kind: 'local-copy', message }
@@ -232,26 +231,26 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
         service: this.service,
         error: message,
       })
-      this.#tell()
+      this.#report()
     }
   }
 
-  #take(scope: ScopeName, kv: KeyValue | undefined, revision: number, isConfirmed = true): void {
-    const heard = this.#heard.get(scope)
-    if (heard?.isConfirmed === true && revision < heard.revision) return
+  #receive(scope: ScopeName, kv: KeyValue | undefined, revision: number, isConfirmed = true): void {
+    const previous = this.#latest.get(scope)
+    if (previous?.isConfirmed === true && revision < previous.revision) return
     try {
       const record = kv === undefined ? undefined : decodeRecord(kv.key, kv.value)
-      this.#heard.set(scope, { record, revision, isConfirmed })
+      this.#latest.set(scope, { record, revision, isConfirmed })
     } catch (error) {
-      this.#refuse({ kind: 'unreadable', message: asAlthingError(error).message })
+      this.#recordProblem({ kind: 'unreadable', message: asAlthingError(error).message })
       if (isConfirmed && this.#options.localCopy === undefined) this.#failStart()
       return
     }
-    // A replica that lacks both records may only be behind, and the schema's defaults would then be wrong.
-    const known = [...this.#heard.values()]
+    // A replica that lacks both records may only be behind. Applying the schema's defaults would then be wrong.
+    const known = [...this.#latest.values()]
     if (known.some((each) => !each.isConfirmed) && known.every((each) => each.record === undefined)) return
-    // Before both are known, a view would have a layer missing.
-    if (this.#heard.size < 2) return
+    // Wait for both records, or the view would lack a layer.
+    if (this.#latest.size < 2) return
     this.#isDirty = true
     this.#evaluating ??= detached(() => this.#evaluateNewest())
   }
@@ -260,24 +259,24 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     while (this.#isDirty && !this.#closing.signal.aborted) {
       this.#isDirty = false
       const records = {
-        global: this.#heard.get('global')?.record,
-        service: this.#heard.get('service')?.record,
+        global: this.#latest.get('global')?.record,
+        service: this.#latest.get('service')?.record,
       }
       await this.#evaluate(records, false).catch((error: unknown) => {
-        this.#refuse({ kind: 'schema', message: asAlthingError(error).message }, error)
+        this.#recordProblem({ kind: 'schema', message: asAlthingError(error).message }, error)
       })
-      if (this.#run === undefined && this.#isConfirmed) await this.#startWithoutLatest(records)
+      if (this.#applied === undefined && this.#isConfirmed) await this.#startWithoutLatest(records)
     }
     this.#evaluating = undefined
-    if (!this.#silence.isSilent) this.#mark(false)
+    if (!this.#silence.isSilent) this.#setStale(false)
   }
 
-  /** Starts on the version that running processes have kept, or else fails `ready`. It keeps following either way. */
+  /** Falls back on the last valid version, which running processes still use, or else rejects `ready`. */
   async #startWithoutLatest(records: Records): Promise<void> {
     const { store, world, service, box, schema, identity } = this.#options
     const problem = this.#problem
     if (problem === undefined) return
-    // Nothing is wrong yet: the first version may still come.
+    // Keep waiting, since the first version may not have been written yet.
     if (records.service === undefined && records.global === undefined) return
     const earlier =
       problem.kind === 'schema'
@@ -287,7 +286,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       for await (const each of earlier) {
         const result = await evaluateView({ service, records: each, identity, box, schema }).catch(() => ({}))
         if ('view' in result) await this.#evaluate(each, false)
-        if (this.#run !== undefined) break
+        if (this.#applied !== undefined) break
       }
     } catch (error) {
       if (this.#closing.signal.aborted) return
@@ -296,34 +295,35 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
         error: String(error),
       })
     }
-    if (this.#run === undefined) await this.#useLocalCopy(true)
-    this.#refuse(problem)
+    if (this.#applied === undefined) await this.#useLocalCopy(true)
+    this.#recordProblem(problem)
     if (!this.#isDirty) this.#failStart()
   }
 
   #failStart(): void {
     const { service } = this.#options
-    if (this.#run !== undefined) return
+    if (this.#applied !== undefined) return
     const message = `the configuration of ${service} has no version that this process can use: ${this.#problem?.message}`
     this.#ready.reject(refusal('corrupt', message, { service, ...this.#problem }))
   }
 
-  /** Only this gives readers something new to see: a view that is whole and fits. */
+  /** Builds a view from the records and publishes it if it is valid. No other method publishes new values. */
   async #evaluate(records: Records, isLocal: boolean): Promise<void> {
     const { service, box, schema, identity } = this.#options
-    const behind = this.#behind(records, !isLocal && this.#isConfirmed)
-    if (behind !== undefined) return this.#refuse(behind)
+    const behind = this.#checkNotOlder(records, !isLocal && this.#isConfirmed)
+    if (behind !== undefined) return this.#recordProblem(behind)
     const result = await evaluateView({ service, records, identity, box, schema })
     if (this.#closing.signal.aborted) return
-    // The store was heard meanwhile: its word is newer than any copy.
-    if (isLocal && this.#run !== undefined) return
-    if ('problem' in result) return this.#refuse(result.problem)
-    const isSame = this.#run?.isLocal === isLocal && this.#isSeen(this.#run.records, records, result.view)
-    this.#run = { records, isLocal }
+    // The store answered in the meantime, and its records take precedence over the local copy.
+    if (isLocal && this.#applied !== undefined) return
+    if ('problem' in result) return this.#recordProblem(result.problem)
+    const isSame =
+      this.#applied?.isLocal === isLocal && this.#isPublished(this.#applied.records, records, result.view)
+    this.#applied = { records, isLocal }
     this.#problem = undefined
     if (!isLocal && this.#isConfirmed) {
       this.#copyProblem = undefined
-      this.#save()
+      this.#saveLocalCopy()
     }
     if (isSame) return
     this.#sinceMs = this.#options.world.clock.wallMs()
@@ -332,12 +332,12 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       source: isLocal ? 'local-copy' : 'store',
       stale: isLocal || this.#silence.isSilent || (this.#isDirty && this.current?.stale === true),
     })
-    this.#tell()
+    this.#report()
     this.#ready.resolve()
   }
 
-  /** The same versions of the same lineages: then the values are the same. */
-  #isSeen(seen: Records, records: Records, view: ConfigView<Values>): boolean {
+  /** Whether the view has the same versions, of the same history, as the published state, and so the same values. */
+  #isPublished(seen: Records, records: Records, view: ConfigView<Values>): boolean {
     const { latest } = this.#states
     return (
       latest !== undefined &&
@@ -350,10 +350,11 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     )
   }
 
-  /** What the store has is older than what this instance has run: it stays with the newer. A version written after a restore is newer, despite its number. */
-  #behind(records: Records, isCurrent: boolean): ConfigProblem | undefined {
+  // Reports a problem if the store has an older version than this instance has run, so that it keeps the newer one. A
+  // version written after a restore counts as newer, despite its lower number.
+  #checkNotOlder(records: Records, isCurrent: boolean): ConfigProblem | undefined {
     for (const scope of ['global', 'service'] as const) {
-      const known = this.#run?.records[scope]
+      const known = this.#applied?.records[scope]
       const next = records[scope]
       if (
         known === undefined ||
@@ -370,7 +371,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     return undefined
   }
 
-  #refuse(problem: ConfigProblem, thrown: unknown = problem.message): void {
+  #recordProblem(problem: ConfigProblem, thrown: unknown = problem.message): void {
     const subject = { service: this.service, kind: problem.kind }
     noteFailure(this.#options.world.logger, 'could not apply a configuration version', undefined, subject)
     if (this.#problem?.message === problem.message) return
@@ -380,44 +381,41 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       'error',
       'could not apply a configuration version; keeping the last valid one, if any',
       thrown,
-      {
-        service: this.service,
-        ...problem,
-      },
+      { service: this.service, ...problem },
     )
     const { latest } = this.#states
     if (latest !== undefined) this.#states.set({ ...latest, problem })
-    this.#tell()
+    this.#report()
   }
 
-  #mark(stale: boolean): void {
-    // Old values stay stale until the newer ones have been checked.
+  #setStale(stale: boolean): void {
+    // Stale values stay marked as stale until the newer ones have been validated.
     if (!stale && this.#evaluating !== undefined) return
     const { latest } = this.#states
     if (latest !== undefined && latest.stale !== stale && latest.source === 'store')
       this.#states.set({ ...latest, stale })
   }
 
-  /** Also after a pull that found no change: the age of the copy says when the store last confirmed it. */
-  #save(): void {
+  /** Writes the local copy. Also runs after a poll without changes, to record when the store last confirmed it. */
+  #saveLocalCopy(): void {
     const { localCopy, world, service } = this.#options
-    if (localCopy === undefined || this.#run === undefined) return
-    localCopy.write({ service, records: this.#run.records, confirmedAtMs: world.clock.wallMs() }, (error) => {
-      const message = `the local copy cannot be written: ${asAlthingError(error).message}`
-      this.#copyProblem = { kind: 'local-copy', message }
-      world.logger.log(
-        'error',
-        'could not write the local copy of a configuration, which is needed to start while the store is down; check the disk',
-        {
-          service,
-          error: String(error),
-        },
-      )
-      this.#tell()
-    })
+    if (localCopy === undefined || this.#applied === undefined) return
+    localCopy.write(
+      { service, records: this.#applied.records, confirmedAtMs: world.clock.wallMs() },
+      (error) => {
+        const message = `the local copy cannot be written: ${asAlthingError(error).message}`
+        this.#copyProblem = { kind: 'local-copy', message }
+        world.logger.log(
+          'error',
+          'could not write the local copy of a configuration, which is needed to start while the store is down; check the disk',
+          { service, error: String(error) },
+        )
+        this.#report()
+      },
+    )
   }
 
-  #tell(): void {
+  #report(): void {
     const { latest } = this.#states
     const { problem } = this
     this.#options.reporter?.tell({
@@ -435,7 +433,7 @@ function writtenMs({ staged, stable }: ConfigRecord): number {
   return (staged?.version ?? stable).atMs
 }
 
-/** After lost writes, a number can name a second version. */
+/** After writes were lost, the same number can name a different version, so this compares the write times too. */
 function isSameHistory(a: ConfigRecord | undefined, b: ConfigRecord | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   return a.lineage === b.lineage && (a.latest !== b.latest || writtenMs(a) === writtenMs(b))

@@ -1,3 +1,4 @@
+// The operations of the config block, from which its HTTP routes and most of its commands are made.
 import { z } from 'zod'
 import { invalidArgument, refusal, ifError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -193,7 +194,7 @@ interface Signature {
   readonly expectedVersion?: number | undefined
 }
 
-/** The configurations as a desk may use them. Secrets are sealed by its keys, and never shown: no operation reveals them. */
+/** The config service as operations use it. It encrypts secrets with the context's keys, and never reveals them. */
 class ConfigOperator {
   readonly #context: OperationContext
   #service: ConfigService | undefined
@@ -202,7 +203,7 @@ class ConfigOperator {
     this.#context = context
   }
 
-  /** Throws what {@link OperationContext.secrets} throws, until the keys can be read. */
+  /** Creates the service on first use. Throws for as long as the master keys cannot be read. */
   get service(): ConfigService {
     const { store, world } = this.#context
     this.#service ??= new ConfigService({
@@ -214,7 +215,7 @@ class ConfigOperator {
     return this.#service
   }
 
-  /** Adds the nearest name to the `not-found` of a change, if the configuration does not exist. */
+  /** Awaits a change. If the configuration does not exist, adds the closest name to the `not-found` error. */
   async suggesting<T>(scope: string, changing: Promise<T>): Promise<T> {
     try {
       return await changing
@@ -224,7 +225,7 @@ class ConfigOperator {
     }
   }
 
-  /** Throws `invalid-argument` where nobody is named. */
+  /** The write options, with the author's name. Throws `invalid-argument` if there is no author. */
   signed({ author, message, expectedVersion }: Signature, { timeoutMs }: CallOptions): ConfigWriteOptions {
     const name = this.#context.signer(author)
     if (name === undefined)
@@ -233,7 +234,7 @@ class ConfigOperator {
   }
 }
 
-/** Empty if the configuration exists, or the caller may not list the others. */
+/** A "did you mean" hint. It is empty if the configuration exists, or if the caller may not list the others. */
 export async function scopeSuggestion({ store }: OperationContext, scope: string): Promise<string> {
   const request = { ...currentRange, keysOnly: true, skipCount: true, limit: 1_000 }
   const reply = await store.range(request).catch(ifError('permission-denied'))
@@ -243,7 +244,7 @@ export async function scopeSuggestion({ store }: OperationContext, scope: string
 
 const { read, change } = operationsOn((context) => new ConfigOperator(context))
 
-/** Changes that may bring values, or large schemas: the audit log has none of them, for they may be secrets. The history has their authors. */
+/** Common to all changes. They may carry secrets, so they skip the audit log. The history records their authors. */
 const written = {
   answer: configDocument,
   isAudited: false,
@@ -253,7 +254,7 @@ const written = {
       : `version ${latest}, staged for ${staged.share} % of the instances\n`,
 } as const
 const maxBodyBytes = 1_024 * 1_024
-const maxOrderBytes = 64 * 1_024
+const maxSmallBodyBytes = 64 * 1_024
 
 const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
   change({
@@ -262,7 +263,7 @@ const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
     id: `${end}ConfigRelease`,
     summary,
     input: { scope, ...signature },
-    bytesMax: maxOrderBytes,
+    bytesMax: maxSmallBodyBytes,
     run: async (config, { scope, ...rest }, call) =>
       config.suggesting(scope, config.service[end](scope, config.signed(rest, call))),
   })
@@ -379,7 +380,7 @@ export const operations = {
     id: 'rollbackConfig',
     summary: 'restore the values and secrets of an older version, as a new version',
     input: { scope, to: wholeFrom(1), release, ...signature },
-    bytesMax: maxOrderBytes,
+    bytesMax: maxSmallBodyBytes,
     run: async (config, { scope, to, release, ...rest }, call) =>
       config.suggesting(scope, config.service.rollback(scope, to, { ...config.signed(rest, call), release })),
   }),
@@ -389,7 +390,7 @@ export const operations = {
     id: 'widenConfigRelease',
     summary: 'release the staged version to more instances; a release cannot shrink',
     input: { scope, ...releaseRule, ...signature },
-    bytesMax: maxOrderBytes,
+    bytesMax: maxSmallBodyBytes,
     run: async (config, { scope, share, match, ...rest }, call) =>
       config.suggesting(scope, config.service.release(scope, { share, match }, config.signed(rest, call))),
   }),

@@ -6,11 +6,11 @@ import type { JsonSchema } from '../../core/schemas/json-schema.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 
 /**
- * The keys of configurations. A scope is a service's name, or `*` for what all services share.
+ * The store keys of configurations. A scope is a service's name, or `*` for the values that all services share.
  *
- *     /althing/config/current/SCOPE                what readers follow: the stable version whole, the staged one if there is one, the schema
- *     /althing/config/history/SCOPE/VERSION        each version whole, of the last hundred
- *     /althing/config/instances/SERVICE/ID/RANDOM  what one reader runs, on its lease
+ *     /althing/config/current/SCOPE                the stable version, any staged version, and the schema
+ *     /althing/config/history/SCOPE/VERSION        each recent version in full (100 by default)
+ *     /althing/config/instances/SERVICE/ID/RANDOM  the version that one reader runs, on its lease
  */
 const configPrefix: ByteString = '/althing/config/'
 const currentPrefix = `${configPrefix}current/`
@@ -23,7 +23,8 @@ export const globalScope = '*'
 /** One value as it is stored. */
 export type StoredValue = { readonly value: JsonValue } | { readonly secret: SealedSecret }
 
-/** AES-256-GCM: the value under a data key of its own, and that key under the master key `key`. Base64, each with its nonce before it. */
+// Envelope encryption with AES-256-GCM. `data` is the value, encrypted with its own `dataKey`, which is encrypted
+// with the master key named `key`. Both are in base64, and start with their nonce.
 export interface SealedSecret {
   readonly key: string
   readonly dataKey: string
@@ -39,16 +40,16 @@ export type VersionCause =
   /** A version that restores the content of version `of`. */
   | { readonly kind: 'rollback' | 'abort'; readonly of: number }
 
-/** One version of a scope, whole. Never changed, but for the envelopes of its secrets when keys are rotated. */
+/** One complete version of a scope. It is immutable, except that key rotation re-encrypts its secrets. */
 export interface StoredVersion {
   readonly version: number
   readonly values: StoredValues
-  /** What single instances have instead. */
+  /** The overrides of single instances, by instance id. */
   readonly instances: Readonly<Record<string, StoredValues>>
   readonly cause: VersionCause
   readonly author: string
   readonly message: string
-  /** By the writer's clock, milliseconds since 1970. */
+  /** The time of the write by the writer's clock, in Unix milliseconds. */
   readonly atMs: number
 }
 
@@ -68,7 +69,7 @@ export interface ReleaseStep extends ReleaseRule {
 }
 
 export interface ConfigRecord {
-  /** Drawn when the scope is first written: after a removal its numbers begin anew. */
+  /** A random id, chosen at the scope's first write. A removed scope gets a new one, as its numbers start again. */
   readonly lineage: string
   readonly latest: number
   readonly stable: StoredVersion
@@ -78,7 +79,7 @@ export interface ConfigRecord {
     readonly steps: readonly ReleaseStep[]
   }
   readonly schema?: JsonSchema
-  /** The number of versions to keep, as a writer has last stated it. */
+  /** The number of versions to keep, as last set by a writer. */
   readonly maxHistory?: number | undefined
 }
 
@@ -86,7 +87,7 @@ export interface HistoryEntry extends StoredVersion {
   readonly steps: readonly ReleaseStep[]
 }
 
-/** Before anything was written. */
+/** The version of a scope before its first write. */
 export const emptyVersion: StoredVersion = {
   version: 0,
   values: {},
@@ -119,7 +120,7 @@ export function historyKey(scope: string, version: number): ByteString {
   return historyRange(scope).key + String(version).padStart(12, '0')
 }
 
-/** Of one service, or of all. */
+/** The range of the instance reports of one service, or of all services for the global scope. */
 export function instancesRange(scope: string): KeySpan {
   return prefixRange(scope === globalScope ? instancesPrefix : `${instancesPrefix}${checkedScope(scope)}/`)
 }
@@ -132,19 +133,18 @@ export function encodeRecord(record: ConfigRecord | HistoryEntry): Uint8Array {
   return jsonBytes(record)
 }
 
-/** Throws `corrupt`, naming the key. */
+/** Parses a scope's current record. Throws `corrupt`, naming the key. */
 export function decodeRecord(key: ByteString, value: Uint8Array): ConfigRecord {
   const record = decodeObject(key, value) as Partial<ConfigRecord>
-  const isWhole =
+  const isValid =
     typeof record.lineage === 'string' &&
     typeof record.latest === 'number' &&
     isVersion(record.stable) &&
     (record.staged === undefined || (isVersion(record.staged.version) && isRule(record.staged.rule)))
-  if (!isWhole) throw corrupt(key)
+  if (!isValid) throw corrupt(key)
   return record as ConfigRecord
 }
 
-/** Throws `corrupt`, naming the key. */
 export function decodeHistoryEntry(key: ByteString, value: Uint8Array): HistoryEntry {
   const entry = decodeObject(key, value)
   if (!isVersion(entry) || !Array.isArray((entry as Partial<HistoryEntry>).steps)) throw corrupt(key)
@@ -200,7 +200,7 @@ function corrupt(key: ByteString): AlthingError {
 
 const keyPattern = /^[A-Za-z0-9][A-Za-z0-9._/-]{0,127}$/
 
-/** The name of one value. */
+/** Validates the name of one configuration value. */
 export function checkedKey(field: string, key: string): string {
   if (typeof key === 'string' && keyPattern.test(key)) return key
   throw invalidArgument(

@@ -1,3 +1,4 @@
+// The steps that change a scope: write a version, and widen, promote or abort a staged one. `writeConfig` applies them.
 import { refusal } from '../../core/contracts/errors.ts'
 import type { ConfigStep, NextRecord, Signature } from './config-writer.ts'
 import type {
@@ -21,7 +22,7 @@ const maxSteps = 50
 
 type Content = Pick<StoredVersion, 'values' | 'instances'>
 
-/** A version with this content: for all at once, or staged when `release` says for whom. */
+/** Creates a version. It goes to all instances at once, or is staged for those that `release` selects. */
 export function newVersion(
   cause: VersionCause,
   contentOf: (before: ConfigRecord) => Content | Promise<Content>,
@@ -43,7 +44,7 @@ export function newVersion(
   }
 }
 
-/** The staged version goes to more instances. */
+/** Releases the staged version to more instances. */
 export function widen(release: ReleaseRequest): ConfigStep {
   return (before, signature) => {
     const staged = stagedOf(before)
@@ -54,7 +55,7 @@ export function widen(release: ReleaseRequest): ConfigStep {
   }
 }
 
-/** The staged version becomes the one of all. */
+/** Makes the staged version the stable one. */
 export function promote(): ConfigStep {
   return (before, signature) => {
     const { version, rule, steps } = stagedOf(before)
@@ -64,7 +65,7 @@ export function promote(): ConfigStep {
   }
 }
 
-/** The stable content again, under a number of its own: so that the numbers of those who had the staged version do not go back. */
+/** Republishes the stable values under a new number, so that no instance sees its version number decrease. */
 export function abort(): ConfigStep {
   return (before, signature) => {
     const { version, rule, steps } = stagedOf(before)
@@ -76,7 +77,7 @@ export function abort(): ConfigStep {
       ...version,
       steps: [...steps, stepOf('aborted', rule, signature)].slice(-maxSteps),
     }
-    // What all but a few ran until now needs no leave: an abort must always be possible.
+    // The stable values are not validated again, because an abort must always be possible.
     return {
       record: { ...rest, latest: stable.version, stable },
       entries: [ended, { ...stable, steps: [] }],

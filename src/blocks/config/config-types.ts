@@ -43,10 +43,7 @@ export interface ConfigState<Values = Readonly<Record<string, JsonValue>>> {
   readonly version: number
   /** The version of the global layer. Never decreases. */
   readonly globalVersion: number
-  /**
-   * Where each value comes from: the global configuration, the service's own, or an override for this
-   * instance.
-   */
+  /** Where each value comes from: the global configuration, the service's own, or an override for this instance. */
   readonly layers: Readonly<Record<string, ConfigLayer>>
   /** The names of secrets that were omitted because this process has no decryption keys. */
   readonly sealed: readonly string[]
@@ -87,9 +84,8 @@ export interface ConfigReader<Values = Readonly<Record<string, JsonValue>>> {
   /** Why the reader could not apply the latest version, if it could not. */
   readonly problem: ConfigProblem | undefined
   /**
-   * Resolves once a valid version has loaded, from the store or the local copy. Rejects with `closed` or a
-   * non-retryable error. An invalid latest version gives way to the last valid one, and
-   * without one it rejects with `corrupt`.
+   * Resolves once a valid version has loaded, from the store or the local copy. If the latest version is invalid, the
+   * last valid one is used. Rejects with `corrupt` if there is none, with `closed`, or with a non-retryable error.
    */
   readonly ready: Promise<void>
   /**
@@ -97,15 +93,9 @@ export interface ConfigReader<Values = Readonly<Record<string, JsonValue>>> {
    * @throws `unavailable` if no version has loaded yet. Await `ready` first.
    */
   get<Key extends keyof Values>(key: Key): Values[Key]
-  /**
-   * Yields the current state and then each change, until `close()`. A slow consumer skips to the latest
-   * state.
-   */
+  /** Yields the current state and then each change, until `close()`. A slow consumer skips to the latest state. */
   readonly changes: AsyncIterable<ConfigState<Values>>
-  /**
-   * Calls `listener` synchronously with the current state, if any, and after each change. Returns a function
-   * that unsubscribes.
-   */
+  /** Calls `listener` synchronously with the current state, if any, and each change. Returns an unsubscriber. */
   subscribe(listener: (state: ConfigState<Values>) => void): () => void
   /** Reloads the configuration now. Rejects if the store cannot be read. */
   pull(): Promise<void>

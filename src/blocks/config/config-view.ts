@@ -14,7 +14,7 @@ import type { SecretBox } from './secret-box.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import { type InstanceIdentity, versionFor } from './staged-release.ts'
 
-/** The records that one instance's view is made of, as the store has them. */
+/** The stored records from which one instance's view of its configuration is built. */
 export interface Records {
   readonly global: ConfigRecord | undefined
   readonly service: ConfigRecord | undefined
@@ -30,19 +30,19 @@ interface ViewInput<Values> {
   readonly schema: StandardSchema<Values> | undefined
 }
 
-/** The versions that are this instance's, merged. */
+/** Picks the stable or staged version of each scope for this instance, and merges them. */
 export function chosenVersions(
   service: string,
-  { global, service: own }: Records,
+  { global, service: serviceRecord }: Records,
   identity: InstanceIdentity,
 ): { readonly global: StoredVersion; readonly service: StoredVersion; readonly merged: MergedValues } {
-  const shared = global === undefined ? emptyVersion : versionFor(globalScope, global, identity)
-  const version = own === undefined ? emptyVersion : versionFor(service, own, identity)
-  const merged = mergeLayers({ global: globalScope, service }, shared, version, identity.instance)
-  return { global: shared, service: version, merged }
+  const globalVersion = global === undefined ? emptyVersion : versionFor(globalScope, global, identity)
+  const version = serviceRecord === undefined ? emptyVersion : versionFor(service, serviceRecord, identity)
+  const merged = mergeLayers({ global: globalScope, service }, globalVersion, version, identity.instance)
+  return { global: globalVersion, service: version, merged }
 }
 
-/** What an instance is to see of these records, or why it must not. */
+/** Builds the values that an instance sees: merged, decrypted and validated. Returns the problem if that fails. */
 export async function evaluateView<Values>(
   input: ViewInput<Values>,
 ): Promise<{ readonly view: ConfigView<Values> } | { readonly problem: ConfigProblem }> {
@@ -64,7 +64,7 @@ export async function evaluateView<Values>(
     problem: { kind: 'schema', message: refusedBySchema(name, issues, opened.secrets).message, version },
   })
   if (storedIssues.length > 0) return refused(storedIssues)
-  // A copy: the records also make later views and the local copy, whatever the program does to its values.
+  // Clone the values. The program may change them, and the records are reused for later views and the local copy.
   const result =
     schema === undefined
       ? { value: structuredClone(opened.values) as Values }

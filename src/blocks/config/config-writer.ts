@@ -35,10 +35,7 @@ export interface ConfigWriteOptions extends CallOptions {
   readonly author: string
   /** The reason to record in the history, up to 1,024 characters. Default: empty. */
   readonly message?: string
-  /**
-   * Fails the write with `conflict` unless this is the latest version, staged or not (0 if there is none).
-   * Default: no check.
-   */
+  /** Fails with `conflict` unless this is the latest version, staged or not (0 if none). Default: no check. */
   readonly expectedVersion?: number
   /** Fails the write with `stale-token` unless the lock or leadership behind this fence is still held. */
   readonly fence?: Fence
@@ -48,19 +45,19 @@ export interface ConfigWriteOptions extends CallOptions {
 
 export interface WriterParts extends StoreParts {
   readonly box: SecretBox
-  /** Versions kept, if this process states it. */
+  /** The number of versions to keep, if this process sets one. */
   readonly maxHistory: number | undefined
 }
 
-/** A record with what is to be written into the history beside it. */
+/** The result of a step: the scope's new record, and the history entries to write with it. */
 export interface NextRecord {
   readonly record: ConfigRecord
   readonly entries: readonly HistoryEntry[]
-  /** Versions that readers may come to run by this, and that must fit the schema. */
+  /** The versions that readers may run after this step, which must therefore pass the schema. */
   readonly toCheck: readonly StoredVersion[]
 }
 
-/** Who, why and when, for whatever a step writes. */
+/** The author, reason and time that a step records. */
 export interface Signature {
   readonly author: string
   readonly message: string
@@ -78,13 +75,13 @@ interface Read {
 
 export const defaultMaxHistory = 100
 const maxAttempts = 20
-/** Leaves room for two versions, schema and steps in a value of one MiB. */
+/** Leaves room for two versions, the schema and the release steps in a value of 1 MiB. */
 const maxVersionChars = 262_144
 const maxInstances = 1_000
 
 /**
- * Applies one step to the record of a scope, in one transaction with its history, if nobody was faster; otherwise again on what there is then. The merged views that it leads to are checked before, and the
- * transaction is refused when the layers they were made of have changed since.
+ * Applies one step to a scope's record and its history in one transaction, and retries if another writer came first.
+ * It validates the resulting merged values, and commits only if the layers that it validated are unchanged.
  */
 export async function writeConfig(
   parts: WriterParts,
@@ -134,7 +131,7 @@ function newRecord(world: World): ConfigRecord {
   return { lineage: randomId(world), latest: 0, stable: emptyVersion }
 }
 
-/** Throws `invalid-argument`, also when a caller without types has left the options out. */
+/** Throws `invalid-argument` unless there is an author, even if an untyped caller omitted the options. */
 export function assertAuthor(options: ConfigWriteOptions | undefined): void {
   const author = options?.author
   if (typeof author !== 'string' || author.length === 0 || author.length > 128)
@@ -183,7 +180,7 @@ async function checkNext(
   }
 }
 
-/** What a change of the global layer would do to each service. A service that changes at this very moment is judged by its readers. */
+/** Validates every service against a new global layer. A service that changes meanwhile is left to its readers. */
 async function assertAllServicesFit(
   { store, box }: WriterParts,
   global: ConfigRecord,

@@ -99,10 +99,7 @@ const changeNames = [
 const revealNames = ['reveal', ...callNames]
 
 export interface ConfigServiceOptions extends ServiceOptions {
-  /**
-   * The master keys that encrypt and decrypt secrets. Without them, this process cannot read or write
-   * secrets.
-   */
+  /** The master keys that encrypt and decrypt secrets. Without them, this process cannot read or write secrets. */
   readonly secrets?: SecretKeys
   /**
    * How many versions to retain of each scope that this process writes, from 2 to 1,000. It is stored with the
@@ -117,10 +114,7 @@ export interface ConfigChange {
   readonly set?: Readonly<Record<string, unknown>>
   /** The keys to remove from this layer. A missing key fails with `not-found`. */
   readonly unset?: readonly string[]
-  /**
-   * The keys in `set` to encrypt. Existing secrets, and keys that the stored schema marks `writeOnly`, are
-   * always encrypted.
-   */
+  /** The keys in `set` to encrypt. Existing secrets and keys that the stored schema marks `writeOnly` always are. */
   readonly secret?: readonly string[]
   /** Changes this instance's overrides instead of the service's values. */
   readonly instance?: string
@@ -132,9 +126,7 @@ export interface ConfigChangeOptions extends ConfigWriteOptions {
 }
 
 export interface ReadConfigOptions extends CallOptions {
-  /**
-   * Decrypts secrets in the result. Fails with `not-found` if this process lacks their key. Default: false.
-   */
+  /** Decrypts secrets in the result. Fails with `not-found` if this process lacks their key. Default: false. */
   readonly reveal?: boolean
 }
 
@@ -187,20 +179,21 @@ export class ConfigService extends Service {
     const { store, world, box } = this.#parts
     const instance = registryName('instance', options.instance ?? randomId(world))
     const identity = { instance, labels: checkedLabels('labels', options.labels ?? {}) }
-    const own = { store, world, service: registryName('service', service), instance }
+    const common = { store, world, service: registryName('service', service), instance }
     const { localCopy, signal } = options
     const staleAfterMs = durationArgument('staleAfter', options.staleAfter ?? configDefaults.staleAfter, 100)
     const pullEveryMs = durationArgument('pullEvery', options.pullEvery ?? configDefaults.pullEvery, 1_000)
     const onAbort = (): void => void reader.close()
     const reader = new ConfigFollower<Values>({
-      ...own,
+      ...common,
       box,
       identity,
       schema: options.schema,
       staleAfterMs,
       pullEveryMs,
       localCopy: localCopy === undefined ? undefined : new LocalCopyFile(world, localCopy),
-      reporter: options.report === false ? undefined : new InstanceReporter({ ...own, keeper: this.keeper }),
+      reporter:
+        options.report === false ? undefined : new InstanceReporter({ ...common, keeper: this.keeper }),
       onClose: () => {
         this.held.delete(reader)
         signal?.removeEventListener('abort', onAbort)
@@ -270,24 +263,21 @@ export class ConfigService extends Service {
     return await this.change(scope, { unset: keys, instance: options.instance }, options)
   }
 
-  /**
-   * Sets the scope's schema, or removes it if `undefined`. This creates a new version, and the current values
-   * must be valid under it.
-   */
+  /** Sets the scope's schema in a new version, or removes it if `undefined`. The current values must satisfy it. */
   async setSchema(
     scope: string,
     schema: JsonSchema | StandardSchema | undefined,
     options: ConfigWriteOptions,
   ): Promise<ConfigDocument> {
     const stored = schema === undefined ? undefined : jsonSchemaFrom(schema)
-    const same = newVersion(
+    const sameValues = newVersion(
       { kind: 'schema' },
       ({ stable: { values, instances } }) => ({ values, instances }),
       undefined,
     )
     return await this.#write(scope, options, async (before, signature) => {
       const { schema: _, ...rest } = before
-      return await same(stored === undefined ? rest : { ...rest, schema: stored }, signature)
+      return await sameValues(stored === undefined ? rest : { ...rest, schema: stored }, signature)
     })
   }
 
@@ -346,7 +336,7 @@ export class ConfigService extends Service {
         return shownDocument(
           scope,
           record ?? { lineage: '', latest: 0, stable: emptyVersion },
-          this.#reveals(options),
+          this.#revealer(options),
         )
       },
       ({ latest }) => latest > 0,
@@ -369,12 +359,13 @@ export class ConfigService extends Service {
       (call) => Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
       (records) => records.some(Boolean),
     )
-    const [global, own] = found
-    const records = { global, service: own }
-    // Nobody in particular: what is staged is for named instances.
-    const shown = instance === '' ? { global: stableOnly(global), service: stableOnly(own) } : records
+    const [global, serviceRecord] = found
+    const records = { global, service: serviceRecord }
+    // Without an instance id, ignore staged versions, which only go to particular instances.
+    const shown =
+      instance === '' ? { global: stableOnly(global), service: stableOnly(serviceRecord) } : records
     const chosen = chosenVersions(service, shown, { instance, labels })
-    const box = this.#reveals(options)
+    const box = this.#revealer(options)
     const values = [...chosen.merged].map(
       ([key, { stored, place, layer }]) => [key, { ...shownValue(stored, place, box), layer }] as const,
     )
@@ -406,10 +397,7 @@ export class ConfigService extends Service {
     return kvs.map((kv) => summaryOf(scopeOfCurrentKey(kv.key), decodeRecord(kv.key, kv.value)))
   }
 
-  /**
-   * Lists versions, newest first: up to `limit` (1 to 1,000, default 20), and only those below `before` if it
-   * is set.
-   */
+  /** Lists versions, newest first: up to `limit` (1 to 1,000, default 20), and only those below `before` if set. */
   history(
     scope: string,
     options: CallOptions & { readonly limit?: number; readonly before?: number } = {},
@@ -447,7 +435,7 @@ export class ConfigService extends Service {
    */
   async version(scope: string, version: number, options: ReadConfigOptions = {}): Promise<ConfigVersion> {
     options = callOptions(options, revealNames)
-    return shownVersion(scope, await this.#version(scope, version, options), this.#reveals(options))
+    return shownVersion(scope, await this.#version(scope, version, options), this.#revealer(options))
   }
 
   /** Compares two versions. Version 0 is the empty configuration. */
@@ -457,14 +445,11 @@ export class ConfigService extends Service {
       const [before, after] = await Promise.all(
         [from, to].map((version) => this.#version(scope, version, options)),
       )
-      return shownDifferences(scope, before ?? emptyVersion, after ?? emptyVersion, this.#reveals(options))
+      return shownDifferences(scope, before ?? emptyVersion, after ?? emptyVersion, this.#revealer(options))
     })
   }
 
-  /**
-   * Lists live instances with the version that each runs, sorted by service and id. The global scope covers
-   * all services.
-   */
+  /** Lists live instances and the version that each runs, by service and id. The global scope covers all services. */
   instances(scope: string, options: CallOptions = {}): Listing<InstanceReport> {
     return listing(async () => {
       options = callOptions(options)
@@ -473,9 +458,7 @@ export class ConfigService extends Service {
     })
   }
 
-  /**
-   * Re-encrypts the secrets of one scope, or of all, with the first master key. Safe to interrupt and repeat.
-   */
+  /** Re-encrypts the secrets of one scope, or of all, with the first master key. Safe to interrupt and repeat. */
   async rotateKeys(options: CallOptions & { readonly scope?: string } = {}): Promise<Rotation> {
     options = callOptions(options, ['scope', ...callNames])
     const { scope, ...call } = options
@@ -563,7 +546,7 @@ export class ConfigService extends Service {
     return Object.fromEntries(stored)
   }
 
-  #reveals({ reveal }: ReadConfigOptions): SecretBox | undefined {
+  #revealer({ reveal }: ReadConfigOptions): SecretBox | undefined {
     return reveal === true ? this.#parts.box : undefined
   }
 }

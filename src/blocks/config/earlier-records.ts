@@ -8,14 +8,14 @@ import {
 } from './config-record.ts'
 import type { Records } from './config-view.ts'
 
-/** The states that came before these records, newest first. A version that was only ever staged is left out. */
+/** Walks back through the history of a service and the global layer, newest first. Skips versions never promoted. */
 export async function* earlierRecords(
   store: Store,
   service: string,
   records: Records,
   call: CallOptions,
 ): AsyncGenerator<Records> {
-  const before = async (scope: string, stable: StoredVersion): Promise<StoredVersion | undefined> => {
+  const previousStable = async (scope: string, stable: StoredVersion): Promise<StoredVersion | undefined> => {
     for (let end = historyKey(scope, stable.version); ; ) {
       const range = { ...historyRange(scope), end, limit: 1, skipCount: true }
       const [kv] = (await store.range({ ...range, order: 'descending' }, call)).kvs
@@ -35,7 +35,7 @@ export async function* earlierRecords(
     if (scope === undefined || record === undefined) return
     const stable = record.staged
       ? record.stable
-      : await before(scope === 'global' ? globalScope : service, record.stable)
+      : await previousStable(scope === 'global' ? globalScope : service, record.stable)
     if (stable === undefined) scopes = scopes.filter((each) => each !== scope)
     else yield (state = { ...state, [scope]: { ...record, stable, staged: undefined } })
   }

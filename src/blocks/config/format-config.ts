@@ -38,14 +38,14 @@ export function formatDocument({ scope, latest, stable, staged }: ConfigDocument
 }
 
 function linesOf({ values, instances }: ConfigVersion): string[] {
-  const own = Object.entries(values).map(([key, value]) => `  ${key} = ${formatValue(value)}`)
-  const theirs = Object.entries(instances).flatMap(([instance, each]) =>
+  const scopeLines = Object.entries(values).map(([key, value]) => `  ${key} = ${formatValue(value)}`)
+  const overrideLines = Object.entries(instances).flatMap(([instance, each]) =>
     Object.entries(each).map(([key, value]) => `  ${key} = ${formatValue(value)} (instance ${instance})`),
   )
-  return [...own, ...theirs]
+  return [...scopeLines, ...overrideLines]
 }
 
-/** A line for each version, the newest first, and one for each step of its release. */
+/** Formats one line for each version, newest first, and one for each step of its release. */
 export function formatHistory(history: readonly HistoryItem[]): string {
   if (history.length === 0) return 'no version is kept\n'
   return textLines(

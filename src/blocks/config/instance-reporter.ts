@@ -12,11 +12,11 @@ import { instanceReportKey, instancesRange, globalScope } from './config-record.
 import type { InstanceReport } from './config-types.ts'
 import { releasePlace } from './staged-release.ts'
 
-/** Without what the key says. */
+/** The stored part of a report. The other fields are derived from its key. */
 export type ReportBody = Omit<InstanceReport, 'service' | 'instance' | 'place'>
 
 const leaseTtl = '15s'
-/** Between two writes of one instance; and the first of many after the same change come spread over as long. */
+/** The minimum time between writes. Also the maximum jitter, since all instances react to the same change. */
 const spreadMs = 1_000
 const retryMs = 5_000
 
@@ -25,7 +25,7 @@ export interface ReporterOptions extends LeaseParts {
   readonly instance: string
 }
 
-/** Tells in the store what an instance runs, for as long as it lives: at most one write a second, and none while nothing changes. */
+/** Publishes the configuration version that an instance runs, on a lease. Writes changes at most once a second. */
 export class InstanceReporter {
   readonly #options: ReporterOptions
   readonly #key: ByteString
@@ -46,7 +46,7 @@ export class InstanceReporter {
     this.#changed.resolve()
   }
 
-  /** Takes it back. Idempotent. */
+  /** Removes the report. Safe to call more than once. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#running
@@ -57,14 +57,14 @@ export class InstanceReporter {
     const { signal } = this.#closing
     await untilAborted(this.#changed.promise, signal).catch(() => {})
     await pause(world, world.random.integer(0, spreadMs), signal)
-    const lasting = {
+    const leaseOptions = {
       world,
       keeper,
       ttl: leaseTtl,
       retryMs,
       what: 'the configuration version of this instance',
     }
-    await onOwnLease(lasting, signal, async (lease, ended) => {
+    await onOwnLease(leaseOptions, signal, async (lease, ended) => {
       this.#written = undefined
       while (!ended.aborted) {
         this.#changed = createDeferred()
@@ -87,7 +87,7 @@ export class InstanceReporter {
   }
 }
 
-/** `undefined` for an entry of another form: it harms no other. */
+/** Parses a stored report. Returns `undefined` for a malformed one, so that it does not break a listing. */
 export function decodeReport(kv: KeyValue, scope: string): InstanceReport | undefined {
   const parts = kv.key.slice(instancesRange(globalScope).key.length).split('/')
   const [service, instance] = parts

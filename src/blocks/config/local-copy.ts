@@ -7,20 +7,18 @@ import type { World } from '../../core/contracts/world.ts'
 import { folderOf, replaceFile } from '../../core/contracts/replace-file.ts'
 import { type ConfigRecord, decodeRecord } from './config-record.ts'
 
-/** What a reader ran last, as the store had it: secrets are sealed in it. */
+/** The last configuration that a reader applied, as the store had it. Secrets stay encrypted. */
 export interface LocalCopy {
   readonly service: string
   readonly records: { readonly global: ConfigRecord | undefined; readonly service: ConfigRecord | undefined }
-  /** When the store last confirmed it, by this machine's clock. */
+  /** When the store last confirmed these records, by this machine's clock. */
   readonly confirmedAtMs: number
 }
 
 const head = 'althing config copy 1 '
 
-/**
- * A file: `althing config copy 1 SHA256` and, on the next line, JSON. Written beside and renamed, so that at each moment it is the old one whole or the new one whole. A file that is damaged all the same is refused by its
- * checksum.
- */
+// Caches a configuration in a file, for starting while the store is down. The file has the line `althing config copy
+// 1 SHA256` and then JSON. It is replaced atomically, and the checksum detects other damage.
 export class LocalCopyFile {
   readonly #world: Pick<World, 'disk' | 'random'>
   readonly #path: string
@@ -32,7 +30,7 @@ export class LocalCopyFile {
     this.#path = path
   }
 
-  /** `undefined` when there is none. Rejects with `corrupt`, naming the file, when it is damaged or another service's. */
+  /** Resolves to `undefined` if there is no file. Rejects with `corrupt` if it is damaged or another service's. */
   async read(service: string): Promise<LocalCopy | undefined> {
     const bytes = await this.#world.disk.read(this.#path).catch(ifError('not-found'))
     if (bytes === undefined) return undefined
@@ -41,7 +39,7 @@ export class LocalCopyFile {
     return copy
   }
 
-  /** Returns at once. Of several copies that wait only the newest is written. */
+  /** Schedules a write and returns at once. If several copies are waiting, only the newest is written. */
   write(copy: LocalCopy, onFailure: (error: unknown) => void): void {
     const isWaiting = this.#next !== undefined
     this.#next = copy
@@ -53,7 +51,7 @@ export class LocalCopyFile {
     })
   }
 
-  /** Until all that was to be written has been. */
+  /** Resolves once all scheduled writes have finished. */
   async settled(): Promise<void> {
     await this.#writing
   }
@@ -63,7 +61,7 @@ export class LocalCopyFile {
     const bytes = Buffer.concat([bytesFromText(`${head}${checksum(body)}\n`), body])
     const folder = folderOf(this.#path)
     if (folder !== '.') await this.#world.disk.makeDirectory(folder)
-    // The workers of one application share the path.
+    // The temporary name is random, since the processes of one application may share the path.
     const temporary = `${this.#path}.${randomId(this.#world)}.tmp`
     try {
       await replaceFile(this.#world.disk, this.#path, bytes, temporary)
@@ -80,11 +78,11 @@ export class LocalCopyFile {
     if (!first.startsWith(head)) throw this.#damaged('its header is invalid')
     if (first.slice(head.length) !== checksum(body)) throw this.#damaged('its checksum does not match')
     const { service, records, confirmedAtMs } = JSON.parse(textFromBytes(body)) as LocalCopy
-    const whole = (record: ConfigRecord | undefined): ConfigRecord | undefined =>
+    const validated = (record: ConfigRecord | undefined): ConfigRecord | undefined =>
       record === undefined ? undefined : decodeRecord(this.#path, jsonBytes(record))
     return {
       service,
-      records: { global: whole(records.global), service: whole(records.service) },
+      records: { global: validated(records.global), service: validated(records.service) },
       confirmedAtMs,
     }
   }

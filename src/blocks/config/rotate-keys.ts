@@ -27,7 +27,8 @@ export interface Rotation {
 
 const maxAttempts = 20
 
-/** Seals all secrets of a scope anew, each under a new data key, with the first master key. Versions keep their numbers. Rejects with `not-found` or `corrupt` where one cannot be opened. */
+// Re-encrypts all secrets of a scope and its history with the first master key and new data keys. Versions keep their
+// numbers. Rejects with `not-found` or `corrupt` if a secret cannot be decrypted.
 export async function rotateScope(
   store: Store,
   box: SecretBox,

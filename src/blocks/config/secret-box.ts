@@ -45,7 +45,7 @@ export function newMasterKey(id: string, random: Random): string {
   return `${id}:${Buffer.from(random.bytes(keyBytes)).toString('base64')}`
 }
 
-/** Seals values and opens them. What is sealed is bound to its place: scope, instance and key. */
+/** Encrypts (seals) and decrypts (opens) secrets. A ciphertext is bound to its place: scope, instance and key. */
 export class SecretBox {
   readonly #secrets: SecretKeys | undefined
   readonly #random: Random
@@ -62,12 +62,12 @@ export class SecretBox {
     return this.sealsWith !== undefined
   }
 
-  /** Id of the key that seals. */
+  /** The id of the master key that encrypts new secrets. */
   get sealsWith(): string | undefined {
     return this.#secrets?.keys[0]?.id
   }
 
-  /** Throws `invalid-argument` where this process has no key. */
+  /** Encrypts a value under a new data key. Throws `invalid-argument` if this process has no master key. */
   seal(place: SecretPlace, value: JsonValue): SealedSecret {
     const master = this.#secrets?.keys[0]
     if (this.#secrets === undefined || master === undefined)
@@ -86,16 +86,14 @@ export class SecretBox {
     return this.#secrets?.keys.some(({ id }) => id === secret.key) === true
   }
 
-  /** Throws `not-found` (no such key here) or `corrupt` (not what was sealed for this place). */
+  /** Throws `not-found` if this process lacks the master key, or `corrupt` if the secret was changed or moved. */
   open(place: SecretPlace, secret: SealedSecret): JsonValue {
     const master = this.#secrets?.keys.find(({ id }) => id === secret.key)
     if (master === undefined)
       throw new AlthingError(
         'not-found',
         `the secret ${place.key} is encrypted with the key ${secret.key}, which this process does not have`,
-        {
-          details: { field: place.key, key: secret.key },
-        },
+        { details: { field: place.key, key: secret.key } },
       )
     const dataKey = this.#open(master.bytes, secret.dataKey, boundTo(`key ${master.id}`, place))
     const plain =
@@ -104,9 +102,7 @@ export class SecretBox {
       throw new AlthingError(
         'corrupt',
         `could not decrypt the secret ${place.key}: it was modified, or copied from another key or scope`,
-        {
-          details: { field: place.key, key: secret.key },
-        },
+        { details: { field: place.key, key: secret.key } },
       )
     return JSON.parse(textFromBytes(plain)) as JsonValue
   }
@@ -122,7 +118,7 @@ export class SecretBox {
   }
 }
 
-/** JSON, so that no two places have the same text. */
+/** The associated data that binds a ciphertext to its place. JSON keeps any two places distinct. */
 function boundTo(what: string, { scope, instance, key }: SecretPlace): Uint8Array {
   return jsonBytes(['althing config 1', what, scope, instance ?? null, key])
 }

@@ -1,3 +1,4 @@
+// Converts stored configuration records to the objects that the API returns.
 import { differences, type SecretPlace } from './config-document.ts'
 import type { ConfigRecord, HistoryEntry, StoredValue, StoredValues, StoredVersion } from './config-record.ts'
 import type {
@@ -11,7 +12,7 @@ import type {
 } from './config-types.ts'
 import type { SecretBox } from './secret-box.ts'
 
-/** With a box secrets are opened; without, nothing is told of them but that they are there and by which key they are sealed. */
+/** Decrypts a secret only if a `box` is given. Otherwise it shows only the id of the secret's master key. */
 export function shownValue(stored: StoredValue, place: SecretPlace, box?: SecretBox): ShownValue {
   if ('value' in stored) return { value: stored.value, isSecret: false }
   const { key } = stored.secret

@@ -3,7 +3,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 
 type Scope = 'global' | 'service'
 
-/** Whether the store has been heard from of late, on both of the watches that a view is made of. */
+/** Detects a stale configuration: the store is "silent" once either of its two watches is quiet for `limitMs`. */
 export class Silence {
   readonly #world: World
   readonly #limitMs: number
@@ -24,7 +24,7 @@ export class Silence {
     return this.#isSilent
   }
 
-  /** Since the one heard longer ago; for ever while one has never been heard. */
+  /** How long the quieter watch has been quiet. Infinite until both have been heard from. */
   lengthMs(): number {
     if (this.#heardMs.size < 2) return Number.POSITIVE_INFINITY
     return this.#world.clock.monotonicMs() - Math.min(...this.#heardMs.values())
@@ -35,14 +35,14 @@ export class Silence {
     this.#heardMs.set(scope, this.#world.clock.monotonicMs())
     this.#denied.delete(scope)
     if (this.#denied.size > 0 || this.lengthMs() > this.#limitMs) return
-    this.#timer ??= this.#world.timers.after(this.#limitMs, () => this.#look())
-    this.#become(false)
+    this.#timer ??= this.#world.timers.after(this.#limitMs, () => this.#checkDeadline())
+    this.#setSilent(false)
   }
 
-  /** Silent from now until this scope is heard again. */
+  /** Records that access to a scope was denied. The store counts as silent until that scope is heard from again. */
   denied(scope: Scope): void {
     this.#denied.add(scope)
-    this.#become(true)
+    this.#setSilent(true)
   }
 
   stop(): void {
@@ -50,13 +50,13 @@ export class Silence {
     this.#timer?.cancel()
   }
 
-  #look(): void {
+  #checkDeadline(): void {
     const leftMs = this.#limitMs - this.lengthMs()
-    this.#timer = leftMs > 0 ? this.#world.timers.after(leftMs, () => this.#look()) : undefined
-    if (leftMs <= 0) this.#become(true)
+    this.#timer = leftMs > 0 ? this.#world.timers.after(leftMs, () => this.#checkDeadline()) : undefined
+    if (leftMs <= 0) this.#setSilent(true)
   }
 
-  #become(isSilent: boolean): void {
+  #setSilent(isSilent: boolean): void {
     if (isSilent === this.#isSilent) return
     this.#isSilent = isSilent
     this.#onChange(isSilent)

@@ -3,7 +3,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { shortText } from '../../core/block/names.ts'
 import type { ConfigRecord, ReleaseRule, StoredVersion } from './config-record.ts'
 
-/** Who a reader is, as far as staged releases ask. */
+/** The facts by which a staged release selects an instance. */
 export interface InstanceIdentity {
   readonly instance: string
   readonly labels: Readonly<Record<string, string>>
@@ -12,10 +12,7 @@ export interface InstanceIdentity {
 const bucketsCount = 10_000
 const maxLabels = 32
 
-/**
- * Returns an instance's rollout position, from 0 to 99.99. It is a hash of scope and id, so widening a
- * release never drops an instance.
- */
+/** An instance's rollout position, from 0 to 99.99. It hashes scope and id, so widening never drops an instance. */
 export function releasePlace(scope: string, instance: string): number {
   const digest = createHash('sha256').update(`${scope}\0${instance}`).digest()
   return Math.floor((digest.readUInt32BE(0) / 2 ** 32) * bucketsCount) / (bucketsCount / 100)
@@ -28,13 +25,13 @@ export function isChosen(scope: string, rule: ReleaseRule, { instance, labels }:
   return Object.entries(match).every(([name, value]) => Object.hasOwn(labels, name) && labels[name] === value)
 }
 
-/** The version that this instance is to run. */
+/** The version that an instance should run: the staged one if the release selects it, or else the stable one. */
 export function versionFor(scope: string, record: ConfigRecord, identity: InstanceIdentity): StoredVersion {
   const { stable, staged } = record
   return staged !== undefined && isChosen(scope, staged.rule, identity) ? staged.version : stable
 }
 
-/** Throws `invalid-argument`. */
+/** Validates a release rule, or throws `invalid-argument`. */
 export function checkedRule(rule: {
   readonly share?: number
   readonly match?: Readonly<Record<string, string>>
@@ -65,7 +62,7 @@ export function checkedLabels(
   return Object.fromEntries(entries)
 }
 
-/** The rule after a step of the release. Nobody who has the version may lose it by that: throws `invalid-argument`. */
+/** Widens a release rule. Throws `invalid-argument` if an instance that has the version would lose it. */
 export function widenedRule(
   before: ReleaseRule,
   step: { readonly share?: number; readonly match?: Readonly<Record<string, string>> },
@@ -89,7 +86,7 @@ export function widenedRule(
   return next
 }
 
-/** Whether all that match `b` match `a`. */
+/** Whether every instance that matches the labels `b` also matches `a`. */
 function isWider(a: Readonly<Record<string, string>>, b: Readonly<Record<string, string>>): boolean {
   return Object.entries(a).every(([name, value]) => b[name] === value)
 }

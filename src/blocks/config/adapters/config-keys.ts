@@ -4,10 +4,8 @@ import { freshFile } from '../../../world/fresh-files.ts'
 import type { MasterKey, SecretKeys } from '../../../core/contracts/secret-keys.ts'
 import type { Logger } from '../../../core/contracts/world.ts'
 
-/**
- * The master keys given, those of the environment, or none. A file is read again when it changes. Throws
- * `invalid-argument` (their form) or `not-found` (the file).
- */
+// Loads the master keys for secrets from the argument, or else from the environment. A key file is read again when it
+// changes. Throws `invalid-argument` for a malformed key, or `not-found` for a missing file.
 export function nodeSecrets(
   given?: string | readonly MasterKey[],
   logger: Logger = { log() {} },

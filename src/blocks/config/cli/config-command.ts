@@ -20,24 +20,24 @@ import { withStore } from '../../command-store.ts'
 const scope = {
   '<scope>': "name of the service, or '*' for the global layer that all services share",
 } as const
-const read = {
+const readFlags = {
   '--keys <file>': 'file with the master keys that encrypt secrets (or $ALTHING_CONFIG_KEYS_FILE)',
 } as const
-const signed = {
-  ...read,
+const authorFlags = {
+  ...readFlags,
   '--author <name>': 'your name (default: the user of this machine)',
   '--message <text>': 'reason for the change, recorded in the history',
   '--expect <version>': 'apply the change only if this is still the latest version',
 } as const
-const released = {
-  ...signed,
+const releaseFlags = {
+  ...authorFlags,
   '--share <percent>': 'release the version to this percentage of the instances first',
   '--match <label...>': 'release the version to instances with these labels first, NAME=VALUE',
 } as const
-const written = { ...released, '--instance <id>': 'set values for this instance only' } as const
+const written = { ...releaseFlags, '--instance <id>': 'set values for this instance only' } as const
 
 type ReadOptions = TargetOptions & { readonly keys?: string | undefined }
-type WriteOptions = Typed<typeof signed> & Partial<Typed<typeof released>>
+type WriteOptions = Typed<typeof authorFlags> & Partial<Typed<typeof releaseFlags>>
 
 const maxSchemaBytes = 1024 * 1024
 const valueHelp = `
@@ -47,7 +47,7 @@ JSON values (5, true, null, {"a":1}, "text") are stored as JSON, all others as t
 
 @FILE and @- (standard input) are read in the same way. A file named .json must be JSON.`
 
-/** `althing config …` */
+/** Registers the `althing config` commands. */
 export function registerConfigCommand(program: Command): void {
   const config = program.command('config').description(about)
   registerReads(config)
@@ -61,13 +61,13 @@ function registerReads(config: Command): void {
   addCommand(config, 'list', {
     onlyReads: true,
     about: 'show every configuration',
-    takes: read,
+    takes: readFlags,
     run: (options) => runOperation(operations.list, {}, contextOf(options)),
   })
   addCommand(config, 'get', {
     onlyReads: true,
     about: 'show a configuration; --reveal shows secrets if you have their key',
-    takes: { ...scope, '[key]': 'show only this key', ...read, '--reveal': 'show secrets' },
+    takes: { ...scope, '[key]': 'show only this key', ...readFlags, '--reveal': 'show secrets' },
     run: ({ scope, key, reveal = false, ...options }) =>
       key === undefined
         ? run(options, (service) => service.get(scope, { reveal }), formatDocument)
@@ -80,7 +80,7 @@ function registerReads(config: Command): void {
   addCommand(config, 'history', {
     onlyReads: true,
     about: 'show who made each version, when and why',
-    takes: { ...scope, ...read, '--limit <number>': ['versions', '20'] },
+    takes: { ...scope, ...readFlags, '--limit <number>': ['versions', '20'] },
     run: ({ scope, limit, ...options }) =>
       runOperation(operations.history, { scope, limit: wholeNumber('--limit', limit) }, contextOf(options)),
   })
@@ -91,7 +91,7 @@ function registerReads(config: Command): void {
       ...scope,
       '<from>': 'version to compare from; 0 is the empty configuration',
       '<to>': 'version to compare to',
-      ...read,
+      ...readFlags,
       '--reveal': 'show secrets',
     },
     run: ({ scope, from, to, reveal = false, ...options }) => {
@@ -102,12 +102,12 @@ function registerReads(config: Command): void {
   addCommand(config, 'instances', {
     onlyReads: true,
     about: 'show which version each instance runs',
-    takes: { ...scope, ...read },
+    takes: { ...scope, ...readFlags },
     run: ({ scope, ...options }) => runOperation(operations.instances, { scope }, contextOf(options)),
   })
 }
 
-/** The first value creates a configuration, so a mistyped name cannot be refused. */
+/** Setting a value creates the configuration, so a mistyped name cannot be refused. This prints a hint instead. */
 const changeWithNotice: typeof operations.change = {
   ...operations.change,
   async run(context, input, call) {
@@ -132,7 +132,7 @@ function registerWrites(config: Command): void {
     },
     run: async ({ scope, rest: given, secret, text = false, instance, ...options }) => {
       const values: ConfigValue[] = []
-      // One by one: standard input can be read once.
+      // Read the values in sequence, since standard input can be read only once.
       for (const each of given) values.push(await configValue(each, { isText: text, secret: secret ?? [] }))
       requireOnce(
         'values',
@@ -184,7 +184,7 @@ function registerRollbackAndSchema(config: Command): void {
     takes: {
       ...scope,
       '<schema>': 'a JSON Schema, @FILE, or - for standard input; none removes the schema',
-      ...signed,
+      ...authorFlags,
     },
     run: async ({ scope, schema: given, ...options }) => {
       const schema = given === 'none' ? undefined : await readJsonInput('schema', given, maxSchemaBytes)
@@ -212,13 +212,13 @@ function registerReleases(config: Command): void {
   })
   addCommand(config, 'promote', {
     about: 'finish a staged rollout: release the staged version to all instances',
-    takes: { ...scope, ...signed },
+    takes: { ...scope, ...authorFlags },
     run: ({ scope, ...options }) =>
       runOperation(operations.promote, { scope, ...writeOf(options) }, contextOf(options)),
   })
   addCommand(config, 'abort', {
     about: 'cancel a staged rollout, and return all instances to the stable version',
-    takes: { ...scope, ...signed },
+    takes: { ...scope, ...authorFlags },
     run: ({ scope, ...options }) =>
       runOperation(operations.abort, { scope, ...writeOf(options) }, contextOf(options)),
   })
@@ -227,7 +227,7 @@ function registerReleases(config: Command): void {
 function registerKeys(config: Command): void {
   addCommand(config, 'rotate-keys', {
     about: 're-encrypt all secrets, including those of old versions, with the first key in the key file',
-    takes: { '[scope]': scope['<scope>'], ...read },
+    takes: { '[scope]': scope['<scope>'], ...readFlags },
     run: ({ scope, ...options }) =>
       run(
         options,
@@ -270,7 +270,7 @@ function contextOf(options: ReadOptions): ContextOptions {
   return { ...options, configKeys: options.keys }
 }
 
-/** For the commands that decrypt secrets, which no operation may do. */
+/** Runs a command on the service directly. Commands that decrypt secrets need this, as no operation may decrypt. */
 async function run<T>(
   options: ReadOptions,
   work: (service: ConfigService) => Promise<T>,

@@ -6,28 +6,26 @@ import { readTextInput } from '../../../cli/read-input.ts'
 export interface ConfigValue {
   readonly key: string
   readonly value: JsonValue
-  /** What the writer may not expect of how it is stored. */
+  /** A warning that the value is stored differently than the user may expect. */
   readonly notice?: string
 }
 
 export interface ConfigValueOptions {
-  /** A text as it stands: neither JSON nor the name of a file. */
+  /** Takes the value as literal text, rather than as JSON or a file name. */
   readonly isText: boolean
-  /** Keys whose values no message may show. */
+  /** The keys whose values must not appear in any message. */
   readonly secret: readonly string[]
 }
 
 const maxValueBytes = 1024 * 1024
 
-/**
- * `KEY=JSON`, or `KEY=TEXT` for all that is not JSON; `KEY=@FILE` and `KEY=@-` take either from a file or standard input. Rejects with `invalid-argument`, `too-large` or
- * `not-found`.
- */
+// Parses a `KEY=VALUE` argument of `althing config set`. The value is JSON if it parses, and text otherwise. `@FILE`
+// and `@-` read it from a file or standard input. Rejects with `invalid-argument`, `too-large` or `not-found`.
 export async function configValue(given: string, options: ConfigValueOptions): Promise<ConfigValue> {
-  const sign = given.indexOf('=')
-  if (sign <= 0) throw invalidArgument('value', given, 'KEY=VALUE')
-  const key = given.slice(0, sign)
-  const typed = given.slice(sign + 1)
+  const equalsAt = given.indexOf('=')
+  if (equalsAt <= 0) throw invalidArgument('value', given, 'KEY=VALUE')
+  const key = given.slice(0, equalsAt)
+  const typed = given.slice(equalsAt + 1)
   if (options.isText) return { key, value: typed }
   const isFile = typed.startsWith('@')
   const text = isFile ? await readTextInput(typed, maxValueBytes) : typed
@@ -46,7 +44,7 @@ export async function configValue(given: string, options: ConfigValueOptions): P
   return typeof value === 'number' ? numberValue(key, value, text.trim(), isSecret) : { key, value }
 }
 
-/** Of `1.10`, which may be a version, JSON keeps 1.1. */
+/** Warns when JSON changes a number's notation: `1.10`, which may be a version, becomes 1.1. */
 function numberValue(key: string, value: number, text: string, isSecret: boolean): ConfigValue {
   if (String(value) === text) return { key, value }
   const isWhole = /^-?\d+$/.test(text)

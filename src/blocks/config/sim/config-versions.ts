@@ -10,42 +10,40 @@ import { versionFor } from '../staged-release.ts'
 import type { EventLog } from '../../../testing/checkers/event-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** What a reader was told to run. */
+/** A configuration state that a reader received during a simulation. */
 export interface SeenConfig {
-  /** This reader in this life of its process. */
+  /** Identifies the reader, within one run of its process. */
   readonly reader: string
   readonly service: string
   readonly instance: string
   readonly version: number
   readonly globalVersion: number
   readonly values: Readonly<Record<string, unknown>>
-  /** What was its own in the store when the reader was opened: nothing older is told on the word of the store. */
+  /** The instance's versions in the store when the reader opened. The store must never give it older ones. */
   readonly openedAt?: { readonly version: number; readonly globalVersion: number }
 }
 
-/**
- * Whatever a reader runs is one version of the global layer with one of the service's, each as it was written and each at some time meant for its instance; while it lives, neither goes back. What
- * the schema forbids was never written.
- */
+// Checks that each state is one global version merged with one service version, both as written and both released to
+// that instance. A reader's versions must never decrease, and values that the schema forbids must never appear.
 export function checkConfigVersions(
   seen: readonly SeenConfig[],
   isAllowed: (values: Readonly<Record<string, unknown>>) => boolean,
   events: EventLog,
 ): InvariantViolation | undefined {
   const latest = new Map<string, SeenConfig>()
-  const meant = new Map<string, ReadonlyMap<number, StoredVersion>>()
-  const meantFor = (scope: string, instance: string): ReadonlyMap<number, StoredVersion> => {
-    const versions = meant.get(`${scope}/${instance}`) ?? versionsFor(scope, instance, events)
-    meant.set(`${scope}/${instance}`, versions)
+  const released = new Map<string, ReadonlyMap<number, StoredVersion>>()
+  const releasedTo = (scope: string, instance: string): ReadonlyMap<number, StoredVersion> => {
+    const versions = released.get(`${scope}/${instance}`) ?? versionsFor(scope, instance, events)
+    released.set(`${scope}/${instance}`, versions)
     return versions
   }
   for (const state of seen) {
     const { reader, service, instance, version, globalVersion } = state
-    const global = meantFor(globalScope, instance).get(globalVersion)
-    const own = meantFor(service, instance).get(version)
+    const global = releasedTo(globalScope, instance).get(globalVersion)
+    const serviceVersion = releasedTo(service, instance).get(version)
     const before = latest.get(reader)
     latest.set(reader, state)
-    const problem = problemOf(state, before, global, own) ?? forbidden(own, isAllowed)
+    const problem = problemOf(state, before, global, serviceVersion) ?? forbidden(serviceVersion, isAllowed)
     if (problem === undefined) continue
     const what = `${reader} received configuration version ${version} (global layer version ${globalVersion}), ${problem}`
     return new InvariantViolation('config-versions', what)
@@ -57,27 +55,27 @@ function problemOf(
   { instance, version, globalVersion, values, openedAt }: SeenConfig,
   before: SeenConfig | undefined,
   global: StoredVersion | undefined,
-  own: StoredVersion | undefined,
+  serviceVersion: StoredVersion | undefined,
 ): string | undefined {
-  if (global === undefined || own === undefined) return 'which was never released to it'
+  if (global === undefined || serviceVersion === undefined) return 'which was never released to it'
   for (const known of [before, openedAt])
     if (known !== undefined && (known.version > version || known.globalVersion > globalVersion))
       return `after ${known.version} with ${known.globalVersion}`
-  const layers = [global.values, own.values, own.instances[instance] ?? {}]
-  const due = sorted(Object.assign({}, ...layers.map(plain)))
+  const layers = [global.values, serviceVersion.values, serviceVersion.instances[instance] ?? {}]
+  const expected = sorted(Object.assign({}, ...layers.map(plain)))
   const shown = sorted(values)
-  return shown === due ? undefined : `as ${shown}, and it is ${due}`
+  return shown === expected ? undefined : `as ${shown}, and it is ${expected}`
 }
 
 function forbidden(
-  own: StoredVersion | undefined,
+  serviceVersion: StoredVersion | undefined,
   isAllowed: (values: Readonly<Record<string, unknown>>) => boolean,
 ): string | undefined {
-  const values = plain(own?.values ?? {})
+  const values = plain(serviceVersion?.values ?? {})
   return isAllowed(values) ? undefined : `which its schema forbids: ${sorted(values)}`
 }
 
-/** By number: those that the store ever had for this instance. */
+/** Every version that the store ever released to this instance, by number. */
 function versionsFor(scope: string, instance: string, events: EventLog): ReadonlyMap<number, StoredVersion> {
   const versions = new Map([[0, emptyVersion]])
   const key = currentKey(scope)

@@ -24,9 +24,9 @@ import {
 } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
-/** Of the reports of instances. */
+/** The lease TTL of the instances' version reports. */
 const reportTtlMs = 15_000
-/** Others were faster, and what was to be done can be done no more. */
+/** The errors that are expected when another writer came first, or when the schema refuses a value. */
 const refusals = ['conflict', 'not-found', 'invalid-argument']
 
 const schema = {
@@ -43,7 +43,7 @@ async function isListed(user: User): Promise<boolean> {
   return (await insisted(user, () => config.instances('succession'))).length > 0
 }
 
-/** Users write, stage, widen, promote, abort, roll back, and try what the schema forbids; observers read, with copies on their disks. */
+/** Simulated users write, stage, promote, abort, roll back and try invalid values. Observers read with local copies. */
 class ConfigWorkload extends Workload<ConfigReader> {
   readonly leavesNothingUnder = [instancesRange(globalScope).key]
   readonly #seen: SeenConfig[] = []
@@ -89,15 +89,15 @@ class ConfigWorkload extends Workload<ConfigReader> {
         if (state.source === 'local-copy') this.counts.fromCopies++
         if (state.stale) this.counts.stale++
         const { version, globalVersion, values, source } = state
-        const told = { reader: name, service, instance, version, globalVersion, values }
-        this.#seen.push(source === 'store' ? { ...told, openedAt } : told)
+        const observed = { reader: name, service, instance, version, globalVersion, values }
+        this.#seen.push(source === 'store' ? { ...observed, openedAt } : observed)
       })
     }
     await untilClosing(user)
     await config.close()
   }
 
-  /** All run what is theirs, by the word of the store. */
+  /** Whether every reader runs the versions that the store has released to it. */
   override hasConverged(): boolean {
     const { configuration } = this.stage
     return (
@@ -127,7 +127,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
     return record === undefined ? emptyVersion : versionFor(scope, record, { instance, labels: {} })
   }
 
-  /** One step, as chance has it; rejects where others were faster. */
+  /** Makes one random change. Rejects if another writer came first. */
   async #write(user: User, config: ConfigService): Promise<unknown> {
     const { random, configuration } = user
     const by = { author: user.name }
