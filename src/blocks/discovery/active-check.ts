@@ -2,7 +2,7 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { CheckSpec } from './check-types.ts'
 
-/** One run of an active check. Resolves with what was seen when that is healthy; rejects with what was wrong. */
+/** Runs an HTTP, TCP or script health check once. Resolves to a short note if it passes, and rejects if it fails. */
 export async function runActiveCheck(
   { probes }: Pick<World, 'probes'>,
   spec: CheckSpec,
@@ -14,7 +14,7 @@ export async function runActiveCheck(
     case 'http': {
       const { status } = await probes.http({ url: target }, options)
       const [first, last] = spec.expectStatus ?? [200, 299]
-      // Of the body nothing is told: who may read the registry must not read through it what only the checking node can reach.
+      // Never report the body: readers of the registry must not see data that only the checking node can reach.
       if (status >= first && status <= last) return `status ${status}`
       throw new AlthingError('unavailable', `status ${status}`)
     }

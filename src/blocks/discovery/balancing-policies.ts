@@ -1,3 +1,4 @@
+// The load-balancing algorithms, shared by the gateway and by client-side balancers.
 import type { Random } from '../../core/contracts/world.ts'
 import type { HashRing } from '../../protocols/ring/hash-ring.ts'
 
@@ -16,24 +17,24 @@ export type BalancerName = (typeof balancerNames)[number]
 
 export interface Candidate {
   readonly id: string
-  /** > 0. */
+  /** Always greater than 0. */
   readonly weight: number
-  /** Requests and tunnels under way. */
+  /** The number of requests and tunnels in flight. */
   readonly load: number
   /** For `least-latency`: how long a reply is expected to take. Default 0: only load counts. */
   readonly latencyMs?: number
 }
 
 export interface Balancer {
-  /** One of `candidates`; `undefined` only when there is none. `key` is the client's: with `ip-hash` its address. */
+  /** Returns `undefined` only if there are no candidates. `key` identifies the client: its address for `ip-hash`. */
   pick(candidates: readonly Candidate[], key: string): Candidate | undefined
 }
 
 export interface BalancerDependencies {
   readonly random: Pick<Random, 'float'>
-  /** For `consistent-hash` and `ip-hash`: holds every instance that has a weight, candidate or not ({@link placeOnRing}). */
+  /** For the hash policies: all instances with a weight, even those that are no candidate ({@link placeOnRing}). */
   readonly ring: HashRing
-  /** For the same: bound each instance's sessions to this multiple of its fair share. Default: not bounded. */
+  /** For the hash policies: caps an instance's sessions at this multiple of its fair share. Default: no cap. */
   readonly loadFactor?: number
   readonly sessionsOn: (instanceId: string) => number
 }
@@ -56,13 +57,12 @@ export function createBalancer(name: BalancerName, dependencies: BalancerDepende
   }
 }
 
-/** Of this weight an instance has all points of a member of the ring. */
+/** An instance of this weight gets the ring's standard number of points. */
 const weightUnit = 100
 
-/**
- * These instances, and no others, stand on the ring. Shares are as even as there are points, so where all weights are small, such as 1 for each, they count for more:
- * the largest for half to all of a member's points. In steps of two, so that an instance that comes or goes seldom changes what the others count for.
- */
+// Puts exactly these instances on the hash ring. More points give more even shares, so small weights are scaled up
+// until the largest gets at least half the standard number. The scale is a power of two, so that it seldom changes
+// when an instance joins or leaves.
 export function placeOnRing(ring: HashRing, weights: ReadonlyMap<string, number>): void {
   for (const id of ring.members().keys()) if (!weights.has(id)) ring.remove(id)
   let largest = 0
@@ -72,7 +72,7 @@ export function placeOnRing(ring: HashRing, weights: ReadonlyMap<string, number>
   for (const [id, weight] of weights) ring.add(id, Math.max(0.01, weight / unit))
 }
 
-/** The first candidate in the key's ring order, so that an instance that is no candidate passes on its own keys only. */
+/** Picks the first candidate in the key's ring order, so excluding an instance moves only that instance's keys. */
 class ConsistentHashBalancer implements Balancer {
   readonly #ring: HashRing
   readonly #loadFactor: number | undefined
@@ -97,7 +97,7 @@ class ConsistentHashBalancer implements Balancer {
     return preferred
   }
 
-  /** Bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016) over the candidates. */
+  /** Each candidate's session limit, by hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016). */
   #capacity(candidates: readonly Candidate[]): (candidate: Candidate) => number {
     const factor = this.#loadFactor
     if (factor === undefined) return () => Number.POSITIVE_INFINITY
@@ -120,10 +120,10 @@ class RoundRobinBalancer implements Balancer {
     let total = 0
     let best: Candidate | undefined
     for (const candidate of candidates) {
-      const own = (this.#credit.get(candidate.id) ?? 0) + candidate.weight
-      credit.set(candidate.id, own)
+      const newCredit = (this.#credit.get(candidate.id) ?? 0) + candidate.weight
+      credit.set(candidate.id, newCredit)
       total += candidate.weight
-      if (best === undefined || own > (credit.get(best.id) as number)) best = candidate
+      if (best === undefined || newCredit > (credit.get(best.id) as number)) best = candidate
     }
     if (best !== undefined) credit.set(best.id, (credit.get(best.id) as number) - total)
     this.#credit = credit
@@ -145,7 +145,7 @@ function pickWeighted(
   return candidates.at(-1)
 }
 
-/** The cheaper of two drawn at random (Mitzenmacher, 2001): close to the best choice, without everybody making it at once. */
+/** Picks the cheaper of two random candidates (Mitzenmacher, 2001): near the best choice, without a stampede. */
 function pickOfTwo(
   candidates: readonly Candidate[],
   random: Pick<Random, 'float'>,
@@ -160,7 +160,7 @@ function pickOfTwo(
   return costOf(second) < costOf(first) ? second : first
 }
 
-/** Ties are broken at random: else all gateways would load the same instance first. */
+/** Breaks ties at random, or all gateways would pick the same instance first. */
 function pickLeastLoaded(
   candidates: readonly Candidate[],
   random: Pick<Random, 'float'>,
@@ -172,12 +172,12 @@ function pickLeastLoaded(
   )
 }
 
-/** As it would be with one more: so an idle instance of little weight is not taken for the best. */
+/** The load per weight after one more request, so that an idle instance of low weight does not look best. */
 function relativeLoad(candidate: Candidate): number {
   return (candidate.load + 1) / candidate.weight
 }
 
-/** Requests under way count as if they were served one after the other. */
+/** Estimates the wait as if the requests in flight were served one after another. */
 function expectedWait(candidate: Candidate): number {
   return relativeLoad(candidate) * (1 + (candidate.latencyMs ?? 0))
 }

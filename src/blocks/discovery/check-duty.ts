@@ -15,12 +15,12 @@ import { CheckedInstance } from './checked-instance.ts'
 import type { CheckSpec } from './check-types.ts'
 import { decodeInstanceEntry, idOfKey, serviceOfKey, servicesPrefix } from './instance-entry.ts'
 
-/** Whoever leads this election runs the checks. */
+/** The leader of this election runs the health checks. */
 const checkDutyElection = 'althing/health-checks'
 
 const dutyTtl = '10s'
 const retryMs = 1_000
-/** Probes under way at a time; those that are due wait their turn. */
+/** The most probes in flight at once. Further checks wait for a slot. */
 const maxProbes = 256
 
 export interface CheckDutyOptions {
@@ -102,7 +102,7 @@ export class CheckDuty {
     }
   }
 
-  /** Until the duty is lost, or this is closed. */
+  /** Watches the registry and checks its instances, until the leadership is lost or this object is closed. */
   async #serve(leadership: Leadership): Promise<void> {
     const { store, world } = this.#options
     const over = new LinkedSignal([this.#closing.signal, leadership.lost])
@@ -115,7 +115,7 @@ export class CheckDuty {
         onState: (state) => {
           for (const key of state.changed ?? []) this.#logChange(key, state.kvs.get(key))
           for (const key of state.changed ?? this.#allKeys(state)) {
-            this.#follow(key, state.kvs.get(key), leadership, over.signal)
+            this.#updateCheck(key, state.kvs.get(key), leadership, over.signal)
           }
         },
       })
@@ -127,7 +127,7 @@ export class CheckDuty {
     }
   }
 
-  /** An instance that is killed cannot say so itself. */
+  /** Logs instances that join or leave, since a killed instance cannot log that itself. */
   #logChange(key: ByteString, kv: KeyValue | undefined): void {
     if (kv !== undefined && kv.version > 1) return
     const message =
@@ -139,7 +139,7 @@ export class CheckDuty {
     return new Set([...kvs.keys(), ...this.#checked.keys()])
   }
 
-  #follow(key: ByteString, kv: KeyValue | undefined, leadership: Leadership, over: AbortSignal): void {
+  #updateCheck(key: ByteString, kv: KeyValue | undefined, leadership: Leadership, over: AbortSignal): void {
     const known = this.#checked.get(key)
     const entry = kv === undefined ? undefined : decodeInstanceEntry(kv.value)
     const spec = entry?.check
@@ -171,7 +171,7 @@ function refusalOf({ kind }: CheckSpec, allowScripts: boolean): string | undefin
     : undefined
 }
 
-/** Bounds what is under way; who comes first is first. */
+/** A first-in, first-out semaphore that bounds the probes in flight. */
 class ProbeSlots {
   readonly #waiting: (() => void)[] = []
   #free: number
@@ -180,7 +180,7 @@ class ProbeSlots {
     this.#free = free
   }
 
-  /** Resolves with the way to give the slot back. */
+  /** Waits for a slot, and resolves to the function that releases it. */
   async take(): Promise<() => void> {
     if (this.#free > 0) this.#free--
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))

@@ -1,3 +1,4 @@
+// Validates a user's health check options, and converts them to the form that the registry stores.
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -32,10 +33,10 @@ export const checkFields = [
 
 const maxTargetChars = 1_024
 const maxArguments = 32
-/** A check more often than this burdens who is checked. */
+/** More frequent checks would burden the checked instance. */
 const minIntervalMs = 10
 
-/** Checked, and with its defaults. Throws `invalid-argument`. */
+/** Validates a check's schedule and applies the defaults. Throws `invalid-argument`. */
 export function checkTiming(schedule: CheckSchedule): CheckTiming {
   const { interval, timeout, flap } = schedule
   if (flap !== undefined) assertKnownOptions(flap, ['maxChanges', 'window'])
@@ -54,7 +55,7 @@ export function checkTiming(schedule: CheckSchedule): CheckTiming {
   return timing
 }
 
-/** An active check as it goes into the registry; `undefined` for a function. Throws `invalid-argument`. */
+/** Returns the stored form of an HTTP, TCP or script check, or `undefined` for a function check. */
 export function checkSpec(given: HealthCheck): CheckSpec | undefined {
   const check = withDefaults({}, given) as HealthCheck
   const kinds = ['run', 'http', 'tcp', 'script'].filter((kind) => Object.hasOwn(check, kind))

@@ -10,10 +10,7 @@ export interface CheckSchedule {
   readonly unhealthyAfter?: number
   /** Successes in a row that make an unhealthy instance healthy. Default 2. */
   readonly healthyAfter?: number
-  /**
-   * Flap damping. After more than `maxChanges` health changes within `window`, an instance stays unhealthy
-   * until a whole window passes without one.
-   */
+  /** Keeps an instance unhealthy while its health changes too often. See {@link FlapOptions}. */
   readonly flap?: FlapOptions
 }
 
@@ -30,14 +27,11 @@ export interface FlapOptions {
 
 /** A health check that runs as a function in the registering process. */
 export interface FunctionCheck extends CheckSchedule {
-  /** Healthy: resolves with nothing or true. Unhealthy: resolves with false, throws, or takes longer than `timeout`. */
+  /** Passes if it resolves to nothing or true. Fails if it resolves to false, throws, or exceeds `timeout`. */
   readonly run: (signal: AbortSignal) => unknown
 }
 
-/**
- * Where an active health check runs: in the instance's own process (`'self'`) or on the cluster's nodes
- * (`'cluster'`).
- */
+/** Where an active check runs: in the instance's own process (`'self'`) or on the cluster's nodes (`'cluster'`). */
 export type CheckRunner = 'self' | 'cluster'
 
 interface ActiveCheckOptions extends CheckSchedule {

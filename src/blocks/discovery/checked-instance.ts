@@ -14,7 +14,7 @@ import { HealthTracker } from './health-tracker.ts'
 import { decodeInstanceEntry, encodeInstanceEntry, type InstanceEntry } from './instance-entry.ts'
 
 export interface CheckedInstanceOptions extends StoreParts {
-  /** Its term fences what is written. */
+  /** The health checker's leadership, which fences the writes. */
   readonly leadership: Leadership
   readonly over: AbortSignal
   readonly instance: {
@@ -25,21 +25,21 @@ export interface CheckedInstanceOptions extends StoreParts {
     readonly entry: InstanceEntry
     readonly spec: CheckSpec
   }
-  /** Why the check is not run: each run fails with this. */
+  /** If set, the check is not allowed to run, and every run fails with this message. */
   readonly refusal: string | undefined
-  /** Waits for a turn; resolves with its end. */
+  /** Waits for a probe slot, and resolves to the function that releases it. */
   take(): Promise<() => void>
 }
 
 const retryMs = 500
 
-/** One instance that the cluster checks: runs the check, and writes what its results come to. */
+/** Runs the cluster's health check of one instance, and writes changes of its health to the registry. */
 export class CheckedInstance {
   readonly #options: CheckedInstanceOptions
   readonly #tracker: HealthTracker
   readonly #stopping = new AbortController()
   readonly #specText: string
-  /** Monotonic; while the instance is healthy there is none. */
+  /** When the instance became unhealthy, by the monotonic clock. Undefined while it is not unhealthy. */
   #unhealthySinceMs: number | undefined
   #isWriting = false
 
@@ -62,7 +62,7 @@ export class CheckedInstance {
     })
   }
 
-  /** The same registration, with the same check. */
+  /** Whether this object already checks the same registration with the same check. */
   isOf(kv: KeyValue, spec: CheckSpec): boolean {
     const isSame = kv.createRevision === this.#options.instance.kv.createRevision
     return isSame && JSON.stringify(spec) === this.#specText
@@ -85,16 +85,16 @@ export class CheckedInstance {
     const hasChanged = this.#tracker.record(result, nowMs)
     const isUnhealthy = this.#tracker.health.state === 'unhealthy'
     this.#unhealthySinceMs = isUnhealthy ? (this.#unhealthySinceMs ?? nowMs) : undefined
-    if (hasChanged || this.#mustGo(nowMs)) void this.#publish()
+    if (hasChanged || this.#isDueForRemoval(nowMs)) void this.#publish()
   }
 
-  #mustGo(nowMs: number): boolean {
+  #isDueForRemoval(nowMs: number): boolean {
     const { removeAfterMs } = this.#options.instance.spec
     if (removeAfterMs === undefined || this.#unhealthySinceMs === undefined) return false
     return nowMs - this.#unhealthySinceMs >= removeAfterMs
   }
 
-  /** Until what stands in the registry is what was found; one at a time. */
+  /** Writes until the registry matches the tracked health. Only one such loop runs at a time. */
   async #publish(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true
@@ -116,20 +116,20 @@ export class CheckedInstance {
     }
   }
 
-  /** True when nothing is left to write. */
+  /** Writes the health, or removes the instance. Returns true if nothing is left to write. */
   async #write(): Promise<boolean> {
     const { store, world, leadership, instance } = this.#options
     const { key } = instance
-    const found = (await store.range({ key })).kvs[0]
-    const entry = found === undefined ? undefined : decodeInstanceEntry(found.value)
-    if (found === undefined || entry === undefined) return true
-    if (found.createRevision !== instance.kv.createRevision) return true
+    const current = (await store.range({ key })).kvs[0]
+    const entry = current === undefined ? undefined : decodeInstanceEntry(current.value)
+    if (current === undefined || entry === undefined) return true
+    if (current.createRevision !== instance.kv.createRevision) return true
     const { health } = this.#tracker
-    const mustGo = this.#mustGo(world.clock.monotonicMs())
+    const removes = this.#isDueForRemoval(world.clock.monotonicMs())
     const put = encodeInstanceEntry({ ...entry, health })
-    const change: Operation = mustGo ? { op: 'delete', key } : { op: 'put', key, value: put, lease: 'keep' }
-    const reply = await leadership.txn({ compare: [isAsRead(key, found)], then: [change] })
-    return reply.succeeded && (mustGo || health === this.#tracker.health || !this.#differs(health))
+    const change: Operation = removes ? { op: 'delete', key } : { op: 'put', key, value: put, lease: 'keep' }
+    const reply = await leadership.txn({ compare: [isAsRead(key, current)], then: [change] })
+    return reply.succeeded && (removes || health === this.#tracker.health || !this.#differs(health))
   }
 
   #differs(written: InstanceEntry['health']): boolean {

@@ -2,15 +2,10 @@ import type { Duration } from '../../core/base/duration.ts'
 import type { CheckSpec, HealthCheck } from './check-types.ts'
 import type { MaybeStale } from '../../core/block/last-known.ts'
 
-/**
- * An instance's lifecycle state. A `draining` instance finishes its current work and should get no new
- * requests.
- */
+/** An instance's lifecycle state. A `draining` instance finishes its work, and should get no new requests. */
 export type InstanceState = 'up' | 'draining'
 
-/**
- * An instance's health. It is `unknown` until its check first decides, and always `healthy` without a check.
- */
+/** An instance's health. It is `unknown` until its check first decides, and always `healthy` without a check. */
 export type HealthState = 'healthy' | 'unhealthy' | 'unknown'
 
 /** The result of a health check or of a health report. */
@@ -49,9 +44,9 @@ export interface ServiceInstance {
   readonly health: InstanceHealth
   /** The HTTP, TCP or script check. Absent if the instance has a function check or none. */
   readonly check?: CheckSpec
-  /** `'process'`: it registered itself. `'api'`: it was registered over HTTP, by a script or a program in another language. */
+  /** `'process'` if the instance registered itself, or `'api'` if a script or other client did so over HTTP. */
   readonly registrar: 'process' | 'api'
-  /** Wall time of the instance's machine at registration, milliseconds since 1970. */
+  /** When the instance registered, in Unix milliseconds by its own machine's clock. */
   readonly registeredAtMs: number
   /** Increases each time this id is registered, so it identifies the newer of two registrations. */
   readonly registrationRevision: number
@@ -59,7 +54,7 @@ export interface ServiceInstance {
   readonly revision: number
 }
 
-/** True for an instance to which new work may be sent: up, not known to be unhealthy, weight above 0. */
+/** Whether an instance may get new work: it is up, healthy, and has a weight above 0. */
 export function isEligible(instance: ServiceInstance): boolean {
   return instance.state === 'up' && instance.health.state === 'healthy' && instance.weight > 0
 }
@@ -106,9 +101,7 @@ export interface Registration {
   readonly id: string
   /** The instance's registry entry, as last written. */
   readonly instance: ServiceInstance
-  /**
-   * Whether the entry is certain to be in the registry now. False from a lost lease until re-registration.
-   */
+  /** Whether the entry is certain to be in the registry now. False from a lost lease until re-registration. */
   readonly isRegistered: boolean
   /**
    * Aborts with a `lost` error when the registration has ended for good: it expired and `reregister` is
@@ -156,15 +149,9 @@ export interface LiveSet {
    * with `closed` if the watch is closed first.
    */
   readonly ready: Promise<void>
-  /**
-   * Yields the current state and then each change, until `close()`. A slow consumer skips to the latest
-   * state.
-   */
+  /** Yields the current state and then each change, until `close()`. A slow consumer skips to the latest state. */
   readonly changes: AsyncIterable<LiveSetState>
-  /**
-   * Calls `listener` synchronously with the current state, if any, and after each change. Returns a function
-   * that unsubscribes.
-   */
+  /** Calls `listener` synchronously with the current state, if any, and each change. Returns an unsubscriber. */
   subscribe(listener: (state: LiveSetState) => void): () => void
   /** Stops watching the service. Safe to call more than once. */
   close(): void

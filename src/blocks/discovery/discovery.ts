@@ -46,9 +46,7 @@ export const discoveryDefaults = { staleAfter: '10s' } as const
 
 export type DiscoveryOptions = ServiceOptions
 
-/**
- * Service discovery: a registry of leased instances, with live lists that stay usable during a store outage.
- */
+/** Service discovery: a registry of leased instances, with live lists that stay usable during a store outage. */
 export class Discovery extends Service implements ServiceDirectory {
   readonly #leases: SharedLeases
 

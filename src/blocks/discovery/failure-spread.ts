@@ -1,4 +1,5 @@
-/** What a request asked for, and who sent it. */
+// Helps outlier ejection to tell a broken instance from one that fails only one route, or only one client.
+/** The route that a request asked for, and the client that sent it. */
 export interface RequestScope {
   readonly route: string
   readonly client?: string
@@ -15,22 +16,22 @@ export function routeOf(target: string): string {
 
 /** Tracks whether an instance's consecutive failures all share one route, or all share one client. */
 export class FailureSpread {
-  #served: string | undefined
-  /** Positive while a recent success had another value than `#served`. */
+  #lastServed: string | undefined
+  /** Positive while a recent success had a different route or client than `#lastServed`. */
   #variety = 0
-  /** Undefined once the failures differ. */
+  /** The route or client that all consecutive failures share. Undefined once they differ. */
   #failing: string | undefined
 
   /** True if the failures share one value, and the instance has recently served another. */
   get isConfined(): boolean {
-    if (this.#failing === undefined || this.#served === undefined) return false
-    return this.#served !== this.#failing || this.#variety > 0
+    if (this.#failing === undefined || this.#lastServed === undefined) return false
+    return this.#lastServed !== this.#failing || this.#variety > 0
   }
 
   succeeded(value: string | undefined): void {
     if (value === undefined) return
-    this.#variety = value === (this.#served ?? value) ? Math.max(0, this.#variety - 1) : soleAfter
-    this.#served = value
+    this.#variety = value === (this.#lastServed ?? value) ? Math.max(0, this.#variety - 1) : soleAfter
+    this.#lastServed = value
   }
 
   failed(value: string | undefined, isFirst: boolean): void {

@@ -2,7 +2,7 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import type { ServiceInstance } from './discovery-types.ts'
 import { formatTable } from '../../core/base/format-table.ts'
 
-/** One line an instance. */
+/** Formats a table for the CLI, with one row for each instance. */
 export function formatServices(instances: readonly ServiceInstance[], nowMs: number): string {
   if (instances.length === 0) return 'no service has an instance\n'
   const head = ['SERVICE', 'INSTANCE', 'ADDRESS', 'HEALTH', 'ZONE', 'VERSION', 'WEIGHT', 'SINCE', 'CHECK']

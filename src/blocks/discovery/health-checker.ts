@@ -7,24 +7,24 @@ import type { CheckTiming } from './check-types.ts'
 import { isDescriptorShortage } from '../../core/base/descriptor-shortage.ts'
 import { detached } from '../../core/base/async-context.ts'
 
-/** Until the first verdict an instance gets no work: its checks follow each other quickly. */
+/** An instance gets no work until its first verdict, so its first checks follow each other quickly. */
 const firstIntervalMs = 250
 
 export interface HealthCheckerOptions {
   readonly world: World
   readonly timing: CheckTiming
-  /** One run. Its text is the note of a good result. */
+  /** Runs the check once. If it returns a string, that becomes the note of the passing result. */
   readonly run: (signal: AbortSignal) => unknown
   readonly signal: AbortSignal
-  /** Waits for a turn, and resolves with its end. The wait does not count towards the timeout. */
+  /** Waits for a slot, and resolves to the function that releases it. The wait does not count towards the timeout. */
   readonly takeTurn?: () => Promise<() => void>
-  /** The instance is another process, so a shortage of file descriptors here gives no result. */
+  /** True if the instance is another process. Running out of file descriptors here then is not its failure. */
   readonly isRemote?: boolean
   readonly hasVerdict: () => boolean
   readonly onResult: (ok: boolean, note: string | undefined) => void
 }
 
-/** Runs a check again and again until the signal fires. Never rejects: whatever the check does is a result. */
+/** Runs a health check repeatedly until the signal fires. Never rejects: errors count as failed checks. */
 export function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
   return detached(() => keepChecking(options))
 }

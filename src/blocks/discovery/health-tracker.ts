@@ -10,21 +10,21 @@ type HealthThresholds = Pick<
 const resultsKept = 8
 
 /**
- * Makes a verdict out of single results. Pure: time comes with each result.
+ * Turns single health check results into an instance's health. It does no I/O: the caller passes the time.
  *
- * A verdict changes only after several results in a row that speak against it. A verdict that changes too often is *flapping*: the instance
- * is then held at unhealthy until it has not changed for a whole window, so that load is not thrown back and forth.
+ * The verdict changes only after several consecutive results against it. If it changes too often, it is *flapping*.
+ * The instance then stays unhealthy until a whole window passes without a change, so traffic does not swing.
  */
 export class HealthTracker {
   readonly #thresholds: HealthThresholds
   #verdict: HealthState
-  #row: { readonly ok: boolean; readonly length: number } = { ok: true, length: 0 }
+  #streak: { readonly ok: boolean; readonly length: number } = { ok: true, length: 0 }
   /** Times of the last changes of the verdict, at most `flapChangesMax + 1`. */
   #changesMs: readonly number[] = []
   #isFlapping = false
   #results: readonly HealthResult[] = []
 
-  /** Goes on from `initial`: with its state and results, but not with the times of its changes. */
+  /** Continues from the state and results of `initial`. The times of its earlier changes are unknown. */
   constructor(
     initial: HealthState | InstanceHealth,
     thresholds: HealthThresholds = checkDefaults,
@@ -36,7 +36,7 @@ export class HealthTracker {
     this.#results = results.slice(0, resultsKept)
     this.#thresholds = thresholds
     this.#isFlapping = flapping
-    // Held for a whole quiet window more, as who held it before would have at most.
+    // Keep a flapping instance unhealthy for a whole window, the longest that the previous tracker could have.
     if (flapping) this.#changesMs = [nowMs]
   }
 
@@ -45,28 +45,28 @@ export class HealthTracker {
     return { state, flapping: this.#isFlapping, results: this.#results }
   }
 
-  /** Takes a result in; true when the health that others see has changed. */
+  /** Records a result. Returns true if the published health has changed. */
   record(result: HealthResult, nowMs: number): boolean {
     const before = this.health
     this.#results = [result, ...this.#results].slice(0, resultsKept)
-    const length = this.#row.ok === result.ok ? this.#row.length + 1 : 1
-    this.#row = { ok: result.ok, length }
-    this.#judge(nowMs)
-    this.#damp(nowMs)
+    const length = this.#streak.ok === result.ok ? this.#streak.length + 1 : 1
+    this.#streak = { ok: result.ok, length }
+    this.#updateVerdict(nowMs)
+    this.#updateFlapping(nowMs)
     return before.state !== this.health.state || before.flapping !== this.#isFlapping
   }
 
-  #judge(nowMs: number): void {
-    const { ok, length } = this.#row
+  #updateVerdict(nowMs: number): void {
+    const { ok, length } = this.#streak
     const { healthyAfter, unhealthyAfter, flapChangesMax } = this.#thresholds
     const verdict = ok ? 'healthy' : 'unhealthy'
     if (verdict === this.#verdict || length < (ok ? healthyAfter : unhealthyAfter)) return
-    // The first verdict of all is no change of mind.
+    // The first verdict does not count as a change.
     if (this.#verdict !== 'unknown') this.#changesMs = [...this.#changesMs, nowMs].slice(-flapChangesMax - 1)
     this.#verdict = verdict
   }
 
-  #damp(nowMs: number): void {
+  #updateFlapping(nowMs: number): void {
     const { flapChangesMax, flapWindowMs } = this.#thresholds
     const recent = this.#changesMs.filter((changeMs) => nowMs - changeMs < flapWindowMs)
     if (recent.length > flapChangesMax) this.#isFlapping = true

@@ -20,10 +20,7 @@ import {
 import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 
-/**
- * Identifies an instance that is registered through a node, such as by a script or a client in another
- * language.
- */
+/** Identifies an instance that is registered through a node, such as by a script or a client in another language. */
 export interface HostedPlace {
   /** The name of the service. */
   readonly service: string
@@ -34,10 +31,7 @@ export interface HostedPlace {
 export interface HostOptions
   extends HostedPlace,
     Pick<RegisterOptions, 'address' | 'zone' | 'version' | 'weight' | 'metadata' | 'takeOver'> {
-  /**
-   * Removes the instance unless it is renewed within this time. If omitted, it never expires and `check` is
-   * required.
-   */
+  /** Removes the instance unless it is renewed within this time. Without it, `check` is required. */
   readonly ttl?: Duration
   /** The health check. The cluster always runs it, regardless of `by`. */
   readonly check?: ActiveCheck
@@ -92,7 +86,7 @@ export class HostedRegistrations {
       const former = await this.#find(key, call)
       this.#assertMayReplace(options, former?.entry)
       if (former !== undefined && former.entry.registrar !== 'api') {
-        // Made anew, never overwritten: so the process that had it is refused from then on.
+        // Delete the entry instead of overwriting it, so that the former owner's fencing token becomes invalid.
         await this.#remove(former.kv, call)
         continue
       }
@@ -119,7 +113,7 @@ export class HostedRegistrations {
    */
   async renew(place: HostedPlace, call: CallOptions = {}): Promise<{ readonly ttlMs: number | undefined }> {
     call = callOptions(call)
-    const { kv } = await this.#own(place, call)
+    const { kv } = await this.#findHosted(place, call)
     if (kv.lease === 0) return { ttlMs: undefined }
     return { ttlMs: (await this.#store.keepLeaseAlive(kv.lease, call)).ttlMs }
   }
@@ -179,7 +173,7 @@ export class HostedRegistrations {
     change: (entry: InstanceEntry) => InstanceEntry,
   ): Promise<void> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
-      const { kv, entry } = await this.#own(place, call)
+      const { kv, entry } = await this.#findHosted(place, call)
       const value = encodeInstanceEntry(change(entry))
       const put = { op: 'put', key: kv.key, value, lease: 'keep' } as const
       const reply = await this.#store.txn({ compare: [isAsRead(kv.key, kv)], then: [put] }, call)
@@ -188,7 +182,7 @@ export class HostedRegistrations {
     throw retryableConflict(`${place.service}/${place.id} is being changed by another client; try again`)
   }
 
-  async #own(place: HostedPlace, call: CallOptions): Promise<{ kv: KeyValue; entry: InstanceEntry }> {
+  async #findHosted(place: HostedPlace, call: CallOptions): Promise<{ kv: KeyValue; entry: InstanceEntry }> {
     const found = await this.#find(instanceKey(place.service, place.id), call)
     if (found === undefined) {
       throw await notRegistered(this.#store, place, call)
@@ -214,14 +208,11 @@ export class HostedRegistrations {
     throw refusal(
       'conflict',
       `${service}/${id} was registered by a process, and only that process can change it`,
-      {
-        service,
-        id,
-      },
+      { service, id },
     )
   }
 
-  /** `undefined` when the entry has changed meanwhile. */
+  /** Writes the entry, or returns `undefined` if it has changed since it was read. */
   async #write(
     key: string,
     former: KeyValue | undefined,
@@ -248,7 +239,7 @@ export class HostedRegistrations {
     }
   }
 
-  /** Nobody waits for it: what is left ends by itself. */
+  /** Revokes a lease in the background. If that fails, the lease expires by itself. */
   #dropLease(lease: LeaseId): void {
     if (lease === 0) return
     this.#store.revokeLease(lease).catch((error: unknown) => {

@@ -1,3 +1,4 @@
+// The stored form of the service registry: its keys, and the validation and decoding of its entries.
 import { textFromBytes, type ByteString, prefixRange, type KeySpan } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -9,22 +10,22 @@ import { shortText } from '../../core/block/names.ts'
 import type { CheckSpec } from './check-types.ts'
 import type { InstanceUpdate, RegisterOptions, ServiceInstance } from './discovery-types.ts'
 
-/** One key `/althing/services/SERVICE/ID` per instance, which hangs on the lease of its registration. */
+/** Each instance has the key `/althing/services/SERVICE/ID`, attached to the lease of its registration. */
 export const servicesPrefix: ByteString = '/althing/services/'
 
-/** What the value of the key holds; service and id are in the key, the revisions are the store's. */
+/** The value of an instance's key. The service and id are in the key, and the store supplies the revisions. */
 export interface InstanceEntry
   extends Omit<ServiceInstance, 'service' | 'id' | 'registrar' | 'registrationRevision' | 'revision'> {
-  /** Default `'process'`: entries of earlier versions say nothing. */
+  /** Default: `'process'`. Entries of earlier releases lack this field. */
   readonly registrar?: 'process' | 'api'
-  /** Drawn for each registration: by it a process knows its own entry after a write whose outcome it did not learn. */
+  /** A random id, by which a process recognises its own entry after a write with an unknown outcome. */
   readonly nonce?: string
 }
 
 export const instanceDefaults = { zone: '', version: '', weight: 100, ttl: '15s' } as const
 
 const namePattern = /^[A-Za-z0-9._-]{1,128}$/
-/** Of a name in DNS. */
+/** The longest DNS name. */
 const maxHostChars = 253
 const maxAddressChars = 1_024
 const maxMetadataEntries = 64
@@ -46,7 +47,7 @@ export function serviceOfKey(key: ByteString): string {
   return key.slice(servicesPrefix.length, key.indexOf('/', servicesPrefix.length))
 }
 
-/** The descriptive part of an entry, checked and with its defaults. */
+/** Validates the descriptive fields of an entry, and applies their defaults. */
 export function describeInstance(
   given: Pick<RegisterOptions, 'address' | 'zone' | 'version' | 'weight' | 'metadata'>,
 ): Pick<InstanceEntry, 'address' | 'zone' | 'version' | 'weight' | 'metadata'> {
@@ -70,7 +71,7 @@ export function encodeInstanceEntry(entry: InstanceEntry): Uint8Array {
   return jsonBytes(entry)
 }
 
-/** Undefined when the entry is not what this package writes: it is then left out, and harms no other. */
+/** Returns `undefined` for a malformed entry, so that it is skipped without affecting the others. */
 export function decodeInstance(kv: KeyValue): ServiceInstance | undefined {
   const service = serviceOfKey(kv.key)
   const id = idOfKey(kv.key)
@@ -93,9 +94,9 @@ export function instanceOf(
   entry: InstanceEntry,
   revisions: { readonly createRevision: number; readonly modRevision: number },
 ): ServiceInstance {
-  const { nonce: _, registrar = 'process', ...told } = entry
+  const { nonce: _, registrar = 'process', ...fields } = entry
   return {
-    ...told,
+    ...fields,
     service,
     id,
     registrar,

@@ -5,10 +5,8 @@ import type { RangeState } from '../../core/block/range-follower.ts'
 import type { ServiceInstance } from './discovery-types.ts'
 import { decodeInstance, idOfKey } from './instance-entry.ts'
 
-/**
- * The instances of one service out of the states of its range, ordered by id. What did not change is not read again: with n instances a change costs a copy of the list of
- * references, and only a list that any key may have changed is decoded whole.
- */
+// Maintains the instances of one service, sorted by id, from the states of a watch. It decodes only changed entries,
+// so a change costs little more than a copy of the array.
 export class InstanceList {
   readonly #logger: Logger
   #instances: readonly ServiceInstance[] = []
@@ -17,7 +15,7 @@ export class InstanceList {
     this.#logger = logger
   }
 
-  /** The list after `state`; those given before stay as they are. */
+  /** Returns the list for `state`. Lists returned earlier are never modified. */
   take(state: RangeState): readonly ServiceInstance[] {
     const { kvs, changed } = state
     if (changed === undefined || changed.length > kvs.size / 4) this.#instances = this.#decodeAll(state)
@@ -57,7 +55,7 @@ export class InstanceList {
   }
 }
 
-/** Where the id is, or would be. */
+/** The index at which the id is, or would be inserted. */
 function placeOf(instances: readonly ServiceInstance[], id: string): number {
   return firstWhere(instances.length, (at) => (instances[at] as ServiceInstance).id >= id)
 }

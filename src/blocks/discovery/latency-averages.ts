@@ -1,5 +1,5 @@
-/** After so long, about a third of what was known still counts. */
-const memoryMs = 3_000
+/** The decay time: after this long, an old average has about a third of its weight. */
+const decayMs = 3_000
 
 interface Average {
   ms: number
@@ -7,15 +7,15 @@ interface Average {
 }
 
 /**
- * How fast each instance answers. An average rises at once with a slow reply and falls slowly (the peak EWMA of Finagle). An instance that is new, or has not been asked for a while, counts as a
- * typical one: so it is neither flooded nor left out for good. Pure: time is given.
+ * Tracks each instance's latency as a peak EWMA, like Finagle: it rises at once with a slow reply, and falls slowly.
+ * A new or long unused instance counts as typical, so it is neither flooded nor starved. The caller passes the time.
  */
 export class LatencyAverages {
   readonly #instances = new Map<string, Average>()
-  /** Over all replies. */
+  /** The average over the replies of all instances. */
   #typical: Average | undefined
 
-  /** Forgets all but these. */
+  /** Forgets all instances except these. */
   retain(instanceIds: ReadonlySet<string>): void {
     for (const id of this.#instances.keys()) if (!instanceIds.has(id)) this.#instances.delete(id)
   }
@@ -24,7 +24,7 @@ export class LatencyAverages {
     this.#instances.delete(instanceId)
   }
 
-  /** A failure counts only if it was slow: one that fails quickly must not look like the best. */
+  /** A failure counts only if it was slow, so that an instance which fails fast does not look best. */
   record(instanceId: string, latencyMs: number, isFailure: boolean, nowMs: number): void {
     const expectedMs = this.of(instanceId, nowMs)
     if (isFailure && latencyMs <= expectedMs) return
@@ -39,15 +39,15 @@ export class LatencyAverages {
         : { ms: blend(typical.ms, latencyMs, nowMs - typical.atMs), atMs: nowMs }
   }
 
-  /** Milliseconds that a reply is expected to take; 0 while nothing is known of any instance. */
+  /** The expected latency in milliseconds, or 0 while no instance has replied. */
   of(instanceId: string, nowMs: number): number {
     const typicalMs = this.#typical?.ms ?? 0
-    const own = this.#instances.get(instanceId)
-    return own === undefined ? typicalMs : blend(own.ms, typicalMs, nowMs - own.atMs)
+    const average = this.#instances.get(instanceId)
+    return average === undefined ? typicalMs : blend(average.ms, typicalMs, nowMs - average.atMs)
   }
 }
 
-/** `oldMs` after it has given way to `newMs` for so long. */
+/** Decays `oldMs` towards `newMs` over `elapsedMs`. */
 function blend(oldMs: number, newMs: number, elapsedMs: number): number {
-  return newMs + (oldMs - newMs) * Math.exp(-Math.max(0, elapsedMs) / memoryMs)
+  return newMs + (oldMs - newMs) * Math.exp(-Math.max(0, elapsedMs) / decayMs)
 }

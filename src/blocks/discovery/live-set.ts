@@ -18,7 +18,7 @@ export interface LiveSetOptions extends StoreParts {
 
 const unknown: LiveSetState = { instances: [], stale: true, revision: 0 }
 
-/** A copy of a service's part of the registry, kept up to date by a watch, and kept when the store is silent. */
+/** Implements `discovery.watch()`: a service's instances, updated by a watch and kept while the store is down. */
 export class WatchedLiveSet implements LiveSet {
   readonly service: string
   readonly ready: Promise<void>
@@ -28,7 +28,7 @@ export class WatchedLiveSet implements LiveSet {
   readonly #list: InstanceList
   #heardMs = 0
   #revision = 0
-  #silence: Timer | undefined
+  #staleTimer: Timer | undefined
 
   constructor(options: LiveSetOptions) {
     this.service = options.service
@@ -38,7 +38,7 @@ export class WatchedLiveSet implements LiveSet {
     const ready = createDeferred<void>()
     this.ready = ready.promise
     ready.promise.catch(() => {})
-    const show = (state: RangeState, stale: boolean): void => {
+    const publish = (state: RangeState, stale: boolean): void => {
       const { revision } = state
       this.#revision = revision
       this.#states.set({ instances: this.#list.take(state), stale, revision })
@@ -53,8 +53,8 @@ export class WatchedLiveSet implements LiveSet {
       survivesDenial: true,
       onDenied: () => this.#markStale(),
       onHeard: (revision) => this.#onHeard(revision),
-      onState: (state) => show(state, false),
-      onLastKnown: (state) => show(state, true),
+      onState: (state) => publish(state, false),
+      onLastKnown: (state) => publish(state, true),
     })
     following.then(
       () =>
@@ -65,10 +65,7 @@ export class WatchedLiveSet implements LiveSet {
         options.world.logger.log(
           'error',
           'stopped watching a service after an error; its instance list is no longer updated',
-          {
-            service: options.service,
-            error: String(error),
-          },
+          { service: options.service, error: String(error) },
         )
         ready.reject(error)
         this.#markStale()
@@ -77,7 +74,7 @@ export class WatchedLiveSet implements LiveSet {
     )
   }
 
-  /** The revision is the newest up to which the set is known to be right. */
+  /** The latest state, with the newest revision at which it is known to be correct. */
   get current(): LiveSetState {
     const state = this.#states.latest ?? unknown
     return state.revision >= this.#revision ? state : { ...state, revision: this.#revision }
@@ -97,7 +94,7 @@ export class WatchedLiveSet implements LiveSet {
 
   close(): void {
     if (this.#closing.signal.aborted) return
-    this.#silence?.cancel()
+    this.#staleTimer?.cancel()
     this.#closing.abort()
     this.#states.end()
     this.#options.onClose()
@@ -113,13 +110,15 @@ export class WatchedLiveSet implements LiveSet {
     this.#revision = Math.max(this.#revision, revision)
     const state = this.#states.latest
     if (state?.stale === true) this.#states.set({ ...state, stale: false })
-    if (!this.isClosed) this.#silence ??= forUpkeep(world).timers.after(staleAfterMs, () => this.#onSilence())
+    if (!this.isClosed)
+      this.#staleTimer ??= forUpkeep(world).timers.after(staleAfterMs, () => this.#checkStale())
   }
 
-  #onSilence(): void {
+  #checkStale(): void {
     const { world, staleAfterMs } = this.#options
     const leftMs = this.#heardMs + staleAfterMs - world.clock.monotonicMs()
-    this.#silence = leftMs > 0 ? forUpkeep(world).timers.after(leftMs, () => this.#onSilence()) : undefined
+    this.#staleTimer =
+      leftMs > 0 ? forUpkeep(world).timers.after(leftMs, () => this.#checkStale()) : undefined
     if (leftMs <= 0) this.#markStale()
   }
 

@@ -5,13 +5,13 @@ export interface OutlierEjectionOptions {
   /** Failures in a row after which an instance is ejected. A refused connection ejects at once. Default 5. */
   readonly maxFailures: number
   /**
-   * Length of the first ejection; each one soon after another is twice as long. Default 5 s. Each is shortened by a random part, up to a fifth, so that several gateways do not send
-   * their traffic back at one moment.
+   * The length of the first ejection, which doubles with each one that follows soon after. Default 5 s. Each is
+   * shortened at random by up to a fifth, so that gateways do not all send traffic back at once.
    */
   readonly ejectMs: number
-  /** Default 60 s. */
+  /** The longest ejection. Default 60 s. */
   readonly ejectMsMax: number
-  /** Share of the instances that may be ejected at once (rounded down, but at least one when there are two). Default 0.5. */
+  /** The share of instances that may be ejected at once, rounded down, but at least one of two. Default 0.5. */
   readonly shareMax: number
 }
 
@@ -21,23 +21,21 @@ interface Health {
   failingSinceMs: number | undefined
   readonly routes: FailureSpread
   readonly clients: FailureSpread
-  /** Ejections without a healthy time as long as the ejection itself between them. */
+  /** The number of recent ejections. It resets once the instance has been healthy for as long as its last one. */
   ejections: number
-  /** 0: never ejected. */
+  /** When the last ejection ends, or 0 if there was none. */
   ejectedUntilMs: number
   cause: string
 }
 
 const maxShortened = 0.2
-/** An instance that only fails for this long is ejected, even if it is asked for just one route. */
+/** An instance that has only failed for this long is ejected, even if all those requests had the same route. */
 const maxConfinedMs = 30_000
 
 export type OutcomeOfAttempt = 'success' | 'failure' | 'refused'
 
-/**
- * Passive health: what real requests show of each instance. An instance that fails is left out for a while, then tried again with real
- * traffic: one that fails its first request is ejected again. The last instance is never ejected: a poor one is better than none. Pure: time and randomness are given.
- */
+// Passive health checking: ejects an instance for a while when real requests to it fail. If its first request
+// afterwards fails, it is ejected again. The last instance is never ejected. The caller supplies time and randomness.
 export class OutlierEjection {
   #options: OutlierEjectionOptions
   readonly #random: Pick<Random, 'float'>
@@ -48,12 +46,12 @@ export class OutlierEjection {
     this.#random = random
   }
 
-  /** Holds for ejections from now on. */
+  /** Applies to future ejections only. */
   reconfigure(options: OutlierEjectionOptions): void {
     this.#options = options
   }
 
-  /** Forgets all but these. */
+  /** Tracks exactly these instances, and forgets all others. */
   retain(instanceIds: ReadonlySet<string>): void {
     for (const id of this.#health.keys()) if (!instanceIds.has(id)) this.#health.delete(id)
     for (const id of instanceIds) {
@@ -70,7 +68,7 @@ export class OutlierEjection {
     }
   }
 
-  /** The instance is another process now: what the one before did is not held against it. */
+  /** Forgets an instance whose id a new process has taken, so that the old one's failures do not count. */
   forget(instanceId: string): void {
     this.#health.delete(instanceId)
   }
@@ -79,13 +77,13 @@ export class OutlierEjection {
     return (this.#health.get(instanceId)?.ejectedUntilMs ?? 0) > nowMs
   }
 
-  /** When the instance came, or comes, back from its last ejection. */
+  /** When the instance's last ejection ended, or will end. */
   endOfEjectionMs(instanceId: string): number | undefined {
     const untilMs = this.#health.get(instanceId)?.ejectedUntilMs ?? 0
     return untilMs === 0 ? undefined : untilMs
   }
 
-  /** While ejected: until when and why. */
+  /** The end and cause of the current ejection, if any. */
   ejection(
     instanceId: string,
     nowMs: number,
@@ -95,7 +93,7 @@ export class OutlierEjection {
     return { untilMs: health.ejectedUntilMs, cause: health.cause }
   }
 
-  /** True when the instance has been ejected by this. A failure without a `scope` concerns the whole instance. */
+  /** Returns true if this outcome ejects the instance. A failure without a `scope` concerns the whole instance. */
   record(
     instanceId: string,
     outcome: OutcomeOfAttempt,
@@ -140,7 +138,7 @@ export class OutlierEjection {
   }
 }
 
-/** True while one route or one client explains all of the consecutive failures. */
+/** Records a failure. Returns true while one route or one client explains all the consecutive failures. */
 function noteFailure(health: Health, scope: RequestScope | undefined, nowMs: number): boolean {
   const { routes, clients, failingSinceMs } = health
   routes.failed(scope?.route, failingSinceMs === undefined)

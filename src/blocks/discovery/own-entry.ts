@@ -9,14 +9,14 @@ import { enterRegistry, type RegistryDependencies } from './registry-entry.ts'
 const retryMs = 500
 
 /**
- * Keeps the registry's entry of an instance equal to what its process wants: change `wanted`, then `sync`.
- * Writes go one at a time, each with the whole entry. Each compares the revision, so one that has timed out cannot land after a later one.
- * While the key is lost nothing is written: the next `enter` carries the changes.
+ * Keeps the registry entry of this process's instance equal to `wanted`. Change `wanted`, then call `sync`. Writes go
+ * one at a time and compare the revision, so one that timed out cannot overwrite a later one. Nothing is written
+ * while the key is lost: the next `enter` carries the changes.
  */
 export class OwnEntry {
   wanted: InstanceEntry
   readonly #parts: RegistryDependencies
-  /** Undefined after a write that failed: the store may have either. */
+  /** The entry that the store holds. Undefined after a failed write, whose outcome is unknown. */
   #stored: InstanceEntry | undefined
   #healthByCluster: InstanceHealth | undefined
   #hold: ExclusiveHold | undefined
@@ -38,7 +38,7 @@ export class OwnEntry {
     return this.#hold?.isHeld === true
   }
 
-  /** Creates the key, at first and after each loss. Resolves with the signal of its loss. */
+  /** Creates the key, initially and after each loss. Resolves to a signal that fires when it is lost. */
   async enter(takeOver: boolean): Promise<AbortSignal> {
     const entry = this.wanted
     const formerToken = this.#hold?.fence.token
@@ -50,14 +50,14 @@ export class OwnEntry {
     return this.#hold.lost
   }
 
-  /** Writes nothing if the store is up to date. */
+  /** Writes `wanted`, unless the store already has it. */
   sync(): Promise<void> {
     const written = this.#writing.then(() => this.#write())
     this.#writing = written.catch(() => {})
     return written
   }
 
-  /** For changes that no caller waits for. Never rejects. */
+  /** Retries `sync` in the background, for changes that no caller awaits. Never rejects. */
   async syncUntilDone(signal: AbortSignal): Promise<void> {
     if (this.#isRetrying) return
     this.#isRetrying = true
@@ -111,7 +111,7 @@ export class OwnEntry {
     }
   }
 
-  /** The node that checks writes the health, so each write carries it over. Returns the revision of what was read. */
+  /** Reads the key's revision, and the health that a checking node wrote, which the next write must preserve. */
   async #read(key: string, isCheckedByCluster: boolean): Promise<number> {
     const [kv] = (await this.#parts.store.range({ key })).kvs
     const found = kv === undefined ? undefined : decodeInstanceEntry(kv.value)

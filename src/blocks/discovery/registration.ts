@@ -20,16 +20,16 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 export interface RegistrationOptions extends RegistryDependencies {
   readonly entry: InstanceEntry
-  /** The check that is a function; an active one is in the entry. */
+  /** The health check, if it is a function. Other kinds are stored in the entry. */
   readonly check: FunctionCheck | undefined
   readonly tracker: HealthTracker
   readonly reregister: boolean
   readonly onEnd: () => void
 }
 
-const pauses = { minMs: 500, maxMs: 5_000 }
+const retryDelays = { minMs: 500, maxMs: 5_000 }
 
-/** The life of a registration: it enters, runs its checks, enters again after a loss, and leaves. {@link OwnEntry} does the writing. */
+/** Registers an instance, runs its health checks, and re-registers it after a loss. {@link OwnEntry} writes it. */
 export class RegistrationHandle implements Registration {
   readonly #options: RegistrationOptions
   readonly #lost = new AbortController()
@@ -62,7 +62,7 @@ export class RegistrationHandle implements Registration {
     return this.#lost.signal
   }
 
-  /** To be called once. */
+  /** Registers the instance and starts its checks. Call it once. */
   async start(options: {
     readonly takeOver: boolean
     readonly signal: AbortSignal | undefined
@@ -79,7 +79,7 @@ export class RegistrationHandle implements Registration {
     const { check, world, tracker, entry } = this.#options
     const spec = entry.check?.by === 'self' ? entry.check : undefined
     if (check === undefined && spec === undefined) return
-    let logged: string | undefined
+    let lastLoggedFailure: string | undefined
     void runHealthChecks({
       world,
       timing: spec ?? checkTiming(check ?? {}),
@@ -87,21 +87,18 @@ export class RegistrationHandle implements Registration {
         if (spec !== undefined) return await runActiveCheck(world, spec, signal)
         try {
           const isHealthy = (await check?.run(signal)) !== false
-          logged = undefined
+          lastLoggedFailure = undefined
           return isHealthy
         } catch (error) {
-          if (!signal.aborted && logged !== failureText(error))
+          if (!signal.aborted && lastLoggedFailure !== failureText(error))
             logUserError(
               world,
               'warn',
               'the health check function of a service instance threw; this counts as a failed check',
               error,
-              {
-                service: this.service,
-                id: this.id,
-              },
+              { service: this.service, id: this.id },
             )
-          logged = failureText(error)
+          lastLoggedFailure = failureText(error)
           throw error
         }
       },
@@ -143,7 +140,7 @@ export class RegistrationHandle implements Registration {
   async deregister(options: { readonly drainFor?: Duration } = {}): Promise<void> {
     assertKnownOptions(options, ['drainFor'])
     this.#deregistering ??= this.#deregister(options.drainFor).catch((error: unknown) => {
-      // Another call may try again.
+      // Let a later call try again.
       this.#deregistering = undefined
       throw error
     })
@@ -180,7 +177,7 @@ export class RegistrationHandle implements Registration {
     const onLost = (): void => void this.#onLost(lost.reason as AlthingError)
     if (lost.aborted) onLost()
     else lost.addEventListener('abort', onLost, { once: true })
-    // The entry may have changed while it was on its way.
+    // The wanted entry may have changed while the write was in flight.
     void this.#entry.syncUntilDone(this.#ending.signal)
   }
 
@@ -190,20 +187,16 @@ export class RegistrationHandle implements Registration {
     world.logger.log(
       'warn',
       'a service instance lost its registration; it registers again unless reregister is false',
-      {
-        service: this.service,
-        id: this.id,
-        cause: cause.message,
-      },
+      { service: this.service, id: this.id, cause: cause.message },
     )
     if (!reregister) return this.#end(cause)
-    // The old entry lasts for one TTL after the store returns.
-    const maxMs = Math.max(pauses.minMs, Math.min(pauses.maxMs, ttlMs / 4))
-    const backoff = new Backoff(world.random, { ...pauses, maxMs })
+    // The old entry survives for only one TTL after the store is back, so retry well within that.
+    const maxMs = Math.max(retryDelays.minMs, Math.min(retryDelays.maxMs, ttlMs / 4))
+    const backoff = new Backoff(world.random, { ...retryDelays, maxMs })
     while (!this.#ending.signal.aborted) {
       try {
         await this.#enter(false)
-        // It may have been deregistered while the new entry was on its way.
+        // The instance may have been deregistered while the write was in flight.
         if (this.#ending.signal.aborted) await this.#entry.leave()
         return
       } catch (error) {
@@ -215,11 +208,9 @@ export class RegistrationHandle implements Registration {
           this.#ending.signal,
           'could not re-register a service instance; retrying',
           error,
-          {
-            service: this.service,
-          },
+          { service: this.service },
         )
-        // All instances lose the store at the same time, and must not all come back at the same time.
+        // Back off with jitter, since all instances lose the store at once and must not all return at once.
         await pause(world, backoff.nextMs(), this.#ending.signal)
       }
     }

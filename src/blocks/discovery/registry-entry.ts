@@ -13,15 +13,15 @@ export interface RegistryDependencies extends LeaseParts {
   readonly id: string
   readonly leases: SharedLeases
   readonly ttlMs: number
-  /** An entry that has it is one's own, of an attempt whose outcome was unknown. */
+  /** Marks this registration's entry, so that it is recognised after a write with an unknown outcome. */
   readonly nonce: string
 }
 
 const maxAttempts = 5
 
 /**
- * Makes the key of an instance, on a lease of the process. Its own former entry (`formerToken`) is resumed. One from an attempt
- * with an unknown outcome is replaced, as is anyone's with `takeOver`; otherwise `conflict`.
+ * Creates an instance's registry key on a lease of this process. If the key exists, it is resumed (`formerToken`
+ * matches), replaced (it has our nonce, or `takeOver` is set), or else refused with `conflict`.
  */
 export async function enterRegistry(
   dependencies: RegistryDependencies,
@@ -50,14 +50,14 @@ export async function enterRegistry(
       if (existing.createRevision !== options.formerToken) await removeFormer(dependencies, existing, options)
       else if (await moveToLease(store, existing, lease.id)) return holdOf(existing.createRevision)
     }
-    throw taken(dependencies)
+    throw idTakenError(dependencies)
   } catch (error) {
     await releaseQuietly(world, lease)
     throw error
   }
 }
 
-/** After an outage all instances register again at once. Deleting their entries first would show an empty service. */
+/** Resumes an entry in place. After an outage all instances re-register, and deletes would show an empty service. */
 async function moveToLease(
   store: Store,
   { key, value, modRevision }: KeyValue,
@@ -70,21 +70,21 @@ async function moveToLease(
   return reply.succeeded
 }
 
-/** Removed and made anew, never overwritten: the new registration has a larger token, and the former holder's is refused. */
+/** Deletes instead of overwriting, so that the new registration gets a larger token and the old one is fenced off. */
 async function removeFormer(
   dependencies: RegistryDependencies,
   existing: KeyValue,
   options: { readonly takeOver: boolean },
 ): Promise<void> {
   const isOwn = decodeInstanceEntry(existing.value)?.nonce === dependencies.nonce
-  if (!isOwn && !options.takeOver) throw taken(dependencies)
+  if (!isOwn && !options.takeOver) throw idTakenError(dependencies)
   await dependencies.store.txn({
     compare: [fenceCompare({ key: existing.key, token: existing.createRevision })],
     then: [{ op: 'delete', key: existing.key }],
   })
 }
 
-function taken({ service, id }: RegistryDependencies): AlthingError {
+function idTakenError({ service, id }: RegistryDependencies): AlthingError {
   return refusal(
     'conflict',
     `service "${service}" has an instance "${id}" already; choose another id, or replace it with takeOver`,

@@ -45,33 +45,21 @@ export type BalancingPolicy = keyof typeof policies
 export interface BalancerOptions {
   /** The load-balancing algorithm. Default: `'power-of-two'`. */
   readonly policy?: BalancingPolicy
-  /**
-   * Prefers instances in this zone while enough of them are usable (see `zoneShareMin`). Default: no
-   * preference.
-   */
+  /** Prefers instances in this zone while enough of them are usable (see `zoneShareMin`). Default: no preference. */
   readonly zone?: string
-  /**
-   * Traffic spills over to all zones when the usable fraction of the preferred zone falls below this.
-   * Default: 0.5.
-   */
+  /** Traffic spills over to all zones when the usable share of the preferred zone falls below this. Default: 0.5. */
   readonly zoneShareMin?: number
   /** Picks only instances whose version equals this string or passes this test. Default: any version. */
   readonly version?: string | ((version: string) => boolean)
   /** The maximum number of calls in flight per instance. Full instances are skipped. Default: unlimited. */
   readonly maxPicksPerInstance?: number
-  /**
-   * With `consistent-hash`, caps an instance's load at this multiple of its fair share. Must exceed 1.
-   * Default: 1.25.
-   */
+  /** With `consistent-hash`, caps an instance's load at this multiple (above 1) of its fair share. Default: 1.25. */
   readonly loadFactor?: number
   /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
   readonly maxFailures?: number
 }
 
-/**
- * A picked instance. Call `done()` or `failed()` afterwards, so that the balancer can track load and
- * failures.
- */
+/** A picked instance. Call `done()` or `failed()` afterwards, so that the balancer can track load and failures. */
 export interface Picked {
   /** The instance to send the call to. */
   readonly instance: ServiceInstance
@@ -109,10 +97,10 @@ export class ServiceBalancer {
   readonly #ejection: OutlierEjection
   readonly #latencies = new LatencyAverages()
   readonly #candidates = new Map<string, Candidate>()
-  /** Of those that may be used: in the preferred zone, and in all. */
+  /** The eligible instances: those in the preferred zone, and all of them. */
   #near: readonly Candidate[] = []
   #all: readonly Candidate[] = []
-  /** Instances of the preferred zone, usable or not. */
+  /** The number of instances in the preferred zone, eligible or not. */
   #nearCount = 0
 
   constructor(world: World, liveSet: LiveSet, hash: KeyHash, options: BalancerOptions) {
@@ -131,7 +119,7 @@ export class ServiceBalancer {
       sessionsOn: (id) => this.#candidates.get(id)?.load ?? 0,
       loadFactor: options.loadFactor ?? hashRingDefaults.loadFactor,
     })
-    liveSet.subscribe(({ instances }) => this.#take(instances))
+    liveSet.subscribe(({ instances }) => this.#setInstances(instances))
   }
 
   /** True if the store is unreachable, so the instance list may be outdated. */
@@ -162,13 +150,11 @@ export class ServiceBalancer {
     if (this.#policy === 'least-latency')
       for (const each of candidates) each.latencyMs = this.#latencies.of(each.id, nowMs)
     const chosen = this.#balancer.pick(candidates, hashed) as Candidate | undefined
-    if (chosen === undefined) throw this.#nobody()
+    if (chosen === undefined) throw this.#noInstanceError()
     return this.#pickOf(chosen, route === undefined ? undefined : { route, client: key })
   }
 
-  /**
-   * Stops watching the service. Calls in flight can still report their result. Safe to call more than once.
-   */
+  /** Stops watching the service. Calls in flight can still report their result. Safe to call more than once. */
   close(): void {
     this.#liveSet.close()
   }
@@ -182,7 +168,7 @@ export class ServiceBalancer {
     this.close()
   }
 
-  #take(instances: readonly ServiceInstance[]): void {
+  #setInstances(instances: readonly ServiceInstance[]): void {
     const present = new Set(instances.map(({ id }) => id))
     for (const id of this.#candidates.keys()) if (!present.has(id)) this.#candidates.delete(id)
     const usable: Candidate[] = []
@@ -210,7 +196,7 @@ export class ServiceBalancer {
       known.weight = weight
       return known
     }
-    // Another process: what the one before did is not held against it.
+    // A new process has this id, so the previous one's failures and latency no longer count.
     this.#ejection.forget(id)
     this.#latencies.forget(id)
     const candidate = { id, weight, load: 0, latencyMs: 0, instance }
@@ -224,16 +210,16 @@ export class ServiceBalancer {
     return typeof wanted === 'string' ? version === wanted : wanted(version)
   }
 
-  /** Near ones while enough of the zone can be used; ejected ones only when there are no others. */
+  /** Prefers the zone while enough of it is usable. Returns ejected instances only if there are no others. */
   #usable(nowMs: number): readonly Candidate[] {
-    const near = this.#sound(this.#near, nowMs)
+    const near = this.#available(this.#near, nowMs)
     const share = this.#nearCount === 0 ? 0 : near.length / this.#nearCount
     if (near.length > 0 && share >= (this.#options.zoneShareMin ?? 0.5)) return near
-    const sound = this.#sound(this.#all, nowMs)
-    return sound.length > 0 ? sound : this.#all.filter((candidate) => this.#hasRoom(candidate))
+    const available = this.#available(this.#all, nowMs)
+    return available.length > 0 ? available : this.#all.filter((candidate) => this.#hasRoom(candidate))
   }
 
-  #sound(candidates: readonly Candidate[], nowMs: number): readonly Candidate[] {
+  #available(candidates: readonly Candidate[], nowMs: number): readonly Candidate[] {
     return candidates.filter(
       (candidate) => !this.#ejection.isEjected(candidate.id, nowMs) && this.#hasRoom(candidate),
     )
@@ -246,12 +232,12 @@ export class ServiceBalancer {
   #pickOf(candidate: Candidate, scope: RequestScope | undefined): Picked {
     candidate.load++
     const begunMs = this.#world.clock.monotonicMs()
-    let isOver = false
+    let hasEnded = false
     const end = (outcome: 'success' | 'failure' | 'refused' | 'shed', cause: string): void => {
-      if (isOver) return
-      isOver = true
+      if (hasEnded) return
+      hasEnded = true
       candidate.load--
-      // Of a process that is gone nothing is to be learnt about the one that has its name now.
+      // The result says nothing about a new process that has taken the id since.
       if (this.#candidates.get(candidate.id) !== candidate) return
       const nowMs = this.#world.clock.monotonicMs()
       if (outcome !== 'shed') this.#ejection.record(candidate.id, outcome, cause, nowMs, scope)
@@ -265,7 +251,7 @@ export class ServiceBalancer {
     }
   }
 
-  #nobody(): AlthingError {
+  #noInstanceError(): AlthingError {
     const { instances, stale } = this.#liveSet.current
     const why =
       instances.length === 0
@@ -280,7 +266,6 @@ export class ServiceBalancer {
   }
 }
 
-/** Throws `invalid-argument`. */
 export function assertBalancerOptions(options: BalancerOptions): void {
   assertKnownOptions(options, [
     'policy',

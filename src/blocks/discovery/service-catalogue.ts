@@ -6,18 +6,18 @@ import type { ServiceInstance } from './discovery-types.ts'
 import { decodeInstance, serviceOfKey, servicesPrefix } from './instance-entry.ts'
 
 export interface ServiceCatalogueOptions extends StoreParts {
-  /** Whether what the store says now is more than this process's own memory: false, for instance, on a node without a leader. Default: always. */
+  /** Whether the store's answers are current. False on a node without a leader, for example. Default: always true. */
   readonly isConnected?: () => boolean
   readonly onChange?: () => void
 }
 
-/** How well the catalogue is known. */
+/** How up to date the catalogue is. */
 export interface Freshness {
-  /** It has been read at least once. */
+  /** True once the registry has been read. */
   readonly isKnown: boolean
-  /** The store has not been heard from for longer than {@link staleAfterMs}, or is cut off. */
+  /** True if the store is disconnected, or has been silent for longer than {@link staleAfterMs}. */
   readonly stale: boolean
-  /** Since the store was heard from last. */
+  /** The time since the store was last heard from. */
   readonly ageMs: number
   readonly revision: number
 }
@@ -26,16 +26,16 @@ export const staleAfterMs = 10_000
 
 interface Service {
   readonly instances: Map<ByteString, ServiceInstance>
-  /** By id; made when asked for. */
+  /** The instances sorted by id, computed on demand. */
   sorted: readonly ServiceInstance[] | undefined
 }
 
-/** A copy of the whole registry, for who answers for all services: kept when the store is silent, and told as stale then. */
+/** A node's in-memory mirror of the whole service registry. During an outage it keeps its data, marked as stale. */
 export class ServiceCatalogue {
   readonly #options: ServiceCatalogueOptions
   readonly #closing = new AbortController()
   readonly #services = new Map<string, Service>()
-  /** Names by what they are in small letters: in DNS case makes no difference. */
+  /** Service names by their lower-case form, since DNS ignores case. */
   readonly #folded = new Map<string, Set<string>>()
   readonly #following: Promise<void>
   #checkedCount = 0
@@ -64,9 +64,7 @@ export class ServiceCatalogue {
       world.logger.log(
         'error',
         'stopped watching the service registry after an error; the list of services is no longer updated',
-        {
-          error: String(error),
-        },
+        { error: String(error) },
       )
     })
   }
@@ -83,7 +81,6 @@ export class ServiceCatalogue {
     return this.#checkedCount
   }
 
-  /** Sorted. */
   names(): readonly string[] {
     return [...this.#services.keys()].sort()
   }
@@ -96,19 +93,18 @@ export class ServiceCatalogue {
     return known.sorted
   }
 
-  /** As {@link instances}, by a name in which case makes no difference: of all services that it may mean. */
+  /** Like {@link instances}, but ignores case, and so covers every service whose name matches. */
   instancesFolded(service: string): readonly ServiceInstance[] | undefined {
     const names = this.#folded.get(service.toLowerCase())
     return names === undefined ? undefined : [...names].flatMap((name) => this.instances(name) ?? [])
   }
 
-  /** Whether the name of a service ends with this one after a dot, in any case: `db.main` with `main`. */
+  /** Whether some service's name ends with a dot and this name, ignoring case: `db.main` does for `main`. */
   hasNameBelow(name: string): boolean {
     const end = `.${name.toLowerCase()}`
     return [...this.#folded.keys()].some((folded) => folded.endsWith(end))
   }
 
-  /** Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#following
@@ -130,14 +126,14 @@ export class ServiceCatalogue {
       this.#services.clear()
       this.#folded.clear()
       this.#checkedCount = 0
-      for (const [key, kv] of kvs) this.#take(key, kv)
+      for (const [key, kv] of kvs) this.#applyChange(key, kv)
     } else {
-      for (const key of new Set(changed)) this.#take(key, kvs.get(key))
+      for (const key of new Set(changed)) this.#applyChange(key, kvs.get(key))
     }
     this.#options.onChange?.()
   }
 
-  #take(key: ByteString, kv: KeyValue | undefined): void {
+  #applyChange(key: ByteString, kv: KeyValue | undefined): void {
     const name = serviceOfKey(key)
     const instance = kv === undefined ? undefined : decodeInstance(kv)
     const service: Service = this.#services.get(name) ?? { instances: new Map(), sorted: undefined }
@@ -147,14 +143,14 @@ export class ServiceCatalogue {
     if (instance === undefined) service.instances.delete(key)
     else service.instances.set(key, instance)
     const folded = name.toLowerCase()
-    const alike = this.#folded.get(folded) ?? new Set()
+    const sameFolded = this.#folded.get(folded) ?? new Set()
     if (service.instances.size > 0) {
       this.#services.set(name, service)
-      this.#folded.set(folded, alike.add(name))
+      this.#folded.set(folded, sameFolded.add(name))
     } else {
       this.#services.delete(name)
-      alike.delete(name)
-      if (alike.size === 0) this.#folded.delete(folded)
+      sameFolded.delete(name)
+      if (sameFolded.size === 0) this.#folded.delete(folded)
     }
   }
 }

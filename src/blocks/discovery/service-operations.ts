@@ -1,4 +1,4 @@
-// Registration for programs that hold no lease themselves: scripts, and other languages.
+// The operations of service discovery: lookups, and registration for scripts and other clients that hold no lease.
 import { z } from 'zod'
 import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { textLines } from '../../core/base/text-lines.ts'
@@ -21,7 +21,7 @@ import { readOrLastKnown } from '../../core/block/last-known.ts'
 
 declare module '../../core/block/operation.ts' {
   interface OperationContext {
-    /** A node has it, and falls back on its own replica. */
+    /** Set on a node, where a lookup can fall back on the local replica. */
     readonly lookUpServices?: (range: KeySpan, options: LookupOptions) => Promise<Lookup>
   }
 }
@@ -79,7 +79,7 @@ export const knownService = service
   })
   .meta({ id: 'KnownService' })
 
-/** A caller that waits for addresses is better served with old ones than late. */
+/** A short timeout, since a caller is better served by stale addresses than by late ones. */
 const lookupTimeoutMs = 2_000
 
 export const filterFields = {
@@ -95,7 +95,7 @@ export const filterFields = {
 
 const readFields = { ...filterFields, consistency: consistencyField, timeout: timeoutField }
 
-const place = {
+const instanceFields = {
   name: z.string().min(1).describe('name of the service'),
   id: z.string().min(1).describe('id of the instance, unique within the service'),
 }
@@ -131,7 +131,7 @@ function checkFrom({ flap, ...check }: z.infer<typeof checkBody>) {
 }
 
 const registration = {
-  ...place,
+  ...instanceFields,
   address: z.string().describe('host:port'),
   zone: z.string().optional(),
   version: z.string().optional(),
@@ -161,8 +161,8 @@ const { read, change } = operationsOn(({ store, world, allowsScripts, lookUpServ
   world,
 }))
 
-/** Instances renew and report all the time: that would flood the audit log. */
-const ofInstance = { input: place, answer: z.object({}), isAudited: false }
+/** Common to the operations on one instance. They are not audited, as frequent renewals would flood the log. */
+const ofInstance = { input: instanceFields, answer: z.object({}), isAudited: false }
 
 export const operations = {
   list: read({
@@ -187,7 +187,7 @@ export const operations = {
     summary: 'list the usable instances of a service',
     description:
       'Without a quorum, the node returns its last known state, with `stale` set to true and its age in `ageMs`. Fails with `not-found` if the service has no instances.',
-    input: { name: place.name, ...readFields },
+    input: { name: instanceFields.name, ...readFields },
     answer: knownService,
     run: async ({ lookUp }, { name, ...query }, call) => {
       const { instances, ...known } = await lookUp(serviceRange(name), query, call)
@@ -233,7 +233,7 @@ export const operations = {
     id: 'reportInstance',
     summary:
       'report the health of an instance; fails with `conflict` if the cluster runs a health check for that instance',
-    input: { ...place, ok: flagField, note: z.string().max(256).optional() },
+    input: { ...instanceFields, ok: flagField, note: z.string().max(256).optional() },
     bytesMax: 0,
     run: ({ hosted }, { name: service, id, ok, note }, call) =>
       hosted.report({ service, id }, ok, note, call).then(() => ({})),

@@ -5,13 +5,13 @@ import type { KeyValue, ReadOptions, Store } from '../../core/contracts/store.ts
 import type { ServiceInstance } from './discovery-types.ts'
 import { decodeInstance } from './instance-entry.ts'
 
-/** Its instances are ordered by id, whatever their state and health. */
+/** A service as the HTTP API shows it, with its instances ordered by id. */
 export interface ServiceView {
   readonly name: string
   readonly instances: readonly ServiceInstance[]
 }
 
-/** By service, in the order of their names. */
+/** Groups instances by service, sorted by name. */
 export function groupServices(instances: readonly ServiceInstance[]): readonly ServiceView[] {
   return [...grouped(instances, (each) => each.service)]
     .map(([name, own]) => ({ name, instances: own }))
@@ -31,7 +31,7 @@ export function matches(instance: ServiceInstance, { health, zone, version }: Se
   return version === undefined || instance.version === version
 }
 
-/** What a part of the registry holds, and how far it can be relied on. */
+/** The instances in a range of the registry, and how fresh that information is. */
 export interface Lookup {
   readonly instances: readonly ServiceInstance[]
   readonly revision: number

@@ -8,25 +8,23 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 
-/** So many keys hang on one lease, whose end deletes them in one revision; who has more gets another lease. */
+/** A lease's end deletes all its keys in one revision, so beyond this number a new lease is granted. */
 export const maxKeysPerLease = 1_000
 
 const retryMs = 1_000
 
-/**
- * Leases that the registrations of one process share, so that a process with a thousand of them renews one lease and not a thousand. When
- * the process dies they end together, as they should; what one of them leaves behind it takes away itself.
- */
+// Lets the registrations of one process share leases, so that a thousand of them need one renewal. They expire
+// together when the process dies. A registration that ends earlier deletes its own key.
 export class SharedLeases {
   readonly #dependencies: LeaseParts
-  /** By ttl: the one that has room. */
+  /** By TTL: the lease that still accepts new shares. */
   readonly #open = new Map<number, Promise<SharedLease>>()
 
   constructor(dependencies: LeaseParts) {
     this.#dependencies = dependencies
   }
 
-  /** A share of a lease of `ttlMs`. Rejects like `LeaseKeeper.keep`. */
+  /** Returns a share of a lease with this TTL. Rejects like `LeaseKeeper.keep`. */
   async take(ttlMs: number): Promise<LeaseShare> {
     for (;;) {
       const opening = this.#open.get(ttlMs) ?? this.#grant(ttlMs)
@@ -52,7 +50,7 @@ export class SharedLeases {
 class SharedLease {
   readonly dependencies: LeaseParts
   readonly lease: KeptLease
-  /** No share has left with something of its own perhaps still there. */
+  /** False once a share has left while its key may still be in the store. */
   isClean = true
   readonly #shares = new Set<LeaseShare>()
   #taken = 0
@@ -67,7 +65,7 @@ class SharedLease {
     lease.lost.addEventListener('abort', onLost, { once: true })
   }
 
-  /** `undefined` when the lease has ended, or has no room. */
+  /** Returns a new share, or `undefined` if the lease has ended or is full. */
   share(): LeaseShare | undefined {
     if (this.#isOver || !this.lease.isValid || this.#taken >= maxKeysPerLease) return undefined
     this.#taken++
@@ -76,7 +74,7 @@ class SharedLease {
     return share
   }
 
-  /** True when this was the last share: the lease then ends, with all that hangs on it. */
+  /** Returns true for the last share. The caller then ends the lease, which deletes any remaining keys. */
   leave(share: LeaseShare): boolean {
     this.#shares.delete(share)
     if (this.#shares.size > 0) return false
@@ -85,13 +83,13 @@ class SharedLease {
   }
 }
 
-/** What stands in the store under a share: a key, and by what it is known as one's own. */
+/** The key that a share has written, and the comparison that proves it is still the share's own. */
 export interface SharedKey {
   readonly key: ByteString
   readonly compare: Compare
 }
 
-/** A share of a lease: like the lease itself, but for its release, which removes only what this share has put there. */
+/** One registration's share of a lease. It acts like the lease, except that `release` deletes only its own key. */
 export class LeaseShare implements KeptLease {
   readonly #shared: SharedLease
   readonly #lost = new LazySignal()
@@ -127,17 +125,17 @@ export class LeaseShare implements KeptLease {
     return this.#shared.lease.validUntilMs()
   }
 
-  /** The lease was lost. */
+  /** Called when the underlying lease is lost. */
   lose(reason: unknown): void {
     detached(() => this.#lost.abort(reason))
   }
 
-  /** What `release` has to take away. */
+  /** Records the key that `release` must delete. */
   own(owned: SharedKey): void {
     this.#owned = owned
   }
 
-  /** Nothing of this share is left under the lease. */
+  /** Ends a share that has no key left in the store. */
   giveBack(): void {
     this.#owned = undefined
     const { lease, isClean } = this.#shared
@@ -153,7 +151,7 @@ export class LeaseShare implements KeptLease {
     else void this.#removeLater()
   }
 
-  /** True when this was the last share. */
+  /** Returns true if this was the last share. */
   #leave(): boolean {
     if (this.#hasLeft) return false
     this.#hasLeft = true
@@ -162,7 +160,7 @@ export class LeaseShare implements KeptLease {
 
   async release(options?: CallOptions): Promise<void> {
     this.#released ??= this.#release(options).catch((error: unknown) => {
-      // Another call may try again.
+      // Let a later call try again.
       this.#released = undefined
       throw error
     })
@@ -179,7 +177,7 @@ export class LeaseShare implements KeptLease {
       await this.#removeOwned(options)
     } catch (error) {
       this.#shared.isClean = false
-      // The lease lives on with the others: only this takes the key away, now or later.
+      // The other shares keep the lease alive, so the key stays until a retry deletes it.
       if (isFirst) void this.#removeLater()
       throw error
     }

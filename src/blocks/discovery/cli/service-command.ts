@@ -35,7 +35,7 @@ const help = `
 The registration outlives this command. With --ttl, renew it in time: run \`althing service renew\` or the same command again. With a check, a node of the cluster
 watches the instance. You can use both. Only nodes started with --checks all run --check-script.`
 
-/** `althing service register|renew|drain|deregister`: what a shell script needs to be found. */
+/** Registers `althing service register|renew|drain|deregister`, by which scripts manage a service instance. */
 export function registerServiceCommand(program: Command): void {
   const service = program.command('service').description(about)
   const command = addCommand(service, 'register', {
@@ -85,8 +85,8 @@ function checkFrom(options: RegisterOptions): Parameters<typeof operations.regis
   if (checkTcp !== undefined) return { tcp: checkTcp, ...schedule }
   const [program, ...args] = checkScript ?? []
   if (program !== undefined) return { script: [program, ...args], ...schedule }
-  const idle = { '--interval': interval, '--timeout': timeout, '--remove-after': removeAfter }
-  for (const [flag, value] of Object.entries(idle))
+  const checkOnlyFlags = { '--interval': interval, '--timeout': timeout, '--remove-after': removeAfter }
+  for (const [flag, value] of Object.entries(checkOnlyFlags))
     if (value !== undefined)
       process.stderr.write(
         `althing: ${flag} is ignored without --check-http, --check-tcp or --check-script\n`,

@@ -17,7 +17,7 @@ const takes = {
 
 type ServicesOptions = Typed<typeof takes>
 
-/** `althing services [NAME] [--watch]` */
+/** Registers `althing services [NAME] [--watch]`. */
 export function registerServicesCommand(program: Command): void {
   const about = 'show the instances of services, with their addresses and health'
   const run = (typed: ServicesOptions) =>
@@ -39,7 +39,7 @@ async function watch({ store, world }: OperationContext, { name, json }: Service
   const stopping = new AbortController()
   process.once('SIGINT', () => stopping.abort())
   process.once('SIGTERM', () => stopping.abort())
-  // To look on needs no guarantee, and is nothing that the doctor has to tell of.
+  // Watching needs no guarantees, so it accepts any engine.
   const discovery = new Discovery({ store, world, accept: guarantees })
   try {
     const live = discovery.watch(name, { signal: stopping.signal })

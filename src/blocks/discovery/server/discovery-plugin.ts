@@ -9,11 +9,12 @@ import { watchRoute } from './service-routes.ts'
 declare module '../../../server/http/http-plugin.ts' {
   interface LiveParts {
     readonly services: readonly ServiceView[] | null
-    /** Null: `services` are as of now. Else the cluster cannot say, and they are what this node knew last. */
+    /** Null if `services` is current. Otherwise the cluster is unreachable, and it is this node's last known list. */
     readonly staleServices: StaleServices | null
   }
 }
 
+/** Adds service discovery to a node's HTTP server: the watch route, lookups, and the console's live view. */
 export const plugin: HttpPlugin = {
   routes: (http) => [watchRoute(http)],
   operationContext: (http) => ({
@@ -31,6 +32,6 @@ export const plugin: HttpPlugin = {
 }
 
 interface StaleServices {
-  /** Since the node heard from the cluster last; absent: it has not since it started. */
+  /** The time since the node last heard from the cluster. Absent if it has not since it started. */
   readonly ageMs?: number
 }

@@ -13,11 +13,11 @@ export interface NodeServicesOptions {
   readonly node: ClusterNode
   readonly stores: NodeStores
   readonly checks: NodeChecks
-  /** `host:port`; absent: no answers over DNS. */
+  /** The `host:port` of the DNS server. Without it, the node serves no DNS. */
   readonly dns?: string
 }
 
-/** What a node does for services: knows them all, answers for them over DNS, and checks those that ask the cluster to, in turn with the other nodes. */
+/** A node's part in service discovery: it mirrors the registry, serves DNS, and runs health checks when elected. */
 export class NodeServices {
   readonly #options: NodeServicesOptions
   readonly #store: ClusterStore
@@ -49,7 +49,7 @@ export class NodeServices {
       store: this.#store,
       world,
       isConnected: () => node.host.group.leader !== 0,
-      onChange: () => this.#shareDuty(),
+      onChange: () => this.#updateCandidacy(),
     })
   }
 
@@ -57,7 +57,7 @@ export class NodeServices {
     return this.#dns?.address
   }
 
-  /** As this node knows them. */
+  /** A service's instances, from this node's mirror of the registry. */
   instances(service: string): readonly ServiceInstance[] {
     return this.#catalogue.instances(service) ?? []
   }
@@ -66,7 +66,7 @@ export class NodeServices {
     return this.#catalogue.freshness
   }
 
-  /** Whether it runs the checks of the cluster now, and how many. */
+  /** Whether this node runs the cluster's health checks now, and how many. */
   get duty(): { readonly isOnDuty: boolean; readonly checks: number } {
     return { isOnDuty: this.#duty?.isOnDuty === true, checks: this.#duty?.size ?? 0 }
   }
@@ -75,7 +75,6 @@ export class NodeServices {
     return this.#options.checks === 'all'
   }
 
-  /** Idempotent. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -85,8 +84,8 @@ export class NodeServices {
     await this.#store.close()
   }
 
-  /** Nodes stand for the duty only while there is something to check. */
-  #shareDuty(): void {
+  /** Joins the election for the health checker only while there is something to check. */
+  #updateCandidacy(): void {
     const { checks, world, node } = this.#options
     const isNeeded = checks !== 'off' && this.#catalogue.checkedCount > 0 && !this.#isClosed
     if (isNeeded && this.#duty === undefined) {
@@ -103,9 +102,7 @@ export class NodeServices {
         world.logger.log(
           'debug',
           'could not hand over health checking to another node; one takes over when the lease expires',
-          {
-            error: String(error),
-          },
+          { error: String(error) },
         )
       })
     }
@@ -116,7 +113,7 @@ export const plugin: BackgroundPlugin = ({ dns, checks = 'network' }) => ({
   start: (node, world, stores) => NodeServices.start({ world, node, stores, checks, dns }),
 })
 
-/** `undefined`: the node does not follow the services. */
+/** Finds this service among a node's background services. Undefined if the node does not run it. */
 export function nodeServicesOf({
   services,
 }: {

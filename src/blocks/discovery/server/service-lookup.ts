@@ -4,10 +4,8 @@ import { instancesIn, type Lookup, type LookupOptions, readRegistry } from '../s
 import { nodeServicesOf } from './node-services.ts'
 import type { StoreContext } from '../../../server/http/store-context.ts'
 
-/**
- * Reads a part of the registry as the caller may read it. When the cluster cannot say (no quorum, no leader), the last that this node knows, marked as such: an old
- * address is better than none.
- */
+// Reads a range of the service registry with the caller's permissions. If the cluster has no quorum or leader,
+// returns this node's last known state, marked as stale: an old address is better than none.
 export async function lookUp(
   http: Pick<StoreContext, 'store' | 'node' | 'services'>,
   range: { readonly key: string; readonly end: string },
@@ -21,13 +19,13 @@ export async function lookUp(
       if (!isOutage(error) || signal?.aborted === true) throw error
     }
   }
-  const { revision, kvs } = await readHere(http, range)
+  const { revision, kvs } = await readLocalReplica(http, range)
   const isCutOff = consistency === 'linearizable'
   const { stale, ageMs } = nodeServicesOf(http)?.freshness ?? { stale: isCutOff, ageMs: 0 }
   return { instances: instancesIn(kvs), revision, stale: stale || isCutOff, ageMs }
 }
 
-async function readHere(
+async function readLocalReplica(
   http: Pick<StoreContext, 'node'>,
   range: { readonly key: string; readonly end: string },
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {

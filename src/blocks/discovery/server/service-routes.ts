@@ -12,7 +12,7 @@ const staleAfterMs = 10_000
 
 const nameParam = z.object({ name: z.string().min(1).describe('URL-encoded') })
 
-/** A stream of events cannot be an operation. */
+/** The HTTP route that streams a service's instances. It is a plain route, since operations cannot stream. */
 export function watchRoute(http: StoreContext): Route {
   return plainRoute({
     at: 'GET /api/v1/services/{name}/watch',

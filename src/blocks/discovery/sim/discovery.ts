@@ -19,10 +19,10 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 const losses = ['lost', 'lease-not-found', 'stale-token', 'conflict']
 
 const serviceName = (number: number): string => `service${number}`
-/** Before it is stale a set may be out of touch for so long. */
+/** How long a live set may be out of touch with the store before it is stale. */
 const staleAfterMs = 2_000
 
-/** Instances register, change, report their health, drain, come back and go; observers hold live sets. */
+/** A simulation workload: instances register, update, report health, drain and leave, while observers watch them. */
 class DiscoveryWorkload extends Workload<LiveSet> {
   readonly leavesNothingUnder = [servicesPrefix]
   readonly counts = { registered: 0, tookOver: 0, reregistered: 0, changed: 0, stale: 0 }
@@ -131,12 +131,12 @@ class DiscoveryWorkload extends Workload<LiveSet> {
     return succeeded({ random, ...user }, call, ['closed', ...losses])
   }
 
-  /** Each user has ids of its own: only its next life takes one over. */
+  /** Adds a registration to the observed leases. Ids belong to one user, so only its restart can take one over. */
   #watch(user: User, registration: Registration): void {
     const { service, id, lost, instance } = registration
     const token = instance.registrationRevision
     if (!registration.isRegistered) return
-    const right: WatchedRight = {
+    const watched: WatchedRight = {
       name: `${service}/${id}`,
       token,
       fence: { key: instanceKey(service, id), token },
@@ -145,7 +145,7 @@ class DiscoveryWorkload extends Workload<LiveSet> {
         return registration.isRegistered && registration.instance.registrationRevision === token
       },
     }
-    user.observations.shared(user, right)
+    user.observations.shared(user, watched)
   }
 }
 

@@ -12,10 +12,7 @@ export interface ObservedSet {
   readonly entries: readonly { readonly id: string; readonly revision: number }[]
 }
 
-/**
- * Checks that each observed instance list equals the store's at its revision, and that revisions never
- * decrease.
- */
+/** Checks that each observed instance list equals the store's at its revision, and that revisions never decrease. */
 export function checkLiveSets(
   observed: readonly ObservedSet[],
   range: KeyRange,

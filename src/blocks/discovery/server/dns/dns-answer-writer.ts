@@ -1,18 +1,18 @@
 import { classes, dnssecOkBit, flagBits, headerBytes, pointerBits, recordTypes } from './dns-codes.ts'
 import type { DnsQuery } from './dns-query.ts'
 
-/** Owner, type, class, time to live and length, then two names and some numbers: more than any record takes. */
+/** An upper bound on one record: owner, type, class, TTL and length, then at most two names and some numbers. */
 const maxRecordBytes = 1_024
 
-/** `name`: absent for the name that was asked for. Names are of ASCII, and fit (`fitsDns`). */
+/** A resource record. Without `name`, its owner is the queried name. All names must pass `fitsDns`. */
 export interface DnsRecord {
   readonly name?: string | undefined
   readonly ttl: number
-  readonly data: /** Eight digits, or 32. */
+  readonly data: /** `hex` has 8 digits for A, and 32 for AAAA. */
     | { readonly type: 'A' | 'AAAA'; readonly hex: string }
     | { readonly type: 'CNAME' | 'NS'; readonly target: string }
     | { readonly type: 'SRV'; readonly weight: number; readonly port: number; readonly target: string }
-    /** Serial, refresh, retry, expire, minimum. */
+    /** `numbers` holds serial, refresh, retry, expire and minimum. */
     | {
         readonly type: 'SOA'
         readonly server: string
@@ -22,7 +22,7 @@ export interface DnsRecord {
     | { readonly type: 'HINFO'; readonly cpu: string }
 }
 
-/** Where in the header the number of a section's records stands. */
+/** The offset in the header of each section's record count. */
 const sections = { answers: 6, authorities: 8, additionals: 10 } as const
 
 export interface DnsAnswerHead {
@@ -31,18 +31,18 @@ export interface DnsAnswerHead {
   readonly truncated: boolean
 }
 
-/** Writes the answer to a query record by record, in the order of the sections. Names that have been written already become pointers. */
+/** Encodes a DNS response. Add records in the order of the sections. Repeated names are compressed to pointers. */
 export class DnsAnswerWriter {
   readonly #query: DnsQuery
   readonly #bytes: Buffer
   readonly #end: number
   readonly #ednsOptions: Uint8Array
   readonly #maxEdnsBytes: number
-  /** Where each name begins. */
+  /** The offset of each name written so far. */
   #names = new Map<string, number>()
-  #at: number
+  #offset: number
 
-  /** Room is kept for the OPT record, which answers the one of the query: `ednsOptions` stand in it, and `maxEdnsBytes`, what the server reads. */
+  /** Reserves room for the OPT record, which carries `ednsOptions` and the server's size limit `maxEdnsBytes`. */
   constructor(query: DnsQuery, maxBytes: number, maxEdnsBytes: number, ednsOptions: Uint8Array) {
     const { bytes, labels } = query.question
     this.#query = query
@@ -53,7 +53,7 @@ export class DnsAnswerWriter {
     this.#bytes.writeUInt16BE(query.id, 0)
     this.#bytes.writeUInt16BE(1, 4)
     this.#bytes.set(bytes, headerBytes)
-    this.#at = headerBytes + bytes.byteLength
+    this.#offset = headerBytes + bytes.byteLength
     let at = 0
     labels.forEach((_, i) => {
       this.#names.set(labels.slice(i).join('.'), headerBytes + at)
@@ -61,23 +61,23 @@ export class DnsAnswerWriter {
     })
   }
 
-  /** False, and nothing is written, when there is no room for it. */
+  /** Appends a record. Returns false, and writes nothing, if it does not fit. */
   add(section: keyof typeof sections, record: DnsRecord): boolean {
-    const start = this.#at
+    const start = this.#offset
     if (record.name === undefined) this.#number(pointerBits | headerBytes, 2)
     else this.#name(record.name)
     this.#number(recordTypes[record.data.type], 2)
     this.#number(classes.IN, 2)
     this.#number(record.ttl, 4)
-    const lengthAt = this.#at
-    this.#at += 2
+    const lengthAt = this.#offset
+    this.#offset += 2
     this.#data(record.data)
-    if (this.#at > this.#end) {
+    if (this.#offset > this.#end) {
       this.#names = new Map([...this.#names].filter(([, at]) => at < start))
-      this.#at = start
+      this.#offset = start
       return false
     }
-    this.#bytes.writeUInt16BE(this.#at - lengthAt - 2, lengthAt)
+    this.#bytes.writeUInt16BE(this.#offset - lengthAt - 2, lengthAt)
     this.#count(section)
     return true
   }
@@ -98,18 +98,18 @@ export class DnsAnswerWriter {
       this.#number(0, 1)
       this.#number(edns.dnssecOk ? dnssecOkBit : 0, 2)
       this.#number(this.#ednsOptions.byteLength, 2)
-      this.#bytes.set(this.#ednsOptions, this.#at)
-      this.#at += this.#ednsOptions.byteLength
+      this.#bytes.set(this.#ednsOptions, this.#offset)
+      this.#offset += this.#ednsOptions.byteLength
       this.#count('additionals')
     }
-    return this.#bytes.subarray(0, this.#at)
+    return this.#bytes.subarray(0, this.#offset)
   }
 
   #data(data: DnsRecord['data']): void {
     switch (data.type) {
       case 'A':
       case 'AAAA':
-        this.#at += this.#bytes.write(data.hex, this.#at, 'hex')
+        this.#offset += this.#bytes.write(data.hex, this.#offset, 'hex')
         return
       case 'CNAME':
       case 'NS':
@@ -119,7 +119,7 @@ export class DnsAnswerWriter {
         this.#number(1, 2)
         this.#number(data.weight, 2)
         this.#number(data.port, 2)
-        // RFC 2782: without pointers.
+        // RFC 2782 forbids compressing the target.
         this.#name(data.target, { isWhole: true })
         return
       case 'SOA':
@@ -129,7 +129,7 @@ export class DnsAnswerWriter {
         return
       case 'HINFO':
         this.#number(data.cpu.length, 1)
-        this.#at += this.#bytes.write(data.cpu, this.#at, 'latin1')
+        this.#offset += this.#bytes.write(data.cpu, this.#offset, 'latin1')
         this.#number(0, 1)
     }
   }
@@ -138,17 +138,17 @@ export class DnsAnswerWriter {
     for (let rest = name; rest !== ''; rest = rest.slice(rest.indexOf('.') + 1)) {
       const known = this.#names.get(rest)
       if (known !== undefined && !isWhole) return this.#number(pointerBits | known, 2)
-      if (known === undefined && this.#at < 0x4000) this.#names.set(rest, this.#at)
+      if (known === undefined && this.#offset < 0x4000) this.#names.set(rest, this.#offset)
       const [label = ''] = rest.split('.', 1)
       this.#number(label.length, 1)
-      this.#at += this.#bytes.write(label, this.#at, 'latin1')
+      this.#offset += this.#bytes.write(label, this.#offset, 'latin1')
       if (label === rest) break
     }
     this.#number(0, 1)
   }
 
   #number(value: number, bytes: 1 | 2 | 4): void {
-    this.#at = this.#bytes.writeUIntBE(value, this.#at, bytes)
+    this.#offset = this.#bytes.writeUIntBE(value, this.#offset, bytes)
   }
 
   #count(section: keyof typeof sections): void {
@@ -157,11 +157,11 @@ export class DnsAnswerWriter {
   }
 }
 
-/** An answer without even the question, to what has a header and is no query. */
+/** A header-only response, for a packet that has a header but is not a valid query. */
 export function bareAnswer(packet: Buffer, rcode: number): Uint8Array {
   const reply = Buffer.alloc(headerBytes)
-  const kept = packet.readUInt16BE(2) & (flagBits.opcode | flagBits.recursionDesired)
+  const echoedFlags = packet.readUInt16BE(2) & (flagBits.opcode | flagBits.recursionDesired)
   reply.writeUInt16BE(packet.readUInt16BE(0), 0)
-  reply.writeUInt16BE(flagBits.answer | kept | rcode, 2)
+  reply.writeUInt16BE(flagBits.answer | echoedFlags | rcode, 2)
   return reply
 }

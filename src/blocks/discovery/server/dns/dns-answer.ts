@@ -1,3 +1,4 @@
+// Answers DNS queries for names below `althing.` from the service registry.
 import { isIPv4, isIPv6 } from 'node:net'
 import { ipv6Bytes, parseHostPort } from '../../../../core/contracts/address.ts'
 import type { Random } from '../../../../core/contracts/world.ts'
@@ -7,33 +8,33 @@ import { classes, flagBits, headerBytes, rcodes, recordTypes } from './dns-codes
 import { type DnsName, fitsDns, hostNameOf, readDnsName } from './dns-name.ts'
 import { type DnsQuery, readQuery } from './dns-query.ts'
 
-/** What the answers are made of. */
+/** The view of the service registry from which queries are answered. */
 export interface DnsDirectory {
   readonly freshness: { readonly isKnown: boolean; readonly stale: boolean; readonly revision: number }
-  /** In any case of letters; `undefined` when nothing of that name is registered. */
+  /** A service's instances, ignoring case. Undefined if no such service is registered. */
   instancesFolded(service: string): readonly ServiceInstance[] | undefined
-  /** Whether the name of a service ends with this one after a dot: `db.main` with `main`. */
+  /** Whether some service's name ends with a dot and this name, as `db.main` does for `main`. */
   hasNameBelow(name: string): boolean
 }
 
 export interface DnsAnswerOptions {
   readonly directory: DnsDirectory
   readonly random: Pick<Random, 'float'>
-  /** Seconds for which an answer may be kept. */
+  /** The TTL of answers, in seconds. */
   readonly ttlS: number
   readonly over: 'udp' | 'tcp'
 }
 
-/** RFC 1035: what UDP carries without EDNS. */
+/** The largest UDP response without EDNS (RFC 1035). */
 const maxPlainBytes = 512
-/** What is never cut to pieces on the way (DNS flag day 2020). */
+/** The largest UDP response that avoids IP fragmentation (DNS flag day 2020). */
 const maxEdnsBytes = 1_232
 const maxTcpBytes = 65_535
-/** Of so many instances at most one answer is made, drawn at random. */
+/** One answer considers at most this many instances, chosen at random. */
 const maxInstances = 1_000
-/** Aliases that one answer follows. */
+/** The longest CNAME chain that one answer follows. */
 const maxAliases = 8
-/** A stale answer is asked for again soon. */
+/** A stale answer has a short TTL, so that resolvers ask again soon. */
 const staleTtlS = 1
 /** RFC 8914: the option Extended DNS Error (15), of two bytes, with "Stale Answer" (3). */
 const staleOption = Uint8Array.of(0, 15, 0, 2, 0, 3)
@@ -43,22 +44,22 @@ type Data = DnsRecord['data']
 
 interface Reply {
   readonly rcode: number
-  /** Where the name that was asked for leads to, step by step (CNAME). All else is about the last of them. */
+  /** The CNAME chain from the queried name. The other records belong to its last name. */
   readonly aliases?: readonly string[]
   readonly answers?: readonly Data[]
   readonly additionals?: readonly DnsRecord[]
-  /** The zone's SOA goes with it: how long "no" may be kept. */
+  /** Adds the zone's SOA record, which says how long a negative answer may be cached. */
   readonly isNegative?: boolean
-  /** Not for this server to say. */
+  /** True if this server is not authoritative for the query. */
   readonly isForeign?: boolean
 }
 
 const noData: Reply = { rcode: rcodes.ok, isNegative: true }
 const noName: Reply = { rcode: rcodes.nameError, isNegative: true }
-/** RFC 8482: a short answer to ANY, so that nobody is flooded with a long one. */
-const anything: Reply = { rcode: rcodes.ok, answers: [{ type: 'HINFO', cpu: 'RFC8482' }] }
+/** The minimal answer to ANY (RFC 8482), which prevents amplification attacks. */
+const minimalAnyReply: Reply = { rcode: rcodes.ok, answers: [{ type: 'HINFO', cpu: 'RFC8482' }] }
 
-/** The answer to one packet; `undefined` where there is nothing to answer: not even a header, or itself an answer. Never throws. */
+/** Answers one packet. Returns `undefined` if it has no header or is itself a response. Never throws. */
 export function answerDns(packet: Uint8Array, options: DnsAnswerOptions): Uint8Array | undefined {
   const bytes = Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
   if (bytes.length < headerBytes || (bytes.readUInt16BE(2) & flagBits.answer) !== 0) return undefined
@@ -79,7 +80,7 @@ function replyTo({ question, edns }: DnsQuery, options: DnsAnswerOptions): Reply
   return nameReply(question.labels, question.type, options, [])
 }
 
-/** `former`: the names that have led here. */
+/** Resolves one name. `former` holds the names of the CNAME chain that led to it. */
 function nameReply(
   labels: readonly string[],
   type: number,
@@ -90,7 +91,7 @@ function nameReply(
   if (name === undefined) return { rcode: rcodes.refused, isForeign: true }
   if (!options.directory.freshness.isKnown) return { rcode: rcodes.serverFailure }
   if (name.kind === 'nothing') return noName
-  if (name.kind === 'branch') return type === recordTypes.ANY ? anything : noData
+  if (name.kind === 'branch') return type === recordTypes.ANY ? minimalAnyReply : noData
   if (name.kind === 'apex') return apexReply(type, options)
   const found = findInstances(name, options.directory)
   if (found === undefined) return noName
@@ -100,7 +101,7 @@ function nameReply(
   if (alias === undefined) return serviceReply(type, name.isForPorts, eligible, options)
   const isFollowed = type !== recordTypes.CNAME && type !== recordTypes.ANY && names.length < maxAliases
   const next = isFollowed ? nameReply(alias.split('.'), type, options, names) : undefined
-  // RFC 1034, section 4.3.2: from an alias it goes on with the name that it leads to, as long as that is one of ours.
+  // Follow an alias for as long as it leads to a name in our zone (RFC 1034, section 4.3.2).
   if (next === undefined || next.isForeign === true) return { rcode: rcodes.ok, aliases: [alias] }
   return { ...next, aliases: [alias, ...(next.aliases ?? [])] }
 }
@@ -108,13 +109,11 @@ function nameReply(
 function apexReply(type: number, options: DnsAnswerOptions): Reply {
   if (type === recordTypes.SOA) return { rcode: rcodes.ok, answers: [soa(options)] }
   if (type === recordTypes.NS) return { rcode: rcodes.ok, answers: [{ type: 'NS', target: 'ns.althing' }] }
-  return type === recordTypes.ANY ? anything : noData
+  return type === recordTypes.ANY ? minimalAnyReply : noData
 }
 
-/**
- * Every place at which the name can be cut into an id and a service is tried: both may have dots in them. None, but not `undefined`, where there are only longer names:
- * resolvers take "no such name" for all that is below, too (RFC 8020).
- */
+// Tries every way to split the labels into an id and a service, since both may contain dots. If only longer names
+// exist, returns [] rather than `undefined`: resolvers apply NXDOMAIN to all names below it too (RFC 8020).
 function findInstances(
   { labels, zone }: Extract<DnsName, { kind: 'service' }>,
   directory: DnsDirectory,
@@ -134,18 +133,18 @@ function findInstances(
 }
 
 function isCalled(instance: ServiceInstance, id: string): boolean {
-  return instance.id.toLowerCase() === id || placeOf(instance)?.address?.hex === id
+  return instance.id.toLowerCase() === id || endpointOf(instance)?.address?.hex === id
 }
 
-/** The host of an instance, where none has an address: next to a CNAME there is nothing else (RFC 1034, section 3.6.2). */
+/** Picks a host name for a CNAME, only if no instance has an IP address: a CNAME must stand alone (RFC 1034, 3.6.2). */
 function aliasOf(
   eligible: readonly ServiceInstance[],
   { random }: DnsAnswerOptions,
   names: readonly string[],
 ): string | undefined {
-  if (eligible.some((instance) => placeOf(instance)?.address !== undefined)) return undefined
+  if (eligible.some((instance) => endpointOf(instance)?.address !== undefined)) return undefined
   return drawByWeight(eligible, random)
-    .map((instance) => hostOf(placeOf(instance)))
+    .map((instance) => hostOf(endpointOf(instance)))
     .find((host) => host !== undefined && !names.includes(host.toLowerCase()))
 }
 
@@ -155,23 +154,23 @@ function serviceReply(
   eligible: readonly ServiceInstance[],
   options: DnsAnswerOptions,
 ): Reply {
-  const places = drawByWeight(eligible, options.random).flatMap((instance) => placeOf(instance) ?? [])
-  if (type === recordTypes.ANY) return anything
-  if (type === recordTypes.SRV) return portsReply(places, ttlOf(options))
+  const endpoints = drawByWeight(eligible, options.random).flatMap((instance) => endpointOf(instance) ?? [])
+  if (type === recordTypes.ANY) return minimalAnyReply
+  if (type === recordTypes.SRV) return portsReply(endpoints, ttlOf(options))
   const wanted = type === recordTypes.A ? 'A' : type === recordTypes.AAAA ? 'AAAA' : undefined
   if (isForPorts || wanted === undefined) return noData
   const answers = new Map<string, Data>()
-  for (const { address } of places) if (address?.type === wanted) answers.set(address.hex, address)
+  for (const { address } of endpoints) if (address?.type === wanted) answers.set(address.hex, address)
   return { rcode: rcodes.ok, answers: [...answers.values()], isNegative: answers.size === 0 }
 }
 
-/** Ports and targets, with the addresses of the targets beside. No record comes twice (RFC 2181, section 5), though instances may share an address. */
-function portsReply(places: readonly Place[], ttl: number): Reply {
+/** SRV records with their targets' addresses. Instances may share one, but no record may repeat (RFC 2181, 5). */
+function portsReply(endpoints: readonly Endpoint[], ttl: number): Reply {
   const answers = new Map<string, Data>()
   const additionals = new Map<string, DnsRecord>()
-  for (const place of places) {
-    const { instance, port, address } = place
-    const target = address === undefined ? hostOf(place) : targetOf(instance, address.hex)
+  for (const endpoint of endpoints) {
+    const { instance, port, address } = endpoint
+    const target = address === undefined ? hostOf(endpoint) : targetOf(instance, address.hex)
     if (target === undefined) continue
     const weight = Math.min(65_535, Math.max(1, Math.round(instance.weight)))
     answers.set(`${target} ${port} ${weight}`, { type: 'SRV', weight, port, target })
@@ -185,50 +184,50 @@ function portsReply(places: readonly Place[], ttl: number): Reply {
   }
 }
 
-/** An id that DNS has no room for gives way to the digits of the address. */
+/** An instance's SRV target. If its id does not fit in a DNS name, the hex digits of its address replace it. */
 function targetOf({ id, service }: ServiceInstance, hex: string): string | undefined {
   return [id, hex].map((first) => `${first}.${service}.service.althing`).find(fitsDns)
 }
 
-interface Place {
+interface Endpoint {
   readonly instance: ServiceInstance
   readonly host: string
   readonly port: number
-  /** Undefined where the host has a name, or an address of this link alone (`fe80::1%eth0`). */
+  /** Undefined if the host is a name, or a link-local address such as `fe80::1%eth0`. */
   readonly address: { readonly type: 'A' | 'AAAA'; readonly hex: string } | undefined
 }
 
-/** An address that is no `host:port` has no place in DNS. */
-function placeOf(instance: ServiceInstance): Place | undefined {
+/** Parses an instance's address. Returns `undefined` unless it is `host:port`, the only form that DNS can serve. */
+function endpointOf(instance: ServiceInstance): Endpoint | undefined {
   const parts = parseHostPort(instance.address)
   return parts === undefined ? undefined : { instance, ...parts, address: addressOf(parts.host) }
 }
 
-function addressOf(host: string): Place['address'] {
+function addressOf(host: string): Endpoint['address'] {
   if (isIPv4(host)) return { type: 'A', hex: Buffer.from(host.split('.').map(Number)).toString('hex') }
   const bytes = ipv6Bytes(host)
   return bytes && { type: 'AAAA', hex: bytes.toString('hex') }
 }
 
-/** The name of its host, if it has one that DNS has room for. */
-function hostOf(place: Place | undefined): string | undefined {
-  return place === undefined || isIPv6(place.host) ? undefined : hostNameOf(place.host)
+/** The endpoint's host name, if it has one that is valid in DNS. */
+function hostOf(endpoint: Endpoint | undefined): string | undefined {
+  return endpoint === undefined || isIPv6(endpoint.host) ? undefined : hostNameOf(endpoint.host)
 }
 
-/** A random order in which the heavier tend to come first (Efraimidis and Spirakis, 2006). */
+/** A weighted shuffle, in which heavier instances tend to come first (Efraimidis and Spirakis, 2006). */
 function drawByWeight(
   instances: readonly ServiceInstance[],
   random: Pick<Random, 'float'>,
 ): readonly ServiceInstance[] {
   const from = Math.floor(random.float() * instances.length)
-  const few =
+  const sampled =
     instances.length <= maxInstances
       ? instances
       : Array.from(
           { length: maxInstances },
           (_, i) => instances[(from + i) % instances.length] as ServiceInstance,
         )
-  return few
+  return sampled
     .map((instance) => ({ instance, rank: -Math.log(1 - random.float()) / instance.weight }))
     .sort((a, b) => a.rank - b.rank)
     .map(({ instance }) => instance)
@@ -244,14 +243,14 @@ function soa(options: DnsAnswerOptions): Data {
   return { type: 'SOA', server: 'ns.althing', mailbox: 'hostmaster.althing', numbers }
 }
 
-/** As many records as there is room for. What must be left out over UDP says so (TC), and is told over TCP. */
+/** Encodes as many records as fit. A truncated UDP answer sets the TC flag, so that the client retries over TCP. */
 function write(query: DnsQuery, reply: Reply, options: DnsAnswerOptions): Uint8Array {
   const { aliases = [], answers = [], additionals = [] } = reply
   const { rcode, isNegative = false, isForeign = false } = reply
   const ttl = ttlOf(options)
   const isStale = options.directory.freshness.stale && !isForeign
   const ednsOptions = isStale ? staleOption : noOption
-  const writer = new DnsAnswerWriter(query, roomFor(query, options.over), maxEdnsBytes, ednsOptions)
+  const writer = new DnsAnswerWriter(query, maxResponseBytes(query, options.over), maxEdnsBytes, ednsOptions)
   const name = aliases.at(-1)
   const isWhole =
     aliases.every((target, i) =>
@@ -266,7 +265,7 @@ function write(query: DnsQuery, reply: Reply, options: DnsAnswerOptions): Uint8A
   })
 }
 
-function roomFor({ edns }: DnsQuery, over: 'udp' | 'tcp'): number {
+function maxResponseBytes({ edns }: DnsQuery, over: 'udp' | 'tcp'): number {
   if (over === 'tcp') return maxTcpBytes
   return Math.min(maxEdnsBytes, Math.max(maxPlainBytes, edns?.bytesMax ?? maxPlainBytes))
 }

@@ -1,4 +1,4 @@
-/** Numbers of the wire format of DNS (RFC 1035, section 4; 6891 for EDNS). */
+// Constants of the DNS wire format (RFC 1035, section 4, and RFC 6891 for EDNS).
 export const headerBytes = 12
 
 export const rcodes = {
@@ -8,7 +8,7 @@ export const rcodes = {
   nameError: 3,
   notImplemented: 4,
   refused: 5,
-  /** Of EDNS: its upper bits stand in the OPT record. */
+  /** An EDNS code, whose upper bits are in the OPT record. */
   badVersion: 16,
 } as const
 
@@ -36,7 +36,7 @@ export const flagBits = {
   recursionDesired: 0x0100,
 } as const
 
-/** Of EDNS. */
+/** The DO flag in an OPT record. */
 export const dnssecOkBit = 0x8000
-/** In place of a label: the rest of the name is further up in the packet. */
+/** Marks a compression pointer, which replaces the rest of a name by its earlier offset in the packet. */
 export const pointerBits = 0xc000

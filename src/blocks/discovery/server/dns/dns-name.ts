@@ -1,8 +1,8 @@
 import { domainToASCII } from 'node:url'
 
 /**
- * A name below `althing.`: `NAME.service.althing`, `ID.NAME.service.althing`, and both in one zone: `NAME.service.ZONE.zone.althing`. `branch`: something may be
- * below it, but it is nothing itself.
+ * A parsed name below `althing.`. A `service` is `NAME.service.althing` or `ID.NAME.service.althing`, or either
+ * within a zone, as in `NAME.service.ZONE.zone.althing`. A `branch` has no records itself, but names below it may.
  */
 export type DnsName =
   | { readonly kind: 'apex' }
@@ -10,15 +10,15 @@ export type DnsName =
   | { readonly kind: 'nothing' }
   | {
       readonly kind: 'service'
-      /** The id, if one is given, and the service; either may be several labels. */
+      /** The instance id, if any, followed by the service name. Each may span several labels. */
       readonly labels: readonly string[]
-      /** In small letters. */
+      /** The zone, in lower case. */
       readonly zone: string | undefined
-      /** Asked for as `_NAME._tcp` or `_NAME._udp` (RFC 2782): the name has SRV records and nothing else. */
+      /** True for `_NAME._tcp` or `_NAME._udp` (RFC 2782). Such a name has only SRV records. */
       readonly isForPorts: boolean
     }
 
-/** `undefined` for what is not below `althing.` */
+/** Parses the labels of a name. Returns `undefined` if it is not below `althing.`. */
 export function readDnsName(labels: readonly string[]): DnsName | undefined {
   const lower = labels.map((label) => label.toLowerCase())
   if (lower.at(-1) !== 'althing') return undefined
@@ -46,12 +46,13 @@ function serviceName(labels: readonly string[], zone: string | undefined): DnsNa
   return { kind: 'service', labels: [first.slice(1), ...others.slice(0, -1)], zone, isForPorts: true }
 }
 
-/** Whether a name may stand in an answer: labels of 1 to 63 letters, digits, `-` and `_`, 253 in all. Resolvers refuse others, or hand them on to who prints them. */
+// Whether a name is safe in an answer: at most 253 characters, in labels of 1 to 63 letters, digits, `-` and `_`.
+// Resolvers refuse other names, or pass them on to programs that print them.
 export function fitsDns(name: string): boolean {
   return name.length <= 253 && /^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(name)
 }
 
-/** A host's name as it may stand in an answer: one in other letters by its ASCII form (`xn--…`); `undefined` when it does not fit. */
+/** Converts a host name to ASCII (`xn--…`) for an answer. Returns `undefined` if the result is not valid. */
 export function hostNameOf(host: string): string | undefined {
   // oxlint-disable-next-line no-control-regex -- what is beyond ASCII
   const name = (/^[\0-\x7f]*$/.test(host) ? host : domainToASCII(host)).replace(/\.$/, '')

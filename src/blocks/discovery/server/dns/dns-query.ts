@@ -6,7 +6,7 @@ const maxNameBytes = 255
 export interface DnsQuery {
   readonly id: number
   readonly recursionDesired: boolean
-  /** Labels as text, and the question as it was sent. */
+  /** The parsed question, with its original bytes for echoing it in the answer. */
   readonly question: {
     readonly labels: readonly string[]
     readonly type: number
@@ -18,7 +18,7 @@ export interface DnsQuery {
     | undefined
 }
 
-/** A number is the code that a packet which is no such query is to be refused with. There must be a header. */
+/** Parses a DNS query, or returns the response code that refuses it. The packet must have a whole header. */
 export function readQuery(packet: Buffer): DnsQuery | number {
   const flags = packet.readUInt16BE(2)
   if ((flags & flagBits.opcode) !== 0) return rcodes.notImplemented
@@ -40,7 +40,7 @@ export function readQuery(packet: Buffer): DnsQuery | number {
   }
 }
 
-/** Nothing comes before the question, so its name has no pointers. */
+/** The question comes first in a packet, so its name cannot contain compression pointers. */
 function readQuestionName(packet: Buffer): { readonly labels: string[]; readonly end: number } {
   const labels: string[] = []
   let at = headerBytes
@@ -54,13 +54,13 @@ function readQuestionName(packet: Buffer): { readonly labels: string[]; readonly
   return { labels, end: at + 1 }
 }
 
-/** A dot within a label makes it another name, which nothing has: no name in the registry has a NUL. */
+/** A label that contains a dot must match nothing. It becomes NUL, which no name in the registry contains. */
 function labelText(bytes: Buffer): string {
   const text = bytes.toString()
   return text.includes('.') ? '\0' : text
 }
 
-/** The OPT record (RFC 6891) among all that comes after the question. */
+/** Finds and parses the OPT record (RFC 6891) among the records after the question. */
 function readEdns(packet: Buffer, start: number): DnsQuery['edns'] {
   const additionals = packet.readUInt16BE(10)
   const records = packet.readUInt16BE(6) + packet.readUInt16BE(8) + additionals

@@ -7,22 +7,22 @@ import { answerDns, type DnsDirectory } from './dns-answer.ts'
 export interface DnsServerOptions {
   readonly world: World
   readonly directory: DnsDirectory
-  /** `host:port`, over UDP and TCP; port 0 takes a free one. */
+  /** The `host:port` for both UDP and TCP. Port 0 takes a free one. */
   readonly listen: string
-  /** Seconds for which answers may be kept. Default 5. */
+  /** The TTL of answers, in seconds. Default 5. */
   readonly ttlS?: number
 }
 
 export const dnsDefaults = { ttlS: 5 } as const
 
-/** Connections past which more are closed at once. */
+/** TCP connections beyond this number are closed at once. */
 const maxConnections = 128
 const idleMs = 10_000
 const lengthBytes = 2
 
-/** Answers for the services of the registry over DNS (RFC 1035, 2782, 6891, 7766): authoritative for `althing.`, and for nothing else. */
+/** Serves the service registry over DNS (RFC 1035, 2782, 6891, 7766). It is authoritative for `althing.` only. */
 export class DnsServer {
-  /** `host:port` as bound. */
+  /** The `host:port` that was bound. */
   readonly address: string
   readonly #socket: DatagramSocket
   readonly #server: net.Server
@@ -35,7 +35,7 @@ export class DnsServer {
     const { host } = parseAddress(listen)
     const answer = (query: Uint8Array, over: 'udp' | 'tcp'): Uint8Array | undefined =>
       answerDns(query, { directory, random: world.random, ttlS, over })
-    // The TCP port must be the UDP port: when that is a free one it may be taken for TCP.
+    // TCP must use the same port as UDP. A port that is free for UDP may be taken for TCP, so try a few.
     for (let attempt = 0; ; attempt++) {
       const socket = await world.datagrams.bind(listen)
       const { port } = parseAddress(socket.address)
@@ -65,7 +65,6 @@ export class DnsServer {
     server.on('connection', (connection) => this.#serve(connection, (query) => answer(query, 'tcp')))
   }
 
-  /** Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -79,22 +78,22 @@ export class DnsServer {
     await Promise.all([closed, this.#socket.close()])
   }
 
-  /** Each message has its length before it; an answer that is not read stops the reading of questions. */
+  /** Serves length-prefixed messages. Stops reading queries while the client does not read its answers. */
   #serve(connection: net.Socket, answer: (query: Uint8Array) => Uint8Array | undefined): void {
-    let rest: Buffer = Buffer.alloc(0)
+    let unread: Buffer = Buffer.alloc(0)
     this.#connections.add(connection)
     connection.setTimeout(idleMs, () => connection.destroy())
     connection.on('error', () => {})
     connection.on('close', () => this.#connections.delete(connection))
     connection.on('drain', () => connection.resume())
     connection.on('data', (chunk: Buffer) => {
-      rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
-      while (rest.length >= lengthBytes) {
-        const end = lengthBytes + rest.readUInt16BE(0)
-        if (rest.length < end) break
-        const reply = answer(rest.subarray(lengthBytes, end))
-        rest = rest.subarray(end)
-        // Who sends what cannot be answered does not speak DNS.
+      unread = unread.length === 0 ? chunk : Buffer.concat([unread, chunk])
+      while (unread.length >= lengthBytes) {
+        const end = lengthBytes + unread.readUInt16BE(0)
+        if (unread.length < end) break
+        const reply = answer(unread.subarray(lengthBytes, end))
+        unread = unread.subarray(end)
+        // A client that sends an unanswerable message does not speak DNS.
         if (reply === undefined) return connection.destroy()
         const length = Buffer.alloc(lengthBytes)
         length.writeUInt16BE(reply.byteLength)
