@@ -13,18 +13,18 @@ export interface Submission<T = unknown> {
 
 export type Verdict = { readonly value: unknown } | { readonly error: unknown }
 
-/** One transaction for many changes. */
+/** One transaction that combines many file system changes. */
 export interface Batch {
   readonly draft: Draft
-  /** Of the first so many changes; the others did not fit. */
+  /** The results of the leading changes that fit in the transaction. */
   readonly verdicts: readonly Verdict[]
 }
 
-/** For the records of the pack and of the garbage. */
+/** Operations that are kept free for the pack's record and the garbage record. */
 const operationsSpare = 2
 const maxGarbageItemBytes = 64
 
-/** Runs the changes one after the other, each on the result of those before. A change's place in the list is its slot in the pack. */
+/** Applies changes in order, each on top of the earlier ones. A change's index is its slot in the shared blob. */
 export function planBatch(
   known: Known,
   submissions: readonly Submission[],
@@ -35,22 +35,22 @@ export function planBatch(
   const verdicts: Verdict[] = []
   let bytes = 0
   for (const [slot, submission] of submissions.entries()) {
-    const own = new Draft(known, draft)
-    const verdict = verdictOf(own, () => {
+    const changeDraft = new Draft(known, draft)
+    const verdict = verdictOf(changeDraft, () => {
       const length = submission.bytes?.length ?? 0
-      if (upload === undefined || length === 0) return submission.change(own, undefined)
-      const value = submission.change(own, { upload: upload.id, length, slot })
-      upload.assertLive(own)
+      if (upload === undefined || length === 0) return submission.change(changeDraft, undefined)
+      const value = submission.change(changeDraft, { upload: upload.id, length, slot })
+      upload.assertLive(changeDraft)
       return value
     })
-    bytes += bytesOf(own)
+    bytes += bytesOf(changeDraft)
     const fits =
-      unionSize(draft.reads, own.reads) <= limits.txnOperationsMax &&
-      unionSize(draft.writes, own.writes) + draft.cleared.length + own.cleared.length <=
+      unionSize(draft.reads, changeDraft.reads) <= limits.txnOperationsMax &&
+      unionSize(draft.writes, changeDraft.writes) + draft.cleared.length + changeDraft.cleared.length <=
         limits.txnOperationsMax - operationsSpare &&
       bytes <= Math.min(limits.valueBytesMax, limits.txnBytesMax / 2)
     if (!fits && slot > 0) break
-    draft.absorb(own)
+    draft.absorb(changeDraft)
     verdicts.push(verdict)
   }
   return { draft, verdicts }

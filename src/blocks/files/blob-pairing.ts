@@ -7,13 +7,13 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { fileKeys } from './file-keys.ts'
 
-/** Keeps a restored or cloned store from deleting the original's blobs as garbage. A store's own blobs need none. */
+/** Pairs a store with external blob storage, so that its clones do not delete the original's blobs as garbage. */
 export function blobPairing(store: Store, world: World, blobs: Blobs, identity: string): Pairing | undefined {
   if (blobs.place === undefined) return undefined
   return new Pairing({
     world,
     store: sideInStore(store, fileKeys.pair),
-    // Outside the store's prefix, which must be empty in a wrong bucket.
+    // This blob is outside the store's prefix, since an empty prefix is how a wrong bucket is detected.
     part: sideInBlob(blobs, `${fileBlobsPrefix()}${identity}.owner`),
     title: 'garbage collection has stopped: the blob storage',
     remedy:
@@ -23,7 +23,7 @@ export function blobPairing(store: Store, world: World, blobs: Blobs, identity: 
   })
 }
 
-/** A late write can only set the record back, which the next renewal repairs. So it needs no conditional writes. */
+/** Keeps the record in a blob. It needs no conditional writes: the next renewal repairs a late overwrite. */
 function sideInBlob(blobs: Blobs, key: string): Side {
   return async () => {
     const content = await blobs.get(key).catch(ifError('not-found'))

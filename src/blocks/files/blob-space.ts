@@ -22,7 +22,7 @@ export interface BlobSpaceParts extends LeaseParts {
   openBlobs(): Promise<Blobs>
 }
 
-/** The blobs of one store. Each is named `SESSION/UPLOAD.NUMBER` below `prefix`, and no name is used twice. */
+/** The blobs of one store. Each is named `SESSION/UPLOAD.NUMBER` below `prefix`, and no name is ever reused. */
 export interface Bucket {
   readonly blobs: Blobs
   readonly identity: string
@@ -48,14 +48,14 @@ interface Session {
   readonly id: string
   readonly lease: KeptLease
   begun: number
-  underWay: number
-  /** It takes no new uploads, and ends with its last. The collector then deletes what it has left. */
+  inFlight: number
+  /** A retired session takes no new uploads, and ends after its last. The collector then deletes its stray blobs. */
   isRetired: boolean
 }
 
 /**
- * Where this program writes blobs. It does so in a session: a key on a lease, which the commit of each upload compares. Once that key
- * is gone, a blob of the session that has no record never gets one.
+ * Manages this process's uploads of file contents. They belong to a session: a key on a lease, which each upload's
+ * commit checks. Once that key is gone, the session's uncommitted blobs can never be committed, and so are garbage.
  */
 export class BlobSpace {
   readonly #parts: BlobSpaceParts
@@ -77,7 +77,7 @@ export class BlobSpace {
     return this.#bucket
   }
 
-  /** The caller ends it. */
+  /** Starts an upload, which the caller must end. */
   async begin(signal: AbortSignal): Promise<Upload> {
     const bucket = await untilAborted(this.bucket(), signal)
     while (this.#current === undefined || this.#current.isRetired || !this.#current.lease.isValid) {
@@ -85,10 +85,10 @@ export class BlobSpace {
       await untilAborted(this.#starting, signal)
     }
     const session = this.#current
-    session.underWay++
+    session.inFlight++
     return new Upload(bucket, session, () => {
-      session.underWay--
-      if (session.isRetired && session.underWay === 0) void this.#end(session)
+      session.inFlight--
+      if (session.isRetired && session.inFlight === 0) void this.#end(session)
     })
   }
 
@@ -107,19 +107,19 @@ export class BlobSpace {
     })
     const blobs = await this.#blobs
     const key = fileKeys.identity
-    // Read first: a program that only reads files may have no right to write.
+    // Read first, since a program that only reads files may lack the permission to write.
     let value = (await store.range({ key }, { signal })).kvs[0]?.value
     if (value === undefined) {
-      const own = bytesFromText(randomId(world))
+      const newIdentity = bytesFromText(randomId(world))
       const { replies } = await store.txn(
         {
           compare: [isAbsent(key)],
-          then: [{ op: 'put', key, value: own }],
+          then: [{ op: 'put', key, value: newIdentity }],
           else: [{ op: 'range', key }],
         },
         { signal },
       )
-      value = pageOf(replies[0]).kvs[0]?.value ?? own
+      value = pageOf(replies[0]).kvs[0]?.value ?? newIdentity
     }
     return bucketOf(this.#parts, blobs, value)
   }
@@ -129,7 +129,7 @@ export class BlobSpace {
     if (this.#current === undefined) {
       const bucket = await this.bucket()
       await assertRightBlobs(store, bucket, signal)
-      // A short program ends before its first collection.
+      // Renew the pairing now, since a short-lived program exits before its first garbage collection.
       await bucket.pairing?.renew().catch((error: unknown) => {
         const message = `${bucket.blobs.place} is an old copy of the blob storage that this store uses. Correct the option blobs, or run \`althing files adopt\` if the original is gone`
         if (isAlthingError(error) && error.details?.['isOldCopy'])
@@ -138,10 +138,10 @@ export class BlobSpace {
       })
     } else {
       this.#current.isRetired = true
-      if (this.#current.underWay === 0) void this.#end(this.#current)
+      if (this.#current.inFlight === 0) void this.#end(this.#current)
     }
     const lease = await keeper.keep(ttlMs, { signal })
-    const session = { id: randomId(world), lease, begun: 0, underWay: 0, isRetired: false }
+    const session = { id: randomId(world), lease, begun: 0, inFlight: 0, isRetired: false }
     this.#sessions.add(session)
     const value = new Uint8Array()
     try {
@@ -155,12 +155,12 @@ export class BlobSpace {
   }
 
   async #end(session: Session): Promise<void> {
-    // Where the store cannot be told, the lease runs out.
+    // If the release fails, the lease expires by itself.
     if (this.#sessions.delete(session)) await session.lease.release().catch(() => {})
   }
 }
 
-/** Blobs that one transaction is to make part of files. */
+/** The blobs that one transaction will attach to files. */
 export class Upload {
   readonly id: string
   /** Counts from 1 within its session. */
@@ -181,21 +181,21 @@ export class Upload {
     this.#ended = ended
   }
 
-  /** Returns the blob's name. `upload` names the record that is to refer to it. */
+  /** Stores a blob and returns its name. `upload` is the id of the record that will refer to it. */
   async put(number: number, body: BlobBody, options: PutBlobOptions, upload = this.id): Promise<string> {
     const name = `${this.#session.id}/${upload}.${number}`
     this.#names.push(name)
     try {
       await this.#bucket.blobs.put(this.#bucket.prefix + name, body, options)
     } catch (error) {
-      // It may still arrive.
+      // The blob may still arrive, so leave it to the collector.
       this.#session.isRetired = true
       throw error
     }
     return name
   }
 
-  /** Part of the change that commits it. */
+  /** Makes the committing transaction depend on the session. Throws `lost` if its lease has expired. */
   assertLive(draft: Draft): void {
     if (draft.get(this.liveKey) !== undefined) return
     this.#session.isRetired = true
@@ -203,7 +203,7 @@ export class Upload {
     throw new AlthingError('lost', message, { outcome: 'none', retryable: true })
   }
 
-  /** The outcome of its commit is known: deletes the other blobs. Never rejects. */
+  /** Call this once the commit's outcome is known. Deletes the uncommitted blobs, and never rejects. */
   async end(isCommitted: (name: string) => boolean): Promise<void> {
     const { blobs, prefix } = this.#bucket
     this.#hasEnded = true
@@ -215,7 +215,7 @@ export class Upload {
     this.#ended()
   }
 
-  /** Its commit may have happened, or may still happen. Only the collector can tell, once the session is over. */
+  /** Call this if the commit's outcome is unknown. Only the collector can decide, after the session has ended. */
   leaveToCollector(): void {
     if (this.#hasEnded) return
     this.#hasEnded = true

@@ -12,7 +12,7 @@ import { blockFindings } from './server/block-findings.ts'
 import type { BlockBackup } from '../../server/backup/block-backup.ts'
 import { fileBackup } from './server/file-backup.ts'
 
-/** Part of a `OperationContext`, whose own type would bring zod into the published types. */
+/** The needed part of `OperationContext`. Using that type would bring zod into the published types. */
 interface BlobAccess {
   readonly store: Store
   readonly world: World

@@ -17,15 +17,16 @@ export interface ScheduleParts extends CollectorParts {
 }
 
 /**
- * When a process collects garbage. One that has changed files makes whole passes. Any other only deletes what is due, and
- * stops for good if it may not. A serverless client has no timer: it collects in `work()`, and when it uses files.
+ * Decides when this process collects the garbage of files. Once it has changed a file, it makes full passes. Until
+ * then it only deletes what is due, and stops if that is refused. A serverless client has no timer: it collects in
+ * `work()`, and whenever it uses files.
  */
 export class CollectionSchedule {
   readonly #parts: ScheduleParts
-  /** Only in a serverless client. */
-  readonly #look: (() => Promise<unknown>) | undefined
+  /** Runs a pass if one is due. Set only in a serverless client. */
+  readonly #collectIfDue: (() => Promise<unknown>) | undefined
   #running: Promise<unknown> | undefined
-  #rest = new AbortController()
+  #wake = new AbortController()
   #hasChanged = false
   #isRefused = false
 
@@ -33,34 +34,34 @@ export class CollectionSchedule {
     const { world, everyMs, closing } = parts
     this.#parts = parts
     if (world.shifts === undefined) {
-      closing.addEventListener('abort', () => this.#rest.abort())
+      closing.addEventListener('abort', () => this.#wake.abort())
       this.#running = detached(() => this.#keepCollecting())
       return
     }
     const duty = upkeepDuty(world, everyMs, () => (this.#running = this.#pass()))
     closing.addEventListener('abort', world.shifts.add(duty))
-    this.#look = () => duty.look(closing)
+    this.#collectIfDue = () => duty.look(closing)
   }
 
-  /** Resolves after `closing`, once no pass runs. */
+  /** Resolves once `closing` has fired and no pass is running. */
   get ended(): Promise<unknown> | undefined {
     return this.#running
   }
 
-  /** Call it with each read or change of files. */
+  /** Call this on each read or change of files. */
   used(isChange: boolean): void {
     if (isChange && !this.#hasChanged) {
       this.#hasChanged = true
-      this.#rest.abort()
+      this.#wake.abort()
     }
-    if (this.#look !== undefined) void detached(this.#look)
+    if (this.#collectIfDue !== undefined) void detached(this.#collectIfDue)
   }
 
-  /** A pass comes soon after the start and after the first change, for programs that do not run long. */
+  /** Makes a pass soon after the start and after the first change, for the sake of short-lived programs. */
   async #keepCollecting(): Promise<void> {
     const { world, everyMs, closing } = this.#parts
     while (!closing.aborted) {
-      const { signal } = (this.#rest = new AbortController())
+      const { signal } = (this.#wake = new AbortController())
       await pause(world, Math.min(1_000, everyMs), signal)
       while (!signal.aborted && (await this.#pass()))
         await pause(forUpkeep(world), backoffMs(world.random, { minMs: everyMs, maxMs: everyMs }, 0), signal)
@@ -68,7 +69,7 @@ export class CollectionSchedule {
     }
   }
 
-  /** The lock only saves double work. Returns false if the store is closed, and never rejects. */
+  /** Makes one pass. The lock only avoids duplicate work. Returns false if the store is closed, and never rejects. */
   async #pass(): Promise<boolean> {
     const { world, locks, ttlMs, keepDeletedMs, closing: signal } = this.#parts
     const isWriter = this.#hasChanged

@@ -1,5 +1,6 @@
-// Gives space back. Every step acts on a fact that stays true for ever: garbage is never referred to again, and a session that has
-// ended commits nothing. So a collector may be paused at any point, and several may run at once.
+// The garbage collector of files. Each step relies on a fact that stays true forever: garbage is never referenced
+// again, and an ended session commits nothing. So a collector may pause at any point, and several may run at once. A
+// pack is one blob that holds several small files, each in a slot.
 import { bytesFromText, type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { pagesIn } from '../../core/block/range-pages.ts'
@@ -29,23 +30,23 @@ import { assertRightBlobs } from './wrong-blobs.ts'
 export interface CollectorParts extends StoreParts {
   readonly space: BlobSpace
   readonly reader: FileReader
-  /** How long readers may go on with bytes that were deleted. */
+  /** How long readers may keep reading deleted contents. */
   readonly keepDeletedMs: number
 }
 
 const sweepEveryMs = 24 * 3_600_000
-/** A pack that holds bytes of removed files is rewritten this often, however few they are. */
+/** A pack that still holds bytes of removed files is rewritten this often, however few those are. */
 const purgeEveryMs = 14 * sweepEveryMs
 const postponed =
   "garbage collection of files waits for up to five minutes: the store's server has changed, so this may be a clone"
 
-/** One pass. */
+/** One pass of garbage collection. */
 export class Collector {
   readonly #parts: CollectorParts
   readonly #store: Store
   readonly #signal: AbortSignal
   readonly #failures: unknown[] = []
-  /** It deletes only blobs that are garbage in every copy of the store. */
+  /** If true, deletes only blobs that are garbage in every clone of the store, and rewrites no pack. */
   #isCautious = false
 
   constructor(parts: CollectorParts, signal: AbortSignal) {
@@ -55,8 +56,8 @@ export class Collector {
   }
 
   /**
-   * A part that fails holds up no other, and stays for the next pass. The first failure is thrown at the end.
-   * `due` is for a process that has changed nothing. Its store may be a clone that is only read, and shares the original's blobs.
+   * A step that fails blocks no other, and is left for the next pass. The first failure is thrown at the end. The
+   * scope `due` is for a process that has changed nothing, whose store may be a clone that shares the blobs.
    */
   async run(scope: 'all' | 'routine' | 'due'): Promise<void> {
     const { world, space, keepDeletedMs } = this.#parts
@@ -74,10 +75,10 @@ export class Collector {
 
   async #collectRest(nowMs: number, sweepsAll: boolean): Promise<void> {
     const { keepDeletedMs } = this.#parts
-    // From a clock that was ahead.
+    // Collect garbage that is dated in the future, by a clock that was ahead.
     await this.#collect({ key: fileKeys.garbage(nowMs + keepDeletedMs + 1), end: fileKeys.allGarbage.end })
     await this.#sweepEndedSessions()
-    // A paused writer may store a blob after its session has been swept.
+    // Sweep all blobs once a day, since a paused writer may store one after its session was swept.
     const [swept] = await readKeys(this.#store, [fileKeys.swept], this.#signal)
     const sweptMs = sweepsAll ? Number.NaN : Number(swept && textFromBytes(swept.value))
     if (!(Math.abs(nowMs - sweptMs) < sweepEveryMs)) {
@@ -88,14 +89,14 @@ export class Collector {
     }
   }
 
-  /** Each pack has its own day in the period, which spreads the writes. Without `sweptMs`, all are due. */
+  /** Rewrites packs that hold deleted bytes, each on its own day to spread the writes. All if `sweptMs` is NaN. */
   async #purge(sweptMs: number, nowMs: number): Promise<void> {
     for await (const kvs of pagesIn(this.#store, fileKeys.uploads, { signal: this.#signal }))
       for (const { key, value } of kvs) {
-        if (value.length === 0 || !hasRemains(decodePack(value))) continue
+        if (value.length === 0 || !hasDeletedBytes(decodePack(value))) continue
         const period = (atMs: number) =>
           Math.floor(atMs / purgeEveryMs + Number(`0x${digestOf(key).slice(0, 2)}`) / 256)
-        if (period(sweptMs) !== period(nowMs)) await this.#tried(() => this.#freeSlots(lastPartOf(key)))
+        if (period(sweptMs) !== period(nowMs)) await this.#attempt(() => this.#freeSlots(lastPartOf(key)))
       }
   }
 
@@ -107,9 +108,9 @@ export class Collector {
       const failed = await this.#free(records.flatMap(({ extents }) => extents))
       const done: string[] = []
       for (const { key, extents, directories, blobs } of records) {
-        const isDone = await this.#tried(async () => {
+        const isDone = await this.#attempt(async () => {
           await this.#deleteBlobs(blobs)
-          for (const directory of directories) await this.#empty(directory)
+          for (const directory of directories) await this.#emptyDirectory(directory)
         })
         if (isDone && !extents.some(({ upload }) => failed.has(upload))) done.push(key)
       }
@@ -117,13 +118,13 @@ export class Collector {
     }
   }
 
-  /** Of a removed directory. An entry goes only after all that it refers to. */
-  async #empty(directory: string): Promise<void> {
+  /** Deletes the contents of a removed directory. An entry is deleted only after everything that it refers to. */
+  async #emptyDirectory(directory: string): Promise<void> {
     const signal = this.#signal
     const span = fileKeys.entries(directory)
     for await (const kvs of pagesIn(this.#store, span, { signal })) {
       const entries = kvs.map(({ value }) => decodeEntry(value))
-      for (const entry of entries) if (entry.kind === 'directory') await this.#empty(entry.id)
+      for (const entry of entries) if (entry.kind === 'directory') await this.#emptyDirectory(entry.id)
       const failed = await this.#free(
         entries.flatMap((entry) => (entry.kind === 'file' ? entry.extents : [])),
       )
@@ -133,20 +134,20 @@ export class Collector {
         { signal },
       )
     }
-    const own = [fileKeys.touched(directory), fileKeys.counter(directory)]
-    await this.#store.txn({ then: own.map((key) => ({ op: 'delete', key })) }, { signal })
+    const directoryKeys = [fileKeys.touched(directory), fileKeys.counter(directory)]
+    await this.#store.txn({ then: directoryKeys.map((key) => ({ op: 'delete', key })) }, { signal })
   }
 
-  /** Returns the uploads for which it failed. */
+  /** Frees extents. Returns the ids of the uploads for which that failed. */
   async #free(extents: readonly Extent[]): Promise<ReadonlySet<string>> {
     const failed = new Set<string>()
     await eachAtOnce(
       grouped(extents, ({ upload }) => upload),
-      async ([upload, own]) => {
-        const [first] = own as [Extent]
-        const slots = new Set(own.flatMap((extent) => ('slot' in extent ? [extent.slot] : [])))
+      async ([upload, uploadExtents]) => {
+        const [first] = uploadExtents as [Extent]
+        const slots = new Set(uploadExtents.flatMap((extent) => ('slot' in extent ? [extent.slot] : [])))
         const free = () => ('slot' in first ? this.#freeSlots(upload, slots) : this.#freeBlocks(first))
-        if (!(await this.#tried(free))) failed.add(upload)
+        if (!(await this.#attempt(free))) failed.add(upload)
       },
     )
     return failed
@@ -162,11 +163,11 @@ export class Collector {
     )
   }
 
-  /** Without `freed`, it erases the slots that are free already. */
+  /** Marks slots of a pack as free, and rewrites it if it is mostly unused. Without `freed`, erases its free slots. */
   async #freeSlots(upload: string, freed: ReadonlySet<number> = new Set()): Promise<void> {
     const key = fileKeys.upload(upload)
     const signal = this.#signal
-    // Each round that is lost is another collector's progress, and a pack has few slots.
+    // This loop ends: each lost race means that another collector freed slots, and a pack has few.
     for (;;) {
       const [kv] = await readKeys(this.#store, [key], signal)
       if (kv === undefined) return
@@ -174,7 +175,7 @@ export class Collector {
       const slots = before.map(({ length, isFree }, slot) => ({ length, isFree: isFree || freed.has(slot) }))
       const usedBytes = slots.reduce((sum, { length, isFree }) => sum + (isFree ? 0 : length), 0)
       const pack = { blob, slots }
-      const isDue = freed.size === 0 ? hasRemains(pack) : usedBytes * 2 < offsetOf(pack, slots.length)
+      const isDue = freed.size === 0 ? hasDeletedBytes(pack) : usedBytes * 2 < offsetOf(pack, slots.length)
       if (!this.#isCautious && usedBytes > 0 && isDue) {
         if (await this.#rewrite(upload, kv, pack)) return
         continue
@@ -190,7 +191,7 @@ export class Collector {
     }
   }
 
-  /** Copies the slots in use to a new blob. False when another has changed the pack meanwhile. */
+  /** Copies the used slots to a new blob. Returns false if another collector changed the pack meanwhile. */
   async #rewrite(id: string, record: KeyValue, pack: Pack): Promise<boolean> {
     const { world, space, reader } = this.#parts
     const signal = this.#signal
@@ -205,7 +206,7 @@ export class Collector {
     const kept = slots.map(({ length }, slot) => former.subarray(offsetOf(pack, slot)).subarray(0, length))
     const upload = await space.begin(signal)
     try {
-      // Above the numbers that the pack's first writer can have used: one for each attempt.
+      // The number is above any that the pack's first writer can have used, which is one for each attempt.
       const blob = await upload.put(1_000 + upload.number, Buffer.concat(kept), { signal }, id)
       const garbage = fileKeys.garbage(0, randomId(world))
       const { succeeded } = await this.#store.txn(
@@ -219,12 +220,12 @@ export class Collector {
         { signal },
       )
       if (!succeeded) {
-        // The session may be what failed, so the next try takes another.
+        // The session may have expired, so retire it. The next try uses a new one.
         upload.leaveToCollector()
         return false
       }
       void upload.end(() => true)
-      await this.#tried(() => this.#collect({ key: garbage, end: `${garbage}\u0000` }))
+      await this.#attempt(() => this.#collect({ key: garbage, end: `${garbage}\u0000` }))
       return true
     } catch (error) {
       upload.leaveToCollector()
@@ -240,7 +241,7 @@ export class Collector {
       await eachAtOnce(
         sessions.filter((_, i) => live[i] === undefined),
         (session) =>
-          this.#tried(async () => {
+          this.#attempt(async () => {
             await this.#sweep(`${session}/`)
             await this.#store.txn({ then: [{ op: 'delete', key: fileKeys.session(session) }] }, { signal })
           }),
@@ -260,7 +261,7 @@ export class Collector {
         const owners = ownersOf(name)
         return owners === undefined ? [] : [{ name, ...owners }]
       })
-      // In this order: a session that lives when the records are read may commit just after.
+      // Read the sessions before the records, since a live session may commit right after the records are read.
       const live = await this.#keysOf(found.map(({ session }) => fileKeys.liveSession(session)))
       const ended = found.filter(({ session }) => live.get(fileKeys.liveSession(session)) === undefined)
       const records = await this.#keysOf([
@@ -289,7 +290,7 @@ export class Collector {
     await eachAtOnce(names, (name) => blobs.delete(prefix + name, { signal: this.#signal }))
   }
 
-  async #tried(work: () => Promise<unknown>): Promise<boolean> {
+  async #attempt(work: () => Promise<unknown>): Promise<boolean> {
     try {
       await work()
       return true
@@ -301,11 +302,11 @@ export class Collector {
   }
 }
 
-function hasRemains({ slots }: Pack): boolean {
+function hasDeletedBytes({ slots }: Pack): boolean {
   return slots.some(({ length, isFree }) => isFree && length > 0)
 }
 
-/** The record of a run of blocks is empty, and stands for all of them. */
+/** Whether an upload's record refers to a blob. The record of a run of blocks is empty, and covers all of them. */
 function refersTo(record: KeyValue | undefined, name: string): boolean {
   return record !== undefined && (record.value.length === 0 || decodePack(record.value).blob === name)
 }

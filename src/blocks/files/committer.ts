@@ -33,19 +33,19 @@ interface Waiting extends Submission {
   isTaken: boolean
 }
 
-/** A pack that has been stored, with the length of each slot. */
+/** A stored pack (one blob that holds several small files), with the length of each slot. */
 interface StoredPack {
   readonly blob: string
   readonly lengths: readonly number[]
 }
 
-/** One batch on its way. */
+/** One batch of changes that is being committed. */
 interface Flight {
   waiting: Waiting[]
   upload?: Upload
   pack?: StoredPack
   packsStored: number
-  /** A transaction that writes has been sent, and is not answered. */
+  /** True while a writing transaction has been sent but not answered. */
   isInDoubt: boolean
 }
 
@@ -55,10 +55,7 @@ const maxWaitingBytes = 256 * 1024 * 1024
 const maxAttempts = 200
 const backoff = { minMs: 1, maxMs: 50 }
 
-/**
- * Commits file system changes. Concurrent changes share one transaction, and their small files share one
- * blob.
- */
+/** Commits file system changes. Concurrent changes share one transaction, and their small files share one blob. */
 export class Committer {
   readonly #parts: CommitterParts
   readonly #cache: PathCache = new Map()
@@ -70,10 +67,10 @@ export class Committer {
       lanes: maxFlights,
       bytesMax: parts.maxPackBytes,
       bytesOf: ({ bytes }) => bytes?.length ?? 0,
-      // Some comparisons go to the directories, so no more than this would fit.
+      // Leaves some of the transaction's comparisons for the directories on the paths.
       maxCount: () => Math.max(1, limitsOf(parts.store.capabilities).txnOperationsMax - 8),
       defer: (start) => parts.world.timers.immediate(start),
-      run: (waiting) => detached(() => this.#fly(this.#take(waiting))),
+      run: (waiting) => detached(() => this.#runFlight(this.#take(waiting))),
     })
   }
 
@@ -93,8 +90,8 @@ export class Committer {
         return { draft: own, verdict: verdictOf(own, look) }
       })
       const then = 'value' in verdict ? (also?.(verdict.value as T) ?? []) : []
-      const isSure = view.isOfOneMoment && then.length === 0
-      const reply = isSure
+      const isConsistent = view.isOfOneMoment && then.length === 0
+      const reply = isConsistent
         ? undefined
         : await this.#parts.store.txn({ compare: draft.compares(), then }, { signal })
       if (reply?.succeeded === false) await view.refresh()
@@ -116,14 +113,14 @@ export class Committer {
         'too many file changes are queued in this process; await some before starting more',
       )
     const waiting: Waiting = { ...submission, done: createDeferred(), signal, isTaken: false }
-    if (signal.aborted) throw this.#ended(waiting)
+    if (signal.aborted) throw this.#cancellationError(waiting)
     this.#queue.add(waiting)
-    // Closing ends every flight, so most calls need no listener of their own.
+    // Closing already ends every batch, so most calls need no abort listener of their own.
     if (signal === this.#parts.closing) return (await waiting.done.promise) as T
-    return (await untilAborted(waiting.done.promise, signal, () => this.#ended(waiting))) as T
+    return (await untilAborted(waiting.done.promise, signal, () => this.#cancellationError(waiting))) as T
   }
 
-  #ended({ isTaken }: Pick<Waiting, 'isTaken'>): AlthingError {
+  #cancellationError({ isTaken }: Pick<Waiting, 'isTaken'>): AlthingError {
     const outcome = isTaken ? 'unknown' : 'none'
     return this.#parts.closing.aborted
       ? withOutcome(asAlthingError(this.#parts.closing.reason), outcome)
@@ -133,12 +130,12 @@ export class Committer {
   #take(waiting: readonly Waiting[]): Waiting[] {
     return waiting.filter((each) => {
       each.isTaken = !each.signal.aborted
-      if (!each.isTaken) each.done.reject(this.#ended(each))
+      if (!each.isTaken) each.done.reject(this.#cancellationError(each))
       return each.isTaken
     })
   }
 
-  async #fly(waiting: Waiting[]): Promise<void> {
+  async #runFlight(waiting: Waiting[]): Promise<void> {
     if (waiting.length === 0) return
     const flight: Flight = { waiting, packsStored: 0, isInDoubt: false }
     try {
@@ -154,14 +151,14 @@ export class Committer {
       const isTaken = flight.isInDoubt && error.outcome !== 'none'
       if (isTaken) flight.upload?.leaveToCollector()
       else void flight.upload?.end(() => false)
-      const told = this.#parts.closing.aborted
-        ? this.#ended({ isTaken })
+      const rejection = this.#parts.closing.aborted
+        ? this.#cancellationError({ isTaken })
         : withOutcome(error, isTaken ? 'unknown' : 'none')
-      // A full store still takes the removals among them.
-      const isSplit = !isTaken && isStoreFull(error) && flight.waiting.length > 1
+      // A full store still accepts removals, so retry the changes without contents one by one.
+      const retriesSingly = !isTaken && isStoreFull(error) && flight.waiting.length > 1
       for (const each of flight.waiting) {
-        if (isSplit && each.bytes === undefined) await this.#fly([each])
-        else each.done.reject(told)
+        if (retriesSingly && each.bytes === undefined) await this.#runFlight([each])
+        else each.done.reject(rejection)
       }
     }
   }
@@ -198,7 +195,7 @@ export class Committer {
     this.#queue.putBack(waiting)
   }
 
-  /** A pack is stored once, unless a later attempt accepts a file that an earlier one refused. */
+  /** Stores the batch's pack. That happens once, unless a retry accepts a file that an earlier attempt refused. */
   async #addPack(flight: Flight, batch: Batch): Promise<void> {
     const { upload, waiting } = flight
     const used = slotsUsed(flight, batch)
@@ -219,7 +216,7 @@ export class Committer {
   }
 }
 
-/** The length of each slot that a file of this batch refers to, else 0. */
+/** For each slot: its length if a file of this batch uses it, or else 0. */
 function slotsUsed({ waiting }: Flight, { verdicts }: Batch): number[] {
   return verdicts.map((verdict, slot) => ('value' in verdict ? (waiting[slot]?.bytes?.length ?? 0) : 0))
 }

@@ -54,7 +54,7 @@ export class DirectoryChanges {
     return { directory, touchedRevision: touched?.modRevision ?? 0, isEmpty: first === undefined }
   }
 
-  /** Writers go on meanwhile. Anyone can finish a count that another has begun. */
+  /** Initialises a directory's quota counter while writers continue. Any process can finish another's count. */
   async #count(path: Path, signal: AbortSignal): Promise<void> {
     const begin = (draft: Draft): string => {
       const step = directoryAt(draft, path)

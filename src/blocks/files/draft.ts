@@ -2,23 +2,21 @@ import type { ByteString, KeySpan } from '../../core/base/bytes.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import type { Garbage } from './records.ts'
 
-/**
- * A store key as a file system transaction read it. A key that the same transaction wrote has revision -1.
- */
+/** A store key as a file system transaction read it. A key that the same transaction wrote has revision -1. */
 export type Seen = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision'>
 
-/** What is known of the store. It may be out of date: the transaction compares all that was used. */
+/** A cached view of the store. It may be out of date, so the commit verifies every key that was read. */
 export interface Known {
-  /** `undefined`: there is no such key. Throws where it has to be fetched first. */
+  /** Returns `undefined` if the key does not exist. Throws if it has to be fetched first. */
   get(key: ByteString): KeyValue | undefined
-  /** The key seldom changes, and is worth keeping for later calls. */
+  /** Marks a key that seldom changes, and is worth caching for later calls. */
   keep(key: ByteString): void
 }
 
 /** A change to the store's keys. It must do no I/O, because it may be retried. It aborts by throwing. */
 export type Change<T> = (draft: Draft) => T
 
-/** Thrown by a change that needs other work first. Its caller does that, and tries again. */
+/** Thrown by a change that needs a directory counted or inspected first. The caller does that, and retries. */
 export class Unprepared extends Error {
   readonly directory: string
   readonly needs: 'count' | 'look-inside'
@@ -36,26 +34,23 @@ export class Draft {
   readonly reads = new Map<ByteString, number>()
   /** The staged writes by key. A value of `undefined` deletes the key. */
   readonly writes = new Map<ByteString, Uint8Array | undefined>()
-  /**
-   * The key ranges that the transaction deletes. No file path leads to them any more, so `get` does not check
-   * them.
-   */
+  /** The key ranges that the transaction deletes. No path leads to them any more, so `get` does not check them. */
   readonly cleared: KeySpan[] = []
   readonly garbage: Garbage = { extents: [], directories: [], blobs: [] }
   /** The ids of directories created by this transaction, which have no stored entries yet. */
   readonly newDirectories: Set<string>
   readonly #known: Known
-  readonly #below: Draft | undefined
+  readonly #parent: Draft | undefined
 
-  constructor(known: Known, below?: Draft) {
+  constructor(known: Known, parent?: Draft) {
     this.#known = known
-    this.#below = below
-    this.newDirectories = below?.newDirectories ?? new Set()
+    this.#parent = parent
+    this.newDirectories = parent?.newDirectories ?? new Set()
   }
 
   /** Reads a key. Returns `undefined` if it does not exist. */
   get(key: ByteString): Seen | undefined {
-    const writes = this.writes.has(key) ? this.writes : this.#below?.writes
+    const writes = this.writes.has(key) ? this.writes : this.#parent?.writes
     if (writes?.has(key) === true) {
       const value = writes.get(key)
       return value && { value, createRevision: -1, modRevision: -1 }
@@ -67,7 +62,7 @@ export class Draft {
 
   /** Returns whether the transaction writes this key. */
   isWritten(key: ByteString): boolean {
-    return this.writes.has(key) || this.#below?.writes.has(key) === true
+    return this.writes.has(key) || this.#parent?.writes.has(key) === true
   }
 
   keep(key: ByteString): void {
@@ -84,10 +79,7 @@ export class Draft {
     this.writes.set(key, undefined)
   }
 
-  /**
-   * Discards the staged writes but keeps the reads, so that the commit still verifies the data on which a
-   * rejected change was decided.
-   */
+  /** Discards the writes but keeps the reads, so that the commit still verifies why a change was rejected. */
   undo(): void {
     this.writes.clear()
     this.cleared.length = 0

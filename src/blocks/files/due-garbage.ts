@@ -3,7 +3,7 @@ import { fileKeys } from './file-keys.ts'
 
 export const keepDeletedMsDefault = 600_000
 
-/** Whether some deleted contents have been kept long enough. It costs one small read. */
+/** Whether some deleted contents are old enough to collect. It costs one small read. */
 export async function hasDueGarbage(
   { store, world }: StoreParts,
   signal: AbortSignal,

@@ -3,6 +3,7 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
 import { decodeCounter } from './quotas.ts'
 
+/** Describes the block's keys and blobs to tools that cover the whole store, such as migration. */
 export const fileInventory: BlockData = {
   toFree: 'althing files rm PATH, then althing files collect',
   keys: [

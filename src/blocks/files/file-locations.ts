@@ -8,16 +8,16 @@ import { offsetOf } from './file-reader.ts'
 import { decodePack, type Extent } from './records.ts'
 import { eachAtOnce } from './tree-walk.ts'
 
-/** A block of a file, or its slot of a pack. */
+/** A part of a file that is stored in one blob: a block, or a slot of a pack. */
 interface Stretch {
-  /** In the file. */
+  /** The offset in the file. */
   readonly offset: number
   readonly length: number
   readonly upload: string
   readonly place: { readonly block: number } | { readonly slot: number }
 }
 
-/** Covers the file in order. Bytes whose place is unknown have no hosts. */
+/** Finds the machines that store each byte range of a file, in order. An unknown location has no hosts. */
 export async function locateExtents(
   store: Store,
   { blobs, prefix }: Bucket,

@@ -29,7 +29,7 @@ const path = text(8_192).describe('absolute path, such as /reports/may.csv')
 const directory = path.default('/').describe('path of the directory')
 const flag = (about: string) => z.boolean().default(false).describe(about)
 const optionalText = (about: string) => text(32).optional().describe(about)
-/** Two paths of the greatest length. */
+/** The largest request body, enough for two paths of the maximum length. */
 const maxBytes = 64 * 1_024
 
 const sizeOf = (field: string, given: string | undefined) =>
@@ -39,7 +39,8 @@ const durationOf = (field: string, given: string | undefined) =>
 
 const { read, change } = operationsOn((context) => context)
 
-/** Files need the right `read` or `write` on `/althing/files/`, and their bytes that on `/althing/blobs/`. The block storage is for operators. */
+// The HTTP routes and commands of files. They need the permission `read` or `write` on `/althing/files/`, and for
+// contents on `/althing/blobs/`. Only operators may manage block storage.
 export const operations = {
   list: read({
     summary: 'list one page of a directory',

@@ -3,22 +3,22 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 /** The segments of a path, starting at the root. */
 export type Path = readonly string[]
 
-/** A transaction compares every directory of two paths. */
+/** The depth is limited because a transaction compares every directory of up to two paths. */
 const maxDepth = 32
 const maxNameChars = 255
 
-/** Throws `invalid-argument`. Names are neither folded nor normalized. */
+/** Splits and validates a path, or throws `invalid-argument`. Names keep their case and Unicode form. */
 export function parsePath(field: string, path: string): Path {
   if (typeof path !== 'string' || !path.startsWith('/'))
     throw invalidArgument(field, path, "a path that begins with '/', such as '/reports/may.csv'")
   const names = path === '/' ? [] : path.slice(1).split('/')
   const allowed =
-    names.length > maxDepth ? `a path of at most ${maxDepth} segments` : names.map(flawOf).find(Boolean)
+    names.length > maxDepth ? `a path of at most ${maxDepth} segments` : names.map(violatedRule).find(Boolean)
   if (allowed !== undefined) throw invalidArgument(field, path, allowed)
   return names
 }
 
-/** For what cannot be done to the root. */
+/** Like {@link parsePath}, but refuses the root. */
 export function parseInnerPath(field: string, path: string): Path {
   if (path === '/') throw invalidArgument(field, path, 'a path below the root')
   return parsePath(field, path)
@@ -32,7 +32,7 @@ export function isWithin(path: Path, above: Path): boolean {
   return above.every((name, i) => name === path[i])
 }
 
-function flawOf(name: string): string | undefined {
+function violatedRule(name: string): string | undefined {
   if (name === '') return "a path without '//', and without '/' at its end"
   if (name === '.' || name === '..') return "a path without '.' and '..'"
   if (name.length > maxNameChars) return `a path whose names have at most ${maxNameChars} characters`

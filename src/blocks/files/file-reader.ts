@@ -10,10 +10,10 @@ import { conflict, fileAt } from './namespace.ts'
 import { PackReads } from './pack-reads.ts'
 import { decodePack, type Extent, type FileEntry, isSameExtent, type Pack, type Span } from './records.ts'
 
-/** Bytes are not where the store said. Either they were moved or collected meanwhile, or they are lost. */
+/** Thrown when bytes are not where the store said. They were moved or collected meanwhile, or they are lost. */
 class Gone extends Error {}
 
-/** Fetches the bytes of files. */
+/** Reads the contents of files from blob storage, and follows data that is moved during a read. */
 export class FileReader {
   readonly #store: Store
   readonly #space: BlobSpace
@@ -44,13 +44,13 @@ export class FileReader {
         }
       } catch (error) {
         if (!(error instanceof Gone)) throw error
-        const now = await this.#sameVersion(path, file, signal)
-        if (extents.every((extent, i) => isSameExtent(extent, now.extents[i])))
+        const current = await this.#sameVersion(path, file, signal)
+        if (extents.every((extent, i) => isSameExtent(extent, current.extents[i])))
           throw new AlthingError(
             'corrupt',
             `the contents of ${pathText(path)} are lost, or are in different blob storage: ${error.message}`,
           )
-        extents = now.extents
+        extents = current.extents
       }
     }
   }
@@ -90,7 +90,7 @@ export class FileReader {
     }
   }
 
-  /** Follows the pack when it is rewritten meanwhile. */
+  /** Reads a small file's slot of a pack (a shared blob). Retries if the pack is rewritten meanwhile. */
   async #packed(
     upload: string,
     slot: number,

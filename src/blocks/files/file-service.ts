@@ -237,7 +237,7 @@ export class FileService extends Service {
    */
   async readText(path: string, options: ReadFileOptions = {}): Promise<string> {
     const bytes = await this.#read(path, options)
-    // Only the start of a file tells its encoding.
+    // Only the start of a file reveals its encoding.
     return options.offset
       ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
       : decodeText(bytes).text
@@ -268,7 +268,7 @@ export class FileService extends Service {
     const names = parsePath('path', path)
     checkOptions(options, ['ifMatch'])
     checkConditions(options)
-    const { extents } = await this.#look(options, (draft) => fileAt(draft, names, options.ifMatch))
+    const { extents } = await this.#readMetadata(options, (draft) => fileAt(draft, names, options.ifMatch))
     return await this.#within(options, async (signal) =>
       locateExtents(this.store, await untilAborted(this.#space.bucket(), signal), extents, signal),
     )
@@ -278,7 +278,7 @@ export class FileService extends Service {
   async stat(path: string, options: FileCallOptions = {}): Promise<EntryInfo | undefined> {
     const names = parsePath('path', path)
     checkOptions(options)
-    const entry = await this.#look(options, (draft) => placeOf(draft, names).entry).catch(
+    const entry = await this.#readMetadata(options, (draft) => placeOf(draft, names).entry).catch(
       ifError('not-found', undefined),
     )
     return entry && infoOf(names, entry)
@@ -328,10 +328,7 @@ export class FileService extends Service {
     return more ? { entries, next: entries.at(-1)?.name } : { entries }
   }
 
-  /**
-   * Creates a directory. Without `parents`, throws `conflict` if it exists and `not-found` if its parent is
-   * missing.
-   */
+  /** Creates a directory. Without `parents`, throws `conflict` if it exists, or `not-found` without a parent. */
   async mkdir(path: string, options: MakeDirectoryOptions = {}): Promise<void> {
     const names = parsePath('path', path)
     checkOptions(options, [], ['parents'])
@@ -400,7 +397,7 @@ export class FileService extends Service {
     const names = parsePath('path', path)
     checkOptions(options, ['limit'])
     if (options.limit !== undefined) wholeNumber('limit', options.limit, 1)
-    const { id, counter } = await this.#look(options, (draft) => {
+    const { id, counter } = await this.#readMetadata(options, (draft) => {
       const { entry } = directoryAt(draft, names)
       return { id: entry.id, counter: counterOf(draft, entry) }
     })
@@ -412,7 +409,7 @@ export class FileService extends Service {
   async check(path = '/', options: CheckFilesOptions = {}): Promise<FileCheck> {
     const names = parsePath('path', path)
     checkOptions(options, [], ['deep'])
-    const { entry } = await this.#look(options, (draft) => directoryAt(draft, names))
+    const { entry } = await this.#readMetadata(options, (draft) => directoryAt(draft, names))
     return await this.#within(options, (signal) =>
       new FileChecker(this.#collectorParts, options.deep === true, signal).tree(names, entry),
     )
@@ -457,13 +454,13 @@ export class FileService extends Service {
     checkOptions(options, ['offset', 'length', 'ifMatch'])
     checkConditions(options)
     spanOf(options)
-    const file = await this.#look(options, (draft) => fileAt(draft, names, options.ifMatch))
+    const file = await this.#readMetadata(options, (draft) => fileAt(draft, names, options.ifMatch))
     const info = infoOf(names, file)
     const span = spanOf(options, info.size)
     const { closing } = this
     const reader = this.#reader
     const body = eachWithAnySignal([options.signal, closing], async function* (signal) {
-      // The body is read after the call has ended, in part, or never.
+      // The fetch gets its own span, since the body is read after the call has ended, in part, or never.
       const fetching = beginOperation({ name: 'althing.files.fetch', subject: path })
       try {
         for await (const chunk of reader.bytes(names, file, span, signal)) {
@@ -512,7 +509,7 @@ export class FileService extends Service {
     return withTimeout(this.world, options, (signal) => this.whileOpen(signal, work))
   }
 
-  async #look<T>(options: FileCallOptions, look: Change<T>): Promise<T> {
+  async #readMetadata<T>(options: FileCallOptions, look: Change<T>): Promise<T> {
     return (await this.#within(options, (either) => this.#committer.read(look, either))).seen
   }
 
@@ -522,7 +519,7 @@ export class FileService extends Service {
   }
 }
 
-/** Ids count on from a random start: drawing each anew would be a tenth of a small write's time. */
+/** Ids count up from a random start. Drawing each at random would take a tenth of a small write's time. */
 function createStamps(world: World): Stamps {
   const start = randomId(world)
   let count = 0

@@ -1,9 +1,7 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { ByteSize } from '../../core/contracts/byte-size.ts'
 
-/**
- * File contents: bytes, a string (stored as UTF-8), or a stream of either, which is read with backpressure.
- */
+/** File contents: bytes, a string (stored as UTF-8), or a stream of either, which is read with backpressure. */
 export type FileData = Uint8Array | string | AsyncIterable<Uint8Array | string>
 
 /** Options that every file operation accepts. */

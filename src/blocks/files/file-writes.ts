@@ -21,19 +21,16 @@ export interface FileWritesParts {
   readonly reader: FileReader
   readonly stamps: Stamps
   readonly blockBytes: number
-  /** A file of up to so many bytes goes into a pack. */
+  /** A file of up to this size goes into a pack: a blob that it shares with other small files. */
   readonly maxSmallBytes: number
 }
 
-/**
- * Updates a file's metadata to include newly stored bytes. `extent` says where they are stored, and is
- * `undefined` for an empty write.
- */
+/** Updates a file's metadata to include newly stored bytes. `extent` is `undefined` for an empty write. */
 type Placing<T> = (draft: Draft, extent: Extent | undefined) => T
 
 const minJoined = 8
 
-/** Stores the bytes first, and then makes them part of the file in one transaction. */
+/** Writes files: stores the bytes in blobs first, and then attaches them to the file in one transaction. */
 export class FileWrites {
   readonly #parts: FileWritesParts
   readonly #joining = new Set<string>()
@@ -87,7 +84,7 @@ export class FileWrites {
     }
     try {
       for (let block = 0; await source.hasMore(); block++) {
-        // A write that cannot succeed ends here, and not after its last byte.
+        // Dry-run the commit, so that a write that cannot succeed fails before its last byte.
         await committer.read(change, signal).catch(unchanged)
         await upload.put(block, source.next(blockBytes), { signal, fence }).catch(unchanged)
       }
@@ -101,7 +98,7 @@ export class FileWrites {
     }
   }
 
-  /** Keeps a file of many appends in few extents. Each byte is copied a logarithmic number of times. Never rejects: the append has happened. */
+  /** Merges the small extents of many appends, copying each byte O(log n) times. Never rejects: the append is done. */
   async #joinTail(path: Path, extents: readonly Extent[], signal: AbortSignal): Promise<void> {
     const { world, reader, blockBytes } = this.#parts
     const parts = tailToJoin(extents, blockBytes)
@@ -115,10 +112,7 @@ export class FileWrites {
       world.logger.log(
         'debug',
         "could not merge a file's appended pieces into one, which speeds up reads; retrying at the next append",
-        {
-          path: name,
-          error: String(error),
-        },
+        { path: name, error: String(error) },
       )
     } finally {
       this.#joining.delete(name)
@@ -126,7 +120,7 @@ export class FileWrites {
   }
 }
 
-/** The last extents, as far back as none is much larger than all that follow it. */
+/** The trailing extents to merge. It stops at one that is more than twice as large as all that follow it. */
 function tailToJoin(extents: readonly Extent[], maxBytes: number): readonly Extent[] {
   let count = 0
   let bytes = 0

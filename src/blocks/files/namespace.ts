@@ -1,5 +1,5 @@
-// The rules of the tree, as changes of a draft. Each reads every directory on its paths, so its transaction fails when one
-// of them was moved or removed meanwhile. That keeps cycles out, and keeps writers out of a removed directory.
+// The operations on the file tree, as changes to a draft transaction. Each reads every directory on its paths, so its
+// commit fails if one was moved or removed meanwhile. That prevents cycles, and writes into a removed directory.
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type Fence, staleToken } from '../../core/block/fencing.ts'
@@ -29,7 +29,7 @@ export interface Stamps {
   newId(): string
 }
 
-/** A name in a directory that exists. */
+/** A name within an existing directory, with the directories above it and its entry, if any. */
 interface Place {
   readonly above: readonly Step[]
   readonly key: string
@@ -45,9 +45,7 @@ export interface FileWrite extends Omit<WriteFileOptions, 'signal'> {
   readonly attributes?: Attributes
 }
 
-/**
- * Records whether a directory was empty, with a revision by which a later change to its entries is detected.
- */
+/** Records whether a directory was empty, with a revision by which a later change to its entries is detected. */
 export interface Look {
   readonly directory: string
   readonly touchedRevision: number
@@ -55,8 +53,8 @@ export interface Look {
 }
 
 const root: DirectoryEntry = { kind: 'directory', id: rootId, createdMs: 0, isCounted: false }
-const nothing = new Uint8Array()
-/** They are all in the file's entry. */
+const emptyValue = new Uint8Array()
+/** The limit exists because all extents are stored in the file's entry. */
 const maxExtents = 10_000
 
 export function infoOf(path: Path, entry: FileEntry): FileInfo
@@ -69,15 +67,15 @@ export function infoOf(path: Path, entry: Entry): EntryInfo {
   return { kind: 'file', path: text, name, size: sizeOf(extents), etag, modifiedMs }
 }
 
-/** With `stamps`, missing directories above it are made. */
+/** Resolves a path. If `stamps` is given, missing parent directories are created. */
 export function placeOf(draft: Draft, path: Path, stamps?: Stamps, role?: DirectoryEntry['role']): Place {
   let place: Place = { above: [], key: fileKeys.root, path: [], entry: entryAt(draft, fileKeys.root) ?? root }
   for (const name of path) {
     const entry = place.entry ?? (stamps && addDirectory(draft, place, stamps, role))
     const step = stepOf({ ...place, entry })
     draft.keep(step.key)
-    // An upload has too many parts to compare each, so its completion compares this.
-    if (step.entry.role === 'upload') draft.put(fileKeys.touched(step.entry.id), nothing)
+    // An upload has too many parts to compare each, so its completion compares this key instead.
+    if (step.entry.role === 'upload') draft.put(fileKeys.touched(step.entry.id), emptyValue)
     const key = fileKeys.entry(step.entry.id, name)
     const isAbsent = draft.newDirectories.has(step.entry.id) && !draft.isWritten(key)
     place = {
@@ -106,10 +104,10 @@ export function makeDirectory(draft: Draft, path: Path, parents: boolean, stamps
   const place = placeOf(draft, path, parents ? stamps : undefined)
   if (place.entry === undefined) addDirectory(draft, place, stamps)
   else if (!parents || place.entry.kind === 'file') throw exists(path)
-  else if (place.entry.role === 'implied') set(draft, place, { ...place.entry, role: undefined })
+  else if (place.entry.role === 'implied') putEntry(draft, place, { ...place.entry, role: undefined })
 }
 
-/** `added` is absent for no bytes. */
+/** Replaces or appends to a file's extents. `added` is undefined for an empty write. */
 export function writeFile(
   draft: Draft,
   write: FileWrite,
@@ -137,7 +135,7 @@ export function writeFile(
   }
   if (!isAppend) draft.garbage.extents.push(...former)
   charge(draft, place.above, { bytes: sizeOf(extents) - sizeOf(former), names: Number(before === undefined) })
-  return set(draft, place, {
+  return putEntry(draft, place, {
     kind: 'file',
     etag: stamps.newId(),
     modifiedMs: stamps.nowMs(),
@@ -147,16 +145,16 @@ export function writeFile(
   })
 }
 
-/** Makes the holder of `fence` the file's only writer. A missing file is made, empty. */
+/** Makes the holder of `fence` the file's only writer. Creates an empty file if there is none. */
 export function claimFile(draft: Draft, path: Path, fence: Fence, stamps: Stamps): void {
   if (!isHeld(draft, fence)) throw staleToken(fence)
   const place = placeOf(draft, path)
   assertNoWriter(draft, place)
   const file = fileIn(place) ?? writeFile(draft, { path, isAppend: false }, undefined, stamps)
-  set(draft, place, { ...file, writer: fence })
+  putEntry(draft, place, { ...file, writer: fence })
 }
 
-/** Puts one extent in the place of several that have the same bytes. */
+/** Replaces several extents by one that holds the same bytes. */
 export function joinExtents(draft: Draft, path: Path, parts: readonly Extent[], joined: Extent): void {
   const place = placeOf(draft, path)
   const file = fileIn(place)
@@ -164,7 +162,7 @@ export function joinExtents(draft: Draft, path: Path, parts: readonly Extent[], 
   if (file === undefined || at < 0 || !parts.every((part, i) => isSameExtent(part, file.extents[at + i])))
     throw conflict('changed', path, 'has changed since it was read')
   draft.garbage.extents.push(...parts)
-  set(draft, place, { ...file, extents: file.extents.toSpliced(at, parts.length, joined) })
+  putEntry(draft, place, { ...file, extents: file.extents.toSpliced(at, parts.length, joined) })
 }
 
 export function removeEntry(
@@ -187,7 +185,7 @@ export function removeEntry(
   return true
 }
 
-/** `to` is not below `from`. */
+/** Moves a file or directory. The caller ensures that `to` is not below `from`. */
 export function renameEntry(draft: Draft, from: Path, to: Path, replace: boolean): void {
   const source = placeOf(draft, from)
   const target = placeOf(draft, to)
@@ -208,10 +206,10 @@ export function renameEntry(draft: Draft, from: Path, to: Path, replace: boolean
     if (entry.kind === 'directory' && completeCounterOf(draft, entry).quota === undefined)
       entry = uncounted(draft, entry)
   }
-  // A directory that was given its name no longer goes with its last key.
+  // A directory that was named explicitly must no longer vanish with its last S3 key.
   if (entry.kind === 'directory' && entry.role === 'implied') entry = { ...entry, role: undefined }
   draft.delete(source.key)
-  set(draft, { ...target, entry: undefined }, entry)
+  putEntry(draft, { ...target, entry: undefined }, entry)
 }
 
 export function setQuota(draft: Draft, path: Path, quota: FileUsage['quota']): void {
@@ -241,10 +239,10 @@ function fileIn({ path, entry }: Place): FileEntry | undefined {
   return entry
 }
 
-function set<Kind extends Entry>(draft: Draft, place: Place, entry: Kind): Kind {
+function putEntry<Kind extends Entry>(draft: Draft, place: Place, entry: Kind): Kind {
   draft.put(place.key, encodeEntry(entry))
   const parent = place.above.at(-1)?.entry.id ?? root.id
-  if (place.entry === undefined && parent !== root.id) draft.put(fileKeys.touched(parent), nothing)
+  if (place.entry === undefined && parent !== root.id) draft.put(fileKeys.touched(parent), emptyValue)
   return entry
 }
 
@@ -257,7 +255,7 @@ export function addDirectory(
   charge(draft, place.above, { bytes: 0, names: 1 })
   const id = stamps.newId()
   draft.newDirectories.add(id)
-  return set(draft, place, { kind: 'directory', id, createdMs: stamps.nowMs(), isCounted: false, role })
+  return putEntry(draft, place, { kind: 'directory', id, createdMs: stamps.nowMs(), isCounted: false, role })
 }
 
 function uncounted(draft: Draft, entry: DirectoryEntry): DirectoryEntry {
@@ -269,7 +267,7 @@ function countedOnlyAbove(place: Place, other: Place): Step[] {
   return place.above.filter(({ key, entry }, i) => entry.isCounted && other.above[i]?.key !== key)
 }
 
-/** With the entry's own name. */
+/** The bytes and names that an entry counts for, including its own name. */
 function totalsOf(draft: Draft, entry: Entry): Totals {
   if (entry.kind === 'file') return { bytes: sizeOf(entry.extents), names: 1 }
   const { bytes, names } = completeCounterOf(draft, entry)

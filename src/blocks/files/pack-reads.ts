@@ -13,12 +13,13 @@ interface Wanted extends Span {
   readonly done: Deferred<Uint8Array | undefined>
 }
 
-/** Bytes between two files that cost less to fetch than another request does. */
+/** A gap of up to this size between two files is cheaper to fetch than a second request. */
 const maxGapBytes = 256 * 1_024
 
 /**
- * Small files that were written together are mostly read together. Reads of one pack that come while its record is fetched share that record, and the requests for its bytes.
- * The record may be older than a read that joins: it has had all its slots from the start, and a blob's bytes never change.
+ * Coalesces reads of a pack: one blob with small files that were written, and are often read, together. Reads that
+ * arrive while its record is fetched share that record and the requests for bytes. An older record is safe, since a
+ * pack never gains slots and a blob never changes.
  */
 export class PackReads {
   readonly #source: PackSource
@@ -28,7 +29,7 @@ export class PackReads {
     this.#source = source
   }
 
-  /** `undefined`: the pack has changed, or some of it is damaged. A read of this slot alone tells whether that concerns it. */
+  /** Resolves to `undefined` if the pack has changed or is damaged. The caller then reads its slot on its own. */
   read(upload: string, slot: number, span: Span): Promise<Uint8Array | undefined> {
     const wanted: Wanted = { ...span, slot, done: createDeferred() }
     const others = this.#gathering.get(upload)
@@ -51,7 +52,7 @@ export class PackReads {
   async #fetch(blob: string, { start, end, parts }: Run): Promise<void> {
     try {
       const bytes = await this.#source.bytes(blob, { start, end })
-      // Copies: each reader may keep or change its own.
+      // Copy the bytes, since each reader may keep or change its own.
       for (const part of parts)
         part.done.resolve(
           parts.length === 1 ? bytes : new Uint8Array(bytes.subarray(part.start - start, part.end - start)),
@@ -62,7 +63,7 @@ export class PackReads {
   }
 }
 
-/** One request. All offsets are those of the blob. */
+/** One request for adjacent reads. All offsets are relative to the blob. */
 interface Run {
   readonly start: number
   end: number

@@ -1,4 +1,4 @@
-// Only a counted directory has a counter, so writers elsewhere share no key.
+// The counters behind directory quotas. Only a counted directory has one, so writers elsewhere share no key.
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type Draft, Unprepared } from './draft.ts'
@@ -13,7 +13,7 @@ export interface Totals {
 }
 
 export interface Counter extends FileUsage {
-  /** The id of a count under way. Until that adds the totals at the key's create revision, this holds only the changes since. */
+  /** The id of a count in progress. Until it ends, the counter holds only the changes since its create revision. */
   readonly pending?: string
 }
 
@@ -42,7 +42,7 @@ export function completeCounterOf(draft: Draft, entry: DirectoryEntry): Counter 
   return counter
 }
 
-/** The entry is written too, so that every change below it that did not see the counter fails its comparison. */
+/** Starts a count. It rewrites the entry too, so that concurrent changes which missed the counter fail to commit. */
 export function beginCount(draft: Draft, { key, entry }: Step, pending: string): void {
   if (counterOf(draft, entry) !== undefined) return
   // A key that this transaction deletes and puts again would keep its create revision.
@@ -51,20 +51,20 @@ export function beginCount(draft: Draft, { key, entry }: Step, pending: string):
   draft.put(fileKeys.counter(entry.id), jsonBytes({ bytes: 0, names: 0, pending }))
 }
 
-/** Adds to every counter on the way. Throws `no-space` where something grows beyond its quota. */
+/** Adds to the counter of each directory on a path. Throws `no-space` if a total grows beyond its quota. */
 export function charge(draft: Draft, steps: readonly Step[], added: Totals): void {
   if (added.bytes === 0 && added.names === 0) return
   for (const { entry, path } of steps) {
     const counter = counterOf(draft, entry)
     if (counter === undefined) continue
-    const now = { ...counter, bytes: counter.bytes + added.bytes, names: counter.names + added.names }
+    const updated = { ...counter, bytes: counter.bytes + added.bytes, names: counter.names + added.names }
     for (const unit of ['bytes', 'names'] as const) {
       const limit = counter.quota?.[unit] ?? Infinity
-      if (added[unit] <= 0 || now[unit] <= limit) continue
-      const message = `${pathText(path)} would hold ${now[unit]} ${unit}, but its quota is ${limit}`
+      if (added[unit] <= 0 || updated[unit] <= limit) continue
+      const message = `${pathText(path)} would hold ${updated[unit]} ${unit}, but its quota is ${limit}`
       throw refusal('no-space', message, { reason: 'quota', path: pathText(path), unit, limit })
     }
-    draft.put(fileKeys.counter(entry.id), jsonBytes(now))
+    draft.put(fileKeys.counter(entry.id), jsonBytes(updated))
   }
 }
 

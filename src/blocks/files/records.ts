@@ -1,11 +1,8 @@
-// The values of the keys in `file-keys.ts`. Each begins with a byte that says what it is.
+// The binary encoding of the values of the keys in `file-keys.ts`. Each starts with a tag byte.
 import { BinaryReader, BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 
-/**
- * Where a non-empty piece of a file is stored: either inside a blob that packs several small writes, or in
- * data blocks of its own.
- */
+/** Where a non-empty piece of a file is stored: in a slot of a {@link Pack}, or in blocks of its own. */
 export type Extent =
   | { readonly upload: string; readonly length: number; readonly slot: number }
   | { readonly upload: string; readonly length: number; readonly blockBytes: number }
@@ -27,9 +24,9 @@ export interface DirectoryEntry {
   readonly kind: 'directory'
   readonly id: string
   readonly createdMs: number
-  /** Changes below it must look for its counter. */
+  /** If true, changes below this directory must update its quota counter. */
   readonly isCounted: boolean
-  /** `implied`: it was made for the key of an object, and goes with the last one. `upload`: its files are the parts of an object. */
+  /** `implied`: created for an S3 key, and removed with the last one. `upload`: holds an S3 upload's parts. */
   readonly role?: (typeof roles)[number]
   readonly attributes?: Attributes | undefined
 }
@@ -38,10 +35,10 @@ export const rootId = 'root'
 
 export type Entry = FileEntry | DirectoryEntry
 
-/** Files name a slot and not an offset, so a pack is rewritten without a change to any file. */
+/** A blob with several small files. They refer to slots, not offsets, so rewriting a pack changes no file. */
 export interface Pack {
   readonly blob: string
-  /** In the order of their bytes in the blob. A free slot of length 0 has none there. */
+  /** The slots in the order of their bytes in the blob. A free slot has length 0 once its bytes are erased. */
   readonly slots: readonly { readonly length: number; readonly isFree: boolean }[]
 }
 
@@ -116,8 +113,8 @@ export function decodePack(value: Uint8Array): Pack {
   return decode(value, 'the record of a pack', [tags.pack], (reader) => ({
     blob: reader.text(),
     slots: readList(reader, () => {
-      const both = reader.uint()
-      return { length: Math.floor(both / 2), isFree: both % 2 === 1 }
+      const lengthAndFlag = reader.uint()
+      return { length: Math.floor(lengthAndFlag / 2), isFree: lengthAndFlag % 2 === 1 }
     }),
   }))
 }
@@ -152,7 +149,7 @@ function decode<T>(
   return result
 }
 
-/** They fill the rest of the entry. */
+/** Reads the attributes, which fill the rest of the entry. */
 function readAttributes(reader: BinaryReader): Attributes | undefined {
   if (reader.isAtEnd) return undefined
   const pairs: [string, string][] = []

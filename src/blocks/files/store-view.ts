@@ -2,17 +2,17 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import { type KeyValue, limitsOf, type OperationReply, type Store } from '../../core/contracts/store.ts'
 import type { Known } from './draft.ts'
 
-/** Directories that earlier calls went through, so that a path costs one round trip whatever its depth. */
+/** Caches the directories that earlier calls resolved, so that a path of any depth costs one round trip. */
 export type PathCache = Map<ByteString, KeyValue | undefined>
 
 const maxCached = 10_000
 
-/** Ends a change that asks for a key which has not been fetched. One object, as it is thrown for nearly every change. */
+/** Thrown when a change reads an unfetched key. It is a single object, since nearly every change throws it. */
 export const notFetched = new Error(
   "internal: a file's metadata must be fetched from the store before this change can be applied",
 )
 
-/** The keys that one call, or one batch of changes, has read. */
+/** The store's keys as one call or batch sees them. A change runs against it until all its keys are fetched. */
 export class StoreView implements Known {
   readonly #store: Store
   readonly #cache: PathCache
@@ -43,12 +43,12 @@ export class StoreView implements Known {
     this.#cache.set(key, this.#fetched.get(key))
   }
 
-  /** All that was used is what the store held at one moment of this call. Then a read needs no comparison. */
+  /** True if all keys used come from one snapshot taken during this call. A read then needs no verification. */
   get isOfOneMoment(): boolean {
     return this.#isOfOneMoment
   }
 
-  /** Runs `plan` until it has all the keys that it asks for. It must catch {@link notFetched}. */
+  /** Runs `plan` repeatedly, fetching the keys that it lacks. `plan` must catch {@link notFetched}. */
   async settle<T>(plan: () => T): Promise<T> {
     for (;;) {
       this.#used.clear()
@@ -59,7 +59,7 @@ export class StoreView implements Known {
     }
   }
 
-  /** Fetches all that the last plan asked for. */
+  /** Fetches every key that the last plan read. */
   async refresh(): Promise<void> {
     const keys = [...this.#used]
     const kvs = await readKeys(this.#store, keys, this.#signal)
@@ -72,7 +72,7 @@ export class StoreView implements Known {
   }
 }
 
-/** In as few transactions as the store allows, one after the other. */
+/** Reads keys in as few sequential transactions as the store allows. */
 export async function readKeys(
   store: Store,
   keys: readonly ByteString[],
@@ -85,7 +85,7 @@ export async function readKeys(
     const { replies } = await store.txn({ then }, { signal })
     for (const [i, { key }] of then.entries()) {
       const { kvs: found, more } = pageOf(replies[i])
-      // A reply that is cut at its bound must not pass for a key that is absent.
+      // A reply that was truncated at its size limit must not be mistaken for a missing key.
       kvs.push(found[0] ?? (more ? (await store.range({ key }, { signal })).kvs[0] : undefined))
     }
   }

@@ -6,14 +6,14 @@ import { decodeEntry, sizeOf } from './records.ts'
 
 interface WalkOptions {
   readonly signal: AbortSignal
-  /** Default: each page at its own moment. */
+  /** The revision to read at. By default, each page is read at the latest one. */
   readonly revision?: number
 }
 
-/** A walk waits for the store, not for the processor. */
+/** A walk reads this many directories concurrently, since it mostly waits for the store. */
 export const directoriesAtOnce = 32
 
-/** Of all that is below a directory. It stops early once it has seen more than `maxNames`. */
+/** Totals the bytes and names below a directory. Stops early once it has seen more than `maxNames`. */
 export async function countBelow(
   store: Store,
   directory: string,
@@ -39,7 +39,7 @@ export async function countBelow(
   return { bytes, names }
 }
 
-/** Works on so many items at a time. Waits for all that were begun, and rejects with the first failure. */
+/** Works on `atOnce` items at a time. Waits for all started work, and then rejects with the first failure. */
 export async function eachAtOnce<T>(
   items: Iterable<T>,
   work: (item: T) => Promise<unknown>,

@@ -9,27 +9,27 @@ import { readKeys } from './store-view.ts'
 const maxDirectories = 32
 const maxEntries = 32
 
-interface Witness {
-  /** The file's entry, after those of the directories above it. */
+interface SampleFile {
+  /** The entries of the file's directories, followed by its own. */
   readonly path: readonly KeyValue[]
   readonly extent: Extent
 }
 
 /**
- * Rejects with `conflict` when the store has a file with bytes, and `blobs` has nothing at all below the store's `prefix`. A program that
- * wrote there would split the files between two places.
+ * Detects that a client was given the wrong blob storage, where its writes would split the files between two places.
+ * Rejects with `conflict` if the store has a non-empty file, but `blobs` has nothing below the store's `prefix`.
  */
 export async function assertRightBlobs(
   store: Store,
   { blobs, prefix }: { readonly blobs: Blobs; readonly prefix: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const witness = await someFile(store, signal)
-  if (witness === undefined) return
-  const { path, extent } = witness
+  const sample = await someFile(store, signal)
+  if (sample === undefined) return
+  const { path, extent } = sample
   const [pack] = 'slot' in extent ? await readKeys(store, [fileKeys.upload(extent.upload)], signal) : []
   const name = pack === undefined ? blockName(extent.upload, 0) : decodePack(pack.value).blob
-  // The first list of a folder is slow, so the usual case needs none.
+  // Try one known blob first, since the first listing of a folder is slow.
   if ((await blobs.head(prefix + name, { signal })) !== undefined) return
   if ((await blobs.list({ prefix, limit: 1, signal })).blobs.length > 0) return
   const now = await readKeys(
@@ -45,8 +45,8 @@ export async function assertRightBlobs(
   )
 }
 
-/** It looks only a little way, and depth first. */
-async function someFile(store: Store, signal: AbortSignal): Promise<Witness | undefined> {
+/** Finds any non-empty file, by a depth-first search of a few directories. */
+async function someFile(store: Store, signal: AbortSignal): Promise<SampleFile | undefined> {
   const left = [{ id: rootId, path: [] as readonly KeyValue[] }]
   for (let looked = 0, next = left.pop(); next !== undefined && looked < maxDirectories; next = left.pop()) {
     looked++

@@ -1,7 +1,7 @@
 import { lateModule } from '../../../core/base/late-module.ts'
 import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
 
-/** The blobs of each engine. */
+/** Opens each engine's own blob storage. The adapters are loaded on first use. */
 export const blobAdapters: EngineAdapters = {
   async clusterBlobs({ world, openPool, openDefaultStore }) {
     const [{ ClusterBlobs }, { BlockLink }] = await lateModule(() =>

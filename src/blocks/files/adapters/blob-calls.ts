@@ -13,10 +13,10 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
-/** Says what a failure of the disk or the server means. An outcome that it states is kept. */
+/** Converts a failure of the disk or server to our error. An `outcome` that it sets is kept. */
 export type Translate = (error: unknown) => AlthingError
 
-/** One call on blobs. It ends with its signal, with its client, or when the engine makes no progress for `timeoutMs`. */
+/** One call to blob storage. It is cancelled by its signal, by closing its client, or after `timeoutMs` idle. */
 export class BlobCall {
   readonly #world: Pick<World, 'timers'>
   readonly #timeoutMs: number
@@ -25,10 +25,10 @@ export class BlobCall {
   readonly #pending: PendingCall | undefined
   #timer: Timer | undefined
   #isWaitingForCaller = false
-  #isOver = false
+  #hasEnded = false
   #hasFailed = false
   #outcome: Outcome = 'none'
-  #ofBody: { readonly error: unknown } | undefined
+  #bodyFailure: { readonly error: unknown } | undefined
 
   constructor(
     world: Pick<World, 'timers'>,
@@ -50,11 +50,11 @@ export class BlobCall {
     return this.#linked.signal
   }
 
-  /** The engine has done a step, and has `timeoutMs` for the next. Throws when the call has ended. */
+  /** Records progress, and gives the engine `timeoutMs` for its next step. Throws if the call has ended. */
   step(): void {
     this.signal.throwIfAborted()
     this.#timer?.cancel()
-    if (this.#isWaitingForCaller || this.#isOver) return
+    if (this.#isWaitingForCaller || this.#hasEnded) return
     const timeOut = (): void =>
       this.#linked.abort(
         new TimeUp(`blob storage did not respond within ${Math.max(0, Math.round(this.#timeoutMs))} ms`),
@@ -62,43 +62,43 @@ export class BlobCall {
     this.#timer = (this.#pending ?? this.#world.timers).after(this.#timeoutMs, timeOut, true)
   }
 
-  /** The next step makes the change: from here on a failure has the outcome `unknown`. Throws when the call has ended. */
+  /** Call this before the step that changes the blob. From then on, a failure has the outcome `unknown`. */
   commit(): void {
     this.step()
     this.#outcome = 'unknown'
   }
 
-  /** The time does not run while the caller produces or takes a chunk. */
+  /** Pauses or resumes the timeout, which does not run while the caller produces or consumes a chunk. */
   waitForCaller(isWaiting: boolean): void {
     this.#isWaitingForCaller = isWaiting
     this.step()
   }
 
-  /** The caller's chunks, for as long as the call lasts. */
+  /** Yields the chunks of the caller's body until the call ends. */
   async *taking(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     const chunks = body[Symbol.asyncIterator]()
-    const noted = (error: unknown): never => {
-      this.#ofBody = { error }
+    const rememberFailure = (error: unknown): never => {
+      this.#bodyFailure = { error }
       throw error
     }
     try {
       for (;;) {
         this.waitForCaller(true)
-        const next = await untilAborted(chunks.next().catch(noted), this.signal)
+        const next = await untilAborted(chunks.next().catch(rememberFailure), this.signal)
         this.waitForCaller(false)
         if (next.done === true) return
         yield next.value
       }
     } finally {
-      // Not awaited: the body may be stuck in its own wait.
+      // Not awaited, since the body may be stuck in a wait of its own.
       chunks.return?.().catch(() => {})
     }
   }
 
-  /** What the caller gets for a failure of the work. */
+  /** Converts a failure of the work to the error that the caller gets. */
   failure(error: unknown, translate: Translate): unknown {
     this.#hasFailed = true
-    if (this.#ofBody !== undefined) return this.#ofBody.error
+    if (this.#bodyFailure !== undefined) return this.#bodyFailure.error
     const outcome = this.#outcome
     if (!this.signal.aborted) {
       const translated = translate(error)
@@ -112,9 +112,9 @@ export class BlobCall {
     return new AlthingError('aborted', 'the call was aborted by its signal', { outcome, cause })
   }
 
-  /** Lets go of timer and listeners. */
+  /** Releases the timer and the listeners. */
   end(): void {
-    this.#isOver = true
+    this.#hasEnded = true
     if (!this.signal.aborted && !this.#hasFailed) this.#pending?.answered()
     this.#pending?.end()
     this.#timer?.cancel()
@@ -124,13 +124,13 @@ export class BlobCall {
 
 class TimeUp extends Error {}
 
-/** The calls of one client. The caller is answered as soon as its call ends; the work notices at its next step, and tidies up. */
+/** Tracks one client's calls. A cancelled call rejects at once, and its work cleans up at its next step. */
 export class BlobCalls {
   readonly #world: Pick<World, 'timers'>
   readonly #bursts: BurstTracker
   readonly #translate: Translate
   readonly #closing = sharedAbortController()
-  readonly #underWay = new Set<Promise<unknown>>()
+  readonly #inFlight = new Set<Promise<unknown>>()
 
   constructor(world: Pick<World, 'clock' | 'timers'>, translate: Translate) {
     this.#bursts = new BurstTracker(world)
@@ -150,15 +150,15 @@ export class BlobCalls {
     }
   }
 
-  /** The body of a `get`: a call of its own, from the first chunk that is asked for. */
+  /** Streams the body of a `get` as a separate call, which starts when the first chunk is requested. */
   async *stream(
     options: CallOptions,
     read: (call: BlobCall) => AsyncGenerator<Uint8Array>,
   ): AsyncGenerator<Uint8Array> {
     const call = new BlobCall(this.#world, options, this.#closing.signal, this.#bursts)
     const chunks = read(call)
-    const giveUp = (): void => void this.#tracked(chunks.return(undefined))
-    call.signal.addEventListener('abort', giveUp, { once: true })
+    const stopReading = (): void => void this.#tracked(chunks.return(undefined))
+    call.signal.addEventListener('abort', stopReading, { once: true })
     try {
       for (;;) {
         call.waitForCaller(false)
@@ -171,19 +171,19 @@ export class BlobCalls {
       throw call.failure(error, this.#translate)
     } finally {
       call.end()
-      giveUp()
+      stopReading()
     }
   }
 
-  /** Ends the calls, and waits until their work has tidied up. */
+  /** Cancels the calls, and waits until their work has cleaned up. */
   async close(): Promise<void> {
     this.#closing.abort()
-    await Promise.allSettled(this.#underWay)
+    await Promise.allSettled(this.#inFlight)
   }
 
   #tracked<T>(work: Promise<T>): Promise<T> {
-    const forget = (): boolean => this.#underWay.delete(work)
-    this.#underWay.add(work)
+    const forget = (): boolean => this.#inFlight.delete(work)
+    this.#inFlight.add(work)
     work.then(forget, forget)
     return work
   }

@@ -1,24 +1,22 @@
 import { crc32 } from 'node:zlib'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 
-/**
- * Bytes as they lie on disks and travel between nodes: chunks of 64 KiB, the last one shorter, each behind a CRC-32. The sum covers the name of the whole and the chunk's
- * number too, so a chunk in the wrong place is a damaged one.
- */
+// The framing of blob bytes on disk and between nodes: chunks of 64 KiB (the last may be shorter), each preceded by a
+// CRC-32. The checksum also covers the blob's name and the chunk's number, so a misplaced chunk counts as damaged.
 export const chunkBytes = 64 * 1024
-const sumBytes = 4
-export const framedChunkBytes = sumBytes + chunkBytes
+const checksumBytes = 4
+export const framedChunkBytes = checksumBytes + chunkBytes
 
 export function chunksIn(bytes: number): number {
   return Math.ceil(bytes / chunkBytes)
 }
 
-/** How much room so many bytes take with their sums. */
+/** The size of `bytes` bytes once their checksums are added. */
 export function framedBytes(bytes: number): number {
-  return bytes + sumBytes * chunksIn(bytes)
+  return bytes + checksumBytes * chunksIn(bytes)
 }
 
-/** Gathers bytes into checked chunks, from chunk `first` of the whole on. */
+/** Collects up to `capacity` bytes into checksummed chunks, numbered from `first`. */
 export class ChunkFramer {
   readonly #seed: number
   readonly #first: number
@@ -32,7 +30,7 @@ export class ChunkFramer {
     this.#capacity = capacity
   }
 
-  /** Without the sums. */
+  /** The bytes added so far, without checksums. */
   get bytes(): number {
     return this.#bytes
   }
@@ -47,7 +45,7 @@ export class ChunkFramer {
     this.#reserve(this.#bytes + taken)
     for (let at = 0; at < taken; ) {
       const length = Math.min(taken - at, chunkBytes - (this.#bytes % chunkBytes))
-      const to = this.#bytes + sumBytes * (Math.floor(this.#bytes / chunkBytes) + 1)
+      const to = this.#bytes + checksumBytes * (Math.floor(this.#bytes / chunkBytes) + 1)
       this.#buffer.set(bytes.subarray(at, at + length), to)
       this.#bytes += length
       at += length
@@ -59,13 +57,13 @@ export class ChunkFramer {
     const framed = this.#buffer.subarray(0, framedBytes(this.#bytes))
     for (let at = 0, number = this.#first; at < framed.byteLength; at += framedChunkBytes, number++)
       framed.writeUInt32LE(
-        sumOf(this.#seed, number, framed.subarray(at + sumBytes, at + framedChunkBytes)),
+        checksumOf(this.#seed, number, framed.subarray(at + checksumBytes, at + framedChunkBytes)),
         at,
       )
     return framed
   }
 
-  /** A small blob takes a small buffer; whatever needs a second one gets all the room. */
+  /** The first buffer is only as large as needed, for small blobs. A second one gets the full capacity. */
   #reserve(bytes: number): void {
     if (framedBytes(bytes) <= this.#buffer.byteLength) return
     const before = this.#buffer
@@ -74,7 +72,7 @@ export class ChunkFramer {
   }
 }
 
-/** The chunks without their sums, as views of `framed`. Throws `corrupt`; also where they are not `bytes` in all. */
+/** Verifies the chunks, and returns views without checksums. Throws `corrupt`, also if they do not total `bytes`. */
 export function checkedChunks(name: string, first: number, framed: Uint8Array, bytes?: number): Uint8Array[] {
   const buffer = Buffer.from(framed.buffer, framed.byteOffset, framed.byteLength)
   if (bytes !== undefined && buffer.byteLength !== framedBytes(bytes))
@@ -83,15 +81,15 @@ export function checkedChunks(name: string, first: number, framed: Uint8Array, b
   const chunks: Uint8Array[] = []
   for (let at = 0; at < buffer.byteLength; at += framedChunkBytes) {
     const number = first + chunks.length
-    const chunk = buffer.subarray(at + sumBytes, at + framedChunkBytes)
-    if (chunk.byteLength === 0 || buffer.readUInt32LE(at) !== sumOf(seed, number, chunk))
+    const chunk = buffer.subarray(at + checksumBytes, at + framedChunkBytes)
+    if (chunk.byteLength === 0 || buffer.readUInt32LE(at) !== checksumOf(seed, number, chunk))
       throw damaged(name, number, 'has a checksum mismatch')
     chunks.push(chunk)
   }
   return chunks
 }
 
-/** Of chunks that begin at `offset` of the whole, the bytes from `start` up to `end`. */
+/** Yields the byte range from `start` to `end` out of chunks that begin at `offset`. */
 export function* within(
   chunks: readonly Uint8Array[],
   offset: number,
@@ -106,7 +104,7 @@ export function* within(
   }
 }
 
-function sumOf(seed: number, number: number, chunk: Uint8Array): number {
+function checksumOf(seed: number, number: number, chunk: Uint8Array): number {
   return crc32(chunk, (seed ^ number) >>> 0)
 }
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** Passes the chunks on. Once they have all passed, `etag()` is their MD5 where that is wanted, and else `otherwise`. */
+/** Passes the chunks through. Afterwards `etag()` returns their MD5 if `isMd5` is set, and else `otherwise`. */
 export function tagged(
   chunks: AsyncIterable<Uint8Array>,
   isMd5: boolean | undefined,
@@ -17,7 +17,7 @@ export function tagged(
   return { chunks: hashing(), etag: () => hash.copy().digest('hex') }
 }
 
-/** Of a blob in parts: S3's form where each part's is an MD5. */
+/** The etag of a multipart blob: in S3's format if every part's etag is an MD5, and else `otherwise`. */
 export function joinedEtag(parts: readonly { readonly etag: string }[], otherwise: string): string {
   if (!parts.every(({ etag }) => /^[0-9a-f]{32}$/.test(etag))) return otherwise
   const digests = Buffer.from(parts.map(({ etag }) => etag).join(''), 'hex')

@@ -35,10 +35,10 @@ export interface PairedBlobs {
 }
 
 const logins = ['token', 'user', 'password', 'secret', 'tls'] as const
-const form =
+const urlForms =
   "'memory:', 'file:FOLDER', 'althing://HOST:PORT,HOST:PORT', 'postgres://HOST/DATABASE' or 's3://BUCKET/PREFIX'"
 
-/** The option `blobs` of `open`. The store's login is not shown to another server. */
+/** Opens the storage that the `blobs` option of `open` names. The store's login is never sent to that server. */
 export async function openPairedBlobs(
   given: string | BlobPlace,
   { world, timeout, awaitStore, logger }: EngineOptions,
@@ -48,7 +48,7 @@ export async function openPairedBlobs(
   const { url, ...security } = place
   const paired = await blobsAt('blobs', url, { ...security, world, timeout, awaitStore, logger })
   if (url === 'memory:') return paired
-  // Servers and folders have aliases. Only another bucket or prefix is surely another place.
+  // Servers and folders can have aliases, so only an S3 bucket and prefix reliably identify a location.
   const name = /^s3:[^?]*[^?/]/.exec(url)?.[0] ?? ''
   return {
     openBlobs: async () => decorated(await paired.openBlobs(), { place: name }),
@@ -56,7 +56,7 @@ export async function openPairedBlobs(
   }
 }
 
-/** One client, which closes its place with it. */
+/** Opens blob storage for a single client. Closing the client also closes the connection. */
 export async function openOwnBlobs(url: string, options: EngineOptions): Promise<Blobs> {
   const place = await blobsAt('url', url, options)
   try {
@@ -68,9 +68,9 @@ export async function openOwnBlobs(url: string, options: EngineOptions): Promise
   }
 }
 
-/** Connects, so that a wrong address or login shows at once. */
+/** Connects at once, so that a wrong address or login fails early. */
 async function blobsAt(field: string, url: unknown, options: EngineOptions): Promise<PairedBlobs> {
-  if (typeof url !== 'string') throw invalidArgument(field, url, form)
+  if (typeof url !== 'string') throw invalidArgument(field, url, urlForms)
   if (url === 'memory:' || url.startsWith('file:')) {
     const { world, directory } = localPlaceOf(url, options)
     const { BlobFolder } = await lateModule(() => import('./folder/blob-folder.ts'))
@@ -81,7 +81,7 @@ async function blobsAt(field: string, url: unknown, options: EngineOptions): Pro
     return simulated === undefined ? await pairS3(url, options) : blobsOf(simulated)
   }
   if (!/^(althing|postgres|postgresql):/.test(url))
-    throw invalidArgument(field, withoutCredentials(url), form)
+    throw invalidArgument(field, withoutCredentials(url), urlForms)
   return blobsOf((await engineKindOf(url).open(url, options, { ...blobAdapters, ...shardAdapters })).store)
 }
 

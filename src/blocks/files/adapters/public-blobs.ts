@@ -16,7 +16,7 @@ export interface OpenBlobs extends Blobs {
 const attributes = ['contentType', 'metadata']
 const conditions = ['ifMatch', 'ifAbsent']
 
-/** For each call: the position of its options, and their own names. */
+/** For each method: the index of its options argument, and the names of its own options. */
 const calls = {
   put: [2, 'md5', 'fence', ...attributes, ...conditions],
   head: [1],
@@ -34,21 +34,21 @@ const calls = {
 } satisfies Partial<Record<keyof Blobs, [number, ...string[]]>>
 
 const changes: ReadonlySet<string> = new Set(['put', 'delete', 'beginUpload'])
-const ownPrefix = fileBlobsPrefix()
+const filesPrefix = fileBlobsPrefix()
 
-function refuseOwnBlob(key: unknown): void {
-  if (typeof key !== 'string' || !key.startsWith(ownPrefix)) return
-  const message = `cannot change the blob '${key}': althing.files keeps its contents under ${ownPrefix}. Instead, change or remove the file`
+function refuseFilesBlob(key: unknown): void {
+  if (typeof key !== 'string' || !key.startsWith(filesPrefix)) return
+  const message = `cannot change the blob '${key}': althing.files keeps its contents under ${filesPrefix}. Instead, change or remove the file`
   throw refusal('invalid-argument', message, { field: 'key', block: 'files' })
 }
 
-/** Leaves out the contents of files, unless the prefix asks for them. So a loop that deletes all blobs spares them. */
+/** Hides the blobs of `althing.files` unless the prefix asks for them, so that deleting all blobs spares them. */
 function usersBlobs(list: Blobs['list']): Blobs['list'] {
   return async (options) => {
     let page = await list(options)
-    if (options?.prefix?.startsWith(ownPrefix) === true) return page
+    if (options?.prefix?.startsWith(filesPrefix) === true) return page
     for (;;) {
-      const blobs = page.blobs.filter(({ key }) => !key.startsWith(ownPrefix))
+      const blobs = page.blobs.filter(({ key }) => !key.startsWith(filesPrefix))
       // Only the last page may be empty.
       if (blobs.length + page.prefixes.length > 0 || page.next === undefined) return { ...page, blobs }
       page = await list({ ...options, after: page.next })
@@ -56,13 +56,13 @@ function usersBlobs(list: Blobs['list']): Blobs['list'] {
   }
 }
 
-/** Applies the conventions of public calls, so that no engine has to. */
+/** Wraps a blob client for users: validates options and pages listings, so that no engine has to. */
 export function publicBlobs(blobs: Blobs): OpenBlobs {
   const checked: Partial<Blobs> = {}
-  for (const [name, [at, ...own]] of Object.entries(calls)) {
-    const known = [...own, ...callNames]
+  for (const [name, [at, ...optionNames]] of Object.entries(calls)) {
+    const known = [...optionNames, ...callNames]
     const call = async (...given: (object | undefined)[]): Promise<unknown> => {
-      if (changes.has(name)) refuseOwnBlob(given[0])
+      if (changes.has(name)) refuseFilesBlob(given[0])
       given[at] = callOptions(given[at], known)
       if (blobs.raiseFence === undefined) refuseFence(given[at] as object)
       return await Reflect.get(blobs, name)(...given.map((each) => unlessTruncated(each)))

@@ -1,11 +1,11 @@
-/** The results of `steps`, in order, with up to `ahead` of them under way. Nothing starts before the first is asked for. */
+/** Yields the results of `steps` in order, with up to `ahead` in flight. Nothing starts before the first pull. */
 export async function* readAhead<T>(steps: Iterable<() => Promise<T>>, ahead: number): AsyncGenerator<T> {
-  const underWay: Promise<T>[] = []
+  const inFlight: Promise<T>[] = []
   for (const step of steps) {
     const result = step()
-    // It is awaited in its turn, unless the reader leaves first.
+    // The result is awaited later, unless the reader stops first.
     result.catch(() => {})
-    if (underWay.push(result) >= ahead) yield await (underWay.shift() as Promise<T>)
+    if (inFlight.push(result) >= ahead) yield await (inFlight.shift() as Promise<T>)
   }
-  for (const result of underWay) yield await result
+  for (const result of inFlight) yield await result
 }

@@ -1,31 +1,32 @@
-// An object whose key is no path of the tree is set aside: it is a file below `BUCKET/.s3-keys`, named by its escaped key. The escapes keep the order of
-// keys, so a listing reads that directory from front to back.
+// An S3 object whose key is not a valid path is "set aside": stored as a file below `BUCKET/.s3-keys`, named by its
+// escaped key. The escapes preserve the order of keys, so a listing can read that directory in order.
 import type { Path } from '../file-path.ts'
 
 export const asideName = '.s3-keys'
 
-/** A longer name goes on in a directory. The longest key then takes 26 levels, and a name of emoji stays below 255 characters. */
+/** Longer names continue in a subdirectory. The longest key then takes 26 levels, and emoji stay below 255 units. */
 const partLength = 120
 
-/** Each escape stands for one run of characters, and is itself in that run: `%` for all up to `/`, and `~` for all from there to the last control character. */
+// Each escape character sorts within the range that it escapes: `%` for everything up to `/`, and `~` for everything
+// from `~` to the last control character.
 // oxlint-disable-next-line no-control-regex -- control characters are what is escaped
 const escaped = /[\u0000-/~-\u009f]/g
 
-/** The names below {@link asideName}. Those of directories end with `+`, so that none is taken by a file. */
+/** A key's path below {@link asideName}. Directory names end with `+`, so they cannot clash with a file. */
 export function asideNames(key: string): Path {
-  const signs = Array.from(
+  const chars = Array.from(
     key.replace(
       escaped,
-      (sign) => (sign < '0' ? '%' : '~') + sign.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0'),
+      (char) => (char < '0' ? '%' : '~') + char.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0'),
     ),
   )
   const names: string[] = []
-  for (let at = 0; at < signs.length; at += partLength)
-    names.push(signs.slice(at, at + partLength).join('') + (at + partLength < signs.length ? '+' : ''))
+  for (let at = 0; at < chars.length; at += partLength)
+    names.push(chars.slice(at, at + partLength).join('') + (at + partLength < chars.length ? '+' : ''))
   return names
 }
 
-/** Of names that are joined by `/`. `undefined` for a file that somebody has put there under another name. */
+/** The inverse of {@link asideNames}, for a joined path. Returns `undefined` for a file with any other name. */
 export function keyOfAside(path: string): string | undefined {
   const key = path
     .replaceAll('+/', '')

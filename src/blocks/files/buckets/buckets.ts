@@ -29,12 +29,12 @@ import { treeParts, type TreeParts } from './tree-parts.ts'
 
 export interface NewObject {
   readonly data: FileData
-  /** The last call comes after the last byte, so they may hold its digest. */
+  /** Called for the last time after the last byte, so the attributes may include the data's digest. */
   attributes(): Attributes
   readonly check: Precondition
 }
 
-/** The files of a service as buckets and objects, for one request. A `not-found` says in `details.reason` what is missing. */
+/** Presents the file system as S3 buckets, for one request. A `not-found` has its subject in `details.reason`. */
 export class Buckets {
   readonly parts: TreeParts
   readonly signal: AbortSignal
@@ -44,7 +44,7 @@ export class Buckets {
     this.signal = signal
   }
 
-  /** In the order of their names, which are the keys. */
+  /** Yields the buckets in order, each with its name as `key`. */
   async *all(): AsyncGenerator<StoredObject> {
     const root = await this.look((draft) => directoryAt(draft, []).entry)
     for await (const each of this.entries(root.id)) if (each.entry.kind === 'directory') yield each
@@ -54,7 +54,7 @@ export class Buckets {
     return (await this.look((draft) => bucketAt(draft, bucket))).attributes ?? {}
   }
 
-  /** False when it is there already. */
+  /** Returns false if the bucket already exists. */
   create(bucket: string, attributes: Attributes): Promise<boolean> {
     return this.change((draft) => {
       const place = placeOf(draft, bucketPath(bucket))
@@ -66,7 +66,7 @@ export class Buckets {
     })
   }
 
-  /** With its uploads. `conflict` (`not-empty`) while it has an object. */
+  /** Deletes a bucket and its uploads. Rejects with `conflict` (`not-empty`) if it has an object. */
   async drop(bucket: string): Promise<void> {
     const path = bucketPath(bucket)
     const { objects } = await this.list(bucket, { prefix: '', delimiter: '', after: '', limit: 1 })
@@ -89,7 +89,7 @@ export class Buckets {
     return await this.look((draft) => objectAt(draft, target))
   }
 
-  /** Of this version. */
+  /** Streams a byte range of this version of the object. */
   async *bytes(
     bucket: string,
     { key, entry, isAside }: StoredObject,
@@ -113,7 +113,7 @@ export class Buckets {
     )
   }
 
-  /** Each by itself, and as few transactions as possible. A key that is not there is no failure. */
+  /** Deletes objects independently, in as few transactions as possible. A missing key is not an error. */
   async remove(
     bucket: string,
     objects: readonly { readonly key: string; readonly check: Precondition }[],
@@ -130,7 +130,7 @@ export class Buckets {
     return results
   }
 
-  /** Tries a put out. Implied directories that hold no object are invisible, so they make way for a file. */
+  /** Dry-runs a put. Removes an implied directory at its path if that holds no object, since S3 cannot see it. */
   async prepare({ path, isDirectory }: Target, put: Change<unknown>): Promise<void> {
     const isInTheWay = await this.look((draft) => {
       const found = path !== undefined && !isDirectory && isImplied(entryIfAny(draft, path))
@@ -140,7 +140,7 @@ export class Buckets {
     if (isInTheWay && path !== undefined) await this.#clear(path, false)
   }
 
-  /** Removes the directory and those above it, as far as they are implied and empty. Never rejects: no key shows one that is left. */
+  /** Removes a directory and its parents while they are implied and empty. Never rejects: leftovers are invisible. */
   async prune(path: Path): Promise<void> {
     for (let length = path.length; length > 1; length--)
       if (!(await this.#removeImplied(path.slice(0, length), false).catch(() => false))) return
@@ -154,20 +154,20 @@ export class Buckets {
     return this.parts.changing(this.signal, (signal) => this.parts.committer.submit({ change }, signal))
   }
 
-  /** Of a directory, with their names as keys. */
+  /** Yields the entries of a directory, each with its name as `key`. */
   async *entries(directory: string): AsyncGenerator<StoredObject> {
     for await (const kvs of pagesIn(this.parts.store, fileKeys.entries(directory), { signal: this.signal }))
       for (const { key, value } of kvs) yield objectOf(lastPartOf(key), decodeEntry(value))
   }
 
-  /** False when it is not there, or not meant. */
+  /** Returns false if the directory does not exist, or if `isMeant` rejects it. */
   removeDirectory(path: Path, recursive: boolean, isMeant: Change<boolean>): Promise<boolean> {
     const change = (draft: Draft, look: Look | undefined): boolean =>
       isMeant(draft) && removeEntry(draft, path, { recursive, ifMatch: undefined, look })
     return this.parts.changing(this.signal, (signal) => this.parts.directories.run(path, change, signal))
   }
 
-  /** Removes implied directories from below, until it meets anything else. */
+  /** Removes a tree of implied directories, bottom up. Stops and returns false at any other entry. */
   async #clear(path: Path, withQuotas: boolean): Promise<boolean> {
     const entry = await this.look((draft) => entryIfAny(draft, path))
     if (entry?.kind !== 'directory') return entry === undefined

@@ -1,5 +1,5 @@
-// Lists a bucket in the order of its keys' UTF-8. That is not the order of a directory: `a-b` comes after the name `a`, but before
-// the keys `a/…`.
+// Lists an S3 bucket in the UTF-8 order of its keys. That differs from a walk of its directories: `a-b` comes after
+// the name `a`, but before the keys `a/…`.
 import {
   type ByteString,
   byteStringFromText,
@@ -15,9 +15,9 @@ import { isImplied, isReserved, objectOf, prefersAside, type StoredObject } from
 
 export interface Listing {
   readonly prefix: string
-  /** Empty: none. */
+  /** The empty string means no delimiter. */
   readonly delimiter: string
-  /** Only greater keys and prefixes. */
+  /** Only keys and prefixes greater than this are listed. */
   readonly after: string
   readonly limit: number
 }
@@ -25,23 +25,23 @@ export interface Listing {
 export interface ObjectList {
   readonly objects: readonly StoredObject[]
   readonly prefixes: readonly string[]
-  /** There are more: give this as `after`. */
+  /** Set if there are more. Pass it as `after`. */
   readonly next?: string
 }
 
 interface Found<Kind extends Entry = Entry> {
-  /** Of a directory, with its last '/'. */
+  /** The object's key. That of a directory ends with '/'. */
   readonly key: ByteString
   readonly entry: Kind
 }
 
-/** The start of a key, up to and with the first delimiter behind the prefix. */
+/** The start of a key, up to and including the first delimiter after the prefix. */
 export function commonPrefixOf(key: string, { prefix, delimiter }: Listing): string | undefined {
   const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length)
   return at < 0 ? undefined : key.slice(0, at + delimiter.length)
 }
 
-/** Each directory is read at its own moment. A key that is there all the while is never missed. */
+/** Lists one page. It is no snapshot, but a key that exists throughout the listing is never missed. */
 export async function listKeys(
   store: Store,
   places: { readonly tree: DirectoryEntry; readonly aside: DirectoryEntry | undefined },
@@ -65,7 +65,7 @@ export async function listKeys(
     const common = commonPrefixOf(key, listing)
     if (common !== undefined) {
       const bytes = byteStringFromText(common)
-      // UTF-8 has no byte 0xff, so every prefix has an end.
+      // No UTF-8 text contains the byte 0xff, so every prefix has an end.
       walk.from = prefixEnd(bytes) as ByteString
       aside.skipTo(`${common}\u{10ffff}`)
       if (bytes <= after) continue
@@ -78,7 +78,7 @@ export async function listKeys(
   return { objects, prefixes }
 }
 
-/** Both in one order, and each key once. A walk goes on only after its last key was taken, so it sees where the reader has skipped to. */
+/** Merges the two walks without duplicates. Each advances lazily, so it sees where the reader has skipped to. */
 async function* merged(tree: AsyncIterator<Found>, aside: AsyncIterator<Found>): AsyncGenerator<Found> {
   const next = async (walk: AsyncIterator<Found>): Promise<Found | undefined> =>
     (await walk.next()).value as Found | undefined
@@ -94,7 +94,7 @@ async function* merged(tree: AsyncIterator<Found>, aside: AsyncIterator<Found>):
   }
 }
 
-/** The objects that are set aside, by their keys. */
+/** Walks the objects whose keys are not valid paths (see `aside-names.ts`), in key order. */
 class AsideWalk {
   readonly #files: KeyWalk
 
@@ -118,7 +118,7 @@ class AsideWalk {
 }
 
 class KeyWalk {
-  /** The least key that is wanted. The reader raises it to skip keys. */
+  /** The smallest key that is still wanted. The reader raises it to skip keys. */
   from: ByteString
   readonly #store: Store
   readonly #signal: AbortSignal
@@ -130,7 +130,7 @@ class KeyWalk {
   }
 
   async *inside(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
-    /** Directories whose name has come, and whose keys come later. Each name extends the one before, so the last is due first. */
+    /** A stack of directories whose keys sort later. Each name extends the one before, so the top is due first. */
     const waiting: Found<DirectoryEntry>[] = []
     for await (const { key, entry } of this.#entries(directory)) {
       for (let due = waiting.at(-1); due !== undefined && due.key < key; due = waiting.at(-1)) {
@@ -149,7 +149,7 @@ class KeyWalk {
     yield* this.inside(directory)
   }
 
-  /** In the order of their names, and without a last '/'. Pages grow, since one key is often all that is wanted. */
+  /** Yields entries by name, without a trailing '/'. Pages start small, since often only one key is wanted. */
   async *#entries(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
     const isPassed = (): boolean => this.from > directory.key && !this.from.startsWith(directory.key)
     if (isPassed()) return
@@ -173,7 +173,7 @@ class KeyWalk {
   }
 }
 
-/** Names below `from` whose directory may have keys from there on. */
+/** The names that sort before `from`, but whose directories may hold keys at or after it. */
 function namesReaching(from: ByteString): ByteString[] {
   const names: ByteString[] = []
   for (let at = 0; at < from.length && from[at - 1] !== '/'; at++)

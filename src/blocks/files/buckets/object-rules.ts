@@ -1,6 +1,6 @@
-// How the tree reads as buckets and objects. A bucket is a directory of the root, and a key is a path below it. A directory is the
-// empty object `KEY/`, unless it is only implied by the keys below it. An object that the tree cannot hold is set aside, and stays there
-// until it is deleted: a listing could miss one that moves.
+// Maps S3 buckets and objects to the file tree. A bucket is a top-level directory, and a key is a path below it. A
+// directory is the empty object `KEY/`, unless it is only implied by the keys below it. An object that does not fit
+// in the tree is set aside (see `aside-names.ts`). It stays there until deleted, since a listing could miss a move.
 import { type AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Draft } from '../draft.ts'
 import { fileKeys } from '../file-keys.ts'
@@ -30,17 +30,17 @@ export interface StoredObject {
   readonly isAside?: boolean
 }
 
-/** Sees the object as it is at the moment of a change, and refuses the change by throwing. It may run many times. */
+/** Checks the object as it is when the change applies, and refuses by throwing. It may run many times. */
 export type Precondition = (current: StoredObject | undefined) => void
 
-/** Where a key leads. */
+/** The place in the file tree to which a key maps. */
 export interface Target extends ObjectName {
-  /** `undefined`: the key is no path. */
+  /** Undefined if the key is not a valid path. */
   readonly path: Path | undefined
   readonly isDirectory: boolean
 }
 
-/** In each bucket, the directory of the uploads in parts. No key leads there. */
+/** The directory in each bucket that holds multipart uploads. No key maps into it. */
 export const uploadsName = '.s3-uploads'
 
 export function targetOf({ bucket, key }: ObjectName): Target {
@@ -55,7 +55,7 @@ export function targetOf({ bucket, key }: ObjectName): Target {
   }
 }
 
-/** Of a name in a bucket's own directory. */
+/** Whether a name at the top of a bucket is reserved for internal use. */
 export function isReserved(name: string | undefined): boolean {
   return name === uploadsName || name === asideName
 }
@@ -64,7 +64,7 @@ export function asidePath({ bucket, key }: ObjectName): Path {
   return [bucket, asideName, ...asideNames(key)]
 }
 
-/** A key is in both places only if a program has written its file, which is then the newer, or if a directory's key has been given bytes. */
+/** Which wins if a key is both in the tree and set aside. A file is the newer; a directory cannot hold bytes. */
 export function prefersAside(key: string): boolean {
   return key.endsWith('/')
 }
@@ -74,7 +74,7 @@ export function bucketPath(bucket: string): Path {
     const path = parsePath('bucket', `/${bucket}`)
     if (path.length === 1) return path
   } catch {
-    // No directory has such a name.
+    // An invalid name is reported as a missing bucket below.
   }
   throw missing('bucket', bucket)
 }
@@ -95,7 +95,7 @@ export function bucketAt(draft: Draft, bucket: string): DirectoryEntry {
   return entry
 }
 
-/** `undefined` also where the path breaks off on the way. */
+/** The entry at a path. Returns `undefined` even if a parent is missing or is a file. */
 export function entryIfAny(draft: Draft, path: Path): Entry | undefined {
   try {
     return placeOf(draft, path).entry
@@ -109,10 +109,10 @@ export function isImplied(entry: Entry | undefined): entry is DirectoryEntry & {
   return entry?.kind === 'directory' && entry.role === 'implied'
 }
 
-/** The directory of the objects that are set aside. */
+/** The bucket's directory of objects that are set aside, if it has one. */
 export function asideOf(draft: Draft, bucket: string): DirectoryEntry | undefined {
   const key = fileKeys.entry(bucketAt(draft, bucket).id, asideName)
-  // Most buckets have none, and that is worth remembering too.
+  // Most buckets have none, so cache its absence too.
   draft.keep(key)
   const { entry } = placeOf(draft, [bucket, asideName])
   return entry?.kind === 'directory' ? entry : undefined
@@ -135,8 +135,8 @@ function objectAside(draft: Draft, target: Target): StoredObject | undefined {
   return entry?.kind === 'file' ? { ...objectOf(target.key, entry), isAside: true } : undefined
 }
 
-/** No file is on the way, and the name is free or of the right kind. */
-function hasRoom(draft: Draft, path: Path, isDirectory: boolean): boolean {
+/** Whether the path is usable: no parent is a file, and the name is free or of the right kind. */
+function fitsInTree(draft: Draft, path: Path, isDirectory: boolean): boolean {
   try {
     const { entry } = placeOf(draft, path)
     return entry === undefined || (entry.kind === 'directory') === isDirectory
@@ -157,7 +157,7 @@ export function putObject(
     objectAt(draft, target)?.isAside === true ||
     target.path === undefined ||
     (isDirectory && extents.length > 0) ||
-    !hasRoom(draft, target.path, isDirectory)
+    !fitsInTree(draft, target.path, isDirectory)
   const path = isAside ? asidePath(target) : target.path
   const place = placeOf(draft, path, stamps, 'implied')
   if (isAside || !isDirectory)
@@ -171,7 +171,7 @@ export function putObject(
   return objectOf(key, entry)
 }
 
-/** A directory stays, as one that the keys below it imply. Returns the directories that may have become empty. */
+/** Removes an object. A directory only becomes implied. Returns the directories that may now be empty. */
 export function removeObject(draft: Draft, target: Target, check: Precondition): Path[] {
   check(objectAt(draft, target))
   const { path, isDirectory } = target

@@ -5,7 +5,7 @@ import type { FileReader } from '../file-reader.ts'
 import type { FileWrites } from '../file-writes.ts'
 import type { Stamps } from '../namespace.ts'
 
-/** Names the method by which a file service lends its parts. The package does not export it. */
+/** The key of the method by which `FileService` exposes its internals to the S3 API. It is not published. */
 export const treeParts = Symbol('treeParts')
 
 export interface TreeParts {

@@ -1,5 +1,5 @@
-// An upload in parts is a directory `BUCKET/.s3-uploads/ID` with a file for each part. So parts count against quotas, and are
-// checked, backed up and collected like all files. Completing it hands their extents to the object, and copies no byte.
+// S3 multipart uploads. Each is a directory `BUCKET/.s3-uploads/ID` with one file per part, so parts are counted,
+// checked, backed up and collected like any file. Completion moves their extents to the object without copying.
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { contended } from '../committer.ts'
 import type { Draft } from '../draft.ts'
@@ -35,10 +35,10 @@ export interface StoredUpload {
   readonly attributes: Attributes
 }
 
-/** By their numbers, in rising order. */
+/** The parts by number, in ascending order. */
 export type Parts = ReadonlyMap<number, StoredObject>
 
-/** Picks the parts of the object, or refuses by throwing. It runs again when a part has changed meanwhile. */
+/** Picks the parts of the object, or refuses by throwing. It runs again if a part has changed meanwhile. */
 export type Choice = (
   upload: StoredUpload,
   parts: Parts,
@@ -53,7 +53,7 @@ export class Uploads {
     this.#buckets = buckets
   }
 
-  /** Returns the id. Ids are in the order of their start. */
+  /** Starts an upload and returns its id. Ids sort by start time. */
   async begin(name: ObjectName, attributes: Attributes): Promise<string> {
     const { stamps } = this.#buckets.parts
     const target = targetOf(name)
@@ -74,7 +74,7 @@ export class Uploads {
     return uploadOf(name.id, await this.#buckets.look((draft) => uploadAt(draft, name)))
   }
 
-  /** In the order of their ids. */
+  /** Yields a bucket's uploads, ordered by id. */
   async *all(bucket: string): AsyncGenerator<StoredUpload> {
     const directory = await this.#buckets.look((draft) => {
       bucketAt(draft, bucket)
@@ -100,7 +100,7 @@ export class Uploads {
     return await this.#partsIn(name, await this.#buckets.look((draft) => uploadAt(draft, name)))
   }
 
-  /** One transaction makes the object and ends the upload. */
+  /** Creates the object and ends the upload, in one transaction. */
   async complete(name: UploadName, choose: Choice, check: Precondition): Promise<StoredObject> {
     const buckets = this.#buckets
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
@@ -112,7 +112,7 @@ export class Uploads {
         if (stateOf(draft, name).touched !== touched) return undefined
         const { chosen, attributes } = (choice ??= choose(uploadOf(name.id, directory), parts))
         check(objectAt(draft, target))
-        dissolve(draft, pathOf(name), directory, parts, chosen)
+        removeUpload(draft, pathOf(name), directory, parts, chosen)
         return putObject(
           draft,
           target,
@@ -134,7 +134,7 @@ export class Uploads {
     try {
       await this.#buckets.removeDirectory(path, true, (draft) => uploadAt(draft, name) !== undefined)
     } catch (error) {
-      // Under a quota it is counted first, and may end meanwhile.
+      // Under a quota the directory is counted first, and the upload may end in the meantime.
       throw isAlthingError(error, 'not-found') && error.details?.['reason'] === undefined
         ? missing('upload', name.id)
         : error
@@ -184,8 +184,8 @@ function uploadOf(id: string, entry: DirectoryEntry): StoredUpload {
   return { key, id, startedMs: entry.createdMs, attributes }
 }
 
-/** Removes the upload. The extents of the chosen parts are left for their new owner. */
-function dissolve(
+/** Removes the upload's directory. The extents of the chosen parts are kept for the new object. */
+function removeUpload(
   draft: Draft,
   path: Path,
   { id }: DirectoryEntry,

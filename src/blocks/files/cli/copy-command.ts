@@ -1,3 +1,4 @@
+// The command `althing fs cp`.
 import { constants } from 'node:os'
 import { basename } from 'node:path'
 import type { Command } from 'commander'
@@ -36,7 +37,7 @@ Examples:
 If the target is a directory or ends with /, the sources are copied into it. DIRECTORY/. copies a directory's contents.
 Inside a tree, symbolic links and special files are skipped and reported. Modes, owners and times are not copied.`
 
-/** Entries that are left out are all counted, and so many are listed in JSON. */
+/** The most skipped or failed entries that the JSON output lists. All of them are counted. */
 const maxListed = 1_000
 
 interface Pair {
@@ -71,25 +72,25 @@ async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<vo
         const placeAt = (typed: string) => placeOf(files, parts, typed)
         const isStream = sources[0] === '-'
         const pairs = isStream ? [] : await pairsOf(sources, target, options.recursive === true, placeAt)
-        const tell = teller(world, copy.totals)
+        const describe = progressText(world, copy.totals)
         await withLongProgress(
           world.timers,
           options.json !== true,
-          () => `Copying: ${tell(pairs)}`,
+          () => `Copying: ${describe(pairs)}`,
           async () => {
             if (isStream) await copy.stream(process.stdin, placeAt(target))
             for (const { found, from, to } of pairs) await copy.add(found, from, to)
             await copy.finish()
           },
         )
-        await print(options.json, { ...copy.totals, leftOut }, textLines([`copied ${tell()}`]))
+        await print(options.json, { ...copy.totals, leftOut }, textLines([`copied ${describe()}`]))
         if (copy.totals.failed > 0) process.exitCode = 1
       }),
     ),
   )
 }
 
-/** Throws `invalid-argument`. */
+/** Validates the sources and the target, or throws `invalid-argument`. */
 function checkEnds(sources: readonly string[], target: string): void {
   if (sources.length === 0) throw invalidArgument('paths', target, 'a source and a target')
   for (const typed of [...sources, target]) {
@@ -119,7 +120,7 @@ function placeOf(files: FileService, parts: PartFiles, typed: string): CopyPlace
     : new LocalPlace(parts, expandHome(typed))
 }
 
-/** Where each source goes. All is checked before the target's directory is made. */
+/** Pairs each source with its target. Validates them all before it creates the target directory. */
 async function pairsOf(
   sources: readonly string[],
   typedTarget: string,
@@ -156,8 +157,8 @@ async function pairsOf(
   return pairs
 }
 
-/** How far the copy is. Its whole size is known where it has no directories. */
-function teller({ clock }: World, totals: CopyTotals): (pairs?: readonly Pair[]) => string {
+/** Returns a function that describes the progress. The total size is known only if no source is a directory. */
+function progressText({ clock }: World, totals: CopyTotals): (pairs?: readonly Pair[]) => string {
   const startedMs = clock.monotonicMs()
   return (pairs = []) => {
     const { files, directories, bytes, kept, skipped, failed } = totals
@@ -176,7 +177,7 @@ function teller({ clock }: World, totals: CopyTotals): (pairs?: readonly Pair[])
   }
 }
 
-/** Ctrl-C leaves no part of a file behind. */
+/** Runs `work`, and deletes its partly written files if the process is interrupted. */
 async function withPartFiles(work: (parts: PartFiles) => Promise<void>): Promise<void> {
   const parts = new PartFiles()
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const

@@ -1,33 +1,33 @@
-/** What stands at a place. `other` says what it is, such as 'a symbolic link'. */
+/** The kind of entry at a path. `what` describes any other kind, such as 'a symbolic link'. */
 export type Found =
   | { readonly kind: 'file'; readonly size: number }
   | { readonly kind: 'directory' }
   | { readonly kind: 'other'; readonly what: string }
 
-/** An entry of a directory. Looking at it may fail without harm to the others. */
+/** An entry of a directory. `look` may throw for one entry without affecting the others. */
 export interface Child {
   readonly name: string
   look(): Found
 }
 
-/** A path at either end of a copy: on this machine, or among the store's files. */
+/** The source or target of `althing fs cp`: a path on this machine, or in the store. */
 export interface CopyPlace {
-  /** As a user would type it. */
+  /** The path as a user would type it. */
   readonly shown: string
-  /** Throws `invalid-argument` for a name that cannot be one here. So no name leads out of this directory. */
+  /** Throws `invalid-argument` for an unsafe name, so that no name can lead out of this directory. */
   child(name: string): CopyPlace
   look(): Promise<Found | undefined>
-  /** In the order of their names. */
+  /** Yields the entries, sorted by name. */
   children(): AsyncIterable<Child> | Iterable<Child>
-  /** One that exists is no error. */
+  /** Succeeds if the directory already exists. */
   makeDirectory(): Promise<void>
-  /** `size` is what the file had when it was looked at. It may be called again after a failure. */
+  /** `size` is the size that `look` reported. This may be called again after a failure. */
   read(size: number, signal: AbortSignal): Promise<Content>
-  /** All of it, or nothing. */
+  /** Writes the file atomically. */
   write(content: Content, signal: AbortSignal): Promise<void>
 }
 
 export type Content = Uint8Array | AsyncIterable<Uint8Array>
 
-/** Files of up to this size are read in one piece. The store packs them. */
+/** Files of up to this size are read in one piece. The store packs them into shared blobs. */
 export const maxSmallBytes = 256 * 1_024

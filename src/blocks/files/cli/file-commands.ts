@@ -16,7 +16,7 @@ import { registerListCommand } from './list-command.ts'
 import { pathBelow, storePath } from './store-place.ts'
 import { registerOperation } from '../../operation-command.ts'
 
-/** `althing fs …`: under the names that a shell has for them. */
+/** Registers the `althing fs` commands, named like their counterparts in a shell. */
 export function registerFileCommands(parent: Command): void {
   registerListCommand(parent)
   registerCopyCommand(parent)
@@ -84,13 +84,13 @@ function registerChanges(parent: Command): void {
     run: ({ rest, recursive, force = false, ...options }) =>
       changeEach(rest, options, async (files, path) => {
         if (!force) await existingEntry(files, path)
-        const removed = await files.remove(path, { recursive }).catch(inWordsOfFlags)
+        const removed = await files.remove(path, { recursive }).catch(rewordForCli)
         return [{ path, removed }, removed ? `removed ${path}` : `there was no ${path}`]
       }),
   })
 }
 
-/** Checks all paths first. Stops at the first failure, and tells what was done until then. */
+/** Validates all paths, then changes each. Stops at the first failure, and prints what was done until then. */
 async function changeEach(
   typed: readonly string[],
   options: ContextOptions,
@@ -114,7 +114,7 @@ async function changeEach(
   }
 }
 
-function inWordsOfFlags(error: unknown): never {
+function rewordForCli(error: unknown): never {
   if (!isAlthingError(error, 'conflict') || error.details?.['reason'] !== 'not-empty') throw error
   throw refusal('conflict', error.message.replace(/recursive: true$/, '-r'), error.details)
 }
@@ -158,7 +158,7 @@ function registerReports(parent: Command): void {
   })
 }
 
-/** `undefined` for a caller who is no operator. */
+/** The status of blob storage, or `undefined` if the caller is not an operator. */
 function storageAt(context: OperationContext) {
   return operations.storage.run(context, {}, {}).catch(ifError('permission-denied'))
 }

@@ -11,7 +11,7 @@ import { addCommand } from '../../../cli/command-form.ts'
 import { write } from '../../../cli/output.ts'
 import { entriesOf, storePath } from './store-place.ts'
 
-/** It prints page by page, so a directory may have any size. */
+/** Registers `althing fs ls`. It prints page by page, so a directory may have any size. */
 export function registerListCommand(parent: Command): void {
   addCommand(parent, 'ls', {
     onlyReads: true,
@@ -23,14 +23,14 @@ export function registerListCommand(parent: Command): void {
         withFiles(context, async (files) => {
           const entry = await existingEntry(files, path)
           const pages = entry.kind === 'file' ? [[entry]] : pagesBelow(files, path, recursive)
-          let before = '['
+          let separator = '['
           for await (const page of pages) {
             if (page.length === 0) continue
-            if (options.json === true) await write(before + visibleJson(JSON.stringify(page).slice(1, -1)))
+            if (options.json === true) await write(separator + visibleJson(JSON.stringify(page).slice(1, -1)))
             else await write(textLines(page.map((each) => lineOf(each, recursive ? each.path : each.name))))
-            before = ','
+            separator = ','
           }
-          if (options.json === true) await write(before === '[' ? '[]\n' : ']\n')
+          if (options.json === true) await write(separator === '[' ? '[]\n' : ']\n')
         }),
       )
     },

@@ -1,4 +1,4 @@
-// Calls that seldom wait for the disk are made in this thread: they cost a fraction of a trip through the thread pool.
+// Calls that seldom wait for the disk are synchronous, which is much cheaper than a trip through the thread pool.
 import { isUtf8 } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
@@ -9,16 +9,16 @@ import { type Child, type Content, type CopyPlace, type Found, maxSmallBytes } f
 
 const readAt = promisify(fs.read)
 const chunkBytes = 1_024 * 1_024
-/** Windows reads a backslash as a separator and a colon as a drive or a stream, and drops dots and spaces at the end. */
+/** On Windows, a backslash is a separator, a colon is a drive or stream, and trailing dots and spaces are dropped. */
 const unsafeName = sep === '/' ? /^\.{0,2}$|[/\p{Cc}]/u : /^$|[. ]$|[/\\:\p{Cc}]/u
 
-/** The files that are being written, under names that are not their final ones. */
+/** Tracks the temporary files of a copy, which are renamed once they are complete. */
 export class PartFiles {
   readonly #id = randomBytes(6).toString('hex')
   readonly #paths = new Set<string>()
   #count = 0
 
-  /** The name does not grow with the final one, which may be as long as names can be. */
+  /** A temporary name in the same directory. It omits the final name, which may already be of the maximum length. */
   beside(path: string): string {
     const part = join(dirname(path), `.althing-${this.#id}-${this.#count++}.part`)
     this.#paths.add(part)
@@ -38,7 +38,7 @@ export class PartFiles {
   }
 }
 
-/** A link is followed only where the user has named it. */
+/** A local path in `althing fs cp`. A symbolic link is followed only if the user named it directly. */
 export class LocalPlace implements CopyPlace {
   readonly shown: string
   readonly #parts: PartFiles
@@ -122,14 +122,14 @@ async function readSmall(path: string, size: number): Promise<Uint8Array> {
   const descriptor = fs.openSync(path, 'r')
   try {
     const { buffer, bytesRead } = await readAt(descriptor, Buffer.allocUnsafe(size + 1), 0, size + 1, 0)
-    // It has changed, or its size says nothing, as in /proc.
+    // If the size differs, the file has changed or reports no real size, as in /proc. Then read it all.
     return bytesRead === size ? buffer.subarray(0, size) : fs.readFileSync(descriptor)
   } finally {
     fs.closeSync(descriptor)
   }
 }
 
-/** It holds nothing before it is read. */
+/** Streams a file, and opens it only when the first chunk is pulled. */
 async function* chunksOf(path: string): AsyncGenerator<Uint8Array> {
   yield* fs.createReadStream(path, { highWaterMark: chunkBytes })
 }

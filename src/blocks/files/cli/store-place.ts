@@ -3,15 +3,15 @@ import type { FileService } from '../file-service.ts'
 import type { EntryInfo } from '../file-types.ts'
 import { type Child, type Content, type CopyPlace, maxSmallBytes } from './copy-place.ts'
 
-/** Marks a path of the store's files, where a local one could stand too. */
+/** The prefix that marks a path in the store, as opposed to a local one. */
 export const storeMark = 'fs:'
 
-/** In any letter case: `FS:/copy` must not become a local folder. */
+/** Ignores case, so that `FS:/copy` does not become a local folder. */
 export function isInStore(typed: string): boolean {
   return typed.toLowerCase().startsWith(storeMark)
 }
 
-/** A path as people type it: the mark and a slash at the end may be there. Throws `invalid-argument`. */
+/** Normalises a typed path, which may have the `fs:` prefix and a trailing slash. Throws `invalid-argument`. */
 export function storePath(typed: string): string {
   const path = (isInStore(typed) ? typed.slice(storeMark.length) : typed).replace(/(?<=.)\/$/, '')
   parsePath('path', path)
@@ -22,7 +22,7 @@ export function pathBelow(directory: string, name: string): string {
   return `${directory === '/' ? '' : directory}/${name}`
 }
 
-/** All pages of a directory. */
+/** Yields all pages of a directory. */
 export async function* entriesOf(files: FileService, path: string): AsyncGenerator<readonly EntryInfo[]> {
   let after: string | undefined
   do {
@@ -32,6 +32,7 @@ export async function* entriesOf(files: FileService, path: string): AsyncGenerat
   } while (after !== undefined)
 }
 
+/** A path in the store, as the source or target of `althing fs cp`. */
 export class StorePlace implements CopyPlace {
   readonly path: string
   readonly #files: FileService

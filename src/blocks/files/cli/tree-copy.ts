@@ -11,7 +11,7 @@ export interface CopyTotals {
   files: number
   directories: number
   bytes: number
-  /** Files that the target had already. */
+  /** Files that were left alone because the target already had them. */
   kept: number
   /** Links and special files. */
   skipped: number
@@ -21,18 +21,18 @@ export interface CopyTotals {
 export interface TreeCopyOptions {
   readonly world: World
   readonly skipExisting: boolean
-  /** Told of each entry that is left out. */
+  /** Called for each entry that is skipped or fails. */
   onLeftOut(how: 'skipped' | 'failed', path: string, reason: string): void
 }
 
 const mebibyte = 1_024 * 1_024
-/** Room for 640 small files, which fill several packs at a time, or for two large ones, each with a block in memory. */
+/** Enough for 640 small files, which fill several shared blobs, or for two large ones with a block in memory each. */
 const budgetBytes = 160 * mebibyte
 const directoriesAtOnce = 32
-/** About half a minute in all: enough for a cluster to get over the loss of a node. */
+/** The retries take about half a minute in total, enough for a cluster to recover from losing a node. */
 const maxAttempts = 8
 const backoff = { minMs: 250, maxMs: 10_000 }
-/** These concern one entry. After any other failure, such as a full disk, the rest would fail too. */
+/** These errors affect only one entry. After any other, such as a full disk, the rest would fail too. */
 const entryCodes: readonly ErrorCode[] = ['invalid-argument', 'not-found', 'conflict', 'corrupt', 'too-large']
 const entrySystemCodes = [
   'EACCES',
@@ -57,7 +57,7 @@ export class TreeCopy {
     this.#options = options
   }
 
-  /** Resolves when the next may be added. The work may go on until {@link TreeCopy.finish}. */
+  /** Resolves once the next entry may be added. The copying may continue until {@link TreeCopy.finish}. */
   async add(found: Found, from: CopyPlace, to: CopyPlace): Promise<void> {
     if (found.kind === 'other') {
       this.totals.skipped++
@@ -68,17 +68,17 @@ export class TreeCopy {
       await this.#files.start(cost, () => this.#guarded(from.shown, () => this.#file(size, from, to)))
     } else {
       const work = () => this.#guarded(from.shown, () => this.#directory(from, to))
-      // Waiting for room could wait for ever: those that hold it may be waiting too.
+      // Without a free slot, copy inline. Waiting could deadlock, since the directories that hold slots may wait too.
       await (this.#directories.hasRoom(1) ? this.#directories.start(1, work) : work())
     }
   }
 
-  /** What cannot be read twice, such as standard input. */
+  /** Copies a source that cannot be read twice, such as standard input, and so is not retried. */
   async stream(content: AsyncIterable<Uint8Array>, to: CopyPlace): Promise<void> {
     if (!(await this.#isKept(to))) await this.#write(content, to)
   }
 
-  /** Rejects with the failure that ended the copy early. */
+  /** Waits for all copying. Rejects with the failure that ended the copy early, if any. */
   async finish(): Promise<void> {
     await this.#directories.idle()
     await this.#files.idle()
@@ -127,7 +127,7 @@ export class TreeCopy {
     totals.files++
   }
 
-  /** Each step replaces its target whole, so it may be repeated whatever its outcome was. */
+  /** Retries a step whatever its outcome was, which is safe since each replaces its whole target. */
   async #retried(step: () => Promise<void>): Promise<void> {
     const { world } = this.#options
     for (let attempt = 0; ; attempt++) {
@@ -141,7 +141,7 @@ export class TreeCopy {
     }
   }
 
-  /** Never rejects. */
+  /** Runs `work`, and either counts its failure or stops the whole copy. Never rejects. */
   async #guarded(path: string, work: () => Promise<void>): Promise<void> {
     try {
       if (!this.#stop.signal.aborted) await work()

@@ -1,4 +1,4 @@
-/** Runs work at the same time while the sum of its costs stays within a bound. Work starts in the order in which it was given. */
+/** Runs work concurrently while the sum of its costs stays within a bound. Work starts in the order given. */
 export class WorkBudget {
   readonly #waiting: { readonly cost: number; admit(): void }[] = []
   readonly #running = new Set<Promise<void>>()
@@ -12,7 +12,7 @@ export class WorkBudget {
     return this.#waiting.length === 0 && cost <= this.#left
   }
 
-  /** Resolves when `work` has started. It must not reject, and `cost` must be within the bound. */
+  /** Resolves once `work` has started. `work` must not reject, and `cost` must be within the bound. */
   start(cost: number, work: () => Promise<void>): Promise<void> {
     return new Promise((resolve) => {
       const admit = (): void => {

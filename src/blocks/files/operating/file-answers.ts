@@ -1,3 +1,4 @@
+// The response schemas of the file operations, for the OpenAPI document.
 import { z } from 'zod'
 import type { BlockSettings, BlocksStatus, ScrubReport } from '../../../core/contracts/block-admin.ts'
 import type { Describes } from '../../../core/block/operation.ts'

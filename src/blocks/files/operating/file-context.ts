@@ -1,3 +1,4 @@
+// Helpers that give the file operations a file service or a blob client for the duration of one call.
 import type { Guarantee } from '../../../core/block/guarantees.ts'
 import type { Blobs } from '../../../core/contracts/blobs.ts'
 import { textFromBytes } from '../../../core/base/bytes.ts'
@@ -13,7 +14,7 @@ import type { EntryInfo, FileCallOptions } from '../file-types.ts'
 
 type BlobContext = Pick<OperationContext, 'store' | 'world' | 'openBlobs'>
 
-/** A desk whose place keeps a service for each caller. Only a service that lives on packs the writes of several calls, and gives space back. */
+/** A context that keeps a service per caller. Only a long-lived service packs writes together and collects garbage. */
 export interface FileContext extends OperationContext {
   readonly accept?: readonly Guarantee[] | undefined
   files?(): FileService
@@ -33,7 +34,7 @@ export async function withFiles<T>(
   }
 }
 
-/** `work` gets `undefined` where the store keeps no blobs, and no other place was named. */
+/** `work` gets `undefined` if the store has no blob storage and none was named. */
 export async function withBlobs<T>(
   { store, openBlobs }: BlobContext,
   work: (blobs: Blobs | undefined) => Promise<T>,
@@ -57,7 +58,7 @@ export function withBucket(
   })
 }
 
-/** Unlike `adoptBlobs`, it takes nothing from another store. */
+/** Renews the store's pairing with its blobs. Unlike `adoptBlobs`, it takes nothing from another store. */
 export async function claimBlobs(context: BlobContext): Promise<void> {
   await withBucket(context, ({ pairing }) => pairing?.renew()).catch((error: unknown) =>
     reportFailure(context.world, 'could not confirm that the blobs belong to this store', error),
@@ -87,7 +88,7 @@ export function withBlockAdmin<T>(
   })
 }
 
-/** Rejects with `not-found`. */
+/** Like `files.stat`, but rejects with `not-found` for a missing path. */
 export async function existingEntry(
   files: FileService,
   path: string,

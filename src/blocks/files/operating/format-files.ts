@@ -34,7 +34,7 @@ interface Storage {
   readonly cluster?: BlocksStatus | undefined
 }
 
-/** `undefined`: the caller may not see it. */
+/** `storage` is undefined if the caller may not see it. */
 export function formatStorage(storage: Storage | undefined): string {
   if (storage === undefined) return 'only operators see the nodes and their free space\n'
   const { durability, cluster } = storage

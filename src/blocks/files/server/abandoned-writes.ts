@@ -6,12 +6,12 @@ import { type BlockCatalog, jsonOf } from './block-catalog.ts'
 import { blobKeys, contentIdForm, type OpenRecord } from './block-record.ts'
 
 const hourMs = 3_600_000
-/** A write that has not shown life for so long is ended; it does so with each block, and every ten minutes. */
+/** A write is ended after this long without a heartbeat. It sends one with each block, and every ten minutes. */
 export const abandonedAfterMs = hourMs
 const maxUploadAgeMs = 7 * 24 * hourMs
 const maxFenceAgeMs = 24 * hourMs
 
-/** What ends a write or an upload that has made no blob. */
+/** The operations that delete a write or an upload that did not become a blob. */
 export function endOfWrite(content: string): Operation[] {
   return [
     { op: 'delete', key: blobKeys.open(content) },
@@ -20,7 +20,8 @@ export function endOfWrite(content: string): Operation[] {
   ]
 }
 
-/** For the keeper: ends the writes and backups of those that have died, and forgets old fences. It measures by its own clock how long a key has stayed the same. */
+// Runs on the leader. Ends the writes and backups of clients that have died, and deletes old fences. It measures with
+// its own clock how long each key has been unchanged.
 export class AbandonedWrites {
   readonly #clock: Clock
   #sinceMs = new Map<string, number>()

@@ -1,8 +1,8 @@
-// The blocks of blobs in a backup. Each `data` block holds a part of one:
+// The format of blob data in a backup. Each `data` record holds a part of one block:
 //
 //     u32 size of the block | u32 offset of the part | id of the block, ended by a line feed | bytes
 //
-// A part without bytes says that they could not be read.
+// A part without bytes means that they could not be read.
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
 import { chunkBytes } from '../adapters/checked-chunks.ts'
@@ -10,29 +10,29 @@ import { isBlockRecord, jsonOf } from './block-catalog.ts'
 import { blobKeys, blockIdForm, type BlockRecord } from './block-record.ts'
 import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
 
-/** The blocks of all blobs, as the cluster's own group lists them. */
+/** The header of the backup's section: the number of blocks that the default store lists. */
 export interface BackupBlocks {
   readonly blocks: number
 }
 
 export interface SavedBlocks extends BackupBlocks {
-  /** Of the whole ones. */
+  /** The total size of the complete blocks. */
   readonly bytes: number
-  /** Blocks that could not be read whole. Only a `serializable` backup goes on without them. */
+  /** The number of blocks that could not be read in full. Only a `serializable` backup continues without them. */
   readonly lacking: number
 }
 
 export interface BlockPart {
   readonly id: string
   readonly size: number
-  /** A multiple of a chunk's size. */
+  /** The offset in the block, a multiple of the chunk size. */
   readonly offset: number
   readonly bytes: Uint8Array
 }
 
 const numberBytes = 8
 
-/** The blocks that a state of the cluster's own group lists. */
+/** The blocks that a snapshot of the default store lists. */
 export function blocksIn({ keys: { current } }: StoreState): BlockRecord[] {
   return keysWithPrefix(current, blobKeys.block('')).flatMap((key) => {
     const record = jsonOf(current.get(key) as KeyValue)
@@ -51,7 +51,7 @@ export function encodeBlockPart(
   return Buffer.concat([numbers, Buffer.from(`${id}\n`), ...chunks])
 }
 
-/** Throws for what {@link encodeBlockPart} has not made. The id becomes the name of a file. */
+/** Throws for malformed data. The id is validated because it becomes a file name. */
 export function decodeBlockPart(data: Uint8Array): BlockPart {
   const buffer = Buffer.from(data.buffer, data.byteOffset, data.byteLength)
   const idEnd = buffer.indexOf('\n', numberBytes)
@@ -68,9 +68,9 @@ export function decodeBlockPart(data: Uint8Array): BlockPart {
   return part
 }
 
-/** Finds the blocks of which all parts follow each other. */
+/** Tracks which blocks of a backup are complete: all their parts are present, in order. */
 export class BlocksTally {
-  /** Their sizes, by id. */
+  /** The sizes of the complete blocks, by id. */
   readonly whole = new Map<string, number>()
   readonly #head: BackupBlocks
   #bytes = 0

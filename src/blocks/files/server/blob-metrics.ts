@@ -1,3 +1,4 @@
+// The Prometheus metrics of a node's blob storage.
 import type { BlobGauges } from '../../../cluster/operating/operations-status.ts'
 import type { BlockNodeStatus } from '../../../core/contracts/block-admin.ts'
 import type { MetricTable, Series } from '../../../core/metrics/metric-table.ts'

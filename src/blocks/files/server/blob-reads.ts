@@ -20,7 +20,7 @@ const maxRecords = 1_024
 const windowsAhead = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
 
-/** A client's reads of blocks. It remembers where blocks were, and asks the store again when they are not there any more. */
+/** Reads a cluster's blobs for one client. It caches where blocks are stored, and asks again if they have moved. */
 export class BlobReads {
   readonly #world: World
   readonly #store: Store
@@ -50,7 +50,7 @@ export class BlobReads {
     let offset = 0
     for (const [suffix, size] of blocks) {
       const record = await this.#fetch(content + suffix, call)
-      // Each data piece of a coded block is one stretch of it.
+      // Each data piece of an erasure-coded block holds one contiguous range of it.
       const [first, step] = isCoded(record) ? [0, pieceBytes(size, 0)] : [whole, size]
       for (let at = 0, index = first; at < size; at += step, index++) {
         const intact = record.pieces.filter((piece) => piece.index === index && piece.isDamaged !== true)
@@ -91,7 +91,7 @@ export class BlobReads {
     }
   }
 
-  /** Nodes that are away may come back in time. Damage that stays after a look at the newest record does not pass. */
+  /** Retries while nodes are unreachable. Fails for damage that remains after reloading the block's record. */
   #read(id: string, first: number, count: number, call: ReadCall): Promise<Uint8Array[]> {
     const attempt = async (): Promise<Uint8Array[]> => {
       const known = await (this.#records.get(id) ?? this.#fetch(id, call)).catch(() => this.#fetch(id, call))

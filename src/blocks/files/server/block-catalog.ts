@@ -13,16 +13,17 @@ export interface BlockEntry {
   readonly modRevision: number
 }
 
-/** The blocks that exist, as this node's copy of group 1 says. Clients write these keys, so one that is not of its form is passed over. */
+/** Reads the blob metadata from this node's replica of the default store. Skips keys that clients have malformed. */
 export class BlockCatalog {
   readonly #host: StoreHost
+  /** Caches the parsing of each stored value, which the store's model owns. */
   readonly #parsed = new WeakMap<KeyValue, BlockEntry | undefined>()
 
   constructor(host: StoreHost) {
     this.#host = host
   }
 
-  /** The cluster has had a blob. Until then nothing is looked after. */
+  /** True once the cluster has had a blob. Until then, block maintenance does not run. */
   get isInUse(): boolean {
     return this.#host.model.range({ ...prefixRange(blobsPrefix), countOnly: true }).count > 0
   }
@@ -53,7 +54,7 @@ export class BlockCatalog {
     return allUnder(this.#host, prefix)
   }
 
-  /** Resolves once this copy has all that was acknowledged before the call. */
+  /** Resolves once this replica has every write that was acknowledged before the call. */
   catchUp(): Promise<void> {
     return caughtUp(this.#host.group)
   }
@@ -61,8 +62,8 @@ export class BlockCatalog {
   #entryOf(kv: KeyValue): BlockEntry | undefined {
     if (!this.#parsed.has(kv)) {
       const record = jsonOf(kv)
-      const isFit = isBlockRecord(record) && kv.key === blobKeys.block(record.id)
-      this.#parsed.set(kv, isFit ? { record, modRevision: kv.modRevision } : undefined)
+      const isValid = isBlockRecord(record) && kv.key === blobKeys.block(record.id)
+      this.#parsed.set(kv, isValid ? { record, modRevision: kv.modRevision } : undefined)
     }
     return this.#parsed.get(kv)
   }
@@ -76,7 +77,7 @@ export function settingsFrom(stored: unknown): BlockSettings {
   }
 }
 
-/** `undefined` where it is no JSON. */
+/** Returns `undefined` if the value is not JSON. */
 export function jsonOf({ value }: KeyValue): unknown {
   try {
     return JSON.parse(textFromBytes(value))

@@ -18,10 +18,10 @@ import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 import type { BackupSource } from '../../../cluster/backup/backup-source.ts'
 import { blockSource } from './held-blocks.ts'
 
-/** Blocks leave so many of their own size free beyond what the log needs, for those that are under way. */
+/** Free space for this many blocks is kept beyond the log's reserve, for the writes in flight. */
 const blocksReserved = 4
 
-/** All that a node does for blobs: it holds and checks pieces, and repairs blocks while it leads group 1. */
+/** A node's part in blob storage: it stores and verifies block pieces, and repairs blocks while it is the leader. */
 export class BlockDuties implements NodeDuty {
   readonly method = blockMethod
   readonly server: BlockServer
@@ -63,14 +63,14 @@ export class BlockDuties implements NodeDuty {
     })
   }
 
-  /** A node that is being drained still has its blocks, and gives them. */
+  /** Serves block requests even while the node drains, since it still has its blocks. */
   serve({ id, body, ref }: OwnedRequest, { access, gate, replies, region }: ServedSession): void {
     const check = (): void => {
-      const right = rightFor(body)
-      // The rights on all blocks are those on the keys that list them.
-      if (right !== 'admin')
-        access.authorize(ref, `blocks.${right}`, (principal) =>
-          needRange(principal.rightsIn(undefined), right, prefixRange(blobKeys.block(''))),
+      const permission = rightFor(body)
+      // Access to blocks needs the permission on the keys that list them.
+      if (permission !== 'admin')
+        access.authorize(ref, `blocks.${permission}`, (principal) =>
+          needRange(principal.rightsIn(undefined), permission, prefixRange(blobKeys.block(''))),
         )
       else if (ref[0] !== 'node') access.authorizeOperator(ref, 'blocks')
     }
@@ -135,7 +135,7 @@ export class BlockDuties implements NodeDuty {
     return (this.#link ??= new BlockLink(world, openPool(), (node) => book.addressOf(node)))
   }
 
-  /** The voters: a learner may never become one. */
+  /** The members that may hold blocks. Learners are left out, since they may never become voters. */
   #members(): BlockMember[] {
     const { membership, book } = this.#options
     const { voters, outgoingVoters = [] } = membership.configuration

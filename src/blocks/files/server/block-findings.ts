@@ -1,7 +1,7 @@
 import { type Finding, ok, problem, warning } from '../../../server/diagnosis/finding.ts'
 import { leaderAmong, type MemberAnswer } from '../../../server/diagnosis/member-answer.ts'
 
-/** Whether the blocks of files and blobs have their copies. Only the leader knows. */
+/** The `doctor` finding on whether all blocks are fully replicated. Only the leader knows that. */
 export function blockFindings(members: readonly MemberAnswer[]): Finding[] {
   const health = leaderAmong(members)?.operations?.blocks
   if (health === undefined) return []

@@ -34,7 +34,7 @@ export interface BlockKeeperOptions {
   readonly world: World
   readonly catalog: BlockCatalog
   readonly system: SystemStore
-  /** This node leads group 1. */
+  /** Whether this node leads the default store's group. */
   isLeading(): boolean
   link(): BlockLink
   members(): readonly BlockMember[]
@@ -46,9 +46,9 @@ interface Planned {
   readonly bytes: number
 }
 
-/** What a plan was made from. */
+/** The state of blocks and nodes from which a plan was made. */
 interface Survey {
-  /** Counted when first asked for. */
+  /** Computed on first use. */
   health?: BlockHealth
   readonly settings: BlockSettings
   readonly nodes: readonly (HeardNode & BlockNodeStatus)[]
@@ -57,18 +57,18 @@ interface Survey {
 }
 
 const planEveryMs = 3_000
-/** Planning stops the loop, so with many blocks it is done less often: for a hundredth of the time at most. */
+/** Planning blocks the event loop, so with many blocks it runs less often: at most 1 % of the time. */
 const planMsPerBlock = 0.5
-/** With more blocks, the status is that of the last plan: a console that polls must not keep the leader planning. */
+/** Beyond this many blocks, the status comes from the last plan, so that a polling console cannot stall the leader. */
 const maxFreshBlocks = 10_000
 const maxTasks = 4
 const fetchTimeoutMs = 300_000
-/** A block whose task has failed waits so long, and others go first. */
-const restMs = 5_000
+/** A block whose task has failed waits this long, so that others go first. */
+const retryDelayMs = 5_000
 
 /**
- * On the leader of group 1: sees to it that every block has its copies where they belong. It keeps nothing of its own. A record is changed only if it is still the one that
- * was planned from, so a keeper that leads no more can do no harm.
+ * Runs on the leader, and repairs, moves and erasure-codes blocks until each is stored where it belongs. It has no
+ * durable state. It changes a record only if that is unchanged since planning, so a former leader can do no harm.
  */
 export class BlockKeeper {
   readonly #options: BlockKeeperOptions
@@ -105,14 +105,14 @@ export class BlockKeeper {
       this.#planAtMs =
         world.clock.monotonicMs() +
         Math.max(Math.min(planEveryMs, settings.deadAfterMs), planMsPerBlock * entries.length)
-      // With this key the nodes go on tidying when the last blob is gone.
+      // This key keeps the nodes cleaning up after the last blob is deleted.
       if (catalog.kv(blobKeys.settings) === undefined) await this.configure({})
       await this.#abandoned.end(catalog, system)
     })
-    this.#work()
+    this.#startTasks()
   }
 
-  /** The member must not leave the cluster yet: it has pieces that it can still give, or without which a block cannot be read. */
+  /** Whether a member must stay: it can still hand over pieces, or a block would be unreadable without it. */
   needs(node: number, answering: ReadonlySet<number>): boolean {
     const nodes = [...answering]
       .filter((id) => id !== node)
@@ -131,12 +131,12 @@ export class BlockKeeper {
     return this.#statusOf(last !== undefined && last.entries.length > maxFreshBlocks ? last : this.#plan())
   }
 
-  /** As of the last plan, so it waits for no node. Absent where this node does not lead, or there has been no blob. */
+  /** The status as of the last plan, without waiting for nodes. Undefined on a follower, or before the first blob. */
   lastStatus(): BlocksStatus | undefined {
     return this.#survey && this.#statusOf(this.#survey)
   }
 
-  /** The same, and cheap enough for every status of the node. */
+  /** A cached summary of {@link lastStatus}, cheap enough for every status request. */
   lastHealth(): BlockHealth | undefined {
     const survey = this.#survey
     if (survey !== undefined && survey.health === undefined) {
@@ -147,8 +147,8 @@ export class BlockKeeper {
   }
 
   #statusOf({ settings, nodes, entries, planner }: Survey): BlocksStatus {
-    const judged = entries.map(({ record }) => ({ record, ...planner.healthOf(record) }))
-    const unreadable = judged.filter(({ spare }) => spare < 0).map(({ record }) => record)
+    const healths = entries.map(({ record }) => ({ record, ...planner.healthOf(record) }))
+    const unreadable = healths.filter(({ spare }) => spare < 0).map(({ record }) => record)
     const pending = [...this.#running.values(), ...this.#waiting]
     const repairOf = ({ entry, task, bytes, startedMs }: Planned & { startedMs: number }): BlockRepair => ({
       block: entry.record.id,
@@ -163,7 +163,7 @@ export class BlockKeeper {
       nodes: nodes.map(statusOf),
       blocks: entries.length,
       coded: entries.filter(({ record }) => isCoded(record)).length,
-      degraded: judged.filter(({ spare, isComplete }) => spare >= 0 && !isComplete).length,
+      degraded: healths.filter(({ spare, isComplete }) => spare >= 0 && !isComplete).length,
       unreadable: unreadable.length,
       unreadableKeys: this.#keysWith(unreadable),
       bytes: entries.reduce((sum, { record }) => sum + record.size, 0),
@@ -187,18 +187,18 @@ export class BlockKeeper {
     throw contended('block storage settings')
   }
 
-  /** Told by the piece's node. */
+  /** Records that a piece is damaged, as reported by the node that stores it. */
   async markDamaged(block: string, damaged: Piece): Promise<void> {
-    const isIt = ({ node, index, generation }: Piece): boolean =>
+    const isThatPiece = ({ node, index, generation }: Piece): boolean =>
       node === damaged.node && index === damaged.index && generation === damaged.generation
     for (
       let entry = this.#options.catalog.block(block);
-      entry?.record.pieces.some((piece) => isIt(piece) && piece.isDamaged !== true) === true;
+      entry?.record.pieces.some((piece) => isThatPiece(piece) && piece.isDamaged !== true) === true;
       entry = this.#options.catalog.block(block)
     )
       await this.#rewrite(
         entry,
-        entry.record.pieces.map((piece) => (isIt(piece) ? { ...piece, isDamaged: true } : piece)),
+        entry.record.pieces.map((piece) => (isThatPiece(piece) ? { ...piece, isDamaged: true } : piece)),
       )
   }
 
@@ -239,7 +239,7 @@ export class BlockKeeper {
       })
       .sort((a, b) => a.task.urgency - b.task.urgency)
     const nowMs = world.clock.monotonicMs()
-    for (const [id, { atMs }] of this.#failed) if (nowMs - atMs > restMs) this.#failed.delete(id)
+    for (const [id, { atMs }] of this.#failed) if (nowMs - atMs > retryDelayMs) this.#failed.delete(id)
     Object.assign(this.#rate, {
       tokensMax: settings.repairBytesPerSecond,
       tokensPerMs: settings.repairBytesPerSecond / 1_000,
@@ -248,8 +248,8 @@ export class BlockKeeper {
     return this.#survey
   }
 
-  /** A task begins when the bytes of those before it have been paid for. */
-  #work(): void {
+  /** Starts waiting tasks, as far as the limits on concurrency and on the repair rate allow. */
+  #startTasks(): void {
     const { world, catalog, isLeading } = this.#options
     while (
       isLeading() &&
@@ -271,7 +271,7 @@ export class BlockKeeper {
       this.#jobs.run(
         record.id,
         () => detached(() => traceOperation(details, () => this.#run(planned))),
-        () => this.#work(),
+        () => this.#startTasks(),
       )
     }
   }

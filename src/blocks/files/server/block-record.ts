@@ -4,19 +4,19 @@ import { blobsPrefix } from '../../../core/contracts/file-marks.ts'
 import { chunkBytes, chunksIn } from '../adapters/checked-chunks.ts'
 
 /**
- * All that is known of blobs lies as JSON in the default store. A write has a random id, its `content`, with which the ids of its blocks begin.
+ * A cluster's blob metadata, as JSON in the default store. A write's random id, `content`, starts its blocks' ids.
  *
  *     objects/KEY            the blob: its attributes, and its blocks in order
  *     blocks/CONTENT.PART.N  which nodes hold the block; deleted in one transaction with the blob
- *     open/CONTENT           a write or an upload that is under way: while this is there, no node deletes a file of it
+ *     open/CONTENT           a write or upload in flight; while it exists, no node deletes its files
  *     parts/CONTENT/NUMBER   a part of an upload
  *     fences/NAME            the greatest token
- *     holds/ID               a backup that is being read: while this is there, no node deletes any file
+ *     holds/ID               a backup in progress; while it exists, no node deletes any file
  *     settings
  */
 export const blobKeys = {
   object: (key: string): ByteString => `${blobsPrefix}objects/${byteStringFromText(key)}`,
-  /** With the id of a content, the prefix of all its blocks. */
+  /** Given only a content id, this is the prefix of all its blocks. */
   block: (id: string): ByteString => `${blobsPrefix}blocks/${id}`,
   open: (content: string): ByteString => `${blobsPrefix}open/${content}`,
   parts: (content: string): ByteString => `${blobsPrefix}parts/${content}/`,
@@ -25,7 +25,7 @@ export const blobKeys = {
   settings: `${blobsPrefix}settings`,
 } as const
 
-/** The id of each, without that of the content, and its size. */
+/** For each block: its id without the content id, and its size. */
 export type BlockList = readonly (readonly [suffix: string, size: number])[]
 
 export interface ObjectRecord extends Omit<BlobInfo, 'key'> {
@@ -46,17 +46,18 @@ export interface OpenRecord extends BlobAttributes {
 export const dataPieces = 6
 export const parityPieces = 3
 export const allPieces = dataPieces + parityPieces
-/** The `index` of a piece that is a whole copy. */
+/** The `index` of a piece that is a whole replica. */
 export const whole = -1
 
-/** One file on one node. */
+/** One file on one node: a replica of a block, or one of its erasure-coded pieces. */
 export interface Piece {
   readonly node: number
-  /** {@link whole}, or which of the data and parity pieces it is. Data piece `i` is the `i`-th sixth of the block, filled up with zeros. */
+  /** {@link whole}, or the number of a data or parity piece. Data piece `i` is the `i`-th sixth, zero-padded. */
   readonly index: number
-  /** The mod revision of the block's record when the piece was ordered; or the writer's attempt. Once the record is newer and does not list the piece, it never will. */
+  // The record's mod revision when the piece was requested, or else the writer's attempt number. Once the record is
+  // newer than this and does not list the piece, it never will.
   readonly generation: number
-  /** Its node has found it damaged or missing. Its other chunks may still be needed. */
+  /** Set when its node has found the piece damaged or missing. Its intact chunks may still be needed. */
   readonly isDamaged?: boolean
 }
 
@@ -64,7 +65,7 @@ export interface BlockRecord {
   readonly id: string
   readonly size: number
   readonly writtenMs: number
-  /** Whole copies, or coded pieces; never both. */
+  /** Either whole replicas or erasure-coded pieces, never both. */
   readonly pieces: readonly Piece[]
 }
 
@@ -83,7 +84,7 @@ export function pieceBytes(blockBytes: number, index: number): number {
   return index === whole ? blockBytes : Math.ceil(chunksIn(blockBytes) / dataPieces) * chunkBytes
 }
 
-/** What the checksums of a piece cover: the same for all its copies. */
+/** The name that a piece's checksums cover. It is the same for all its replicas. */
 export function pieceName(block: string, index: number): string {
   return `${block}_${index === whole ? 'copy' : index}`
 }
@@ -92,7 +93,7 @@ export function fileName(block: string, { index, generation }: Pick<Piece, 'inde
   return `${pieceName(block, index)}_${generation}.block`
 }
 
-/** `undefined` for a file that is no piece. */
+/** Returns `undefined` for a file that is not a piece. */
 export function parseFileName(
   name: string,
 ): { block: string; index: number; generation: number } | undefined {

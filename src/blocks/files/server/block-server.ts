@@ -51,14 +51,14 @@ type RequestOf<Verb> = Extract<BlockRequest, { verb: Verb }>
 
 const maxBlockChunks = 1_024
 
-/** What a request needs, before anything of it is believed. */
+/** The permission that a request needs. The body has not been validated yet. */
 export function rightFor(body: unknown): 'read' | 'write' | 'admin' {
   const verb = (body as Partial<BlockRequest> | null)?.verb
   if (verb === 'read' || verb === 'holders') return 'read'
   return verb === 'write' || verb === 'place' ? 'write' : 'admin'
 }
 
-/** Serves the method `blocks` of one node. */
+/** Serves a node's `blocks` method: places, stores, reads and rebuilds the pieces of blocks. */
 export class BlockServer {
   readonly #options: BlockServerOptions
 
@@ -93,19 +93,20 @@ export class BlockServer {
     if (!Array.isArray(without)) throw malformed('block storage request')
     const { replicas, blockBytes } = catalog.settings
     const all = holders()
-    const able = all.filter(({ id, isConnected }) => isConnected && !without.includes(id))
-    const onHost = able.filter(({ address }) => hostOf(address) === hostOf(remoteAddress))
+    const usable = all.filter(({ id, isConnected }) => isConnected && !without.includes(id))
+    const onHost = usable.filter(({ address }) => hostOf(address) === hostOf(remoteAddress))
     const near =
-      onHost.length > 0 ? onHost : able.filter((node) => region !== undefined && node.region === region)
-    const nodes = placeBlock(able, near, replicas, world.random).map(({ id }) => id)
+      onHost.length > 0 ? onHost : usable.filter((node) => region !== undefined && node.region === region)
+    const nodes = placeBlock(usable, near, replicas, world.random).map(({ id }) => id)
     return { nodes, nodesMin: Math.max(1, Math.min(2, replicas, all.length)), blockBytes }
   }
 
   async #write(request: RequestOf<'write'>): Promise<null> {
     const { files, link } = this.#options
     const { block, generation, first, framed, size, next, fence } = request
-    const isFit = blockIdForm.test(block) && isWhole(generation) && isWhole(first) && first <= maxBlockChunks
-    if (!isFit || !(framed instanceof Uint8Array) || !Array.isArray(next) || next.length >= allPieces)
+    const isValid =
+      blockIdForm.test(block) && isWhole(generation) && isWhole(first) && first <= maxBlockChunks
+    if (!isValid || !(framed instanceof Uint8Array) || !Array.isArray(next) || next.length >= allPieces)
       throw malformed('block')
     const name = fileName(block, { index: whole, generation })
     const store = async (): Promise<void> => {
@@ -129,7 +130,7 @@ export class BlockServer {
     }
   }
 
-  /** By this node's copy of group 1. The transaction that would make the bytes a blob checks it again. */
+  /** An early check against this node's replica. The transaction that commits the blob checks the fence again. */
   #assertNotFenced(fence: BlobFence): void {
     checkFence(fence)
     const { name, token } = fence
@@ -150,7 +151,7 @@ export class BlockServer {
     try {
       return await files.read(file, pieceName(piece.block, piece.index), first, bytes)
     } catch (error) {
-      // The caller may have asked for bytes that the piece never had, so it is checked on its own.
+      // Have the piece verified separately, since the caller may only have asked for bytes that it never had.
       const entry = catalog.block(piece.block)
       if (entry !== undefined) upkeep.suspect(entry.record, piece)
       throw isAlthingError(error, 'disk-failed') ? refusal('corrupt', asAlthingError(error).message) : error

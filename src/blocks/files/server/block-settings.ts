@@ -17,19 +17,19 @@ export const blockDefaults: BlockSettings = {
   tidyEveryMs: 30_000,
 }
 
-const maxAny = Number.MAX_SAFE_INTEGER
+const unbounded = Number.MAX_SAFE_INTEGER
 const bounds: Readonly<Record<keyof BlockSettings, readonly [min: number, max: number]>> = {
   replicas: [1, 9],
   blockBytes: [chunkBytes, 64 * mebibyte],
-  deadAfterMs: [1_000, maxAny],
-  repairBytesPerSecond: [1_024, maxAny],
-  coldAfterMs: [0, maxAny],
-  scrubEveryMs: [1_000, maxAny],
-  scrubBytesPerSecond: [1_024, maxAny],
+  deadAfterMs: [1_000, unbounded],
+  repairBytesPerSecond: [1_024, unbounded],
+  coldAfterMs: [0, unbounded],
+  scrubEveryMs: [1_000, unbounded],
+  scrubBytesPerSecond: [1_024, unbounded],
   tidyEveryMs: [1_000, dayMs],
 }
 
-/** Without those that are undefined. Throws `invalid-argument`. */
+/** Validates changes to the block storage settings, and drops undefined ones. Throws `invalid-argument`. */
 export function checkBlockSettings(given: unknown): Partial<BlockSettings> {
   const names = Object.keys(bounds)
   if (typeof given !== 'object' || given === null)

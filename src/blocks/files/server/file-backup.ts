@@ -20,14 +20,15 @@ declare module '../../../server/backup/backup-types.ts' {
     readonly blocks?: SavedBlocks
   }
   interface VerifiedBackup {
-    /** Absent: the backup holds no blocks. */
+    /** Undefined if the backup holds no blocks. */
     readonly blocks: Pick<BlocksTally, 'saved' | 'whole'> | undefined
   }
 }
 
-/** Each `data` block is a part of a blob's block: see `backup-blocks.ts`. */
+/** The backup's section for blob data. `backup-blocks.ts` describes its records. */
 export const fileSection: SectionKind<'blocks'> = { type: 'blocks', code: 9, format: 3 }
 
+/** How a cluster's backup saves, verifies and restores the blocks of files and blobs. */
 export const fileBackup: BlockBackup = {
   ...fileListing,
   section: fileSection,
@@ -69,7 +70,7 @@ export const fileBackup: BlockBackup = {
   plan: planFiles,
   unreadIn({ name, state }, own, { blocks, shardFiles }) {
     const marks = (state === undefined ? shardFiles.get(name) : marksIn(state)) ?? { hasBytes: false }
-    // The manifest already names the bytes that are lacking.
+    // Skip bytes that the manifest already reports as missing.
     const lacksBytes = (blocks?.saved.lacking ?? 0) > 0 || hasBytesElsewhere(marks, own)
     return lacksBytes || (state !== own && !marks.hasBytes) ? ['blobs'] : []
   },

@@ -27,18 +27,18 @@ export interface HeldBlocksOptions {
 
 const renewEveryMs = abandonedAfterMs / 6
 const windowsAhead = 4
-/** Less than a caller waits for one read of a backup. */
+/** The timeout is shorter than the time that a client waits for one read of a backup. */
 const patience = { timeoutMs: 20_000, backoff: { minMs: 100, maxMs: 1_000 } }
 
 /**
- * The blocks of one backup, on the node that is read. While its hold stands in the store, no node deletes the file of a block. So all
- * blocks of a state that is frozen after `hold()` can still be read, whatever is deleted or moved since.
+ * Reads the blocks for one backup. While its hold is in the store, no node deletes any block file. So every block of
+ * a snapshot taken after `hold()` stays readable, even if it is deleted or moved later.
  */
 class HeldBlocks implements HeldData {
   readonly #options: HeldBlocksOptions
   readonly #id: string
   #frozen: Iterable<() => Promise<Uint8Array>> = []
-  /** Absent while nothing is held. */
+  /** Undefined while there is no hold. */
   #renewedAtMs: number | undefined
 
   constructor(options: HeldBlocksOptions) {
@@ -49,7 +49,7 @@ class HeldBlocks implements HeldData {
   /** Never rejects: without the hold a backup may fail, but it cannot be wrong. */
   async hold(): Promise<void> {
     this.#renewedAtMs = this.#options.world.clock.monotonicMs()
-    await this.#tell(true)
+    await this.#setHold(true)
   }
 
   renew(): void {
@@ -57,13 +57,13 @@ class HeldBlocks implements HeldData {
     if (nowMs - (this.#renewedAtMs ?? nowMs) >= renewEveryMs) void this.hold()
   }
 
-  /** If the leader cannot be told, it ends the hold as it does an abandoned write. */
+  /** Releases the hold. If the leader is unreachable, it later ends the hold like an abandoned write. */
   release(): void {
-    if (this.#renewedAtMs !== undefined) void this.#tell(false)
+    if (this.#renewedAtMs !== undefined) void this.#setHold(false)
     this.#renewedAtMs = undefined
   }
 
-  /** `mayLack`: a part that cannot be read comes without bytes. */
+  /** Fixes the blocks to back up. With `mayLack`, an unreadable part is yielded without bytes. */
   freeze(own: StoreState, mayLack: boolean): { blocks: number } {
     const records = blocksIn(own)
     this.#frozen = { [Symbol.iterator]: () => this.#steps(records, mayLack) }
@@ -86,14 +86,14 @@ class HeldBlocks implements HeldData {
         yield async () => {
           const reading = mayLack
             ? reader.read(reachable, whole, first, windowChunks).catch(() => [])
-            : this.#insist(reader, record, first)
+            : this.#readWithRetries(reader, record, first)
           return encodeBlockPart(record, first * chunkBytes, await reading)
         }
     }
   }
 
-  /** The newest record knows of repairs. The frozen one is all that is left of a deleted blob. */
-  async #insist(reader: BlockReader, frozen: BlockRecord, first: number): Promise<Uint8Array[]> {
+  /** Reads with retries. Prefers the newest record, which reflects repairs. A deleted blob has only the frozen one. */
+  async #readWithRetries(reader: BlockReader, frozen: BlockRecord, first: number): Promise<Uint8Array[]> {
     const { world, catalog } = this.#options
     const read = () => reader.read(catalog.block(frozen.id)?.record ?? frozen, whole, first, windowChunks)
     try {
@@ -108,10 +108,10 @@ class HeldBlocks implements HeldData {
     }
   }
 
-  async #tell(isHeld: boolean): Promise<void> {
+  async #setHold(isHeld: boolean): Promise<void> {
     const { world, operators } = this.#options
-    const tell = () => operators.call(['blocks.hold', { id: this.#id, isHeld }], itself)
-    await retry(world, tell, {
+    const send = () => operators.call(['blocks.hold', { id: this.#id, isHeld }], itself)
+    await retry(world, send, {
       ...patience,
       timeoutMs: 5_000,
       mayRepeat: (error) => isAlthingError(error, 'unavailable'),
@@ -119,9 +119,7 @@ class HeldBlocks implements HeldData {
       world.logger.log(
         'warn',
         'could not renew the protection that keeps file data from being deleted during a backup; if the backup fails, take it again',
-        {
-          error: errorText(error),
-        },
+        { error: errorText(error) },
       ),
     )
   }

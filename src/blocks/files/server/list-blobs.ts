@@ -10,7 +10,7 @@ export function infoOf(key: string, object: ObjectRecord): BlobInfo {
   return { key, size, etag, modifiedMs, ...checkAttributes(object) }
 }
 
-/** The keys below a prefix that is summed up are jumped over, so a list costs no more than it shows. */
+/** Lists a cluster's blobs. It skips the keys below each common prefix, so its cost follows the size of the result. */
 export async function listBlobs(
   store: Store,
   options: ListBlobsOptions,

@@ -14,17 +14,17 @@ export interface HeardNode extends Omit<BlockNodeStatus, 'pieces' | 'usedBytes'>
 }
 
 interface Heard {
-  /** Or when this keeper began to ask. */
+  /** When the node last answered, or else when this leader began to ask it. */
   heardAtMs: number
   askedAtMs: number
-  /** Of the last question that has ended; absent when it failed. */
+  /** The reply to the last heartbeat. Undefined if that failed. */
   space?: NodeSpace | undefined
   asking?: Promise<void> | undefined
 }
 
 const heartbeatMs = 3_000
 
-/** The keeper's view of the nodes: it asks each for its free space every three seconds. A new keeper gives every node its whole time anew. */
+/** Tracks the nodes for block repair, by asking each for its free space. A new leader restarts their timeouts. */
 export class NodeHeartbeats {
   readonly #clock: Clock
   readonly #heard = new Map<number, Heard>()
@@ -33,7 +33,7 @@ export class NodeHeartbeats {
     this.#clock = clock
   }
 
-  /** Resolves when the nodes that were never asked before have answered, or failed to. */
+  /** Sends the heartbeats that are due. Resolves once every newly seen node has answered or failed. */
   async ask(members: readonly BlockMember[], link: BlockLink, deadAfterMs: number): Promise<void> {
     const nowMs = this.#clock.monotonicMs()
     for (const id of this.#heard.keys())
@@ -55,11 +55,12 @@ export class NodeHeartbeats {
   nodeOf({ isLeaving, ...member }: BlockMember, deadAfterMs: number): HeardNode {
     const { space, heardAtMs = Number.POSITIVE_INFINITY } = this.#heard.get(member.id) ?? {}
     const silentForMs = Math.max(0, Math.round(this.#clock.monotonicMs() - heardAtMs))
-    const away = silentForMs > deadAfterMs ? 'dead' : 'silent'
-    const state = isLeaving ? 'leaving' : space === undefined ? away : space.isFull ? 'full' : 'up'
+    const unreachableState = silentForMs > deadAfterMs ? 'dead' : 'silent'
+    const reachableState = space?.isFull === true ? 'full' : 'up'
+    const health = space === undefined ? unreachableState : reachableState
     return {
       ...member,
-      state,
+      state: isLeaving ? 'leaving' : health,
       answers: space !== undefined,
       ...(space === undefined && { silentForMs }),
       ...(typeof space?.freeBytes === 'number' && { freeBytes: space.freeBytes }),

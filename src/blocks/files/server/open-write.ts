@@ -11,7 +11,7 @@ import { BlockWriter, type WriteCall } from '../adapters/cluster/block-writer.ts
 export interface Written {
   readonly size: number
   readonly blocks: BlockList
-  /** Lists the last block: to be done with the transaction that makes use of the bytes. */
+  /** The operation that records the last block. It belongs in the transaction that commits the bytes. */
   readonly last: readonly Operation[]
 }
 
@@ -19,7 +19,7 @@ export function putting(key: string, value: unknown): Operation {
   return { op: 'put', key, value: bytesFromText(JSON.stringify(value)) }
 }
 
-/** A write or an upload that is under way. Each of its transactions holds only while its key is there and its fence has not been raised. */
+/** A blob write or upload in flight. Its transactions succeed only while its key exists and its token is current. */
 export class OpenWrite {
   readonly content: string
   readonly record: OpenRecord
@@ -35,7 +35,7 @@ export class OpenWrite {
     this.#touchedAtMs = call.world.clock.monotonicMs()
   }
 
-  /** Stores the chunks as blocks whose ids go on with `part`. */
+  /** Stores the chunks as blocks with the ids `CONTENT.part.N`. */
   async write(part: string, chunks: AsyncIterable<Uint8Array>): Promise<Written> {
     const records: BlockRecord[] = []
     let writer: BlockWriter | undefined
@@ -56,11 +56,11 @@ export class OpenWrite {
     return {
       size: records.reduce((sum, { size }) => sum + size, 0),
       blocks: records.map(({ id, size }) => [id.slice(this.content.length), size]),
-      last: records.slice(-1).map(listing),
+      last: records.slice(-1).map(putBlockRecord),
     }
   }
 
-  /** Resolves with `undefined` when `then` was done, and with the replies to `reads` when `compare` failed. Rejects when the write has ended or is fenced. */
+  /** Resolves to `undefined` on success, or to the `reads` if `compare` failed. Rejects if ended or fenced off. */
   async transact(
     compare: readonly Compare[],
     then: readonly Operation[],
@@ -70,11 +70,11 @@ export class OpenWrite {
     const open = blobKeys.open(this.content)
     const keys = fence === undefined ? [open] : [open, blobKeys.fence(fence.name)]
     for (let fenceRevision = 0; ; ) {
-      const own: Compare[] = [{ target: 'createRevision', key: open, op: '>', value: 0 }]
+      const guards: Compare[] = [{ target: 'createRevision', key: open, op: '>', value: 0 }]
       if (keys[1] !== undefined)
-        own.push({ target: 'modRevision', key: keys[1], op: '=', value: fenceRevision })
+        guards.push({ target: 'modRevision', key: keys[1], op: '=', value: fenceRevision })
       const request = {
-        compare: [...own, ...compare],
+        compare: [...guards, ...compare],
         then,
         else: [...keys.map((key) => ({ op: 'range', key }) as const), ...reads],
       }
@@ -83,7 +83,7 @@ export class OpenWrite {
       const [opened, raised] = replies.map((reply, i) =>
         reply.op === 'range' && i < keys.length ? reply.kvs[0] : undefined,
       )
-      if (opened === undefined) throw this.#ended()
+      if (opened === undefined) throw this.#endedError()
       const greatest = raised === undefined ? 0 : Number(jsonOf(raised))
       if (fence !== undefined && greatest > fence.token) throw staleFence(fence, greatest)
       if ((raised?.modRevision ?? 0) === fenceRevision) return replies.slice(keys.length)
@@ -91,7 +91,7 @@ export class OpenWrite {
     }
   }
 
-  /** What does not arrive is left to the keeper. A write that has made its blob is not touched. */
+  /** Deletes the write, or one part, unless it has committed. If this fails, the leader cleans up later. */
   giveUp(part?: string): void {
     const { content } = this
     const isOpen = { target: 'createRevision', key: blobKeys.open(content), op: '>', value: 0 } as const
@@ -103,23 +103,23 @@ export class OpenWrite {
     this.#touchedAtMs = this.#call.world.clock.monotonicMs()
     await this.transact(
       [],
-      [putting(blobKeys.open(this.content), this.record), ...records.map(listing)],
+      [putting(blobKeys.open(this.content), this.record), ...records.map(putBlockRecord)],
     ).catch((error: AlthingError) => {
       throw withOutcome(error, 'none')
     })
   }
 
-  #ended(): AlthingError {
+  #endedError(): AlthingError {
     if (this.record.isUpload) return noSuchUpload(this.content)
     return refusal('timeout', `the write of ${this.record.key} was aborted after an hour without progress`)
   }
 }
 
-/** Deletes the blocks that one attempt at a part has made. */
+/** Deletes the blocks of one attempt to write a part. */
 export function droppingPart(content: string, part: string): Operation {
   return { op: 'delete', ...prefixRange(blobKeys.block(`${content}.${part}.`)) }
 }
 
-function listing(record: BlockRecord): Operation {
+function putBlockRecord(record: BlockRecord): Operation {
   return putting(blobKeys.block(record.id), record)
 }

@@ -2,21 +2,22 @@ import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts
 import type { DiskFile, World } from '../../../core/contracts/world.ts'
 import { checkedChunks, framedBytes, framedChunkBytes } from '../adapters/checked-chunks.ts'
 
-/** A piece that nobody has written to for so long is given up. */
+/** An incoming piece is discarded after this long without a write. */
 const maxIdleMs = 120_000
 const maxIncoming = 1_024
 
 interface Incoming {
   readonly path: string
   readonly file: Promise<DiskFile>
-  /** With their sums. */
+  /** The bytes written so far, including checksums. */
   bytes: number
   writtenAtMs: number
 }
 
-/** The pieces on one node's disk: a file each, which gets its name only when it is whole and durable. A failed write fails that piece, and not the node. */
+// Stores the pieces of blocks on a node's disk, one file each. A file gets its name only once it is complete and
+// durable. A failed write fails only that piece, not the node.
 export class PieceFiles {
-  /** Since the node started. */
+  /** Totals since the node started. */
   readonly traffic = { writtenBytes: 0, readBytes: 0 }
   readonly #world: World
   readonly #parent: string
@@ -25,7 +26,7 @@ export class PieceFiles {
   #ready: Promise<void> | undefined
   #isClosed = false
 
-  /** `directory`: the node's. */
+  /** `directory` is the node's data directory. */
   constructor(world: World, directory: string) {
     this.#world = world
     this.#parent = directory
@@ -37,7 +38,7 @@ export class PieceFiles {
     return await this.#world.disk.list(this.#directory)
   }
 
-  /** Writes checked chunks from number `first` on, in any order. */
+  /** Writes checksummed chunks, starting at chunk `first`. Calls may come in any order. */
   async write(name: string, first: number, framed: Uint8Array): Promise<void> {
     const incoming = this.#incoming.get(name) ?? this.#begin(name)
     incoming.writtenAtMs = this.#world.clock.monotonicMs()
@@ -50,7 +51,7 @@ export class PieceFiles {
     }
   }
 
-  /** Durable when resolved. Rejects unless all `bytes` have been written since this node started. */
+  /** Syncs the piece and gives it its name. Rejects unless all `bytes` were written since this node started. */
   async seal(name: string, bytes: number): Promise<void> {
     const { disk } = this.#world
     const incoming = this.#incoming.get(name)
@@ -72,7 +73,7 @@ export class PieceFiles {
     }
   }
 
-  /** So many bytes from chunk `first` on, with their sums, which have been checked. Rejects with `not-found`, `corrupt` or `disk-failed`. */
+  /** Reads and verifies chunks, and keeps their checksums. Throws `not-found`, `corrupt` or `disk-failed`. */
   async read(name: string, checkedAs: string, first: number, bytes: number): Promise<Uint8Array> {
     const file = await this.#world.disk.open(`${this.#directory}/${name}`)
     try {
@@ -93,7 +94,7 @@ export class PieceFiles {
     return this.#incoming.has(name)
   }
 
-  /** Removes what is left of a piece that was being written. Never rejects. */
+  /** Discards a piece that was being written. Never rejects. */
   async giveUp(name: string, incoming = this.#incoming.get(name)): Promise<void> {
     if (incoming === undefined) return
     if (this.#incoming.get(name) === incoming) this.#incoming.delete(name)

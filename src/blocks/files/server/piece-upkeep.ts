@@ -24,7 +24,7 @@ export interface PieceUpkeepOptions {
   readonly self: number
   readonly catalog: BlockCatalog
   readonly files: PieceFiles
-  /** Tells the keeper. */
+  /** Reports a damaged or missing piece to the leader, which repairs it. */
   reportDamaged(block: string, piece: Piece): Promise<unknown>
 }
 
@@ -35,15 +35,15 @@ interface Held {
 
 type Checked = NonNullable<ScrubReport['checked']>
 
-/** What each node does for its own pieces: it finds those that are damaged or missing, and deletes files that are of no use. */
+/** Maintains the block pieces on one node: finds damaged or missing ones, and deletes files that no block needs. */
 export class PieceUpkeep {
   readonly #options: PieceUpkeepOptions
   readonly #jobs: Jobs
   readonly #closed = new AbortController()
   #tidiedAtMs = Number.NEGATIVE_INFINITY
   #scrubbedAtMs = Number.NEGATIVE_INFINITY
-  /** Files that were of no use at the last look: readers that had begun have had their time. */
-  #useless = new Set<string>()
+  /** The files that were unused in the previous round. Waiting one round gives reads in flight time to finish. */
+  #unused = new Set<string>()
 
   constructor(options: PieceUpkeepOptions) {
     this.#options = options
@@ -66,7 +66,7 @@ export class PieceUpkeep {
     return this.#options.catalog.catchUp().then(() => this.#scrub(false))
   }
 
-  /** A read of the piece has failed. */
+  /** Schedules a check of a piece after a read of it has failed. */
   suspect(record: BlockRecord, { index, generation }: Pick<Piece, 'index' | 'generation'>): void {
     const piece = this.#heldOf(record).find(
       (held) => held.piece.index === index && held.piece.generation === generation,
@@ -83,29 +83,30 @@ export class PieceUpkeep {
   }
 
   #heldOf(record: BlockRecord): Held[] {
-    const own = record.pieces.filter(
+    const ownPieces = record.pieces.filter(
       ({ node, isDamaged }) => node === this.#options.self && isDamaged !== true,
     )
-    return own.map((piece) => ({ record, piece }))
+    return ownPieces.map((piece) => ({ record, piece }))
   }
 
-  /** A piece is written before its record lists it. So the records from before the listing tell what is missing, and those from after it what is of no use. */
+  // Deletes unused files and reports missing ones. A piece is written before its record lists it. So records read
+  // before the directory listing show what is missing, and records read after it show what is unused.
   async #tidy(): Promise<void> {
     const { catalog, files, reportDamaged } = this.#options
     const expected = this.#held()
     const names = new Set(await files.names())
     await catalog.catchUp()
-    const before = this.#useless
+    const before = this.#unused
     const isHeld = catalog.under(blobKeys.hold('')).length > 0
-    this.#useless = isHeld ? new Set() : new Set([...names].filter((name) => this.#isUseless(name)))
-    for (const name of this.#useless)
+    this.#unused = isHeld ? new Set() : new Set([...names].filter((name) => this.#isUnused(name)))
+    for (const name of this.#unused)
       if (before.has(name) && !this.#closed.signal.aborted) await files.remove(name)
     for (const { record, piece } of expected)
       if (!names.has(fileName(record.id, piece))) await reportDamaged(record.id, piece)
   }
 
-  /** Once true it stays true, so nothing can come to need a file while it is being deleted. */
-  #isUseless(name: string): boolean {
+  /** Once true, this stays true, so no block can come to need a file while it is being deleted. */
+  #isUnused(name: string): boolean {
     const { catalog, self } = this.#options
     const file = parseFileName(name)
     if (file === undefined) return false
@@ -120,7 +121,7 @@ export class PieceUpkeep {
     return !isListed && entry.modRevision > file.generation
   }
 
-  /** It begins anywhere, so a node that is often restarted still checks all in the end. */
+  /** Verifies all pieces. It starts at random, so that a node which restarts often still covers them all in time. */
   async #scrub(isPaced: boolean): Promise<Checked> {
     const held = this.#held()
     const start = this.#options.world.random.integer(0, held.length)
@@ -134,7 +135,7 @@ export class PieceUpkeep {
     return checked
   }
 
-  /** Whether it is intact, or needed no more. */
+  /** Verifies one piece. Returns true if it is intact or no longer needed. */
   async #check({ record, piece }: Held, isPaced: boolean): Promise<boolean> {
     const { files, catalog, world, reportDamaged } = this.#options
     const { signal } = this.#closed
@@ -148,14 +149,11 @@ export class PieceUpkeep {
       }
       return true
     } catch (error) {
-      if (signal.aborted || (isAlthingError(error, 'not-found') && this.#isUseless(name))) return true
+      if (signal.aborted || (isAlthingError(error, 'not-found') && this.#isUnused(name))) return true
       world.logger.log(
         'warn',
         'a block of file data on this node is damaged, and will be replaced from another replica',
-        {
-          file: name,
-          reason: errorText(error),
-        },
+        { file: name, reason: errorText(error) },
       )
       await reportDamaged(record.id, piece).catch(() => (this.#scrubbedAtMs = Number.NEGATIVE_INFINITY))
       return false

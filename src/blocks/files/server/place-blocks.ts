@@ -1,3 +1,4 @@
+// Decides which nodes store each block of blob data: for new blocks, and for repair, balancing and erasure coding.
 import type { BlockNodeStatus, BlockRepair, BlockSettings } from '../../../core/contracts/block-admin.ts'
 import type { NodeLocation } from '../../../core/contracts/location.ts'
 import type { Random } from '../../../core/contracts/world.ts'
@@ -14,31 +15,32 @@ import {
 export interface BlockNode extends NodeLocation {
   readonly id: number
   readonly state: BlockNodeStatus['state']
-  /** It answers now; also one that is leaving. */
+  /** Whether the node is reachable now, even if it is leaving. */
   readonly answers: boolean
-  /** Planning adds and takes away, so that the next block goes elsewhere. */
+  /** Planning updates this, so that later blocks go to other nodes. */
   usedBytes: number
 }
 
-/** New pieces are fetched first. Then the record lists them, and no longer the dropped ones, in one write. */
+/** A change to one block. The new pieces are fetched first, and then one write adds and drops them in its record. */
 export interface BlockTask {
   readonly reason: BlockRepair['reason']
-  /** The lower, the sooner. */
+  /** Tasks with a lower value run first. */
   readonly urgency: number
   readonly add: readonly Pick<Piece, 'node' | 'index'>[]
   readonly drop: readonly Piece[]
 }
 
-/** Smaller blocks would gain little from coding: their pieces are filled up to whole chunks. */
+/** Smaller blocks gain little from erasure coding, since their pieces are padded to whole chunks. */
 const minCodedBytes = 4 * 1024 * 1024
-/** Nodes may differ by this share of the fuller one. */
+/** Nodes may differ in used bytes by this share of the fuller one, before blocks are moved. */
 const maxImbalance = 0.1
 
 function zoneOf({ region = '', zone = '' }: NodeLocation = {}): string {
   return `${region}/${zone}`
 }
 
-/** For a new block: a node near the writer, one in another zone, and another of that zone. So one zone may be lost, and the bytes cross between zones once. */
+// Places a new block on a node near the writer, one in another zone, and a third in that same zone. So the block
+// survives the loss of a zone, and its bytes cross between zones only once.
 export function placeBlock<Node extends NodeLocation>(
   nodes: readonly Node[],
   near: readonly Node[],
@@ -46,26 +48,26 @@ export function placeBlock<Node extends NodeLocation>(
   random: Random,
 ): Node[] {
   const chosen: Node[] = []
-  const any = (among: readonly Node[]): Node | undefined =>
+  const pickRandom = (among: readonly Node[]): Node | undefined =>
     among[random.integer(0, Math.max(0, among.length - 1))]
   while (chosen.length < Math.min(count, nodes.length)) {
     const left = nodes.filter((node) => !chosen.includes(node))
     const [first, second] = chosen.map(zoneOf)
     const isWanted = (node: Node): boolean =>
       [near.includes(node), zoneOf(node) !== first, zoneOf(node) === second][chosen.length] ?? true
-    chosen.push(any(left.filter(isWanted)) ?? (any(left) as Node))
+    chosen.push(pickRandom(left.filter(isWanted)) ?? (pickRandom(left) as Node))
   }
   return chosen
 }
 
-/** Decides, block by block, what should be done. Pure but for `usedBytes`. */
+/** Plans the task that each block needs, if any. Its only side effect is on the nodes' `usedBytes`. */
 export class BlockPlanner {
   readonly #nodes: ReadonlyMap<number, BlockNode>
   readonly #up: readonly BlockNode[]
   readonly #settings: BlockSettings
   readonly #wallMs: number
-  /** Copies that a block can have. */
-  readonly #copies: number
+  /** The number of replicas that a block should have, given the number of nodes. */
+  readonly #replicas: number
 
   constructor(nodes: readonly BlockNode[], settings: BlockSettings, wallMs: number) {
     this.#nodes = new Map(nodes.map((node) => [node.id, node]))
@@ -73,21 +75,22 @@ export class BlockPlanner {
     this.#settings = settings
     this.#wallMs = wallMs
     const staying = nodes.filter(({ state }) => state !== 'leaving').length
-    this.#copies = Math.max(1, Math.min(settings.replicas, staying))
+    this.#replicas = Math.max(1, Math.min(settings.replicas, staying))
   }
 
-  /** How many more of its pieces could be lost; below 0 it cannot be read now. `isComplete`: it has all that it should have. */
+  /** `spare` is how many more pieces may be lost, and is negative if the block is unreadable now. */
   healthOf(record: BlockRecord): { readonly spare: number; readonly isComplete: boolean } {
     const readable = record.pieces.filter(
       (piece) => piece.isDamaged !== true && this.#nodes.get(piece.node)?.answers === true,
     )
-    if (!isCoded(record)) return { spare: readable.length - 1, isComplete: readable.length >= this.#copies }
+    if (!isCoded(record)) return { spare: readable.length - 1, isComplete: readable.length >= this.#replicas }
     const { size } = new Set(readable.map(({ index }) => index))
     return { spare: size - dataPieces, isComplete: size === allPieces }
   }
 
   plan(record: BlockRecord): BlockTask | undefined {
-    const task = this.#mend(record) ?? (this.healthOf(record).isComplete ? this.#improve(record) : undefined)
+    const task =
+      this.#repair(record) ?? (this.healthOf(record).isComplete ? this.#improve(record) : undefined)
     if (task !== undefined) this.expect(record, task)
     return task
   }
@@ -103,18 +106,18 @@ export class BlockPlanner {
     if (node !== undefined) node.usedBytes += bytes
   }
 
-  /** A piece that is damaged, dead or leaving is dropped only once others have taken its place. */
-  #mend(record: BlockRecord): BlockTask | undefined {
+  /** Replaces missing pieces. A piece that is damaged, dead or leaving is dropped only once it has a replacement. */
+  #repair(record: BlockRecord): BlockTask | undefined {
     const stays = ({ node, isDamaged }: Piece): boolean =>
       isDamaged !== true && !['dead', 'leaving', undefined].includes(this.#nodes.get(node)?.state)
     const staying = record.pieces.filter(stays)
-    const going = record.pieces.filter((piece) => !stays(piece))
+    const unwanted = record.pieces.filter((piece) => !stays(piece))
     const missing = isCoded(record)
       ? Array.from({ length: allPieces }, (_, index) => index).filter(
           (index) => !staying.some((piece) => piece.index === index),
         )
-      : Array.from({ length: Math.max(0, this.#copies - staying.length) }, () => whole)
-    if (missing.length === 0 && going.length === 0) return undefined
+      : Array.from({ length: Math.max(0, this.#replicas - staying.length) }, () => whole)
+    if (missing.length === 0 && unwanted.length === 0) return undefined
     const add: Pick<Piece, 'node' | 'index'>[] = []
     for (const index of missing) {
       const node = this.#target([...staying, ...add], index !== whole)
@@ -123,10 +126,10 @@ export class BlockPlanner {
     const isReplaced = ({ node, index }: Piece): boolean =>
       add.length === missing.length ||
       add.some((piece) => piece.index === index && (index !== whole || piece.node === node))
-    const drop = going.filter(isReplaced)
+    const drop = unwanted.filter(isReplaced)
     if (add.length === 0 && drop.length === 0) return undefined
     const { spare, isComplete } = this.healthOf(record)
-    // What cannot be read now must not hold up what can.
+    // An unreadable block goes last, so that it does not hold up the blocks that can be repaired.
     return {
       reason: isComplete && add.length > 0 ? 'decommission' : 'repair',
       urgency: spare < 0 ? 9 : spare,
@@ -135,6 +138,7 @@ export class BlockPlanner {
     }
   }
 
+  /** For a healthy block: erasure-codes it if it is cold, drops a surplus replica, or moves a piece. */
   #improve(record: BlockRecord): BlockTask | undefined {
     const { pieces, size, writtenMs } = record
     const { coldAfterMs, blockBytes, replicas } = this.#settings
@@ -177,7 +181,7 @@ export class BlockPlanner {
       : undefined
   }
 
-  /** The node that leaves the block safest, and of those the emptiest. `mayShare`: better two pieces on one node than one that is missing. */
+  /** The safest node for a new piece, and among equals the emptiest. `mayShare` allows two pieces on one node. */
   #target(others: readonly Pick<Piece, 'node' | 'index'>[], mayShare: boolean): BlockNode | undefined {
     const index = others[0]?.index ?? whole
     let best: { readonly node: BlockNode; readonly risk: number } | undefined
@@ -190,18 +194,18 @@ export class BlockPlanner {
     return best?.node
   }
 
-  /** 0 where no node has two pieces and the loss of any one zone is survived. */
+  /** Scores a placement. It is 0 if no node has two pieces and the block survives the loss of any one zone. */
   #risk(pieces: readonly Pick<Piece, 'node' | 'index'>[]): number {
     const zones = pieces.map(({ node }) => zoneOf(this.#nodes.get(node)))
-    const excess = (places: readonly unknown[], bearable: number): number =>
+    const excess = (places: readonly unknown[], tolerated: number): number =>
       places.reduce<number>(
         (sum, place, i) =>
-          sum + Math.max(0, places.slice(0, i + 1).filter((each) => each === place).length - bearable),
+          sum + Math.max(0, places.slice(0, i + 1).filter((each) => each === place).length - tolerated),
         0,
       )
     const nodes = pieces.map(({ node }) => node)
-    const bearable = pieces[0]?.index === whole ? Math.max(1, pieces.length - 1) : allPieces - dataPieces
-    return 100 * excess(nodes, 1) + excess(zones, bearable)
+    const tolerated = pieces[0]?.index === whole ? Math.max(1, pieces.length - 1) : allPieces - dataPieces
+    return 100 * excess(nodes, 1) + excess(zones, tolerated)
   }
 
   #usedAt({ node }: Piece): number {

@@ -1,3 +1,4 @@
+// Restores the blocks of files and blobs from a backup onto the members of a new cluster.
 import { endingWith } from '../../../core/base/ending-with.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { blobsPrefix } from '../../../core/contracts/file-marks.ts'
@@ -16,18 +17,16 @@ import { assertBytesRestored, marksIn, withoutIdleIdentity } from './restored-fi
 import type { BackupPart } from '../../../server/backup/backup-types.ts'
 
 interface RestoredBlocks {
-  /** Of the cluster's own group. */
+  /** The default store's state, with the blocks' new locations. */
   readonly state: StoreState
-  /** The members that get a copy, by the id of each block that the backup holds whole. */
+  /** The members that get a replica, by the id of each block that is complete in the backup. */
   readonly holders: ReadonlyMap<string, readonly NodeId[]>
 }
 
-const copy = { index: whole, generation: 0 }
+const replica = { index: whole, generation: 0 }
 
-/**
- * Deals whole copies out to the members, the same way on every machine. The new cluster then spreads them by zone, and codes the cold
- * ones. `saved` is absent for a backup without blocks: the new cluster then lists no blobs.
- */
+// Assigns replicas to the members round robin, identically on every machine. The new cluster later spreads them over
+// zones. If the backup has no blocks, `saved` is undefined and the new cluster lists no blobs.
 function placeBlocks(
   state: StoreState,
   saved: ReadonlyMap<string, number> | undefined,
@@ -40,19 +39,19 @@ function placeBlocks(
   const count = Math.min(settingsFrom(settings && jsonOf(settings)).replicas, members.length)
   for (const [turn, { id }] of (saved === undefined ? [] : blocksIn(state)).entries()) {
     const nodes = Array.from({ length: count }, (_, i) => members[(turn + i) % members.length] as NodeId)
-    // The nodes find a lacking block missing, and the cluster's status names its blob.
+    // A block that the backup lacks stays listed. Its nodes then find it missing, and the status names its blob.
     if (saved?.has(id) === true) holders.set(id, nodes)
-    listCopies(current, id, nodes)
+    recordReplicas(current, id, nodes)
   }
   return { state: { ...state, keys: { ...state.keys, current } }, holders }
 }
 
-function listCopies(tree: VersionMap, id: string, nodes: readonly NodeId[]): void {
-  const pieces = nodes.map((node) => ({ node, ...copy }))
+function recordReplicas(tree: VersionMap, id: string, nodes: readonly NodeId[]): void {
+  const pieces = nodes.map((node) => ({ node, ...replica }))
   replaceJson(tree, blobKeys.block(id), (record: BlockRecord) => ({ ...record, pieces }))
 }
 
-/** Writes the copies of member `node`, one part at a time: durable when resolved. */
+/** Writes the replicas of member `node`, one part at a time. They are durable once this resolves. */
 async function restoreBlocks(
   files: PieceFiles,
   node: NodeId,
@@ -68,9 +67,9 @@ async function restoreBlocks(
       if (!left.has(id)) continue
       const framer = new ChunkFramer(pieceName(id, whole), offset / chunkBytes, bytes.length)
       framer.add(bytes)
-      await files.write(fileName(id, copy), offset / chunkBytes, framer.finish())
+      await files.write(fileName(id, replica), offset / chunkBytes, framer.finish())
       if (offset + bytes.length < size) continue
-      await files.seal(fileName(id, copy), size)
+      await files.seal(fileName(id, replica), size)
       left.delete(id)
     }
   }

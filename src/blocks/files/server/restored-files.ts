@@ -1,4 +1,5 @@
-// A restored store has the identity of its original. If both keep the bytes of their files in one place, each deletes the other's.
+// Guards a restore. The restored store has its original's identity, so in shared blob storage each would delete the
+// other's contents.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import {
@@ -17,20 +18,20 @@ export function marksIn({ keys: { current } }: StoreState): FileMarks {
   return { identity: kv && textFromBytes(kv.value), hasBytes: hasPrefix(current, fileUploadsPrefix) }
 }
 
-/** A store whose files have no bytes needs no identity yet, and will draw its own. */
+/** Drops the identity of a store whose files have no contents. It then generates its own. */
 export function withoutIdleIdentity(state: StoreState): StoreState {
   const { identity, hasBytes } = marksIn(state)
   if (identity === undefined || hasBytes) return state
   return { ...state, keys: { ...state.keys, current: withoutPrefix(state.keys.current, fileIdentityKey) } }
 }
 
-/** `own`: the state of the cluster's own group. */
+/** Whether a store's file contents are outside the cluster. `own` is the state of the default store. */
 export function hasBytesElsewhere({ identity, hasBytes }: FileMarks, own: StoreState): boolean {
   if (identity === undefined || !hasBytes) return false
   return !hasPrefix(own.keys.current, blobKeys.object(fileBlobsPrefix(identity)))
 }
 
-/** Throws `conflict`. */
+/** Throws `conflict` if a store's file contents are not in the backup. */
 export function assertBytesRestored(store: string, marks: FileMarks, own: StoreState): void {
   if (!hasBytesElsewhere(marks, own)) return
   throw refusal(

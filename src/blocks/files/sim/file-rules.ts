@@ -1,22 +1,22 @@
 import { equalBytes } from '../../../core/base/bytes.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** One write or append, as its caller saw it. Times are true times. */
+/** One write or append in a simulation, as its caller saw it. Times come from the simulator's true clock. */
 export interface FileWriteRecord {
   readonly id: number
   readonly path: string
   readonly length: number
   readonly startMs: number
-  /** Of the writer that made it. */
+  /** The fencing token of the exclusive writer that made it, if any. */
   readonly token?: number | undefined
   acknowledgedMs?: number
-  /** It failed with the outcome `none`. */
+  /** True if the write failed with the outcome `none`. */
   isRefused?: boolean
 }
 
 const headBytes = 4
 
-/** Its id, and then bytes that depend on the id and on their place. */
+/** The bytes of a write: its id, followed by bytes that depend on the id and on their offset. */
 export function contentOf({ id, length }: Pick<FileWriteRecord, 'id' | 'length'>): Buffer {
   const bytes = Buffer.alloc(length)
   for (let i = headBytes; i < length; i++) bytes[i] = Math.imul(id * 4_099 + i, 0x9e3779b1) >>> 24
@@ -24,7 +24,7 @@ export function contentOf({ id, length }: Pick<FileWriteRecord, 'id' | 'length'>
   return bytes
 }
 
-/** All that users have tried to write, and what readers may therefore see. */
+/** Records every attempted write, and checks what readers see against that history. */
 export class FileHistory {
   readonly #writes: FileWriteRecord[] = []
 
@@ -34,7 +34,7 @@ export class FileHistory {
     return record
   }
 
-  /** A file that is only ever replaced holds one whole write, which no write that was acknowledged before the read has replaced. `undefined`: there is no file. */
+  /** Checks a file that is only replaced. It must hold one whole write, not superseded before the read began. */
   checkWhole(
     path: string,
     bytes: Uint8Array | undefined,
@@ -47,7 +47,7 @@ export class FileHistory {
     return newer && lost(newer)
   }
 
-  /** A file that is only ever appended to holds each acknowledged append once, and nothing of a former writer behind a later one's. */
+  /** Checks a file that is only appended to. It must hold each acknowledged append once, in the order of tokens. */
   checkAppended(path: string, bytes: Uint8Array, readStartMs: number): InvariantViolation | undefined {
     const writes = this.#split(path, bytes)
     if (writes === undefined || new Set(writes).size < writes.length) return wrongBytes(path, bytes)
@@ -69,7 +69,7 @@ export class FileHistory {
     )
   }
 
-  /** `undefined` unless the bytes are whole writes to this path that may have happened. */
+  /** Splits contents into writes. Returns `undefined` unless each is a whole, unrefused write to this path. */
   #split(path: string, all: Uint8Array): FileWriteRecord[] | undefined {
     const writes: FileWriteRecord[] = []
     for (let rest = Buffer.from(all); rest.length > 0; ) {

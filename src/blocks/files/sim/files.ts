@@ -15,12 +15,12 @@ const sharedLog = '/top/log'
 /** Directories that users move into each other, and in and out of the quota. */
 const movers = ['a', 'b', 'c']
 const homes = ['/top/free', '/top/quota']
-/** Besides those of every recipe. */
+/** The errors that this workload expects, beyond those common to all workloads. */
 const mayFail = ['conflict', 'not-found', 'lost', 'stale-token', 'lease-not-found', 'disk-failed']
 
 function serviceOf(user: User): FileService {
   const { store, world, keeper, configuration } = user
-  // With no time of grace, readers meet the collector.
+  // Deleted contents are collected at once, so that readers race with the collector.
   return new FileService({
     store,
     world,
@@ -32,10 +32,8 @@ function serviceOf(user: User): FileService {
   })
 }
 
-/**
- * Users replace files, append with and without a writer's lock, move directories into each other, and remove most of many small files, while
- * collectors run. In the end all is read and then removed: no key and no blob may be left.
- */
+// A simulation workload. Users replace files, append with and without a lock, move directories into each other, and
+// remove many small files, while collectors run. At the end all is read and removed: no key or blob may remain.
 class FileWorkload extends Workload {
   readonly leavesNothingUnder = ['n', 'b', 'g', 'q', 't'].map((kind) => `/althing/files/${kind}/`)
   readonly counts = {
@@ -48,7 +46,7 @@ class FileWorkload extends Workload {
     kept: 0,
   }
   readonly #history = new FileHistory()
-  /** Small files that were moved out of their directory before it was removed: by their path, the path they were written to. */
+  /** Small files that were moved out of a directory before its removal: the original path, by the new path. */
   readonly #kept = new Map<string, string>()
   #isSetUp = false
   #bursts = 0
@@ -71,7 +69,7 @@ class FileWorkload extends Workload {
   async take(user: User): Promise<void> {
     const files = serviceOf(user)
     await insisted(user, () => files.openWriter(journal))
-    // An upload that its death cuts off.
+    // Start an upload that this process's death will interrupt.
     async function* endless(): AsyncGenerator<Uint8Array> {
       yield new Uint8Array(2 * blockSize)
       await new Promise(() => {})
@@ -81,7 +79,7 @@ class FileWorkload extends Workload {
 
   override async takeOver(user: User): Promise<void> {
     const files = serviceOf(user)
-    // The first must hold the file by now, so this waits for its death.
+    // The first process holds the file by now, so this waits for its death.
     const writer = await insisted(user, () => files.openWriter(journal))
     await insisted(user, () => writer.close())
     await insisted(user, () => files.collect())
@@ -103,7 +101,7 @@ class FileWorkload extends Workload {
     await files.close()
   }
 
-  /** In one rename, so that a slow user cannot make a moved directory again. */
+  /** Creates the tree with one rename, so that a slow user cannot recreate a directory that was moved. */
   async #setUp(files: FileService): Promise<void> {
     const own = `/new-${this.#bursts++}`
     if ((await files.stat('/top')) === undefined) {
@@ -126,7 +124,7 @@ class FileWorkload extends Workload {
     await allOf([append(), append(), append()])
   }
 
-  /** It never looks at `lost`. */
+  /** Appends as the exclusive writer. It ignores `lost` on purpose, to test the fencing. */
   async #writeAlone(user: User, files: FileService): Promise<void> {
     const { ttlMs } = user.configuration
     const writer = await files.openWriter(journal, { waitTimeout: 2 * ttlMs })
@@ -209,7 +207,7 @@ class FileWorkload extends Workload {
         yield bytes.subarray(at, at + 300)
         await pause(user.world, user.random.exponential(30))
       }
-      // Its first blocks are stored by now, and no file refers to them.
+      // By now a large file's first blocks are stored, and no file refers to them. Try to have them collected.
       if (bytes.length <= blockSize) return
       if (user.random.chance(0.5)) await tried(user, () => files.collect(), mayFail)
       if (user.random.chance(0.15))
@@ -252,7 +250,7 @@ class FileWorkload extends Workload {
   }
 }
 
-/** Unlike `Promise.all`, it leaves nothing running, and hides no failure that nothing explains. */
+/** Like `Promise.all`, but waits for every call, and prefers an unexpected failure to an expected one. */
 async function allOf(calls: readonly Promise<unknown>[]): Promise<void> {
   const failures = (await Promise.allSettled(calls)).flatMap((each): unknown[] =>
     each.status === 'rejected' ? [each.reason] : [],

@@ -11,14 +11,14 @@ import { methods } from '../../../../cluster/client/protocol.ts'
 import type { RpcConnection } from '../../../../cluster/client/rpc-connection.ts'
 import type { BlockRecord } from '../../server/block-record.ts'
 
-/** Its number in the client protocol. Bodies and replies: see {@link BlockRequest}. */
+/** The number of the `blocks` method in the client protocol. See {@link BlockRequest} for its bodies. */
 export const blockMethod = 16
 
-/** The body of the method `blocks`. */
+/** A request to a node's block storage. The keeper is the leader's service that repairs blocks. */
 export type BlockRequest =
-  /** Answered with a {@link Placement} for a new block. */
+  /** Asks where to store a new block. The reply is a {@link Placement}. */
   | { readonly verb: 'place'; readonly without: readonly number[] }
-  /** Checked chunks of a whole copy, which the node stores and hands on to `next`. With `size` they are the last: it answers when the copies are durable. */
+  /** Chunks of a replica, to store and forward to `next`. The last request has `size`, and waits for the sync. */
   | {
       readonly verb: 'write'
       readonly block: string
@@ -29,22 +29,22 @@ export type BlockRequest =
       readonly next: readonly number[]
       readonly fence: BlobFence | null
     }
-  /** Answered with so many `bytes` from chunk `first` on, with their sums. */
+  /** The reply has `bytes` bytes from chunk `first` on, with their checksums. */
   | { readonly verb: 'read'; readonly file: string; readonly first: number; readonly bytes: number }
-  /** For the keeper: the node makes this piece from the others. */
+  /** From the keeper: the node builds this piece from the block's other pieces. */
   | {
       readonly verb: 'fetch'
       readonly record: BlockRecord
       readonly index: number
       readonly generation: number
     }
-  /** For the keeper; answered with a {@link NodeSpace}. */
+  /** From the keeper. The reply is a {@link NodeSpace}. */
   | { readonly verb: 'space' }
   | { readonly verb: 'scrub' }
-  /** Answered with a list of {@link BlockHolder}. */
+  /** The reply is a list of {@link BlockHolder}. */
   | { readonly verb: 'holders' }
 
-/** A member of the cluster that stays. */
+/** A member of the cluster that is not leaving, and so can hold blocks. */
 export interface BlockHolder extends NodeLocation {
   readonly id: number
   readonly address: string
@@ -52,9 +52,9 @@ export interface BlockHolder extends NodeLocation {
 }
 
 export interface Placement {
-  /** In the order of the pipeline. */
+  /** The nodes to write to, in pipeline order. */
   readonly nodes: readonly number[]
-  /** With fewer a write must not be acknowledged. */
+  /** A write to fewer nodes than this must not be acknowledged. */
   readonly nodesMin: number
   readonly blockBytes: number
 }
@@ -64,19 +64,19 @@ export interface NodeSpace {
   readonly isFull: boolean
 }
 
-/** For each node of a pipeline. A process that hangs is noticed sooner, by its connection. */
+/** The timeout for each node of a pipeline. A hung process is detected sooner, by its connection. */
 export const hopTimeoutMs = 15_000
-/** A node that has failed is asked last, and given no blocks, for so long. */
+/** For this long after a failure, a node is shunned: it is read last, and gets no new blocks. */
 const shunnedMs = 10_000
 
-/** The way to the blocks of each node, over connections of their own. */
+/** The client for the block storage of a cluster's nodes. It uses dedicated connections. */
 export class BlockLink {
   readonly #world: World
   readonly #pool: EndpointPool
   readonly #addressOf: (node: number) => string | undefined
   readonly #failedAtMs = new Map<number, number>()
 
-  /** `addressOf`: for a node, which knows the members better than its connections do. */
+  /** A node passes its own `addressOf`, since it knows the members better than its connections do. */
   constructor(world: World, pool: EndpointPool, addressOf = (node: number) => pool.addressOf(node)) {
     this.#world = world
     this.#pool = pool
@@ -87,13 +87,13 @@ export class BlockLink {
     return this.#pool.isClosed
   }
 
-  /** Nodes that have failed lately. */
+  /** The nodes that have failed recently. */
   get shunned(): number[] {
     const nowMs = this.#world.clock.monotonicMs()
     return [...this.#failedAtMs].filter(([, atMs]) => nowMs - atMs < shunnedMs).map(([node]) => node)
   }
 
-  /** How long the node takes to answer this client's greeting; below zero on this machine; infinite while it is not connected, and it is dialled then. */
+  /** The node's handshake time. It is -1 on this machine, and infinite while unconnected, which starts a dial. */
   distanceMs(node: number): number {
     const address = this.#addressOf(node)
     if (address === undefined) return Number.POSITIVE_INFINITY
@@ -105,14 +105,14 @@ export class BlockLink {
   }
 
   async addressOf(node: number): Promise<string> {
-    // Every node tells of all members when it is greeted.
+    // Any node lists all members in its handshake.
     if (this.#addressOf(node) === undefined) await this.#pool.connect()
     const address = this.#addressOf(node)
     if (address === undefined) throw refusal('unavailable', `node ${node} is not a member of the cluster`)
     return address
   }
 
-  /** One attempt at that node. A failure names the node at fault in `details.node`. */
+  /** Sends one request to a node, without retries. A failure names the node at fault in `details.node`. */
   call(
     node: number,
     request: BlockRequest,
@@ -135,7 +135,7 @@ export class BlockLink {
     })
   }
 
-  /** At whatever node answers. */
+  /** Asks any node where to store a new block. */
   async place(
     without: readonly number[],
     options: CallOptions & { readonly timeoutMs: number },
@@ -147,7 +147,7 @@ export class BlockLink {
     return (await this.#callAny(blockMethod, { verb: 'holders' }, options)) as BlockHolder[]
   }
 
-  /** An operator's call that does no harm when it is repeated. */
+  /** Makes an operator call, which must be safe to repeat. */
   operate(
     name: string,
     argument: Plain,
@@ -160,7 +160,7 @@ export class BlockLink {
     this.#pool.close()
   }
 
-  /** A lone node may listen elsewhere than its log says. Whether it is alone shows with the first connection. */
+  /** A single node may listen on another address than its log says. The first connection reveals if it is alone. */
   async #connection(address: string): Promise<RpcConnection> {
     const pool = this.#pool
     const direct = pool.readyAt(address)
@@ -186,7 +186,7 @@ export class BlockLink {
   }
 }
 
-/** Whatever happened to a piece, no blob has changed yet. A node that closes is one that is away. */
+/** Names the node in an error. The outcome is `none`: a piece alone changes no blob. Closing means unavailable. */
 function blaming(node: number, cause: unknown): AlthingError {
   const { code, message, details } = asAlthingError(cause)
   if (details?.['node'] !== undefined) return cause as AlthingError

@@ -15,27 +15,28 @@ import {
   whole,
 } from '../../server/block-record.ts'
 
-/** Chunks in one request: 1 MiB. */
+/** The number of chunks in one request: 1 MiB. */
 export const windowChunks = 16
 
 const sameDistanceMs = 10
 
-/** Failures that another copy would not mend. */
-const lasting = new Set(['aborted', 'closed', 'permission-denied', 'unauthenticated'])
+/** Failures that trying another replica would not fix. */
+const permanentCodes = new Set(['aborted', 'closed', 'permission-denied', 'unauthenticated'])
 
-/** Reads any piece of a block: from a node that has it, or else from the other pieces. It gives out nothing that has not passed its checksum here. */
+// Reads a block from a cluster's nodes, and verifies every checksum. A block is stored in pieces: either whole
+// replicas, or six data and three parity pieces. A piece that no node can serve is rebuilt from the others.
 export class BlockReader {
   readonly #link: BlockLink
   readonly #self: number | undefined
   #code: ReedSolomon | undefined
 
-  /** `self`: the node that reads, if it is one. */
+  /** `self` is the id of the reading node, if the reader is a node. */
   constructor(link: BlockLink, self?: number) {
     this.#link = link
     this.#self = self
   }
 
-  /** Up to `count` chunks of a piece, from number `first` on. Rejects with `corrupt` where damage alone is in the way, and else with `unavailable`. */
+  /** Reads up to `count` chunks of a piece. Rejects with `corrupt` if the data is lost, or else with `unavailable`. */
   async read(
     record: BlockRecord,
     index: number,
@@ -51,7 +52,7 @@ export class BlockReader {
     if (chunks !== undefined) return chunks
     const isDamaged = failures.some(({ code }) => code === 'corrupt')
     if (!isDamaged || span.count === 1) throw unreadable(record, failures)
-    // Each copy may be damaged in another chunk.
+    // Read chunk by chunk, since each replica may be damaged in a different one.
     const singly: Uint8Array[] = []
     for (let chunk = first; chunk < last; chunk++)
       singly.push(...(await this.read(record, index, chunk, 1, signal)))
@@ -59,24 +60,25 @@ export class BlockReader {
   }
 
   async #piece(span: Span, index: number): Promise<Uint8Array[] | undefined> {
-    if (index === whole) return await (isCoded(span.record) ? this.#joined(span) : this.#stored(span, whole))
-    if (!isCoded(span.record)) return await this.#coded(span, index)
-    return (await this.#stored(span, index)) ?? (await this.#rebuilt(span, index))
+    if (index === whole)
+      return await (isCoded(span.record) ? this.#readFromDataPieces(span) : this.#readStored(span, whole))
+    if (!isCoded(span.record)) return await this.#encodePiece(span, index)
+    return (await this.#readStored(span, index)) ?? (await this.#rebuildPiece(span, index))
   }
 
-  async #stored(
+  async #readStored(
     { record, first, count, signal, failures }: Span,
     index: number,
   ): Promise<Uint8Array[] | undefined> {
     const bytes = Math.min(count * chunkBytes, pieceBytes(record.size, index) - first * chunkBytes)
-    for (const piece of this.#inOrder(record.pieces.filter((each) => each.index === index))) {
+    for (const piece of this.#byPreference(record.pieces.filter((each) => each.index === index))) {
       try {
         const request = { verb: 'read', file: fileName(record.id, piece), first, bytes } as const
         const framed = await this.#link.call(piece.node, request, { signal })
         return checkedChunks(pieceName(record.id, index), first, framed as Uint8Array, bytes)
       } catch (cause) {
         const error = asAlthingError(cause)
-        if (lasting.has(error.code)) throw error
+        if (permanentCodes.has(error.code)) throw error
         if (error.code === 'unavailable' || error.code === 'timeout') this.#link.shun(piece.node)
         failures.push(error)
       }
@@ -84,8 +86,8 @@ export class BlockReader {
     return undefined
   }
 
-  /** Chunks of the block, from its data pieces. */
-  async #joined(span: Span): Promise<Uint8Array[] | undefined> {
+  /** Reads chunks of an erasure-coded block from its data pieces. */
+  async #readFromDataPieces(span: Span): Promise<Uint8Array[] | undefined> {
     const { record, first, count } = span
     const perPiece = chunksIn(pieceBytes(record.size, 0))
     const chunks: Uint8Array[] = []
@@ -103,30 +105,30 @@ export class BlockReader {
     return chunks.map((chunk, i) => chunk.subarray(0, record.size - (first + i) * chunkBytes))
   }
 
-  /** Chunks of a coded piece, from the whole copies. */
-  async #coded(span: Span, index: number): Promise<Uint8Array[] | undefined> {
+  /** Computes chunks of an erasure-coded piece from the whole replicas. */
+  async #encodePiece(span: Span, index: number): Promise<Uint8Array[] | undefined> {
     const { record, first, count } = span
-    const sixth = async (data: number): Promise<Uint8Array | undefined> => {
+    const readDataPiece = async (data: number): Promise<Uint8Array | undefined> => {
       const from = data * chunksIn(pieceBytes(record.size, 0)) + first
       const stored = Math.min(count, chunksIn(record.size) - from)
-      const chunks = stored <= 0 ? [] : await this.#stored({ ...span, first: from, count: stored }, whole)
+      const chunks = stored <= 0 ? [] : await this.#readStored({ ...span, first: from, count: stored }, whole)
       return chunks && Buffer.concat([...chunks, new Uint8Array(1)], count * chunkBytes)
     }
     const wanted = index < dataPieces ? [index] : Array.from({ length: dataPieces }, (_, data) => data)
-    const data = await Promise.all(wanted.map(sixth))
+    const data = await Promise.all(wanted.map(readDataPiece))
     if (data.includes(undefined)) return undefined
-    return cut(index < dataPieces ? (data[0] as Uint8Array) : this.#rebuild(data, index))
+    return splitIntoChunks(index < dataPieces ? (data[0] as Uint8Array) : this.#rebuild(data, index))
   }
 
-  /** Chunks of a coded piece, from any six others. */
-  async #rebuilt(span: Span, index: number): Promise<Uint8Array[] | undefined> {
-    const candidates = [...new Set(this.#inOrder(span.record.pieces).map((piece) => piece.index))].filter(
-      (each) => each !== index,
-    )
+  /** Rebuilds chunks of an erasure-coded piece from any six others. */
+  async #rebuildPiece(span: Span, index: number): Promise<Uint8Array[] | undefined> {
+    const candidates = [
+      ...new Set(this.#byPreference(span.record.pieces).map((piece) => piece.index)),
+    ].filter((each) => each !== index)
     const found = Array.from<Uint8Array | undefined>({ length: allPieces })
     const fetchOne = async (): Promise<boolean> => {
       for (let other = candidates.shift(); other !== undefined; other = candidates.shift()) {
-        const chunks = await this.#stored(span, other)
+        const chunks = await this.#readStored(span, other)
         if (chunks === undefined) continue
         found[other] = Buffer.concat(chunks)
         return true
@@ -134,7 +136,7 @@ export class BlockReader {
       return false
     }
     const fetched = await Promise.all(Array.from({ length: dataPieces }, fetchOne))
-    return fetched.includes(false) ? undefined : cut(this.#rebuild(found, index))
+    return fetched.includes(false) ? undefined : splitIntoChunks(this.#rebuild(found, index))
   }
 
   #rebuild(pieces: readonly (Uint8Array | undefined)[], index: number): Uint8Array {
@@ -145,11 +147,11 @@ export class BlockReader {
     )[0] as Uint8Array
   }
 
-  #inOrder(pieces: readonly Piece[]): Piece[] {
+  #byPreference(pieces: readonly Piece[]): Piece[] {
     const { shunned } = this.#link
     const cost = ({ node, isDamaged }: Piece): number =>
       (shunned.includes(node) ? 4 : 0) + (isDamaged === true ? 2 : 0) + (node === this.#self ? 0 : 1)
-    // Nodes that are about equally near stay in the order of the record, which differs from block to block.
+    // Nodes at about the same distance keep the record's order, which varies between blocks and so spreads the load.
     const distance = ({ node }: Piece): number =>
       Math.floor(Math.min(this.#link.distanceMs(node), 10_000) / sameDistanceMs)
     return pieces.toSorted((a, b) => cost(a) - cost(b) || distance(a) - distance(b))
@@ -161,11 +163,11 @@ interface Span {
   readonly first: number
   readonly count: number
   readonly signal: AbortSignal | undefined
-  /** Why nodes have not given what they were asked for. */
+  /** The errors of the nodes tried so far. */
   readonly failures: AlthingError[]
 }
 
-function cut(bytes: Uint8Array): Uint8Array[] {
+function splitIntoChunks(bytes: Uint8Array): Uint8Array[] {
   return Array.from({ length: chunksIn(bytes.byteLength) }, (_, i) =>
     bytes.subarray(i * chunkBytes, (i + 1) * chunkBytes),
   )

@@ -12,16 +12,16 @@ export interface WriteCall {
   readonly world: World
   readonly link: BlockLink
   readonly signal: AbortSignal | undefined
-  /** For so long it goes on trying after a failure. */
+  /** How long to keep retrying after a failure. */
   readonly timeoutMs: number
   readonly fence: BlobFence | undefined
 }
 
-/** Requests of 1 MiB that are under way at a time. */
+/** The most requests, of 1 MiB each, in flight at once. */
 const maxRequests = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
-/** Failures that other nodes would not mend. */
-const lasting = new Set([
+/** Failures that trying other nodes would not fix. */
+const permanentCodes = new Set([
   'aborted',
   'closed',
   'stale-token',
@@ -30,7 +30,7 @@ const lasting = new Set([
   'incompatible-peer',
 ])
 
-/** Sends one block through a pipeline of nodes while it is being filled. It keeps the bytes, so that it can begin again with other nodes when one fails. */
+/** Streams one block through a pipeline of nodes. It keeps the bytes, to restart on other nodes if one fails. */
 export class BlockWriter {
   readonly #call: WriteCall
   readonly #id: string
@@ -38,11 +38,11 @@ export class BlockWriter {
   #placement: Placement
   #capacity: number
   #framer: ChunkFramer
-  /** In `#frames`. */
+  /** The payload bytes in `#frames`. */
   #bytes = 0
   #attempt = 0
   #sent = 0
-  #underWay: Promise<unknown>[] = []
+  #inFlight: Promise<unknown>[] = []
 
   static async open(call: WriteCall, id: string): Promise<BlockWriter> {
     return new BlockWriter(
@@ -64,12 +64,12 @@ export class BlockWriter {
     return this.#bytes + this.#framer.bytes === this.#capacity
   }
 
-  /** Takes as much as fits, and resolves with the rest when there is room for more. */
+  /** Takes as many bytes as fit in the block, and resolves to the rest. Waits while too many requests are in flight. */
   async add(bytes: Uint8Array): Promise<Uint8Array> {
     let rest = this.#framer.add(bytes)
     while (this.#framer.isFull && !this.isFull) {
       this.#closeFrame()
-      await this.#mending(() => this.#send(this.#frames.length, maxRequests - 1))
+      await this.#withRecovery(() => this.#send(this.#frames.length, maxRequests - 1))
       rest = this.#framer.add(rest)
     }
     return rest
@@ -78,7 +78,7 @@ export class BlockWriter {
   /** Resolves when the block is durable on the nodes that the record names. */
   async finish(): Promise<BlockRecord> {
     this.#closeFrame()
-    await this.#mending(async () => {
+    await this.#withRecovery(async () => {
       await this.#send(this.#frames.length - 1, 0)
       await this.#request(this.#frames.length - 1, this.#bytes)
     })
@@ -97,14 +97,14 @@ export class BlockWriter {
     this.#framer = this.#newFramer()
   }
 
-  /** Sends the first `count` frames, and waits until only `underWayMax` are under way. */
-  async #send(count: number, underWayMax: number): Promise<void> {
+  /** Sends the first `count` frames, and waits until at most `maxInFlight` requests are in flight. */
+  async #send(count: number, maxInFlight: number): Promise<void> {
     while (this.#sent < count) {
       const request = this.#request(this.#sent++, null)
       request.catch(() => {})
-      if (this.#underWay.push(request) >= maxRequests) await this.#underWay.shift()
+      if (this.#inFlight.push(request) >= maxRequests) await this.#inFlight.shift()
     }
-    while (this.#underWay.length > underWayMax) await this.#underWay.shift()
+    while (this.#inFlight.length > maxInFlight) await this.#inFlight.shift()
   }
 
   #request(frame: number, size: number | null): Promise<unknown> {
@@ -124,8 +124,8 @@ export class BlockWriter {
     return link.call(node, request, { signal, timeoutMs: hopTimeoutMs * (next.length + 1) })
   }
 
-  /** After a failure the whole block goes to a new pipeline, without the node at fault. */
-  async #mending(work: () => Promise<void>): Promise<void> {
+  /** Runs `work`. After a failure, restarts the whole block on a new pipeline without the node at fault. */
+  async #withRecovery(work: () => Promise<void>): Promise<void> {
     const { link, world, timeoutMs } = this.#call
     for (let endMs: number | undefined; ; ) {
       try {
@@ -133,18 +133,18 @@ export class BlockWriter {
       } catch (cause) {
         const error = asAlthingError(cause)
         endMs ??= world.clock.monotonicMs() + timeoutMs
-        if (lasting.has(error.code) || world.clock.monotonicMs() >= endMs) throw error
+        if (permanentCodes.has(error.code) || world.clock.monotonicMs() >= endMs) throw error
         link.shun(Number(error.details?.['node']))
         this.#placement = await place(this.#call, link.shunned, endMs, error)
         this.#attempt++
         this.#sent = 0
-        this.#underWay = []
+        this.#inFlight = []
       }
     }
   }
 }
 
-/** Nodes that have failed lately are taken only where the others are too few, and then after a pause. */
+/** Asks for a pipeline. Recently failed nodes are used only if the others are too few, and only after a pause. */
 async function place(
   call: WriteCall,
   shunned: readonly number[],
@@ -155,11 +155,11 @@ async function place(
   for (let failures = 0, without = shunned; ; failures++, without = []) {
     const timeoutMs = Math.max(1, endMs - world.clock.monotonicMs())
     const placement = await link.place(without, { signal, timeoutMs }).catch((error: AlthingError) => {
-      throw withOutcome(lasting.has(error.code) ? error : (failure ?? error), 'none')
+      throw withOutcome(permanentCodes.has(error.code) ? error : (failure ?? error), 'none')
     })
     const { nodes, nodesMin } = placement
     if (nodes.length >= nodesMin) return placement
-    // Waiting makes no room.
+    // Waiting would not free any space.
     if (failure?.code === 'no-space') throw failure
     await pause(world, backoffMs(world.random, backoff, failures + 2), signal, true)
     if (world.clock.monotonicMs() >= endMs)

@@ -54,7 +54,8 @@ const clusterBlobCapabilities: contract.BlobCapabilities = {
   partBytesMin: 0,
 }
 
-/** {@link contract.Blobs} on a cluster: the bytes go to the nodes as blocks, and one transaction in the default store then makes them a blob. See `block-record.ts`. */
+// Blob storage on a cluster. The bytes go to the nodes as blocks, and one transaction in the default store then makes
+// them a blob. `block-record.ts` describes the keys.
 export class ClusterBlobs implements contract.Blobs {
   readonly capabilities = clusterBlobCapabilities
   readonly admin: ClusterBlockAdmin
@@ -64,7 +65,7 @@ export class ClusterBlobs implements contract.Blobs {
   readonly #reads: BlobReads
   readonly #closing = sharedAbortController()
 
-  /** It closes both. */
+  /** Takes ownership of `store` and `link`, and closes them with itself. */
   constructor(world: World, store: Store, link: BlockLink) {
     traceMethods('blobs', ClusterBlobs)
     this.#world = world
@@ -82,7 +83,7 @@ export class ClusterBlobs implements contract.Blobs {
     const attributes = checkAttributes(options)
     checkConditions(options)
     if (options.fence !== undefined) checkFence(options.fence)
-    const given = this.#whileWanted(chunksOf(body), options)
+    const given = this.#abortableChunks(chunksOf(body), options)
     const { write, before } = await this.#begin({ key, isUpload: false }, options, options.fence)
     const { content } = write
     try {
@@ -108,11 +109,11 @@ export class ClusterBlobs implements contract.Blobs {
     const object = await this.#object(key, options)
     assertConditions(key, object.etag, options)
     const { start, end } = spanOf(options, object.size)
-    return { info: infoOf(key, object), body: this.#reads.bytes(object, start, end, timed(options)) }
+    return { info: infoOf(key, object), body: this.#reads.bytes(object, start, end, withTimeout(options)) }
   }
 
   list(options: contract.ListBlobsOptions = {}): Promise<contract.BlobList> {
-    return listBlobs(this.#store, options, timed(options))
+    return listBlobs(this.#store, options, withTimeout(options))
   }
 
   async delete(
@@ -129,7 +130,7 @@ export class ClusterBlobs implements contract.Blobs {
         compare: [isAsRead(objectKey, before)],
         then: [{ op: 'delete', key: objectKey } as const, ...dropping(before)],
       }
-      isDone = (await this.#store.txn(request, timed(options))).succeeded
+      isDone = (await this.#store.txn(request, withTimeout(options))).succeeded
     }
   }
 
@@ -148,7 +149,7 @@ export class ClusterBlobs implements contract.Blobs {
     options: contract.PutPartOptions = {},
   ): Promise<contract.BlobPart> {
     checkPartNumber(number)
-    const given = this.#whileWanted(chunksOf(body), options)
+    const given = this.#abortableChunks(chunksOf(body), options)
     const write = await this.#upload(upload, options)
     const attempt = this.#randomHex(6)
     const { chunks, etag } = tagged(given, options.md5, attempt)
@@ -203,7 +204,7 @@ export class ClusterBlobs implements contract.Blobs {
       content,
       blocks,
     }
-    // Every part touches the upload's key. So none has been replaced since it was read.
+    // Writing a part also rewrites the upload's key, so this proves that no part was replaced since the read.
     const untouched = writtenAt(blobKeys.open(content), write.modRevision)
     const before = await this.#get(blobKeys.object(record.key), options).catch(unchanged)
     const info = await this.#commit(
@@ -213,7 +214,7 @@ export class ClusterBlobs implements contract.Blobs {
       options,
       [untouched],
       [{ op: 'delete', ...prefixRange(blobKeys.parts(content)) }],
-    ).catch((error: unknown) => (error === touched ? undefined : Promise.reject(error as Error)))
+    ).catch((error: unknown) => (error === partReplaced ? undefined : Promise.reject(error as Error)))
     if (info === undefined) return await this.completeUpload(upload, names, options)
     await this.#dropUnused(object).catch(() => {})
     return info
@@ -245,7 +246,7 @@ export class ClusterBlobs implements contract.Blobs {
         then: [putting(key, fence.token)],
         else: [{ op: 'range', key } as const],
       }
-      const { succeeded, replies } = await this.#store.txn(request, timed(options))
+      const { succeeded, replies } = await this.#store.txn(request, withTimeout(options))
       if (succeeded) return
       before = kvIn(replies[0])
       const greatest = before === undefined ? 0 : Number(jsonOf(before))
@@ -254,7 +255,7 @@ export class ClusterBlobs implements contract.Blobs {
   }
 
   async locate(key: string, options: CallOptions = {}): Promise<readonly contract.BlobLocation[]> {
-    return await this.#reads.locate(await this.#object(key, options), timed(options))
+    return await this.#reads.locate(await this.#object(key, options), withTimeout(options))
   }
 
   async close(): Promise<void> {
@@ -263,12 +264,12 @@ export class ClusterBlobs implements contract.Blobs {
     await this.#store.close()
   }
 
-  /** A body that waits must not outlast its call. */
-  async *#whileWanted(
+  /** Yields the body's chunks, but stops waiting for them when the call is aborted or the client closes. */
+  async *#abortableChunks(
     chunks: AsyncIterable<Uint8Array>,
     { signal }: CallOptions,
   ): AsyncGenerator<Uint8Array> {
-    // Only the body is waited for here: the steps of the write have their own timeouts.
+    // This call only waits for the body. The steps of the write have their own timeouts.
     const call = new BlobCall(this.#world, { signal }, this.#closing.signal)
     try {
       for await (const chunk of call.taking(chunks)) {
@@ -294,12 +295,12 @@ export class ClusterBlobs implements contract.Blobs {
     return {
       world: this.#world,
       link: this.#link,
-      ...timed(options),
+      ...withTimeout(options),
       fence: fence && { name: fence.name, token: fence.token },
     }
   }
 
-  /** `before`: the blob of that key as it is now. */
+  /** Registers a new write. Also returns the current blob at that key, as `before`. */
   async #begin(
     given: Omit<OpenRecord, 'startedMs'>,
     options: CallOptions,
@@ -311,7 +312,7 @@ export class ClusterBlobs implements contract.Blobs {
       startedMs: this.#nowMs,
     })
     const then = [putting(blobKeys.open(write.content), write.record), { op: 'range', key } as const]
-    const { replies } = await this.#store.txn({ then }, timed(options)).catch(unchanged)
+    const { replies } = await this.#store.txn({ then }, withTimeout(options)).catch(unchanged)
     return { write, before: kvIn(replies[1]) }
   }
 
@@ -330,7 +331,7 @@ export class ClusterBlobs implements contract.Blobs {
     })
   }
 
-  /** Replaces whatever blob is there by then, with its blocks. Rejects with {@link touched} when one of `compare` fails. */
+  /** Replaces the current blob and deletes its blocks. Rejects with {@link partReplaced} if `compare` fails. */
   async #commit(
     write: OpenWrite,
     object: ObjectRecord,
@@ -341,7 +342,7 @@ export class ClusterBlobs implements contract.Blobs {
   ): Promise<contract.BlobInfo> {
     const { key } = write.record
     const objectKey = blobKeys.object(key)
-    const own = [
+    const commitWrites = [
       putting(objectKey, object),
       { op: 'delete', key: blobKeys.open(write.content) } as const,
       ...more,
@@ -350,16 +351,16 @@ export class ClusterBlobs implements contract.Blobs {
       assertConditions(key, objectOf(before)?.etag, conditions)
       const replies = await write.transact(
         [isAsRead(objectKey, before), ...compare],
-        [...own, ...dropping(before)],
+        [...commitWrites, ...dropping(before)],
         [{ op: 'range', key: objectKey }],
       )
       if (replies === undefined) return infoOf(key, object)
-      if (kvIn(replies[0])?.modRevision === before?.modRevision && compare.length > 0) throw touched
+      if (kvIn(replies[0])?.modRevision === before?.modRevision && compare.length > 0) throw partReplaced
       before = kvIn(replies[0])
     }
   }
 
-  /** Of parts that were not chosen, or not finished. If this fails they go with the blob. */
+  /** Deletes the blocks of unchosen or unfinished parts. If this fails, they are deleted with the blob. */
   async #dropUnused({ content, blocks }: ObjectRecord): Promise<void> {
     const used = new Set(blocks.map(([suffix]) => blobKeys.block(content + suffix)))
     const unused = (await this.#all(blobKeys.block(content), {})).filter(({ key }) => !used.has(key))
@@ -374,13 +375,13 @@ export class ClusterBlobs implements contract.Blobs {
   }
 
   async #get(key: string, options: CallOptions): Promise<KeyValue | undefined> {
-    return (await this.#store.range({ key }, timed(options))).kvs[0]
+    return (await this.#store.range({ key }, withTimeout(options))).kvs[0]
   }
 
   async #all(prefix: string, options: CallOptions): Promise<KeyValue[]> {
     let kvs: KeyValue[] = []
     for (let key = prefix, more = true; more; key = `${kvs.at(-1)?.key}\0`) {
-      const page = await this.#store.range({ ...prefixRange(prefix), key }, timed(options))
+      const page = await this.#store.range({ ...prefixRange(prefix), key }, withTimeout(options))
       kvs = kvs.concat(page.kvs)
       more = page.more
     }
@@ -388,19 +389,19 @@ export class ClusterBlobs implements contract.Blobs {
   }
 }
 
-const touched = refusal(
+const partReplaced = refusal(
   'conflict',
   'a part of the multipart upload was replaced while the upload was being completed; complete it again',
 )
 
-function timed({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): {
+function withTimeout({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): {
   signal: AbortSignal | undefined
   timeoutMs: number
 } {
   return { signal, timeoutMs }
 }
 
-/** For a step before the one that changes a blob. */
+/** Rethrows with the outcome `none`, for failures before the step that changes a blob. */
 function unchanged(error: unknown): never {
   throw withOutcome(asAlthingError(error), 'none')
 }
@@ -408,7 +409,7 @@ function unchanged(error: unknown): never {
 function objectOf(kv: KeyValue | undefined): ObjectRecord | undefined {
   if (kv === undefined) return undefined
   const object = jsonOf(kv) as ObjectRecord | undefined
-  // Without this check its blocks would be all blocks.
+  // Without a valid content id, deleting this blob's blocks would match all blocks.
   if (!contentIdForm.test(object?.content ?? ''))
     throw refusal('corrupt', `the blob metadata at ${kv.key} is malformed`)
   return object
@@ -422,7 +423,7 @@ function kvIn(reply: OperationReply | undefined): KeyValue | undefined {
   return reply?.op === 'range' ? reply.kvs[0] : undefined
 }
 
-/** Deletes the blocks of a blob. */
+/** The operations that delete a blob's blocks. */
 function dropping(kv: KeyValue | undefined): Operation[] {
   const object = objectOf(kv)
   return object === undefined ? [] : [{ op: 'delete', ...prefixRange(blobKeys.block(object.content)) }]

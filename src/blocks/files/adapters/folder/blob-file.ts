@@ -1,8 +1,8 @@
-// The file of a blob, a part, an upload or a fence. Numbers are 32 bits, little-endian.
+// The file format for a blob, part, upload or fence in a local folder. Numbers are 32 bits, little-endian.
 //
 //     length, CRC-32, description | checked chunks | description, CRC-32, length
 //
-// The description is JSON, padded with spaces. It stands at both ends, so damage to one end loses neither the key nor the bytes.
+// The description is JSON, padded with spaces. It is stored at both ends, so the file survives damage to either.
 import { crc32 } from 'node:zlib'
 import { jsonBytes, objectFromBytes } from '../../../../core/base/json-bytes.ts'
 import { checkAttributes } from '../../../../core/contracts/blob-arguments.ts'
@@ -14,13 +14,13 @@ import { readAhead } from '../read-ahead.ts'
 import { refuseNewerFormat } from '../../../../core/contracts/newer-format.ts'
 
 export interface Description extends BlobInfo {
-  /** Of this version. The checksums of its chunks cover it. */
+  /** A unique id of this version of the blob. The checksums of its chunks cover it. */
   readonly id: string
 }
 
 export interface BlobFile {
   readonly description: Description
-  /** Where the chunks begin. */
+  /** The offset in the file at which the chunks begin. */
   readonly offset: number
 }
 
@@ -28,27 +28,27 @@ export interface NewBlobFile extends BlobAttributes {
   readonly key: string
   readonly id: string
   readonly chunks: AsyncIterable<Uint8Array> | readonly Uint8Array[]
-  /** Asked when all chunks have passed. At most 48 characters. */
+  /** Called after the last chunk. Returns at most 48 characters. */
   etag(): string
 }
 
 const format = 1
 const frameBytes = 8
-/** Control characters in a key or in metadata take six bytes each. */
+/** Allows for control characters in a key or in metadata, which take six bytes each as JSON. */
 const maxDescriptionBytes = 32 * 1024
 const firstReadBytes = 1024
 const batchChunks = 16
 const batchBytes = batchChunks * chunkBytes
 
-/** Not durable before a sync. `beforeWrite` may refuse each write. */
+/** Writes the whole file, without syncing it. `beforeWrite` may refuse each write by throwing. */
 export async function writeBlobFile(
   file: DiskFile,
   { chunks, etag, ...known }: NewBlobFile,
   wallMs: () => number,
   beforeWrite: (bytes: number) => Promise<void>,
 ): Promise<Description> {
-  const most = Number.MAX_SAFE_INTEGER
-  const room = encodeDescription({ ...known, size: most, modifiedMs: -most, etag: ' '.repeat(48) }).byteLength
+  const max = Number.MAX_SAFE_INTEGER
+  const width = encodeDescription({ ...known, size: max, modifiedMs: -max, etag: ' '.repeat(48) }).byteLength
   const write = async (offset: number, pieces: Uint8Array[]): Promise<void> => {
     await beforeWrite(pieces.reduce((sum, piece) => sum + piece.byteLength, 0))
     await file.write(offset, pieces)
@@ -57,25 +57,25 @@ export async function writeBlobFile(
   let framer = new ChunkFramer(nameOf(known), 0, batchBytes)
   for await (const chunk of chunks) {
     for (let rest = framer.add(chunk); framer.isFull; rest = framer.add(rest)) {
-      await write(frameBytes + room + framedBytes(size), [framer.finish()])
+      await write(frameBytes + width + framedBytes(size), [framer.finish()])
       size += batchBytes
       framer = new ChunkFramer(nameOf(known), chunksIn(size), batchBytes)
     }
   }
   const description = { ...known, size: size + framer.bytes, etag: etag(), modifiedMs: Math.floor(wallMs()) }
-  const text = Buffer.alloc(room, ' ')
+  const text = Buffer.alloc(width, ' ')
   text.set(encodeDescription(description))
-  const head = [uint32(room), uint32(crc32(text)), text]
+  const head = [uint32(width), uint32(crc32(text)), text]
   const tail = [framer.finish(), ...head.toReversed()]
   if (size === 0) await write(0, [...head, ...tail])
   else {
-    await write(frameBytes + room + framedBytes(size), tail)
+    await write(frameBytes + width + framedBytes(size), tail)
     await write(0, head)
   }
   return description
 }
 
-/** Throws `corrupt`. */
+/** Reads the description from either end of the file. Throws `corrupt` if both are damaged. */
 export async function readBlobFile(file: DiskFile, path: string): Promise<BlobFile> {
   const text = (await textAtHead(file)) ?? (await textAtTail(file))
   if (text === undefined)
@@ -83,7 +83,7 @@ export async function readBlobFile(file: DiskFile, path: string): Promise<BlobFi
   return { description: decodeDescription(text, path), offset: frameBytes + text.byteLength }
 }
 
-/** The bytes from `start` up to `end`. Throws `corrupt` in place of a damaged chunk. */
+/** Yields the bytes from `start` up to `end`. Throws `corrupt` at a damaged chunk. */
 export async function* readChunks(
   file: DiskFile,
   { description, offset }: BlobFile,
@@ -107,7 +107,7 @@ export function encodeDescription(description: Description): Uint8Array {
   return jsonBytes({ format, ...description })
 }
 
-/** Throws `corrupt`, or `incompatible-peer` for a later format. */
+/** Throws `corrupt`, or `incompatible-peer` for a newer format. */
 export function decodeDescription(text: Uint8Array, path: string): Description {
   const fields = objectFromBytes<Description & { readonly format: number }>(text) ?? {}
   refuseNewerFormat(`the blob file ${path}`, fields.format, format)
@@ -151,7 +151,7 @@ async function textAtTail(file: DiskFile): Promise<Uint8Array | undefined> {
   return checked(await file.read(end - length, length), uint32At(frame, 0))
 }
 
-/** Zeros would pass as an empty text with its sum. */
+/** Returns the text if its checksum matches. Refuses an empty one, or a run of zeros would be valid. */
 function checked(text: Uint8Array, sum: number): Uint8Array | undefined {
   return text.byteLength > 0 && crc32(text) === sum ? text : undefined
 }

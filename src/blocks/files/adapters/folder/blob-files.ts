@@ -8,18 +8,18 @@ import { FileReaders } from './file-readers.ts'
 
 export type FolderWorld = Pick<World, 'disk' | 'clock' | 'timers' | 'random' | 'logger'>
 
-/** A file is named after the hash of its key, so no file system has a say in which keys are allowed or equal. */
+/** Names a file after the hash of its key, so the file system does not decide which keys are valid or equal. */
 export function fileNameOf(key: string): string {
   return createHash('sha256').update(key).digest('hex')
 }
 
-/** The files below one folder. Each appears whole, by a rename. Paths are relative to the folder. */
+/** Reads and writes the files of a blob folder, by relative path. Each file appears atomically, by a rename. */
 export class BlobFiles {
   readonly world: FolderWorld
   readonly #directory: string
   readonly #spaceLowBytes: number
   readonly #readers: FileReaders
-  /** Only of paths that are being changed. */
+  /** A queue for each path that is being changed. */
   readonly #turns = new Map<string, InOrder>()
 
   constructor(world: FolderWorld, directory: string, spaceLowBytes: number) {
@@ -29,12 +29,12 @@ export class BlobFiles {
     this.#spaceLowBytes = spaceLowBytes
   }
 
-  /** 24 digits: it must not look like an MD5. */
+  /** A random id of 24 hex digits, so that as an etag it does not look like an MD5. */
   newId(): string {
     return Buffer.from(this.world.random.bytes(12)).toString('hex')
   }
 
-  /** Work on one path takes turns. */
+  /** Runs `work` after all earlier work on the same path. */
   async inTurn<T>(path: string, work: () => Promise<T>): Promise<T> {
     const turns = this.#turns.get(path) ?? new InOrder()
     this.#turns.set(path, turns)
@@ -47,19 +47,19 @@ export class BlobFiles {
     }
   }
 
-  /** Resolves when the changes of the path that have begun are durable, or have failed. */
+  /** Resolves once the changes in flight on this path are durable, or have failed. */
   async settled(path: string): Promise<void> {
     await this.#turns.get(path)?.idle
   }
 
-  /** Writes a durable file without a name. `publish` may give it one, by calling `place` once; else it is removed. */
+  /** Writes and syncs a temporary file. `publish` may call `place` once to rename it. Otherwise it is removed. */
   async stage<T>(
     call: BlobCall,
     content: NewBlobFile,
     publish: (description: Description, place: (path: string) => Promise<void>) => Promise<T>,
   ): Promise<T> {
     const { disk, clock } = this.world
-    const staged = this.#full(`tmp/${content.id}`)
+    const staged = this.#fullPath(`tmp/${content.id}`)
     let isPlaced = false
     try {
       const file = await disk.open(staged, { create: true })
@@ -74,22 +74,22 @@ export class BlobFiles {
       }
       return await publish(description, async (path) => {
         call.commit()
-        await this.#readers.change(this.#full(path), () => disk.rename(staged, this.#full(path)))
+        await this.#readers.change(this.#fullPath(path), () => disk.rename(staged, this.#fullPath(path)))
         isPlaced = true
       })
     } finally {
-      // What cannot be removed now is removed at the next start.
+      // If the removal fails, the next start removes the file.
       if (!isPlaced) await disk.remove(staged).catch(() => {})
     }
   }
 
-  /** `undefined` when there is no such file. Throws `corrupt`. */
+  /** Reads a file's description, or `undefined` if there is no such file. Throws `corrupt`. */
   async describe(path: string): Promise<Description | undefined> {
     for (;;) {
-      const reader = await this.#readers.open(this.#full(path))
+      const reader = await this.#readers.open(this.#fullPath(path))
       try {
         const file = await reader.file
-        return file && (await readBlobFile(file, this.#full(path))).description
+        return file && (await readBlobFile(file, this.#fullPath(path))).description
       } catch (error) {
         if (!reader.isEvicted) throw error
       } finally {
@@ -98,18 +98,18 @@ export class BlobFiles {
     }
   }
 
-  /** As {@link BlobFiles.describe}, of the file that `folder` has for a key. */
+  /** Like {@link BlobFiles.describe}, for the file in `folder` that stores `key`. */
   async describeKey(folder: string, key: string): Promise<Description | undefined> {
     const path = `${folder}/${fileNameOf(key)}`
     const found = await this.describe(path)
     if (found === undefined || found.key === key) return found
     throw refusal(
       'corrupt',
-      `${this.#full(path)} is damaged: it should hold the blob ${key}, but holds ${found.key}`,
+      `${this.#fullPath(path)} is damaged: it should hold the blob ${key}, but holds ${found.key}`,
     )
   }
 
-  /** Bytes of the described version. Throws `not-found` when the path has another by now. */
+  /** Yields bytes of the described version. Throws `not-found` if the file has been replaced since. */
   async *read(
     path: string,
     { key, id }: Description,
@@ -117,10 +117,10 @@ export class BlobFiles {
     end?: number,
   ): AsyncGenerator<Uint8Array> {
     const replaced = () => refusal('not-found', `${key} was replaced or deleted before it was read`)
-    const reader = await this.#readers.open(this.#full(path))
+    const reader = await this.#readers.open(this.#fullPath(path))
     try {
       const file = await reader.file
-      const found = file && (await readBlobFile(file, this.#full(path)))
+      const found = file && (await readBlobFile(file, this.#fullPath(path)))
       if (file === undefined || found?.description.id !== id) throw replaced()
       yield* readChunks(file, found, start, end)
     } catch (error) {
@@ -131,15 +131,15 @@ export class BlobFiles {
   }
 
   list(folder: string): Promise<string[]> {
-    return this.world.disk.list(this.#full(folder))
+    return this.world.disk.list(this.#fullPath(folder))
   }
 
   makeFolder(folder: string): Promise<void> {
-    return this.world.disk.makeDirectory(this.#full(folder))
+    return this.world.disk.makeDirectory(this.#fullPath(folder))
   }
 
   remove(path: string): Promise<void> {
-    return this.#readers.change(this.#full(path), () => this.world.disk.remove(this.#full(path)))
+    return this.#readers.change(this.#fullPath(path), () => this.world.disk.remove(this.#fullPath(path)))
   }
 
   async empty(folder: string): Promise<void> {
@@ -147,10 +147,10 @@ export class BlobFiles {
   }
 
   sync(folder: string): Promise<void> {
-    return this.world.disk.syncDirectory(this.#full(folder))
+    return this.world.disk.syncDirectory(this.#fullPath(folder))
   }
 
-  /** A store on the same disk stops when it cannot write, so blobs leave it some room. */
+  /** Keeps some disk space free, because a store on the same disk stops when it cannot write. */
   async #assertRoom(call: BlobCall, bytes: number): Promise<void> {
     call.step()
     const free = await this.world.disk.freeBytes(this.#directory)
@@ -158,7 +158,7 @@ export class BlobFiles {
     throw refusal('no-space', `the disk has only ${free} bytes free: delete blobs, or make room on it`)
   }
 
-  #full(path: string): string {
+  #fullPath(path: string): string {
     return `${this.#directory}/${path}`
   }
 }

@@ -9,22 +9,22 @@ import { FolderUploads } from './folder-uploads.ts'
 import { KeyIndex } from './key-index.ts'
 
 export interface BlobFolderOptions {
-  /** Within the world's disk. Absent: everything is kept in memory only. */
+  /** A directory on the world's disk. Without it, everything is kept in memory. */
   readonly directory?: string | undefined
-  /** Writes are refused with `no-space` where less would stay free. Default 256 MiB. */
+  /** Writes fail with `no-space` if they would leave less than this free. Default 256 MiB. */
   readonly spaceLowBytes?: number | undefined
 }
 
 const folders = ['keys', 'uploads', 'parts', 'fences', 'tmp']
 
-/** Blobs in a folder that this process holds, for any number of clients in it. */
+/** Blob storage in a local folder. This process locks the folder, and opens any number of clients on it. */
 export class BlobFolder {
   readonly #parts: FolderParts
   readonly #lock: { release(): Promise<void> }
   readonly #clients = new Set<Blobs>()
   #closing: Promise<void> | undefined
 
-  /** Rejects with `conflict` when another process has the folder, and with `disk-failed`. */
+  /** Rejects with `conflict` if another process has locked the folder, or with `disk-failed`. */
   static async open(world: FolderWorld, options: BlobFolderOptions = {}): Promise<BlobFolder> {
     const { directory = 'memory', spaceLowBytes = 256 * 1024 * 1024 } = options
     const durability = options.directory === undefined ? 'memory' : 'disk'
@@ -35,7 +35,7 @@ export class BlobFolder {
     const lock = await disk.lock(directory)
     try {
       for (const folder of folders) await files.makeFolder(folder)
-      // A process that died here may have left changes that are visible but not durable.
+      // A process that crashed may have left changes that are visible but not yet durable.
       await disk.syncDirectory(directory)
       for (const folder of folders) await files.sync(folder)
       await files.empty('tmp')

@@ -2,14 +2,14 @@ import { ifError } from '../../../../core/contracts/errors.ts'
 import type { Disk, DiskFile } from '../../../../core/contracts/world.ts'
 
 export interface FileReader {
-  /** `undefined` when there is no such file. */
+  /** Resolves to `undefined` if there is no such file. */
   readonly file: Promise<DiskFile | undefined>
   /** True once a change of the path has closed the file. */
   isEvicted: boolean
   close(): Promise<void>
 }
 
-/** Where a disk pins open files, a slow download would make writes of its key fail. So a change evicts the readers of its path. */
+/** Tracks open files. Where the disk cannot replace an open file, a change first evicts the readers of its path. */
 export class FileReaders {
   readonly #disk: Disk
   readonly #open = new Set<FileReader & { readonly path: string }>()
@@ -19,7 +19,7 @@ export class FileReaders {
     this.#disk = disk
   }
 
-  /** Waits for a change of the path that is in flight. */
+  /** Opens a file, after waiting for any change of its path that is in flight. */
   async open(path: string): Promise<FileReader> {
     while (this.#changes.has(path)) await this.#changes.get(path)
     const file = this.#disk.open(path).catch(ifError('not-found'))
@@ -35,7 +35,7 @@ export class FileReaders {
     return reader
   }
 
-  /** Runs a rename onto the path, or its removal. One at a time for each path. */
+  /** Runs a rename onto the path, or its removal. The caller runs only one at a time for each path. */
   async change(path: string, work: () => Promise<void>): Promise<void> {
     if (this.#disk.pinsOpenFiles !== true) return await work()
     const readers = [...this.#open].filter((reader) => reader.path === path)

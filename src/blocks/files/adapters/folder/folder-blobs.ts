@@ -42,7 +42,7 @@ import type { FolderFences } from './folder-fences.ts'
 import type { FolderUploads } from './folder-uploads.ts'
 import type { KeyIndex } from './key-index.ts'
 
-/** What the clients of one folder share. */
+/** The state that all clients of one folder share. */
 export interface FolderParts {
   readonly durability: BlobCapabilities['durability']
   readonly files: BlobFiles
@@ -51,7 +51,7 @@ export interface FolderParts {
   readonly fences: FolderFences
 }
 
-/** One client of a folder. Each blob is a file in `keys`. */
+/** A client of blob storage in a local folder. Each blob is one file in the subfolder `keys`. */
 export class FolderBlobs implements Blobs {
   readonly capabilities: BlobCapabilities
   readonly #folder: FolderParts
@@ -80,7 +80,7 @@ export class FolderBlobs implements Blobs {
 
   head(key: string, options: CallOptions = {}): Promise<BlobInfo | undefined> {
     return this.#calls.run(options, async () => {
-      const found = await this.#durable(checkBlobKey(key))
+      const found = await this.#describeDurable(checkBlobKey(key))
       return found && infoOf(found)
     })
   }
@@ -90,7 +90,7 @@ export class FolderBlobs implements Blobs {
       const conditions = { ifMatch: options.ifMatch }
       checkConditions(conditions)
       spanOf(options)
-      const found = await this.#durable(checkBlobKey(key))
+      const found = await this.#describeDurable(checkBlobKey(key))
       if (found === undefined) throw noSuchBlob(key)
       assertConditions(key, found.etag, conditions)
       const { start, end } = spanOf(options, found.size)
@@ -109,7 +109,7 @@ export class FolderBlobs implements Blobs {
       const conditions = { ifMatch: options.ifMatch }
       checkConditions(conditions)
       return files.inTurn(pathOf(checkBlobKey(key)), async () => {
-        await this.#assert(key, conditions)
+        await this.#checkConditions(key, conditions)
         call.commit()
         await files.remove(pathOf(key))
         await files.sync('keys').finally(() => index.note(key, undefined))
@@ -186,7 +186,7 @@ export class FolderBlobs implements Blobs {
     return files.stage(call, content, (description, place) =>
       fences.behind(fence, () =>
         files.inTurn(pathOf(key), async () => {
-          await this.#assert(key, conditions)
+          await this.#checkConditions(key, conditions)
           await place(pathOf(key))
           await files.sync('keys').finally(() => index.note(key, description))
           return infoOf(description)
@@ -195,14 +195,14 @@ export class FolderBlobs implements Blobs {
     )
   }
 
-  /** Without conditions the old file is not read, so a damaged blob can be replaced and deleted. */
-  async #assert(key: string, conditions: BlobConditions): Promise<void> {
+  /** Checks the conditions. Without any, the old file is not read, so a damaged blob can be replaced or deleted. */
+  async #checkConditions(key: string, conditions: BlobConditions): Promise<void> {
     if (conditions.ifMatch === undefined && conditions.ifAbsent !== true) return
     assertConditions(key, (await this.#folder.files.describeKey('keys', key))?.etag, conditions)
   }
 
-  /** A reader must not see a change that a loss of power could take back. */
-  async #durable(key: string): Promise<Description | undefined> {
+  /** Describes a blob once its last change is durable, so that no reader sees what a power loss could undo. */
+  async #describeDurable(key: string): Promise<Description | undefined> {
     const found = await this.#folder.files.describeKey('keys', key)
     await this.#folder.files.settled(pathOf(key))
     return found
@@ -218,7 +218,7 @@ function infoOf(description: Description): BlobInfo {
   return info
 }
 
-/** The call knows better than the disk whether the blob may have changed. */
+/** Drops the outcome of a disk error, since the call knows better whether the blob may have changed. */
 function diskFailure(cause: unknown): AlthingError {
   const { code, message, details } = asAlthingError(cause)
   if (code !== 'disk-failed') return asAlthingError(cause)

@@ -5,10 +5,10 @@ import type { BlobCall } from '../blob-calls.ts'
 import type { Description } from './blob-file.ts'
 import { type BlobFiles, fileNameOf } from './blob-files.ts'
 
-const fenceMs = 24 * 3_600_000
+const fenceTtlMs = 24 * 3_600_000
 const sweepMs = 3_600_000
 
-/** A fence is a file without bytes, whose etag is the token. */
+/** Stores the fencing tokens of a blob folder for a day. Each is an empty file whose etag is the token. */
 export class FolderFences {
   readonly #files: BlobFiles
   #sweptMs = Number.NEGATIVE_INFINITY
@@ -31,22 +31,20 @@ export class FolderFences {
     const nowMs = files.world.clock.monotonicMs()
     if (nowMs < this.#sweptMs + sweepMs) return
     this.#sweptMs = nowMs
-    this.#sweep = this.#sweep.then(() => this.#removeOld())
+    this.#sweep = this.#sweep.then(() => this.#removeExpired())
   }
 
-  /** Does `work` unless the token is stale. The fence is not raised meanwhile. */
+  /** Runs `work` unless the token is stale. The fence cannot be raised until `work` has ended. */
   behind<T>(fence: BlobFence | undefined, work: () => Promise<T>): Promise<T> {
     if (fence === undefined) return work()
     return this.#files.inTurn(pathOf(fence), async () => {
       const raised = await this.#files.describeKey('fences', fence.name)
-      const token = raised === undefined || this.#isOld(raised) ? 0 : Number(raised.etag)
+      const token = raised === undefined || this.#isExpired(raised) ? 0 : Number(raised.etag)
       if (fence.token >= token) return await work()
       throw refusal(
         'stale-token',
         `fencing token ${fence.token} of ${fence.name} is stale; the current token is ${token}`,
-        {
-          token,
-        },
+        { token },
       )
     })
   }
@@ -56,11 +54,11 @@ export class FolderFences {
     await this.#sweep
   }
 
-  #isOld({ modifiedMs }: Description): boolean {
-    return this.#files.world.clock.wallMs() > modifiedMs + fenceMs
+  #isExpired({ modifiedMs }: Description): boolean {
+    return this.#files.world.clock.wallMs() > modifiedMs + fenceTtlMs
   }
 
-  async #removeOld(): Promise<void> {
+  async #removeExpired(): Promise<void> {
     const files = this.#files
     const warn = (error: unknown): [] => {
       files.world.logger.log(
@@ -75,7 +73,7 @@ export class FolderFences {
       const path = `fences/${name}`
       const removeIfOld = async (): Promise<void> => {
         const raised = await files.describe(path)
-        if (raised !== undefined && this.#isOld(raised)) await files.remove(path)
+        if (raised !== undefined && this.#isExpired(raised)) await files.remove(path)
       }
       await files.inTurn(path, removeIfOld).catch(warn)
     }

@@ -19,7 +19,7 @@ import type { BlobFiles } from './blob-files.ts'
 
 const idPattern = /^[0-9a-f]{24}$/
 
-/** An upload lasts as long as the file `uploads/ID`, which has its key and attributes. Its parts are `parts/ID/NUMBER`. */
+/** Multipart uploads in a blob folder. `uploads/ID` holds the key and attributes, and `parts/ID/NUMBER` each part. */
 export class FolderUploads {
   readonly #files: BlobFiles
 
@@ -60,7 +60,7 @@ export class FolderUploads {
     isMd5: boolean | undefined,
   ): Promise<BlobPart> {
     const files = this.#files
-    await this.#found(upload)
+    await this.#require(upload)
     const id = files.newId()
     return await files.stage(call, { key: upload.key, id, ...tagged(body, isMd5, id) }, (part, place) =>
       this.#whileOpen(upload, async () => {
@@ -85,7 +85,7 @@ export class FolderUploads {
     })
   }
 
-  /** Hands the joined parts to `store`, and ends the upload once that has succeeded. */
+  /** Passes the concatenated parts to `store`, and ends the upload once that has succeeded. */
   complete<T>(
     call: BlobCall,
     upload: UploadName,
@@ -135,7 +135,7 @@ export class FolderUploads {
     )
   }
 
-  async #found(upload: UploadName): Promise<Description> {
+  async #require(upload: UploadName): Promise<Description> {
     const key = checkBlobKey(upload?.key, 'upload.key')
     const found = idPattern.test(upload.id) ? await this.#files.describe(`uploads/${upload.id}`) : undefined
     if (found?.key !== key) throw noSuchUpload(upload.id)
@@ -143,7 +143,7 @@ export class FolderUploads {
   }
 
   #whileOpen<T>(upload: UploadName, work: (found: Description) => Promise<T>): Promise<T> {
-    return this.#files.inTurn(`uploads/${upload?.id}`, async () => await work(await this.#found(upload)))
+    return this.#files.inTurn(`uploads/${upload?.id}`, async () => await work(await this.#require(upload)))
   }
 
   async #parts(

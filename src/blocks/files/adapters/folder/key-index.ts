@@ -8,18 +8,18 @@ import type { BlobFiles } from './blob-files.ts'
 
 const readsAtOnce = 16
 
-/** The keys in order, for lists. The first list reads it from the files, so a program that never lists pays nothing. */
+/** A sorted in-memory index of a blob folder's keys. The first listing builds it, so other programs pay nothing. */
 export class KeyIndex {
   readonly #files: BlobFiles
   #blobs: BTree<ByteString, BlobInfo> | undefined
-  /** Names of files that `#blobs` may lack. */
+  /** The names of files that have not been read into the index yet. */
   #unread: Set<string> | undefined
 
   constructor(files: BlobFiles) {
     this.#files = files
   }
 
-  /** To be called in the turn of the blob's file, when that has changed. */
+  /** Updates the index after a blob's file has changed. Call it within `inTurn` for that file. */
   note(key: string, info: BlobInfo | undefined): void {
     if (info === undefined) this.#blobs?.delete(byteStringFromText(key))
     else
@@ -37,28 +37,28 @@ export class KeyIndex {
   ): Promise<BlobList> {
     const index = await this.#loaded(call)
     const start = byteStringFromText(prefix)
-    const behind = byteStringFromText(after)
+    const afterBytes = byteStringFromText(after)
     const end = prefixEnd(start) ?? null
     const blobs: BlobInfo[] = []
     const prefixes: string[] = []
     let next: string | undefined
-    for (let from = behind < start ? start : `${behind}\0`; ; ) {
+    for (let from = afterBytes < start ? start : `${afterBytes}\0`; ; ) {
       const info = firstOf(index, from, end)
       if (info === undefined) return { blobs, prefixes }
       if (blobs.length + prefixes.length === limit) return { blobs, prefixes, next }
       const at = delimiter === '' ? -1 : info.key.indexOf(delimiter, prefix.length)
       const name = at < 0 ? info.key : info.key.slice(0, at + delimiter.length)
       const bytes = byteStringFromText(name)
-      // UTF-8 has no byte 0xff.
+      // Skip every key below a common prefix. No UTF-8 text contains the byte 0xff.
       from = bytes + (at < 0 ? '\0' : '\xff')
-      if (bytes <= behind) continue
+      if (bytes <= afterBytes) continue
       if (at < 0) blobs.push({ ...info })
       else prefixes.push(name)
       next = name
     }
   }
 
-  /** A call that is given up leaves the rest to the next. */
+  /** Finishes building the index. If the call is cancelled, the next one continues. */
   async #loaded(call: BlobCall): Promise<BTree<ByteString, BlobInfo>> {
     this.#blobs ??= new BTree()
     const names = this.#unread ?? new Set(await this.#files.list('keys'))
@@ -71,7 +71,7 @@ export class KeyIndex {
     for (const name of unread) {
       yield () =>
         this.#files.inTurn(`keys/${name}`, async () => {
-          // Such as what a file manager leaves in each folder.
+          // Skip foreign files, such as those that a file manager leaves in each folder.
           const found = /^[0-9a-f]{64}$/.test(name) ? await this.#files.describe(`keys/${name}`) : undefined
           if (found !== undefined) this.note(found.key, found)
           unread.delete(name)

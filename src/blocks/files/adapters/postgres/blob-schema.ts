@@ -1,3 +1,4 @@
+// The PostgreSQL tables and functions that store blobs.
 import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
 import { functions } from '../../../../engines/postgres/migration-sql.ts'
 import {
@@ -90,7 +91,7 @@ end $$;
 const lockOf = (name: string, kind: number): string =>
   `hashtextextended(current_schema() || encode(${name}, 'hex'), ${kind})`
 
-/** Each change returns a `ChangeReply`. */
+/** The functions on keys. Each one that changes a blob returns a `ChangeReply`. */
 const keys = `
 -- Locks a key, whether or not it exists. Returns the refusal if a condition fails.
 create function blob_hold(p_key bytea, p_if_match bytea, p_if_absent boolean) returns jsonb language plpgsql as $$
@@ -230,7 +231,7 @@ begin
 end $$;
 `
 
-/** Numbered apart from the store's migrations, so releases without blobs still open the schema. */
+/** These migrations are numbered apart from the store's, so releases without blobs can still open the schema. */
 export const blobSchema: BlockSchema = {
   table: 'blob_migrations',
   contents: 'blobs and file contents',

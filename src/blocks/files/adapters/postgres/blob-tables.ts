@@ -16,7 +16,7 @@ export interface ChangeReply {
   readonly refused?: 'condition' | 'fence' | 'upload' | 'parts'
   /** The blob's current etag, if a condition has failed. */
   readonly etag?: string | null
-  /** The fence's current token, if it has refused. */
+  /** The fence's current token, if the fence refused the write. */
   readonly token?: number
   readonly timeMs: number
   readonly hasGarbage?: boolean
@@ -24,17 +24,17 @@ export interface ChangeReply {
 
 export type Contents = readonly (readonly [id: string, size: number])[]
 
-/** Content whose last chunk is still to be stored, by the statement that puts it in use. So a small blob takes one statement. */
+/** Content that is stored except for its last chunk. The commit writes that, so a small blob takes one statement. */
 export interface Written {
   readonly size: number
   readonly etag: string
-  /** The last arguments of that statement. */
+  /** The trailing arguments of the committing statement. */
   readonly values: readonly unknown[]
 }
 
 const chunksPerRead = 4
 
-/** Statements on the blob tables, with retries. No connection or transaction is held between two chunks. */
+/** Runs statements on PostgreSQL's blob tables, with retries. It holds no connection between two chunks. */
 export class BlobTables {
   readonly #tables: BlockTables
   readonly #purger: Purger
@@ -44,7 +44,7 @@ export class BlobTables {
     this.#purger = new Purger(tables, 'blob_purge', closing)
   }
 
-  /** Finds no rows while the tables are missing. */
+  /** Runs a query. Returns no rows while the tables do not exist. */
   select<Found>(call: BlobCall, statement: Statement): Promise<Found[]> {
     return this.#retrying(call, async () =>
       (await this.#tables.exist()) ? ((await this.#tables.run(statement, call.signal)) as Found[]) : [],

@@ -57,14 +57,14 @@ interface UploadRow {
   readonly parts: readonly (BlobPart & { readonly content: string })[]
 }
 
-/** The client shares the store's connections, and closes with it. */
+/** Opens a blob client that shares the store's connections, and closes with the store. */
 export async function postgresBlobs(access: PostgresAccess): Promise<Blobs> {
   const tables = new BlockTables(access, blobSchema)
   if (access.needsTables === true) await tables.create()
   return new PostgresBlobs(tables)
 }
 
-/** Blobs in tables of their own; see `blob-schema.ts`. */
+/** Blob storage in PostgreSQL tables. See `blob-schema.ts`. */
 class PostgresBlobs implements Blobs {
   readonly capabilities: BlobCapabilities
   readonly #access: PostgresAccess
@@ -207,7 +207,7 @@ class PostgresBlobs implements Blobs {
         const values = [...target, size, etag, chosen.map(({ number }) => number), contents]
         const reply = await this.#tables.change(call, 'blob_complete', values)
         assertAccepted(reply, upload.key, options)
-        // Otherwise the upload has changed since it was read.
+        // A refusal here means that the upload has changed since it was read, so read it again.
         if (reply.refused === undefined)
           return { key: upload.key, size, etag, modifiedMs: reply.timeMs, ...attributesOf(found.attributes) }
       }

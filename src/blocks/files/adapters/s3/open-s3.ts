@@ -16,7 +16,8 @@ export interface OpenedS3 {
   close(): Promise<void>
 }
 
-/** Rejects with `invalid-argument`, `not-found` (the bucket, or the package), `unauthenticated`, `permission-denied` or `unavailable`. */
+// Connects to an S3 bucket, and probes its capabilities. Rejects with `invalid-argument`, `not-found` (the bucket, or
+// the SDK package), `unauthenticated`, `permission-denied` or `unavailable`.
 export async function openS3(world: S3World, options: S3Options): Promise<OpenedS3> {
   const place = parseS3Url(options.url)
   const s3 = await connect(place, options)
@@ -52,7 +53,7 @@ async function connect({ endpoint, region }: S3Place, { credentials }: S3Options
     credentials: credentials && { ...credentials },
     forcePathStyle: endpoint !== undefined,
     maxAttempts: 1,
-    // Other servers refuse the newer checksums. The signature covers the SHA-256 of each body anyway.
+    // Servers other than Amazon's refuse the newer checksums. The signature covers each body's SHA-256 anyway.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
   })
@@ -63,7 +64,7 @@ async function connect({ endpoint, region }: S3Place, { credentials }: S3Options
   return s3
 }
 
-/** MinIO closes the connection after it refuses a PUT, without saying so. The next write on it would have an unknown outcome. */
+/** MinIO silently closes a connection after refusing a PUT. The next write on it would have an unknown outcome. */
 function dropRefusedConnections(s3: S3): void {
   s3.middlewareStack.add(
     (next) => async (sent) => {
@@ -98,7 +99,7 @@ async function capabilitiesOf(
   const blobs = new S3Blobs(bucket, claimed)
   const key = trialPrefix + Buffer.from(bucket.world.random.bytes(8)).toString('hex')
   try {
-    // Unlike the answer to a HEAD, that to a list says what is wrong.
+    // Test the bucket with a listing, since the reply to a HEAD would not say what is wrong.
     await blobs.list({ prefix: key, limit: 1, timeoutMs })
     return {
       ...claimed,

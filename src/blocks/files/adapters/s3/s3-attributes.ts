@@ -1,3 +1,4 @@
+// Converts a blob's content type and metadata to and from S3's headers.
 import { mapValues } from '../../../../core/base/map-values.ts'
 import type { BlobAttributes } from '../../../../core/contracts/blobs.ts'
 
@@ -6,22 +7,22 @@ export interface S3Attributes {
   readonly Metadata?: Record<string, string> | undefined
 }
 
-/** What S3 gives an object without a type. It is sent too: other servers would guess one. */
+/** S3's default content type. It is sent explicitly, since other servers would guess a type. */
 const noType = 'binary/octet-stream'
-const coded = 'utf8:'
-/** A header keeps only such a value as it is. S3 would decode one with `=?`. */
-const plain = /^(?!utf8:|.*=\?)[!-~]+(?: [!-~]+)*$/
+const base64Mark = 'utf8:'
+/** Matches the values that survive unchanged in a header. S3 would decode one that contains `=?`. */
+const headerSafe = /^(?!utf8:|.*=\?)[!-~]+(?: [!-~]+)*$/
 
 /** A value that a header cannot carry is stored as `utf8:BASE64`. */
 export function attributesToS3({ contentType = noType, metadata = {} }: BlobAttributes): S3Attributes {
   const encode = (value: string): string =>
-    plain.test(value) ? value : coded + Buffer.from(value).toString('base64')
+    headerSafe.test(value) ? value : base64Mark + Buffer.from(value).toString('base64')
   return { ContentType: contentType, Metadata: mapValues(metadata, encode) }
 }
 
 export function attributesFromS3({ ContentType = noType, Metadata = {} }: S3Attributes): BlobAttributes {
   const decode = (value: string): string =>
-    value.startsWith(coded) ? Buffer.from(value.slice(coded.length), 'base64').toString() : value
+    value.startsWith(base64Mark) ? Buffer.from(value.slice(base64Mark.length), 'base64').toString() : value
   return {
     ...(ContentType !== noType && { contentType: ContentType }),
     ...(Object.keys(Metadata).length > 0 && { metadata: mapValues(Metadata, decode) }),

@@ -42,9 +42,9 @@ import { readObject } from './s3-read.ts'
 import { S3Uploads } from './s3-uploads.ts'
 import { putObject, putStream, wholeOf } from './s3-write.ts'
 
-const tidyingMs = 5_000
+const cleanupTimeoutMs = 5_000
 
-/** One client of a bucket. Each blob is the object `PREFIX/KEY`, as other tools expect it. */
+/** A client of blob storage on S3. Each blob is the plain object `PREFIX/KEY`, so other tools can read it. */
 export class S3Blobs implements Blobs {
   readonly capabilities: BlobCapabilities
   readonly #bucket: S3Bucket
@@ -66,12 +66,12 @@ export class S3Blobs implements Blobs {
     return this.#calls.run(options, async (call) => {
       bucket.objectOf(key)
       if (options.fence !== undefined) checkFence(options.fence)
-      const write = { key, attributes: checkAttributes(options), conditions: this.#checked(options) }
-      // The etag of an upload is no MD5.
+      const write = { key, attributes: checkAttributes(options), conditions: this.#conditions(options) }
+      // Send a single request, since the etag of a multipart upload is not an MD5.
       if (options.md5 === true)
         return await putObject(bucket, call, write, await bytesOf(call, body, 'a stream with md5'))
       return await putStream(bucket, call, write, call.taking(chunksOf(body)), (upload) =>
-        this.#giveUp(upload),
+        this.#abortFailedUpload(upload),
       )
     })
   }
@@ -104,9 +104,9 @@ export class S3Blobs implements Blobs {
   delete(key: string, options: CallOptions & Pick<BlobConditions, 'ifMatch'> = {}): Promise<void> {
     const bucket = this.#bucket
     return this.#calls.run(options, async (call) => {
-      const conditions = this.#checked({ ifMatch: options.ifMatch })
+      const conditions = this.#conditions({ ifMatch: options.ifMatch })
       const request = { ...bucket.objectOf(key), ...conditionHeaders(conditions) }
-      // Servers differ on whether a missing object meets the condition, and MinIO ignores it. The trial must find that out.
+      // Check first: servers differ on missing objects, and MinIO ignores the condition. Only the probe must see that.
       if (conditions.ifMatch !== undefined && !key.startsWith(trialPrefix))
         assertConditions(key, (await bucket.head(call, key))?.etag, conditions)
       await bucket.change(call, (s3, sending) => s3.deleteObject(request, sending)).catch(missingAsConflict)
@@ -147,10 +147,10 @@ export class S3Blobs implements Blobs {
   ): Promise<BlobInfo> {
     return this.#calls.run(options, async (call) => {
       checkPartNames(names)
-      const conditions = this.#checked(options)
+      const conditions = this.#conditions(options)
       const named = new Map(names.map(({ number, etag }) => [number, etag]))
       const isNamed = ({ number, etag }: PartName): number => Number(named.get(number) === etag)
-      // Of several parts of one number, the last counts.
+      // Some servers list replaced parts too. Sort the named ones last, since the last of each number wins.
       const stored = (await this.#uploads.listParts(call, upload)).sort((a, b) => isNamed(a) - isNamed(b))
       const parts = chosenParts(names, stored)
       const { partBytesMin } = this.capabilities
@@ -162,7 +162,7 @@ export class S3Blobs implements Blobs {
           `at least ${partBytesMin}, as it is not the last`,
         )
       const etag = await this.#uploads.complete(call, upload, parts, conditions)
-      // Only the server knows the attributes. The blob is made, whatever it answers now.
+      // Only the server knows the attributes. The blob exists now, even if this read fails.
       const info = await this.#bucket.head(call, upload.key).catch(() => undefined)
       if (info?.etag === etag) return info
       const size = parts.reduce((sum, part) => sum + part.size, 0)
@@ -172,7 +172,7 @@ export class S3Blobs implements Blobs {
 
   abortUpload(upload: UploadName, options: CallOptions = {}): Promise<void> {
     return this.#calls.run(options, async (call) => {
-      // Servers differ on whether it is an error to abort an upload that has ended.
+      // Check that the upload exists, since servers differ on whether aborting an ended one is an error.
       await this.#uploads.listParts(call, upload)
       await this.#uploads.abort(call, upload)
     })
@@ -190,7 +190,7 @@ export class S3Blobs implements Blobs {
     this.#closed()
   }
 
-  #checked({ ifMatch, ifAbsent }: BlobConditions): BlobConditions {
+  #conditions({ ifMatch, ifAbsent }: BlobConditions): BlobConditions {
     checkConditions({ ifMatch, ifAbsent })
     if (this.capabilities.conditionalWrites || (ifMatch === undefined && ifAbsent !== true))
       return { ifMatch, ifAbsent }
@@ -200,11 +200,11 @@ export class S3Blobs implements Blobs {
     )
   }
 
-  /** In a call of its own: the write's call, or the whole client, may have ended. */
-  async #giveUp(upload: UploadName): Promise<void> {
+  /** Aborts a failed write's upload. It uses a new call, since the write's call or its client may have ended. */
+  async #abortFailedUpload(upload: UploadName): Promise<void> {
     const { world } = this.#bucket
     try {
-      await new BlobCalls(world, s3Error).run({ timeoutMs: tidyingMs }, (call) =>
+      await new BlobCalls(world, s3Error).run({ timeoutMs: cleanupTimeoutMs }, (call) =>
         this.#uploads.abort(call, upload),
       )
     } catch (error) {

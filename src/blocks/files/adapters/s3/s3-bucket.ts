@@ -23,7 +23,8 @@ const maxAttempts = 4
 const backoff = { minMs: 50, maxMs: 1_000 }
 const throttledBackoff = { minMs: 250, maxMs: 2_000 }
 
-/** Requests to one prefix of a bucket. The SDK repeats none: it would report a conflict with a write's own first attempt. */
+// Sends requests to one prefix of an S3 bucket, with retries. The SDK's own retries are off, since they would report
+// a conflict with a write's own first attempt.
 export class S3Bucket {
   readonly world: S3World
   readonly name: string
@@ -37,7 +38,7 @@ export class S3Bucket {
     this.#s3 = s3
   }
 
-  /** Throws `invalid-argument` or `too-large`. */
+  /** The bucket and object key of a blob. Throws `invalid-argument` or `too-large`. */
   objectOf(key: string): { readonly Bucket: string; readonly Key: string } {
     if (hasPathSteps(checkBlobKey(key)))
       throw invalidArgument('key', key, "free of '.', '..' and empty path segments on S3")
@@ -50,7 +51,7 @@ export class S3Bucket {
     })
   }
 
-  /** For a request that may be repeated whatever became of it. `judge` may replace a failure, or throw to end the attempts. */
+  /** Sends a request that is always safe to repeat. `judge` translates each failure, or throws to stop retrying. */
   async ask<T>(call: BlobCall, request: Request<T>, judge = s3Error): Promise<T> {
     for (let attempts = 1; ; attempts++) {
       call.step()
@@ -62,7 +63,7 @@ export class S3Bucket {
     }
   }
 
-  /** For the request that makes the change. Once an attempt may have taken effect, a refusal proves nothing: that attempt may be its reason. */
+  /** Sends the request that changes a blob. After an attempt that may have been applied, a refusal proves nothing. */
   change<T>(call: BlobCall, request: Request<T>): Promise<T> {
     call.commit()
     let earlier: AlthingError | undefined
@@ -72,14 +73,14 @@ export class S3Bucket {
         if (failure.retryable) return earlier
         throw new AlthingError(earlier.code, earlier.message, { cause: failure, details: earlier.details })
       }
-      // Amazon ends an upload whose completion meets another write. The caller must start again.
+      // Amazon ends an upload whose completion races with another write. The caller must start again.
       if (earlier?.details?.['status'] === 409 && failure.details?.['reason'] === 'NoSuchUpload')
         throw earlier
       return (earlier = failure)
     })
   }
 
-  /** Pauses before the next attempt. Throws the failure where there shall be none. */
+  /** Waits before the next attempt, or throws the failure if it should not be retried. */
   async recover(call: BlobCall, failure: AlthingError, attempts: number): Promise<void> {
     if (!failure.retryable || attempts >= maxAttempts) throw failure
     const pauses = failure.code === 'overloaded' ? throttledBackoff : backoff
@@ -102,7 +103,7 @@ export function etagOf({ ETag }: { readonly ETag?: string | undefined }): string
   throw new TypeError('the S3 response has no ETag')
 }
 
-/** Where the next page starts; `undefined` after the last. A page may be short or empty, so only `IsTruncated` ends a list. */
+/** The marker of the next page, or `undefined` after the last. Pages may be empty, so only `IsTruncated` counts. */
 export function nextMarker(
   page: { readonly IsTruncated?: boolean | undefined },
   next: string | undefined,
@@ -113,7 +114,7 @@ export function nextMarker(
   throw refusal('incompatible-peer', 'S3 returned a truncated listing without a continuation marker')
 }
 
-/** Throws `conflict` for an `ifMatch` that is no etag: as a header it could mean several, or any. */
+/** Throws `conflict` for an `ifMatch` that is not an etag, since as a header it could match several, or any. */
 export function conditionHeaders({ ifMatch, ifAbsent }: BlobConditions): {
   IfMatch?: string
   IfNoneMatch?: string

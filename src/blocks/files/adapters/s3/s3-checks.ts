@@ -5,6 +5,7 @@ import type { CheckServer, ServerCheck } from '../../../../engines/server-checks
 import { openS3 } from './open-s3.ts'
 import { trialPrefix } from './s3-list.ts'
 
+/** Checks for an operator that an S3 bucket accepts writes, and whether it supports conditional ones. */
 export const plugin: CheckServer = async (url, world) => {
   const s3 = await openS3(world, { url })
   try {

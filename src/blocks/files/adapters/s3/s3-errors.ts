@@ -4,12 +4,12 @@ import { translatedError } from '../../../../engines/translated-error.ts'
 
 interface SdkError {
   readonly name?: string
-  /** Of the system, where the connection failed. */
+  /** The operating system's error code, if the connection failed. */
   readonly code?: string
   readonly $metadata?: { readonly httpStatusCode?: number }
 }
 
-/** S3's own codes, and two of its SDK. After each of them nothing has been changed. */
+/** The error codes of S3 and its SDK that guarantee that nothing was changed. */
 const byName: Readonly<Record<string, ErrorCode>> = {
   CredentialsProviderError: 'unauthenticated',
   InvalidAccessKeyId: 'unauthenticated',
@@ -25,7 +25,7 @@ const byName: Readonly<Record<string, ErrorCode>> = {
   QuotaExceeded: 'no-space',
   XMinioAdminBucketQuotaExceeded: 'no-space',
   SlowDown: 'overloaded',
-  // Two conditional writes met, and neither is decided.
+  // Two conditional writes raced, and neither was decided.
   ConditionalRequestConflict: 'overloaded',
   OperationAborted: 'overloaded',
   IncompleteBody: 'unavailable',
@@ -48,10 +48,10 @@ const byStatus: Readonly<Record<number, ErrorCode>> = {
   507: 'no-space',
 }
 
-/** The request has not left this machine. */
+/** The system errors which prove that the request was never sent. */
 const neverSent = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$|CERT|^UNABLE_TO_/
 
-/** `details.reason` is the server's code. The outcome is `none` where the server has refused or was not reached, and else left open. */
+/** Translates an SDK error. The outcome is `none` only if the server refused or was never reached. */
 export function s3Error(error: unknown): AlthingError {
   return translatedError(error, (cause) => {
     const { name = 'Error', code: systemCode, $metadata } = cause as SdkError

@@ -4,9 +4,9 @@ import { invalidArgument } from '../../../../core/contracts/errors.ts'
 export interface S3Options {
   /** `s3://BUCKET/PREFIX`, with `endpoint`, `region` and `conditionalWrites` in its query. */
   readonly url: string
-  /** Default: where the SDK finds them, such as `AWS_ACCESS_KEY_ID` or the role of the machine. */
+  /** Default: the SDK's own sources, such as `AWS_ACCESS_KEY_ID` or the machine's role. */
   readonly credentials?: S3Credentials | undefined
-  /** For each request that opens the bucket. */
+  /** The timeout of each request that is made while opening the bucket. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -22,21 +22,21 @@ export interface S3Place {
   readonly prefix: string
   readonly endpoint: string | undefined
   readonly region: string | undefined
-  /** `undefined`: the server is tried out. */
+  /** If undefined, the server is probed. */
   readonly conditionalWrites: boolean | undefined
 }
 
-const form = "'s3://BUCKET/PREFIX?endpoint=URL&region=NAME'"
+const urlForm = "'s3://BUCKET/PREFIX?endpoint=URL&region=NAME'"
 const parameters = ['endpoint', 'region', 'conditionalWrites']
-/** Leaves room for keys. */
+/** Leaves room for the blobs' keys within S3's limit. */
 const maxPrefixBytes = 512
 
-/** Throws `invalid-argument`. */
+/** Parses an `s3://` URL, or throws `invalid-argument`. */
 export function parseS3Url(url: string): S3Place {
   const [, bucket, path = '', query = ''] =
     /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(?:\/([^?#]*))?(?:\?([^#]*))?$/.exec(url) ?? []
   if (bucket === undefined)
-    throw invalidArgument('url', withoutCredentials(url), `${form}, with the login in user and password`)
+    throw invalidArgument('url', withoutCredentials(url), `${urlForm}, with the login in user and password`)
   const given = new URLSearchParams(query)
   for (const name of given.keys())
     if (!parameters.includes(name))
@@ -56,7 +56,7 @@ export function parseS3Url(url: string): S3Place {
   return { bucket, prefix: prefixOf(path), endpoint, region, conditionalWrites }
 }
 
-/** Servers and proxies that take a key for a path resolve these, which can lead out of the prefix or to another blob. */
+/** Detects `.`, `..` and empty segments. Servers and proxies may resolve them, and so reach a different blob. */
 export function hasPathSteps(key: string): boolean {
   return /^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)/.test(key)
 }
@@ -66,7 +66,7 @@ function prefixOf(path: string): string {
   try {
     prefix = decodeURIComponent(path).replace(/(?<=[^/])$/, '/')
   } catch {
-    // Refused below.
+    // A malformed escape is refused below.
   }
   if (prefix !== undefined && !hasPathSteps(prefix) && Buffer.byteLength(prefix) <= maxPrefixBytes)
     return prefix

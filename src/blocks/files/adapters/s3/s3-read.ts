@@ -4,7 +4,7 @@ import type { BlobCall } from '../blob-calls.ts'
 import { etagOf, type S3Bucket } from './s3-bucket.ts'
 import { s3Error } from './s3-errors.ts'
 
-/** The bytes of one version from `start` up to `end`. When the connection breaks, it asks for the rest. */
+/** Streams one version of an S3 object from `start` up to `end`. If the connection breaks, it requests the rest. */
 export async function* readObject(
   bucket: S3Bucket,
   call: BlobCall,
@@ -38,12 +38,12 @@ async function openRange(
   const answer = await bucket
     .ask(call, (s3, options) => s3.getObject(request, options))
     .catch((error: unknown) => {
-      const isOther =
+      const isReplaced =
         isAlthingError(error) && (error.code === 'conflict' || error.details?.['status'] === 416)
-      throw isOther ? replaced() : error
+      throw isReplaced ? replaced() : error
     })
   const body = answer.Body as AsyncIterable<Uint8Array> & { destroy(): void }
-  // A server may pass over the condition, or the range.
+  // Verify the reply, since a server may ignore the condition or the range.
   const isSame = answer.ETag !== undefined && etagOf(answer) === etag
   if (isSame && answer.ContentLength === end - start) return body
   body.destroy()

@@ -13,7 +13,7 @@ import { attributesToS3 } from './s3-attributes.ts'
 import { conditionHeaders, etagOf, missingAsConflict, nextMarker, type S3Bucket } from './s3-bucket.ts'
 import { compareKeys, decodedKey } from './s3-list.ts'
 
-/** S3's requests about uploads. `send` says whether a request is the call's change, or only a step towards it. */
+/** S3's multipart upload requests. `send` is `'change'` if a request is the call's write, or `'ask'` if a step. */
 export class S3Uploads {
   readonly #bucket: S3Bucket
 
@@ -46,7 +46,7 @@ export class S3Uploads {
     return { number, etag, size: bytes.byteLength, modifiedMs: this.#bucket.world.clock.wallMs() }
   }
 
-  /** By number, and then by time: SeaweedFS lists replaced parts too. It also answers for an upload that has ended, with no parts. */
+  /** Lists parts by number, then time. SeaweedFS also lists replaced parts, and none for an upload that has ended. */
   async listParts(call: BlobCall, upload: UploadName): Promise<BlobPart[]> {
     const parts = await this.#listedParts(call, upload)
     const isOpen =
@@ -71,7 +71,7 @@ export class S3Uploads {
     }
   }
 
-  /** Resolves with the etag. */
+  /** Completes the upload, and resolves to the blob's etag. */
   async complete(
     call: BlobCall,
     upload: UploadName,
@@ -91,7 +91,7 @@ export class S3Uploads {
     await this.#bucket.change(call, (s3, options) => s3.abortMultipartUpload(request, options))
   }
 
-  /** MinIO takes the prefix for a whole key, unless it is empty. So the whole bucket is asked if no longer key turns up. */
+  /** MinIO treats a non-empty prefix as a whole key. So if no longer key is found, this lists the whole bucket. */
   async list(call: BlobCall, prefix: string): Promise<BlobUpload[]> {
     const found = await this.#listed(call, this.#bucket.prefix + prefix)
     if (found.some(({ key }) => key !== prefix)) return found
@@ -126,7 +126,7 @@ export class S3Uploads {
     }
   }
 
-  /** Throws for what cannot name an upload: without an id, S3 would take the request for one about the blob. */
+  /** Validates an upload's name. Without an id, S3 would apply the request to the blob itself. */
   nameOf(upload: UploadName): { readonly Bucket: string; readonly Key: string; readonly UploadId: string } {
     const object = this.#bucket.objectOf(upload?.key)
     if (typeof upload.id !== 'string' || !/^[!-~]+$/.test(upload.id) || /(^|\/)\.\.?(\/|$)/.test(upload.id))

@@ -1,3 +1,4 @@
+// Writes a blob to S3, in one request or as a multipart upload.
 import {
   type BlobAttributes,
   type BlobConditions,
@@ -19,10 +20,10 @@ export interface S3Write {
 }
 
 const mebibyte = 1024 * 1024
-/** All parts have one size, as some servers demand. */
+/** All parts but the last have this size, as some servers require. */
 const partBytes = 8 * mebibyte
 const partsAtOnce = 3
-/** S3 wants the length of a request first, so a stream that must be one request is held in memory. */
+/** S3 needs a request's length up front, so a stream that must go in one request is buffered, up to this size. */
 const maxHeldBytes = 64 * mebibyte
 
 export async function putObject(
@@ -50,7 +51,7 @@ export async function putObject(
   }
 }
 
-/** One request if the stream ends within a part, else an upload. `giveUp` gets the upload of a write that has failed. */
+/** Sends one request if the stream fits in a part, or else an upload. If that fails, it is passed to `giveUp`. */
 export async function putStream(
   bucket: S3Bucket,
   call: BlobCall,
@@ -69,7 +70,7 @@ export async function putStream(
       if (parts.length === blobLimits.maxParts) throw tooLong('a blob', size)
       upload ??= await uploads.begin(call, 'ask', key, attributes)
       const part = uploads.putPart(call, 'ask', upload, parts.length + 1, bytes)
-      // It is awaited in its turn.
+      // The part is awaited later.
       part.catch(() => {})
       parts.push(part)
       size += bytes.byteLength
@@ -84,7 +85,7 @@ export async function putStream(
   }
 }
 
-/** All bytes of a stream. Throws `too-large`. */
+/** Buffers a whole stream. Throws `too-large`. */
 export async function wholeOf(chunks: AsyncIterable<Uint8Array>, what: string): Promise<Uint8Array> {
   for await (const { bytes, isLast } of piecesOf(chunks, maxHeldBytes)) {
     if (isLast) return bytes
@@ -93,7 +94,7 @@ export async function wholeOf(chunks: AsyncIterable<Uint8Array>, what: string): 
   throw tooLong(what, maxHeldBytes)
 }
 
-/** Copies of the bytes in pieces of `pieceBytes`, the last one shorter. There is always one. */
+/** Copies a stream into pieces of `pieceBytes`. The last may be shorter, and there is always at least one. */
 async function* piecesOf(
   chunks: AsyncIterable<Uint8Array>,
   pieceBytes: number,

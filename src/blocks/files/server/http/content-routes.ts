@@ -27,20 +27,20 @@ import { FileService } from '../../file-service.ts'
 import type { FileContext } from '../../operating/file-context.ts'
 import type { StoreContext } from '../../../../server/http/store-context.ts'
 
-type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
+type Call = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
 
 const mebibyte = 1_024 * 1_024
 const maxAttempts = 10
-/** A reader that takes no byte for so long is cut off. */
+/** A client that reads nothing for this long is disconnected. */
 const stalledMs = 120_000
 
 const params = z.object({
   path: z.string().describe('file path without the leading slash, such as reports/may.csv'),
 })
 
-/** The bytes of files, streamed. */
+/** The HTTP routes that upload and download the contents of files, as streams. */
 function contentRoutes({ world }: StoreContext): readonly Route[] {
-  // A writer holds a block in memory, and a reader what it has fetched ahead.
+  // An upload holds one block in memory, and a download holds what it has read ahead.
   const uploads = new TransferRoom('uploads', 512 * mebibyte, 64 * mebibyte)
   const downloads = new TransferRoom('downloads', 512 * mebibyte, 4 * mebibyte)
   return [
@@ -60,7 +60,7 @@ function contentRoutes({ world }: StoreContext): readonly Route[] {
         206: 'The range that `Content-Range` names',
         304: "The file's ETag matches `If-None-Match`",
       },
-      handle: ({ params, ...asked }) => download(`/${params.path}`, asked, downloads, world),
+      handle: ({ params, ...request }) => download(`/${params.path}`, request, downloads, world),
     }),
     streamRoute({
       at: 'PUT /api/v1/files/content/{path}',
@@ -72,12 +72,12 @@ function contentRoutes({ world }: StoreContext): readonly Route[] {
       params,
       query: z.object({ parents: z.boolean().default(false).describe('create missing parent directories') }),
       answer: { json: fileInfo, headers: ['ETag'] },
-      handle: async ({ params, query, body, ...asked }) => {
-        const { context, signal } = asked
+      handle: async ({ params, query, body, ...request }) => {
+        const { context, signal } = request
         const path = `/${params.path}`
-        const options = { ...query, ...(await conditionsOfWrite(path, asked)), signal }
+        const options = { ...query, ...(await conditionsOfWrite(path, request)), signal }
         const leave = uploads.enter(Number(context.req.header('content-length') ?? Number.POSITIVE_INFINITY))
-        const info = await callersFiles().write(path, body, options).catch(asUnmet).finally(leave)
+        const info = await callersFiles().write(path, body, options).catch(as412).finally(leave)
         context.header('ETag', `"${info.etag}"`)
         return info
       },
@@ -85,10 +85,10 @@ function contentRoutes({ world }: StoreContext): readonly Route[] {
   ]
 }
 
-/** The write checks them again when it commits. */
-async function conditionsOfWrite(path: string, { context, signal }: Asked): Promise<WriteFileOptions> {
+/** Evaluates a PUT's conditional headers, and returns options by which the commit checks them again. */
+async function conditionsOfWrite(path: string, { context, signal }: Call): Promise<WriteFileOptions> {
   const headers = context.req.header()
-  // Stored as they came, such bytes would pass for the whole file.
+  // Refuse partial or encoded bodies, which would be stored as if they were the whole file.
   for (const name of ['content-range', 'content-encoding'])
     if (headers[name] !== undefined)
       throw invalidArgument(name, headers[name], 'omitted: send the whole file, unencoded')
@@ -96,19 +96,19 @@ async function conditionsOfWrite(path: string, { context, signal }: Asked): Prom
   const entry = await callersFiles().stat(path, { signal })
   const etag = entry?.kind === 'file' ? entry.etag : undefined
   const failed = failedCondition(headers, etag)
-  if (failed !== undefined) throw unmet(path, failed)
+  if (failed !== undefined) throw preconditionFailed(path, failed)
   return etag === undefined ? { ifAbsent: true } : { ifMatch: etag }
 }
 
-async function download(path: string, asked: Asked, room: TransferRoom, world: World): Promise<Response> {
-  const { context, signal } = asked
+async function download(path: string, request: Call, room: TransferRoom, world: World): Promise<Response> {
+  const { context, signal } = request
   const files = callersFiles()
   const isHead = context.req.method === 'HEAD'
   const given = context.req.header()
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const { info, body } = await files.stream(path, { signal })
     const failed = failedCondition(given, info.etag)
-    if (failed === 'If-Match') throw unmet(path, failed)
+    if (failed === 'If-Match') throw preconditionFailed(path, failed)
     if (failed !== undefined) return new Response(null, { status: 304, headers: versionHeaders(info) })
     const span = isHead ? undefined : wantedSpan(given, info)
     if (span === 'unsatisfiable') {
@@ -118,11 +118,12 @@ async function download(path: string, asked: Asked, room: TransferRoom, world: W
     const { start, end } = span ?? { start: 0, end: info.size }
     const headers = { ...contentHeaders(info), 'Content-Length': String(end - start) }
     if (isHead) return new Response(null, { headers })
-    if (span === undefined) return new Response(await sent(body, info.size, asked, room, world), { headers })
+    if (span === undefined)
+      return new Response(await streamOf(body, info.size, request, room, world), { headers })
     const part = await files.stream(path, { offset: start, length: end - start, signal })
-    // The range was worked out for the version that was seen first.
+    // The range was computed for the first version seen, so start again if the file has changed.
     if (part.info.etag !== info.etag) continue
-    return new Response(await sent(part.body, end - start, asked, room, world), {
+    return new Response(await streamOf(part.body, end - start, request, room, world), {
       status: 206,
       headers: { ...headers, 'Content-Range': `bytes ${start}-${end - 1}/${info.size}` },
     })
@@ -130,11 +131,11 @@ async function download(path: string, asked: Asked, room: TransferRoom, world: W
   throw contended()
 }
 
-/** Rejects where the first bytes cannot be read. A later failure cuts the connection: nothing else can tell the reader, and no other bytes may follow. */
-async function sent(
+/** Streams a download. Rejects if the first read fails. A later failure can only be signalled by disconnecting. */
+async function streamOf(
   body: AsyncIterable<Uint8Array>,
   length: number,
-  { context, signal }: Asked,
+  { context, signal }: Call,
   room: TransferRoom,
   { logger, timers }: World,
 ): Promise<ReadableStream<Uint8Array>> {
@@ -185,7 +186,7 @@ function versionHeaders({ etag }: FileInfo): Record<string, string> {
   return { ETag: `"${etag}"`, 'Cache-Control': 'private, no-cache' }
 }
 
-/** The console has this origin too. So no file is a page, a script or a style here, and no other site may embed one. */
+/** Files share the console's origin, so none is served as a page, script or style, and no other site may embed one. */
 function contentHeaders(info: FileInfo): Record<string, string> {
   const type = getMimeType(info.name) ?? ''
   const isPassive = /^(image\/(?!svg)|audio\/|video\/|text\/plain)/.test(type)
@@ -203,11 +204,11 @@ function contentHeaders(info: FileInfo): Record<string, string> {
   }
 }
 
-function unmet(path: string, header: string): AlthingError {
+function preconditionFailed(path: string, header: string): AlthingError {
   return refusal('conflict', `${path} does not meet the condition of ${header}`, { httpStatus: 412, path })
 }
 
-function asUnmet(error: unknown): never {
+function as412(error: unknown): never {
   if (
     !isAlthingError(error, 'conflict') ||
     !['exists', 'changed'].includes(String(error.details?.['reason']))

@@ -6,14 +6,14 @@ export class TransferRoom {
   readonly #maxHeldBytes: number
   #leftBytes: number
 
-  /** One transfer holds at most `maxHeldBytes`, however long it is. */
+  /** `bytes` is the total. One transfer holds at most `maxHeldBytes`, however large it is. */
   constructor(what: string, bytes: number, maxHeldBytes: number) {
     this.#what = what
     this.#leftBytes = bytes
     this.#maxHeldBytes = maxHeldBytes
   }
 
-  /** Throws `overloaded`. Call what it returns once, when the transfer has ended. */
+  /** Reserves memory for a transfer, or throws `overloaded`. Call the returned function once to release it. */
   enter(length: number): () => void {
     const held = Math.min(length, this.#maxHeldBytes)
     if (held > this.#leftBytes)
