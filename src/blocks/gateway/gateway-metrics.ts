@@ -43,11 +43,11 @@ export interface GatewayMetrics {
   readonly replyTimes: ReplyTimes
 }
 
-type Plain = {
+type NumericCounter = {
   [Name in keyof GatewayCounters]: GatewayCounters[Name] extends number ? Name : never
 }[keyof GatewayCounters]
 
-/** Of one service; what is counted there counts for the whole gateway too. */
+/** The counters of one service, or of the whole gateway. A service's counters also update the gateway's. */
 export class GatewayCounters {
   requests = 0
   unrouted = 0
@@ -72,38 +72,38 @@ export class GatewayCounters {
   requestsOpen = 0
   tunnelsOpen = 0
   readonly #replyTimes = new Histogram(replyTimeBounds)
-  readonly #whole: GatewayCounters | undefined
+  readonly #gatewayTotals: GatewayCounters | undefined
 
-  constructor(whole?: GatewayCounters) {
-    this.#whole = whole
+  constructor(gatewayTotals?: GatewayCounters) {
+    this.#gatewayTotals = gatewayTotals
   }
 
-  count(name: Plain, change: 1 | -1 = 1): void {
+  count(name: NumericCounter, change: 1 | -1 = 1): void {
     this[name] += change
-    this.#whole?.count(name, change)
+    this.#gatewayTotals?.count(name, change)
   }
 
   countFailure(kind: AttemptFailure['kind']): void {
     this.failures[kind] += 1
-    this.#whole?.countFailure(kind)
+    this.#gatewayTotals?.countFailure(kind)
   }
 
   countMove(cause: MoveCause): void {
     this.moves[cause] += 1
-    this.#whole?.countMove(cause)
+    this.#gatewayTotals?.countMove(cause)
   }
 
-  /** `tookMs`: until its head. */
+  /** `tookMs` is the time until the reply's head arrived. */
   countReply(status: number, tookMs: number): void {
     if (status !== 101) this.#replyTimes.add(tookMs / 1_000)
     const kind = `${Math.floor(status / 100)}xx`
     if (kind in this.replies) this.replies[kind as keyof typeof this.replies] += 1
-    this.#whole?.countReply(status, tookMs)
+    this.#gatewayTotals?.countReply(status, tookMs)
   }
 
   countRefusal(code: ErrorCode): void {
     this.refusals[code] = (this.refusals[code] ?? 0) + 1
-    this.#whole?.countRefusal(code)
+    this.#gatewayTotals?.countRefusal(code)
   }
 
   snapshot(sessions: number): GatewayMetrics {

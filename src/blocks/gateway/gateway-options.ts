@@ -25,10 +25,7 @@ import type { SessionTableOptions } from './balancing/session-table.ts'
 export interface RoutingOptions {
   /** The load-balancing algorithm. Default: `'consistent-hash'`. */
   readonly balancer?: BalancerName
-  /**
-   * Keeps each client on the same instance while it is usable. Default: true with `consistent-hash` and
-   * `ip-hash`, otherwise false.
-   */
+  /** Keeps each client on one instance while it is usable. Default: true only for `consistent-hash` and `ip-hash`. */
   readonly sticky?: boolean
   /**
    * With `consistent-hash` and `ip-hash`, no instance is given more than this multiple of its share of the
@@ -46,10 +43,7 @@ export interface RoutingOptions {
   readonly trustedProxies?: readonly string[]
   /** The maximum number of attempts per request, including the first, from 1 to 10. Default: 3. */
   readonly maxAttempts?: number
-  /**
-   * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
-   * Default: 0.2.
-   */
+  /** The retry budget: the ratio of retries to requests, so that retries do not worsen an outage. Default: 0.2. */
   readonly retryRatio?: number
   /** The number of retries per second that the retry budget always allows. Default: 5. */
   readonly retriesPerSecondMin?: number
@@ -71,9 +65,7 @@ export interface RoutingOptions {
   readonly maxRequestsPerInstance?: number
   /** The maximum number of open WebSockets per service. Further ones get 503. Default: 50,000. */
   readonly maxTunnels?: number
-  /**
-   * Ramps up new sessions on a new or recovered instance over this time, such as `'30s'`. Default: 0 (off).
-   */
+  /** Ramps up new sessions on a new or recovered instance over this time, such as `'30s'`. Default: 0 (off). */
   readonly slowStart?: Duration
   /**
    * Ejects an instance that leaves 5 consecutive requests unanswered for this long, and retries slower
@@ -91,16 +83,11 @@ export interface RoutingOptions {
    * Default: `'normal'`.
    */
   readonly priority?: Priority
-  /**
-   * The lower-case header that carries a request's priority. Accepted only from `trustedProxies`. Default:
-   * none.
-   */
+  /** The lower-case header that carries a request's priority. Accepted only from `trustedProxies`. Default: none. */
   readonly priorityHeader?: string
   /** Returns the load-shedding priority of a request. Must not throw. */
   readonly priorityOf?: (request: ProxyRequest) => Priority | undefined
-  /**
-   * Sheds requests by priority when latency exceeds this. Use a few times the normal latency. Default: off.
-   */
+  /** Sheds requests by priority when latency exceeds this. Use a few times the normal latency. Default: off. */
   readonly latencyTarget?: Duration
   /**
    * The maximum number of requests in flight per client (verified user, or else address). Further ones get
@@ -109,10 +96,7 @@ export interface RoutingOptions {
   readonly maxClientRequests?: number
   /** The rate limit per client. Further requests get 429. Default: unlimited. */
   readonly clientRequestsPerSecond?: number
-  /**
-   * The number of requests that one client may send in a burst. Default: one second's worth of its rate
-   * limit.
-   */
+  /** The number of requests that one client may send in a burst. Default: one second's worth of its rate limit. */
   readonly clientBurst?: number
   /** The maximum number of open WebSockets per client. Further ones get 429. Default: unlimited. */
   readonly maxClientTunnels?: number
@@ -153,7 +137,7 @@ export const gatewayDefaults = {
   routeHeaders: 'node',
 } as const satisfies RoutingOptions
 
-/** Options as checked and completed. */
+/** The routing options after validation, with their defaults applied. */
 export interface RoutingConfig {
   readonly balancer: BalancerName
   readonly sticky: boolean
@@ -228,7 +212,7 @@ export function parseRoutingOptions(options: RoutingOptions): RoutingConfig {
   }
 }
 
-/** The balancer gives a client the same instance in every gateway. */
+/** Whether the balancer gives a client the same instance in every gateway. */
 export function isHashed(balancer: BalancerName): boolean {
   return balancer === 'consistent-hash' || balancer === 'ip-hash'
 }

@@ -29,12 +29,12 @@ export interface GatewayParts {
   readonly recent: RecentRoutes
   readonly ids: RequestIds
   readonly resilience?: (() => Pick<ResilienceService, 'limit'>) | undefined
-  /** Where the gateways tell each other of sessions. */
+  /** The store through which gateways share session placements, if any. */
   readonly sharing: Pick<SessionSharingOptions, 'store' | 'world'> | undefined
 }
 
 interface RunningService {
-  /** Replaced when the service is routed in another way; requests under way keep theirs. */
+  /** Replaced when the service's routing changes. Requests in flight keep the old one. */
   context: ExchangeContext
   readonly liveSet: LiveSet
   readonly sharing: SessionSharing | undefined
@@ -44,7 +44,7 @@ interface RunningService {
 
 const maxHoldMs = 2_000
 
-/** The services behind a gateway, and which of them each request goes to. */
+/** The services behind a gateway. Matches each request to a rule, and starts its exchange with that service. */
 export class GatewayServices implements ProxyHandler {
   readonly counters = new GatewayCounters()
   readonly #parts: GatewayParts
@@ -53,7 +53,7 @@ export class GatewayServices implements ProxyHandler {
   readonly #onAddresses: (addresses: ReadonlySet<string>) => void
   #plan: GatewayPlan | undefined
 
-  /** `onAddresses` is told the addresses of all instances whenever they may have changed. */
+  /** `onAddresses` is called with the addresses of all instances whenever they may have changed. */
   constructor(parts: GatewayParts, onAddresses: (addresses: ReadonlySet<string>) => void) {
     this.#parts = parts
     this.#owners = new ActorOwners(parts.sharing)
@@ -74,24 +74,24 @@ export class GatewayServices implements ProxyHandler {
     return this.#plan?.table.match(request) ?? { kind: 'none' }
   }
 
-  /** Of a service that the rules name. */
+  /** The context of a service that the current rules name. */
   contextOf(service: string): ExchangeContext {
     return (this.#running.get(service) as RunningService).context
   }
 
-  /** Ordered by name. */
+  /** The contexts of all services, ordered by name. */
   get contexts(): readonly ExchangeContext[] {
     const contexts = [...this.#running.values()].map(({ context }) => context)
     return contexts.toSorted((a, b) => (a.service < b.service ? -1 : 1))
   }
 
-  /** From now on requests go by this plan. Services that stay keep their sessions, loads and health. */
+  /** Routes by this plan from now on. Services that remain keep their sessions, loads and health. */
   apply(plan: GatewayPlan): void {
     this.#owners.follow(plan.actorTypes)
-    const fresh = [...plan.services.keys()].filter((service) => !this.#running.has(service))
-    // May throw: then nothing has changed.
-    const liveSets = fresh.map((service) => [service, this.#parts.directory.watch(service)] as const)
-    const gone = [...this.#running].filter(([service]) => !plan.services.has(service))
+    const added = [...plan.services.keys()].filter((service) => !this.#running.has(service))
+    // This may throw, so it comes before any service is changed.
+    const liveSets = added.map((service) => [service, this.#parts.directory.watch(service)] as const)
+    const removed = [...this.#running].filter(([service]) => !plan.services.has(service))
     for (const [service, config] of plan.services) {
       const running = this.#running.get(service)
       if (running === undefined) continue
@@ -102,11 +102,11 @@ export class GatewayServices implements ProxyHandler {
       this.#start(service, liveSet, plan.services.get(service) as RoutingConfig)
     }
     this.#plan = plan
-    for (const [service, running] of gone) {
+    for (const [service, running] of removed) {
       this.#running.delete(service)
       stop(running)
     }
-    this.#tellAddresses()
+    this.#publishAddresses()
   }
 
   close(): void {
@@ -116,8 +116,9 @@ export class GatewayServices implements ProxyHandler {
 
   #start(service: string, liveSet: LiveSet, config: RoutingConfig): void {
     const { clock, random, logger, hash, recent, timers } = this.#parts
-    const { sharing: through, resilience } = this.#parts
-    const sharing = through && new SessionSharing({ ...through, service, idleMs: config.sessions.idleMs })
+    const { sharing: sharingParts, resilience } = this.#parts
+    const sharing =
+      sharingParts && new SessionSharing({ ...sharingParts, service, idleMs: config.sessions.idleMs })
     const places = sharing?.places
     const policy = new GatewayPolicy(config, {
       hash,
@@ -139,7 +140,7 @@ export class GatewayServices implements ProxyHandler {
     this.#holdRequests(running, Promise.all([followed, liveSet.ready]))
   }
 
-  /** Until the instances are known: a gateway that has just started would refuse what it can serve a moment later. */
+  /** Holds requests briefly until the instances are known, or a new gateway would refuse what it can soon serve. */
   #holdRequests(running: RunningService, instancesKnown: Promise<unknown>): void {
     const { timers } = this.#parts
     if (timers === undefined) return
@@ -154,11 +155,11 @@ export class GatewayServices implements ProxyHandler {
     running.unsubscribe = running.liveSet.subscribe(({ instances }) => {
       policy.setInstances(instances, this.#parts.clock.monotonicMs())
       running.addresses = instances.map(({ address }) => address)
-      this.#tellAddresses()
+      this.#publishAddresses()
     })
   }
 
-  #tellAddresses(): void {
+  #publishAddresses(): void {
     this.#onAddresses(new Set([...this.#running.values()].flatMap(({ addresses }) => addresses)))
   }
 

@@ -43,10 +43,7 @@ export interface GatewayDependencies {
   readonly store?: Store
 }
 
-/**
- * A source of gateway rules that can change at run time, such as an `althing.config` reader that uses the
- * `gatewayRules` schema.
- */
+/** A source of rules that can change at run time, such as a config reader with the `gatewayRules` schema. */
 export interface RuleSource {
   /** A promise for the first rules. `createGateway` waits up to 2 s for it. */
   readonly ready?: unknown
@@ -58,9 +55,7 @@ export interface RuleSource {
 
 /** Options of a gateway for a single service. */
 export interface GatewayOptions extends RoutingOptions {
-  /**
-   * The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`.
-   */
+  /** The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`. */
   readonly service: string
   /** The address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly listen: string
@@ -110,10 +105,7 @@ export interface Gateway extends AsyncDisposable {
   instances(): readonly InstanceView[]
   /** Lists the services with their metrics and instances, sorted by name. */
   services(): readonly GatewayServiceView[]
-  /**
-   * Explains how a request was routed, given its `x-request-id`. Returns `undefined` if it is no longer
-   * remembered.
-   */
+  /** Explains how the request with this `x-request-id` was routed, or returns `undefined` if it is forgotten. */
   why(request: { readonly requestId: string }): RequestExplanation | undefined
   /** Where the next request of this client would go, and why. Changes nothing. */
   why(client: WhyQuestion): RouteExplanation
@@ -134,10 +126,7 @@ export interface Gateway extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/**
- * A hypothetical request to explain. The first of `userId`, `deviceId` and `address` that is set identifies
- * the client.
- */
+/** A hypothetical request to explain. The first of `userId`, `deviceId` and `address` identifies the client. */
 export interface WhyQuestion {
   /** The client's user id. */
   readonly userId?: string
@@ -174,7 +163,7 @@ const optionNames = [
   ...serviceOptionNames,
 ]
 
-/** The public `createGateway` of adapters/node-gateway.ts, on any transport. */
+/** Starts a gateway on any transport. The public `createGateway` in adapters/node-gateway.ts wraps this. */
 export async function createGateway(
   dependencies: GatewayDependencies,
   options: GatewayOptions | RoutedGatewayOptions,
@@ -188,7 +177,7 @@ export async function createGateway(
   const rules = isSource(routes)
     ? undefined
     : (routes ?? [{ service: registryName('service', service ?? '') }])
-  // Bad rules fail before the port is opened.
+  // Validate the rules before the port is opened.
   if (rules !== undefined) planOf(rules, options)
   const { clock, random, logger, timers } = dependencies.world
   const { store, directory } = dependencies
@@ -225,7 +214,7 @@ function planOf(routes: readonly GatewayRule[], options: RoutingOptions): Gatewa
   return gatewayPlan(checkedRules(routes), options)
 }
 
-/** @internal Throws `invalid-argument`, and then keeps the old keys. */
+/** @internal Replaces the cookie and token keys. Throws `invalid-argument`, and then keeps the old ones. */
 export function replaceKeys(gateway: Gateway, keys: Pick<RoutingOptions, 'cookie' | 'token'>): void {
   if (gateway instanceof RunningGateway) gateway.replaceKeys(keys)
 }
@@ -278,10 +267,10 @@ class RunningGateway implements Gateway {
   why(request: { readonly requestId: string }): RequestExplanation | undefined
   why(client: WhyQuestion): RouteExplanation
   why(
-    asked: WhyQuestion | { readonly requestId: string },
+    query: WhyQuestion | { readonly requestId: string },
   ): RequestExplanation | RouteExplanation | undefined {
-    if ('requestId' in asked && asked.requestId !== undefined) return this.#parts.recent.find(asked.requestId)
-    return this.#whyNext(asked as WhyQuestion)
+    if ('requestId' in query && query.requestId !== undefined) return this.#parts.recent.find(query.requestId)
+    return this.#whyNext(query as WhyQuestion)
   }
 
   recentRoutes(): readonly RouteRecord[] {
@@ -302,22 +291,22 @@ class RunningGateway implements Gateway {
 
   follow(source: RuleSource): void {
     const { logger } = this.#parts
-    /** Each change of the configuration tells the same again. */
-    let isLackTold = false
+    /** Avoids repeating the warning on every change of the configuration. */
+    let hasWarned = false
     this.#unfollow = source.subscribe(({ values: { routes }, version }) => {
       if (routes === undefined) {
-        // Nobody has removed the rules if the store has lost the whole configuration.
+        // Keep the rules if the store has lost the whole configuration, since nobody removed them.
         if (version === 0 && this.#routes !== undefined) return
-        if (!isLackTold)
+        if (!hasWarned)
           logger.log(
             'warn',
             "the gateway's configuration has no rules, so no request is routed; add rules under the key routes",
           )
-        isLackTold = true
+        hasWarned = true
         if (this.#routes !== undefined && !this.#isClosed) this.setRoutes([])
         return
       }
-      isLackTold = false
+      hasWarned = false
       try {
         this.setRoutes(withCurrentRuleNames(routes) as readonly GatewayRule[])
       } catch (error) {
@@ -345,16 +334,16 @@ class RunningGateway implements Gateway {
   }
 
   #whyNext(client: WhyQuestion): RouteExplanation {
-    const asked = requestOf(client)
-    const match = this.#services.match(asked)
+    const request = requestOf(client)
+    const match = this.#services.match(request)
     if (match.kind !== 'rule') {
-      const identity = identifyClient(withIds(asked, client, this.#config), this.#config.identity)
+      const identity = identifyClient(withIds(request, client, this.#config), this.#config.identity)
       return { identity, route: { kind: 'none', cause: 'no-rule' }, instances: [] }
     }
     const { policy, config, service, owners } = this.#services.contextOf(match.rule.service)
-    const identity = policy.identify(withIds(asked, client, config), this.#parts.clock.wallMs())
-    const { isUpgrade } = asked
-    const ownerId = owners.ownerOf(match.rule, withIds(asked, client, config), identity)
+    const identity = policy.identify(withIds(request, client, config), this.#parts.clock.wallMs())
+    const { isUpgrade } = request
+    const ownerId = owners.ownerOf(match.rule, withIds(request, client, config), identity)
     const question = { identity, isUpgrade, ownerId, failedIds: new Set<string>(), keepSession: false }
     const nowMs = this.#parts.clock.monotonicMs()
     const route = policy.route(question, nowMs)
@@ -387,7 +376,7 @@ function withIds(
   return { ...request, headers: { ...request.headers, [userHeader]: userId, [deviceHeader]: deviceId } }
 }
 
-/** A gateway's role does not cover the keys through which operators reach a limit. */
+/** The resilience service, through which operators manage client limits. A gateway's role may not use its keys. */
 function managingLimits(store: Store | undefined): GatewayParts['resilience'] {
   if (store === undefined || store.hasRole === true) return undefined
   return (openedStores.get(store)?.parts as Pick<GatewayParts, 'resilience'> | undefined)?.resilience

@@ -11,7 +11,7 @@ export function cookieNamed({ cookie }: HttpHeaders, name: string): string | und
   return undefined
 }
 
-/** A field that came several times is joined by commas. */
+/** A header's value. Repeated fields are joined by commas. */
 export function fieldText(headers: HttpHeaders, name: string): string | undefined {
   const value = headers[name]
   return typeof value === 'string' ? value : value?.join(', ')

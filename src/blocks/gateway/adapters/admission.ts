@@ -1,14 +1,15 @@
+// The HTTP checks that a proxy must make on a request before it forwards it: framing, target, host and hop limit.
 import { IncomingMessage } from 'node:http'
 import { type AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import type { IncomingRequest } from './client.ts'
 import { isNamed } from './headers.ts'
 
 /**
- * A request that Node's server hands out as an upgrade only when it opens a WebSocket. Any other offer (Java's client and `curl --http2` make one for
- * HTTP/2 with each request) is ignored, and the request served as it stands (RFC 9110, 7.8).
+ * A request that Node's server treats as an upgrade only if it opens a WebSocket. Any other upgrade is ignored, and
+ * the request is served normally (RFC 9110, 7.8). Java's client and `curl --http2` offer HTTP/2 with each request.
  */
 export class ClientRequestMessage extends IncomingMessage {
-  // The parser sets it while the base class is being constructed, so it cannot be a private field.
+  // The parser sets this while the base class is being constructed, so it cannot be a `#private` field.
   declare private offersUpgrade: boolean | null
 
   get upgrade(): boolean {
@@ -28,17 +29,17 @@ function opensWebSocket({ method, httpVersion, headers }: IncomingMessage): bool
   return isPlainGet && protocols.includes('websocket')
 }
 
-/** What is answered without asking an instance. */
+/** A reply that the gateway gives without asking an instance. */
 export interface Verdict {
   readonly status: number
-  /** Absent: an empty reply. */
+  /** Without an error, the reply has no body. */
   readonly error?: AlthingError
   readonly headers?: Readonly<Record<string, string>>
 }
 
 /**
- * Checks what a recipient must check before it passes a request on, and puts the request into the form that an instance expects: its target begins with
- * the path, and `Host` names what the target named.
+ * Validates a request, and returns the reply if it must not be forwarded. Also normalises it in place: an absolute
+ * target becomes a path, and its host becomes the `Host` header.
  */
 export function admit(request: MutableRequest, isSecure: boolean): Verdict | undefined {
   return (
@@ -51,7 +52,7 @@ interface MutableRequest extends Pick<IncomingRequest, 'method' | 'httpVersion' 
   readonly rawHeaders: string[]
 }
 
-/** RFC 9112, 6.1. Node's parser has refused all that is ambiguous, but it reads only `chunked`. */
+/** RFC 9112, 6.1. Node's parser has refused ambiguous framing, but it can decode only `chunked`. */
 function refusedFraming({ headers, httpVersion }: MutableRequest): Verdict | undefined {
   const coding = headers['transfer-encoding']
   if (coding === undefined) return undefined
@@ -71,7 +72,7 @@ function refusedTarget(request: MutableRequest, isSecure: boolean): Verdict | un
     return { status: 400, error: invalidArgument('request target', target, allowed) }
   }
   const [, , host = '', rest] = absolute
-  // Whatever host it names, the request goes to an instance of the service.
+  // The request goes to an instance of the service, whichever host it names.
   if (rest === undefined) request.url = request.method === 'OPTIONS' ? '*' : '/'
   else request.url = rest.startsWith('/') ? rest : `/${rest}`
   setField(request, 'host', host)
@@ -92,7 +93,7 @@ function refusedHost({ rawHeaders, httpVersion }: MutableRequest): Verdict | und
   return { status: 400, error: invalidArgument('host', hosts.join(', '), 'one HOST or HOST:PORT') }
 }
 
-/** RFC 9110, 7.6.2. */
+/** Answers an OPTIONS or TRACE request whose `Max-Forwards` is 0, and otherwise decrements it (RFC 9110, 7.6.2). */
 function lastHop(request: MutableRequest): Verdict | undefined {
   const { method } = request
   if (method !== 'OPTIONS' && method !== 'TRACE') return undefined

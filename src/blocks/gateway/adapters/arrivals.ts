@@ -1,39 +1,40 @@
-/** Requests wait for so many connections at most. */
+/** Held requests are released after at most this many new connections. */
 const maxConnections = 100
 
 /**
- * Lets connections in before requests are worked on. Node.js accepts one connection in each turn of its event loop, however many wait. Under load a turn is long: clients with a
- * kept connection would be served, while new ones, such as WebSockets, wait for seconds. So after a connection has come, requests are held back until none comes in a turn.
+ * Gives new connections priority over requests. Node.js accepts only one connection per turn of its event loop, and
+ * under load a turn is long. New clients, such as WebSockets, would then wait for seconds while keep-alive clients
+ * are served. So after a connection arrives, requests are held until a turn passes without one.
  */
 export class Arrivals {
   #held: (() => void)[] = []
   #isWatching = false
-  #hasCome = false
+  #hasNewConnection = false
   #connections = 0
 
-  /** A connection was accepted. */
+  /** Call this when a connection was accepted. */
   came(): void {
-    this.#hasCome = true
+    this.#hasNewConnection = true
     this.#connections += 1
     if (this.#isWatching) return
     this.#isWatching = true
-    setImmediate(this.#turned)
+    setImmediate(this.#onLoopTurn)
   }
 
-  /** Runs it now, or once no connection waits. */
+  /** Runs `work` now, or once no more connections are waiting. */
   afterwards(work: () => void): void {
     if (this.#isWatching) this.#held.push(work)
     else work()
   }
 
-  readonly #turned = (): void => {
-    if (this.#hasCome && this.#connections < maxConnections) {
-      this.#hasCome = false
-      setImmediate(this.#turned)
+  readonly #onLoopTurn = (): void => {
+    if (this.#hasNewConnection && this.#connections < maxConnections) {
+      this.#hasNewConnection = false
+      setImmediate(this.#onLoopTurn)
       return
     }
     this.#isWatching = false
-    this.#hasCome = false
+    this.#hasNewConnection = false
     this.#connections = 0
     for (const work of this.#held.splice(0)) work()
   }

@@ -12,7 +12,7 @@ export interface AttemptBounds {
   readonly replyTimeoutMs: number
 }
 
-/** The bounds of an attempt to which the handler may have given a time of its own. */
+/** The timeouts of an attempt, with the handler's own reply timeout if it set one. */
 export function boundsFor(
   { replyTimeoutMs }: { readonly replyTimeoutMs?: number },
   bounds: AttemptBounds,
@@ -23,37 +23,37 @@ export function boundsFor(
 export interface AttemptHead {
   readonly method: string
   readonly path: string
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly headers: readonly string[]
-  /** The body is sent in chunks, as a field among `headers` says. */
+  /** Whether the body uses chunked encoding. `headers` must say so too. */
   readonly isChunked: boolean
 }
 
 /** Called in this order: `informed`*, then one of `replied`, `switched` and `failed`. After `replied`: `body`* and `completed`, or `failed`. */
 export interface AttemptEvents {
-  /** A 1xx before the reply proper. */
+  /** An informational (1xx) reply before the final one. */
   informed(reply: ReplyHead): void
   replied(reply: ReplyHead): void
-  /** `isLast`: `completed` follows at once. */
+  /** `isLast` means that `completed` follows at once. */
   body(chunk: Buffer, isLast: boolean): void
-  /** All that has come was told, and the reply goes on. */
+  /** All bytes received so far have been delivered, and more of the reply is expected. */
   awaiting(): void
-  /** `trailers`: names and values in turn. */
+  /** `trailers` holds alternating names and values. */
   completed(trailers: readonly string[]): void
-  /** The instance speaks another protocol from here on. */
+  /** The instance has switched to another protocol. */
   switched(reply: ReplyHead, socket: Socket, early: Buffer): void
   failed(error: Error): void
 }
 
-/** Who sends a body that does not fit into memory. */
+/** The sender of a request body that is streamed rather than buffered. */
 export interface BodySource {
-  /** The instance takes more again. */
+  /** The instance is ready for more data. */
   drained(): void
-  /** It takes no more, ever. Called once. */
+  /** The instance will take no more data. Called once. */
   closed(): void
 }
 
-/** An error of this side's own, named by a code as the system's are. */
+/** An error of the gateway itself, with a code in the style of a system error. */
 export class AttemptError extends Error {
   readonly code: string
 
@@ -63,16 +63,16 @@ export class AttemptError extends Error {
   }
 }
 
-/** Ends at the blank that follows it. */
-const wordPattern = /^[!-~\x80-\xff]+$/
+/** A request target: visible characters only, since a space would end it. */
+const targetPattern = /^[!-~\x80-\xff]+$/
 
-/** One request to one instance: when it takes too long, and whether the instance can have seen it. */
+/** One HTTP request from the gateway to one instance. Enforces the timeouts, and tracks whether it was sent. */
 export class Attempt implements ConnectionUser, ConnectionWaiter {
-  /** The connection is up. Before that the instance cannot have seen anything. */
+  /** True once the connection is up. Before that, the instance cannot have seen the request. */
   wasSent = false
-  /** The connection had served a request before: the instance may have closed it just now. */
+  /** True if the connection served an earlier request, so the instance may just have closed it as idle. */
   isOnReused = false
-  /** Where a long body comes from. */
+  /** The sender of a streamed body. */
   source: BodySource | undefined
   readonly #instance: Instance
   readonly #head: AttemptHead
@@ -80,15 +80,15 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   readonly #waitTimer: WaitTimer
   readonly #events: AttemptEvents
   #connection: InstanceConnection | undefined
-  /** What waits for a connection. The head goes out with the beginning of the body. */
+  /** Data that is not written yet. The head is held, so that it goes out with the start of the body. */
   #held: (string | Buffer)[]
-  /** The instance has been given all of the request. */
-  #isWhole = false
+  /** True once `end` was called. */
+  #isRequestComplete = false
   #switched: ReplyHead | undefined
-  /** The reply has begun, or none will be waited for. */
+  /** True once the reply has begun, or is no longer awaited. */
   #isOver = false
 
-  /** Throws an {@link UnfitHeadError}. `canSwitch`: the instance may answer that it speaks another protocol. */
+  /** Throws an {@link UnfitHeadError}. `canSwitch` is for upgrade requests, which get their own connection. */
   constructor(
     instance: Instance,
     head: AttemptHead,
@@ -104,16 +104,16 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#events = events
     this.#waitTimer = new WaitTimer(timers)
     const connection = canSwitch ? instance.open() : instance.take(this)
-    if (connection === undefined) this.#await('free connection', bounds.replyTimeoutMs)
+    if (connection === undefined) this.#startTimeout('free connection', bounds.replyTimeoutMs)
     else this.#use(connection)
   }
 
-  /** Wait for `drained` before you write more. */
+  /** If true, wait for `drained` before writing more. */
   get needsDrain(): boolean {
     return this.#connection === undefined || this.#connection.socket.writableNeedDrain
   }
 
-  /** False: see {@link needsDrain}. */
+  /** Writes a part of the body. Returns false if the caller should wait for `drained`. */
   write(chunk: Buffer): boolean {
     if (chunk.length === 0) return !this.needsDrain
     if (this.#head.isChunked) this.#held.push(`${chunk.length.toString(16)}\r\n`, chunk, '\r\n')
@@ -122,9 +122,9 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     return !this.needsDrain
   }
 
-  /** `trailers`: fields after a body in chunks. */
+  /** Ends the request. `trailers` are sent only after a chunked body. */
   end(rest?: Buffer, trailers: readonly (readonly [string, string])[] = []): void {
-    this.#isWhole = true
+    this.#isRequestComplete = true
     if (rest !== undefined && rest.length > 0) {
       if (this.#head.isChunked) this.#held.push(`${rest.length.toString(16)}\r\n`, rest, '\r\n')
       else this.#held.push(rest)
@@ -143,22 +143,22 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#connection?.socket.resume()
   }
 
-  /** It is the instance's turn: it has all, or takes no more for now. */
+  /** Starts the reply timeout: the instance has the whole request, or has stopped reading it. */
   awaitInstance(): void {
-    if (this.wasSent && !this.#isOver) this.#await('reply', this.#bounds.replyTimeoutMs)
+    if (this.wasSent && !this.#isOver) this.#startTimeout('reply', this.#bounds.replyTimeoutMs)
   }
 
-  /** It is the client's turn. */
+  /** Stops the reply timeout while the gateway waits for more of the client's body. */
   awaitClient(): void {
     if (this.wasSent) this.#waitTimer.stop()
   }
 
-  /** It times out when the signal fires before its reply. */
+  /** Fails the attempt with a timeout if the signal fires before the reply begins. */
   callOffAt(signal: AbortSignal | undefined): void {
     signal?.addEventListener('abort', () => this.#timeOut(errorText(signal.reason)), { once: true })
   }
 
-  /** Nothing is told of it any more. No effect once it is over. */
+  /** Cancels the attempt without any further events. Has no effect once it has finished. */
   abort(): void {
     this.#instance.forget(this)
     this.#connection?.destroy()
@@ -169,18 +169,18 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#waitTimer.stop()
     this.#use(connection)
     this.#flush()
-    if (this.#isWhole) this.awaitInstance()
+    if (this.#isRequestComplete) this.awaitInstance()
     else if (!this.needsDrain) this.source?.drained()
   }
 
   connected(): void {
     this.wasSent = true
     this.#waitTimer.stop()
-    if (this.#isWhole || this.needsDrain) this.awaitInstance()
+    if (this.#isRequestComplete || this.needsDrain) this.awaitInstance()
   }
 
   drained(): void {
-    if (this.#isWhole) this.awaitInstance()
+    if (this.#isRequestComplete) this.awaitInstance()
     else this.source?.drained()
   }
 
@@ -212,8 +212,8 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   }
 
   completed(trailers: readonly string[]): void {
-    // The instance has answered without all of the body: it needs no more, and the connection is of no use.
-    if (!this.#isWhole) this.#connection?.destroy()
+    // The instance replied before the body was complete, so the connection cannot be reused.
+    if (!this.#isRequestComplete) this.#connection?.destroy()
     this.#finish()
     this.#events.completed(trailers)
   }
@@ -227,11 +227,11 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
     this.#connection = connection
     this.isOnReused = connection.isReused
     connection.use(this, this.#head.method)
-    if (connection.socket.connecting) this.#await('connection', this.#bounds.connectTimeoutMs)
+    if (connection.socket.connecting) this.#startTimeout('connection', this.#bounds.connectTimeoutMs)
     else this.wasSent = true
   }
 
-  #await(what: string, ms: number): void {
+  #startTimeout(what: string, ms: number): void {
     this.#waitTimer.start(ms, () => this.#timeOut(`no ${what} within ${ms} ms`))
   }
 
@@ -247,7 +247,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 
   #finish(): void {
     this.#isOver = true
-    // It may serve another request from now on.
+    // The connection may serve another request from now on.
     this.#connection = undefined
     this.#waitTimer.stop()
     const { source } = this
@@ -263,6 +263,6 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
 }
 
 function textOf({ method, path, headers }: AttemptHead): string {
-  if (!wordPattern.test(path)) throw new UnfitHeadError('the request target is not valid in HTTP/1.1')
+  if (!targetPattern.test(path)) throw new UnfitHeadError('the request target is not valid in HTTP/1.1')
   return `${headText(`${method} ${path} HTTP/1.1`, headers)}\r\n`
 }

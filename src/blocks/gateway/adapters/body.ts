@@ -18,10 +18,7 @@ export interface RequestBodyBounds {
   readonly requestTimeoutMs: number
 }
 
-/**
- * A request's body: held whole when it is short, so that it can be sent again; else its beginning is held and the rest flows through at the pace of the
- * instance, once.
- */
+/** A client's request body. A short one is buffered, so that it can be sent again. A long one is streamed, once. */
 export class RequestBody {
   readonly #request: IncomingRequest
   readonly #bounds: RequestBodyBounds
@@ -29,7 +26,7 @@ export class RequestBody {
   readonly #chunks: Buffer[] = []
   #bytes = 0
   #isWhole = false
-  #isSpent = false
+  #hasStreamed = false
 
   constructor(request: IncomingRequest, bounds: RequestBodyBounds, timers: Timers) {
     this.#request = request
@@ -54,24 +51,24 @@ export class RequestBody {
     return this.#isWhole
   }
 
-  /** Nothing of it has gone out, or all of it is held. */
+  /** Whether the body can be sent again: it is fully buffered, or none of it has been sent. */
   get canReplay(): boolean {
-    return this.#isWhole || !this.#isSpent
+    return this.#isWhole || !this.#hasStreamed
   }
 
-  /** Sent in chunks: its length is not known, or fields follow it. */
+  /** Whether to send it in chunks, because its length is unknown or trailers follow it. */
   get isChunked(): boolean {
     if (this.#request.headers['transfer-encoding'] === undefined) return false
     return !this.#isWhole || this.#request.rawTrailers.length > 0
   }
 
-  /** The field that tells the instance where the body ends; none when the client's own `Content-Length` does. */
+  /** The header that tells the instance where the body ends. Empty if the client's `Content-Length` does. */
   get framing(): readonly string[] {
     if (this.#request.headers['transfer-encoding'] === undefined) return []
     return this.isChunked ? ['Transfer-Encoding', 'chunked'] : ['Content-Length', String(this.#bytes)]
   }
 
-  /** Resolves once the body is whole, or longer than what is held. Rejects when the client breaks off or falls silent. */
+  /** Buffers the body up to `maxReplayBytes`. Rejects if the client disconnects or stalls. */
   gather(): Promise<void> {
     const request = this.#request
     return new Promise((resolve, reject) => {
@@ -109,7 +106,7 @@ export class RequestBody {
     })
   }
 
-  /** Sends all of it. A long one can be sent once; `onFailed` hears when it becomes too long, or the client falls silent. */
+  /** Sends the body. Calls `onFailed` if a streamed body grows too large, or if the client stalls. */
   sendTo(attempt: Attempt, overrides: Overrides, onFailed: (error: Error) => void): void {
     const request = this.#request
     const end = (rest?: Buffer): void => {
@@ -120,7 +117,7 @@ export class RequestBody {
       end(this.#chunks.length === 1 ? this.#chunks[0] : Buffer.concat(this.#chunks))
       return
     }
-    this.#isSpent = true
+    this.#hasStreamed = true
     const awaitMore = (): void => {
       attempt.awaitClient()
       this.#awaitClient(onFailed)
@@ -151,13 +148,13 @@ export class RequestBody {
       closed: () => {
         this.#waitTimer.stop()
         request.off('data', onData).off('end', onEnd)
-        // What is left must be read, or the connection could not be used for the next request.
+        // Read and drop the rest, or the client's connection could not carry its next request.
         request.resume()
       },
     }
     request.on('data', onData).on('end', onEnd)
     for (const chunk of this.#chunks.splice(0)) pass(chunk)
-    // All of it may have come while the way to the instance was sought.
+    // The rest of the body may have arrived while an instance was being chosen.
     if (request.readableEnded) onEnd()
     else if (!attempt.needsDrain) request.resume()
   }

@@ -2,8 +2,8 @@ import { type IncomingHttpHeaders, type IncomingMessage, ServerResponse } from '
 import type { FlatHeaders } from './headers.ts'
 
 /**
- * A client's request, whichever version of HTTP it came by: Node's own for HTTP/1.1. One of HTTP/2 looks the same, and has `transfer-encoding: chunked` where
- * its body has no length.
+ * A client's request, in the shape of Node's own for HTTP/1.1. An HTTP/2 request is adapted to look the same, with
+ * `transfer-encoding: chunked` if its body has no length.
  */
 export interface IncomingRequest {
   readonly method?: string | undefined
@@ -11,14 +11,14 @@ export interface IncomingRequest {
   /** `1.0`, `1.1` or `2`. */
   readonly httpVersion: string
   readonly headers: IncomingHttpHeaders
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly rawHeaders: readonly string[]
   readonly rawTrailers: readonly string[]
-  /** All of it has come. */
+  /** True once the whole request has arrived. */
   readonly complete: boolean
-  /** `end` has been told: nobody who listens from now on hears it. */
+  /** True once `end` has been emitted, so that a new listener would miss it. */
   readonly readableEnded: boolean
-  /** The body, where all of it came with the head. */
+  /** The body, if all of it arrived together with the head. */
   readonly whole?: Buffer | undefined
   on(event: 'data' | 'end' | 'close' | 'error', listener: (chunk: Buffer) => void): this
   off(event: 'data' | 'end' | 'close' | 'error', listener: (chunk: Buffer) => void): this
@@ -27,35 +27,35 @@ export interface IncomingRequest {
   destroy(): unknown
 }
 
-/** The way back to the client. */
+/** The reply to a client, for any version of HTTP. */
 export interface OutgoingReply {
   readonly headersSent: boolean
-  /** The end of the body is written, and is not the end of a length or of the connection. Only then can trailers follow. */
+  /** True if the body ends with an explicit marker rather than by length or closing. Only then can trailers follow. */
   readonly chunkedEncoding: boolean
   readonly writableNeedDrain: boolean
   readonly writableEnded: boolean
   on(event: 'drain' | 'close' | 'error', listener: () => void): unknown
   once(event: 'drain' | 'close' | 'error', listener: () => void): unknown
   writeContinue(): void
-  /** A 1xx before the reply proper. */
+  /** Sends an informational (1xx) reply before the final one. */
   passInformation(status: number, message: string, headers: FlatHeaders): void
-  /** Throws when the head cannot be sent; then nothing was. */
+  /** Throws, and sends nothing, if the head is invalid. */
   writeHead(status: number, message: string, headers: FlatHeaders): unknown
-  /** False: wait for `drain`. */
+  /** Returns false if the caller should wait for `drain`. */
   write(chunk: Buffer | string): boolean
   addTrailers(trailers: [string, string][]): void
   end(chunk?: Buffer): unknown
-  /** The client sees that the reply broke off. */
+  /** Aborts the reply, so that the client sees it as incomplete. */
   destroy(): unknown
 }
 
-/** Node's reply, with the hints that it does not write itself. */
+/** Node's `ServerResponse`, extended to forward any informational (1xx) reply. */
 export class PlainReply<Request extends IncomingMessage = IncomingMessage>
   extends ServerResponse<Request>
   implements OutgoingReply
 {
   passInformation(status: number, message: string, headers: FlatHeaders): void {
-    // HTTP/1.0 knows no such replies.
+    // HTTP/1.0 has no informational replies.
     if (this.req.httpVersion === '1.0') return
     let text = `HTTP/1.1 ${status} ${message}\r\n`
     for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`

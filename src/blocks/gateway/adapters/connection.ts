@@ -2,33 +2,33 @@ import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { type ReplyListener, ReplyParser } from './http-reply-parser.ts'
 import { UpstreamSocket } from './upstream-socket.ts'
 
-/** Who has sent a request on a connection. */
+/** The attempt that has sent a request on a connection, and receives its events. */
 export interface ConnectionUser extends ReplyListener {
   connected(): void
-  /** The instance takes more again. */
+  /** The instance is ready for more data. */
   drained(): void
-  /** All that has come is passed on, and the reply goes on. */
+  /** All bytes received so far have been delivered, and more of the reply is expected. */
   awaiting(): void
-  /** After `switched`: the connection is the user's, and these are its first bytes. */
+  /** Follows `switched`. The user now owns the socket, and `early` holds the bytes already read from it. */
   takeOver(socket: Socket, early: Buffer): void
-  /** The connection is gone, or must go, before the reply is whole. */
+  /** The connection failed before the reply was complete. */
   broke(error: Error): void
 }
 
 export interface ConnectionOwner {
-  /** The reply is whole, and the connection can be used again. */
+  /** The reply is complete, and the connection can be reused. */
   released(connection: InstanceConnection): void
   closed(connection: InstanceConnection): void
 }
 
 const readBytes = 64 * 1024
-/** Whatever a socket has read is dealt with before another reads, so one buffer serves all. What is kept is copied. */
+/** All sockets share this buffer, since each read is handled before the next. Bytes that are kept get copied. */
 const readBuffer = Buffer.allocUnsafeSlow(readBytes)
 
-/** A connection to an instance, for one request after the other. */
+/** A keep-alive HTTP/1.1 connection from the gateway to an instance. It carries one request at a time. */
 export class InstanceConnection {
   readonly socket: Socket
-  /** Has served a request before the one under way. */
+  /** True if the connection served a request before the current one. */
   isReused = false
   idleUntilMs = 0
   readonly #owner: ConnectionOwner
@@ -36,7 +36,7 @@ export class InstanceConnection {
   #user: ConnectionUser | undefined
   #isTakenOver = false
 
-  /** `canSwitch`: for a request that may turn the connection into one of another protocol. */
+  /** `canSwitch` is for an upgrade request, which may turn the connection into a tunnel. */
   constructor(
     target: { readonly host: string; readonly port: number },
     maxHeadBytes: number,
@@ -66,7 +66,7 @@ export class InstanceConnection {
       })
   }
 
-  /** As the instance says; after a reply. */
+  /** The instance's keep-alive timeout, as announced in its last reply. */
   get maxIdleMs(): number {
     return this.#parser.maxIdleMs
   }
@@ -76,7 +76,7 @@ export class InstanceConnection {
     this.#parser.begin(method, user)
   }
 
-  /** Its user is told nothing more. */
+  /** Closes the connection without notifying its user. */
   destroy(): void {
     this.#user = undefined
     this.#parser.stop()
@@ -85,7 +85,7 @@ export class InstanceConnection {
 
   readonly #read = (bytes: Buffer): void => {
     const user = this.#user
-    // Nobody asked: whatever it is, the next request must not get it for an answer.
+    // Close on unsolicited bytes, or the next request would take them for its reply.
     if (user === undefined) {
       this.socket.destroy()
       return
@@ -107,7 +107,7 @@ export class InstanceConnection {
   #release(isClean: boolean): void {
     this.#user = undefined
     const { writableLength, destroyed } = this.socket
-    // An instance that has answered without all of the request takes the rest of it for the next one.
+    // If some of the request is still unsent, the instance would mistake it for the next request.
     if (!isClean || !this.#parser.persists || writableLength > 0 || destroyed) {
       this.socket.destroy()
       return

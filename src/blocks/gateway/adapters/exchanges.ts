@@ -7,27 +7,27 @@ import { PlainRequest, type ProxyContext } from './request.ts'
 import type { TunnelClient } from './tunnel-client.ts'
 import { Tunnel } from './tunnel.ts'
 
-/** The connection that a request came by. */
+/** The connection on which a request arrived. */
 export interface Origin {
   readonly remoteAddress: string
   readonly isSecure: boolean
 }
 
-/** What is under way and can be cut. */
+/** A request or tunnel in flight. */
 interface Abortable {
   /** Bytes carried so far. Set only for open WebSockets and event streams, whose clients reconnect. */
   readonly feedBytes: number | undefined
   abort(): void
 }
 
-/** All requests and tunnels under way, whichever version of HTTP they came by. */
+/** Tracks all requests and tunnels in flight through the proxy, for any version of HTTP. */
 export class Exchanges {
   readonly context: ProxyContext
   readonly arrivals = new Arrivals()
   readonly #handler: ProxyHandler
   readonly #open = new SlotTable<Abortable>()
   readonly #waiting: (() => void)[] = []
-  /** Counts those that have begun. */
+  /** The total number of requests and tunnels that have begun. */
   begun = 0
 
   constructor(context: ProxyContext, handler: ProxyHandler) {
@@ -47,21 +47,21 @@ export class Exchanges {
   ): PlainRequest {
     const exchange = this.#begin(request, origin, false)
     const plain = new PlainRequest(this.context, request, reply, awaitsContinue, exchange, () =>
-      this.#ended(number),
+      this.#ended(slot),
     )
-    const number = this.#open.add(plain)
+    const slot = this.#open.add(plain)
     this.arrivals.afterwards(() => plain.run())
     return plain
   }
 
   tunnel(request: IncomingRequest, client: TunnelClient, early: Buffer, origin: Origin): void {
     const exchange = this.#begin(request, origin, true)
-    const tunnel = new Tunnel(this.context, request, client, early, exchange, () => this.#ended(number))
-    const number = this.#open.add(tunnel)
+    const tunnel = new Tunnel(this.context, request, client, early, exchange, () => this.#ended(slot))
+    const slot = this.#open.add(tunnel)
     this.arrivals.afterwards(() => tunnel.start())
   }
 
-  /** Resolves once nothing is under way. */
+  /** Resolves once nothing is in flight. */
   idle(): Promise<void> {
     return new Promise((resolve) => {
       if (this.isIdle) resolve()
@@ -71,15 +71,15 @@ export class Exchanges {
 
   /** Until cancelled, cuts the WebSockets and event streams that carry nothing for a whole interval. */
   cutIdleFeeds(intervalMs: number): Timer {
-    const seen = new WeakMap<Abortable, number>()
+    const bytesAtLastSweep = new WeakMap<Abortable, number>()
     let timer: Timer
     const sweep = (): void => {
       timer = this.context.timers.after(intervalMs, sweep)
       for (const exchange of this.#open.values()) {
         const { feedBytes } = exchange
         if (feedBytes === undefined) continue
-        if (seen.get(exchange) === feedBytes) exchange.abort()
-        else seen.set(exchange, feedBytes)
+        if (bytesAtLastSweep.get(exchange) === feedBytes) exchange.abort()
+        else bytesAtLastSweep.set(exchange, feedBytes)
       }
     }
     sweep()
@@ -96,8 +96,8 @@ export class Exchanges {
     return this.#handler.begin({ method, target: url, headers, httpVersion, isUpgrade, ...origin })
   }
 
-  #ended(number: number): void {
-    this.#open.take(number)
+  #ended(slot: number): void {
+    this.#open.take(slot)
     if (this.isIdle) for (const resolve of this.#waiting.splice(0)) resolve()
   }
 }

@@ -2,7 +2,7 @@ import type { AttemptFailure } from '../../../core/contracts/http.ts'
 import type { Attempt } from './attempt.ts'
 import { isDescriptorShortage } from '../../../core/base/descriptor-shortage.ts'
 
-/** Names what a socket or the parser of replies reports, for one who must decide whether to try again. */
+/** Classifies an error of a socket or of the reply parser, so that the handler can decide whether to retry. */
 export function attemptFailure(
   error: Error,
   attempt: Attempt | undefined,
@@ -27,7 +27,7 @@ export function attemptFailure(
 function kindOf(code: string, wasSent: boolean): AttemptFailure['kind'] {
   if (code === 'ETIMEDOUT') return 'timeout'
   if (code === 'HPE_HEADER_OVERFLOW') return 'too-large'
-  // An address that is none, a reply that is no HTTP, and one that cannot be written again.
+  // These codes mean an invalid address, a reply that is not HTTP, or a reply that cannot be forwarded.
   if (code.startsWith('HPE_') || code.startsWith('ERR_') || code === 'invalid-argument') return 'malformed'
   return wasSent ? 'reset' : 'refused'
 }

@@ -1,6 +1,7 @@
+// Decides which header fields the gateway forwards, in requests, replies and trailers.
 import type { ForwardStep } from '../../../core/contracts/http.ts'
 
-/** Fields of one connection only (RFC 9110, 7.6.1, and its forerunners). `expect` has been answered by this side already. */
+/** The hop-by-hop fields (RFC 9110, 7.6.1, and older RFCs), and `expect`, which the gateway has already answered. */
 const hopByHop: ReadonlySet<string> = new Set([
   'connection',
   'expect',
@@ -13,29 +14,27 @@ const hopByHop: ReadonlySet<string> = new Set([
   'upgrade',
 ])
 
-/** Names and values in turn, as `http` takes and gives them. */
+/** Alternating names and values, like Node's `rawHeaders`. */
 export type FlatHeaders = string[]
 
-/** By lower-case name: set instead of the fields that came; `undefined` removes. */
+/** Fields that replace the received ones, by lower-case name. `undefined` removes a field. */
 export type Overrides = Readonly<Record<string, string | undefined>>
 
-/**
- * `raw` without the fields of the connection, those that its `Connection` field names, and those that `overrides` has, followed by the overrides that
- * are not `undefined`. `Trailer` goes on only where trailers can: with a chunked body.
- */
+// The fields to forward: `raw` without hop-by-hop fields or those named in `Connection`, with `overrides` applied.
+// `Trailer` is kept only for a chunked body.
 export function passOnHeaders(raw: readonly string[], overrides: Overrides, isChunked = false): FlatHeaders {
   const fields = fieldsToKeep(raw, overrides, isChunked)
   for (const name in overrides) {
     const value = overrides[name]
     if (value !== undefined) fields.push(name, value)
   }
-  // Last: Node.js takes a Content-Disposition after it for UTF-8, and refuses other bytes.
+  // This goes last: Node.js treats a Content-Disposition that follows it as UTF-8, and refuses other bytes.
   const length = Object.hasOwn(overrides, 'content-length') ? undefined : fieldOf(raw, 'content-length')
   if (length !== undefined) fields.push('Content-Length', length)
   return fields
 }
 
-/** The fields of a request for its instance. HTTP/1.1 needs a host, even if the client named none or a rule removed it. */
+/** The headers to send to an instance. HTTP/1.1 needs a host, even if the client sent none or a rule removed it. */
 export function instanceHeaders(
   { rawHeaders, httpVersion }: { readonly rawHeaders: readonly string[]; readonly httpVersion: string },
   step: ForwardStep,
@@ -47,7 +46,7 @@ export function instanceHeaders(
   return headers
 }
 
-/** The fields after a body, in pairs. None replaces what stands before it. */
+/** The trailers to forward, as pairs. Drops any that could replace an overridden or sensitive header. */
 export function trailersOf(raw: readonly string[], overrides: Overrides): [string, string][] {
   const fields = fieldsToKeep(raw, { ...overrides, ...notInTrailers }, false)
   return Array.from({ length: fields.length / 2 }, (_, i) => [
@@ -62,7 +61,7 @@ export function fieldOf(raw: readonly string[], lowerName: string): string | und
   return undefined
 }
 
-/** Looked at for many fields of each message: most differ by their length. */
+/** Compares a name without regard to case. It checks the length first, since it runs for many fields per message. */
 export function isNamed(name: string | undefined, lowerName: string): boolean {
   return name?.length === lowerName.length && name.toLowerCase() === lowerName
 }
@@ -75,19 +74,19 @@ function fieldsToKeep(raw: readonly string[], overrides: Overrides, keepsTrailer
     const lower = name.toLowerCase()
     if (hopByHop.has(lower) || lower === 'content-length' || isReplaced(lower, overrides)) continue
     if (lower === 'trailer' && !keepsTrailer) continue
-    // Who names the host in Connection wants to smuggle.
+    // Keep `Host` even if `Connection` names it, since removing it would allow request smuggling.
     if (!named.has(lower) || lower === 'host') kept.push(name, raw[i + 1] as string)
   }
   return kept
 }
 
-/** Cookies are added to those that came. */
+/** Whether an override replaces the received field. `Set-Cookie` is added to the received ones instead. */
 function isReplaced(lowerName: string, overrides: Overrides): boolean {
   if (!Object.hasOwn(overrides, lowerName)) return false
   return lowerName !== 'set-cookie' || overrides[lowerName] === undefined
 }
 
-/** Framing, routing and credentials (RFC 9110, 6.5.1). */
+/** Fields for routing and credentials, which trailers must not carry (RFC 9110, 6.5.1). */
 const notInTrailers: Overrides = {
   host: undefined,
   authorization: undefined,

@@ -3,14 +3,14 @@ import type { ProxyStep } from '../../../core/contracts/http.ts'
 import type { Attempt, AttemptEvents } from './attempt.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
-/** The request whose first attempt takes long. */
+/** The request whose first attempt is slow. */
 export interface HedgeOwner extends AttemptEvents {
-  /** The second attempt's reply begins first. */
+  /** Called if the second attempt's reply begins first. */
   hedgeReplied(): void
   hedgeFailed(error: Error): void
 }
 
-/** The second attempt of a request, beside the first. Once it is the only one, its owner hears of it as of any other. */
+/** The second attempt of a hedged request. Once it is the only one, it passes all events to its owner. */
 export class Hedge implements AttemptEvents {
   readonly step: Extract<ProxyStep, { kind: 'forward' }>
   attempt: Attempt | undefined

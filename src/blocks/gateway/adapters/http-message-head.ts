@@ -6,7 +6,7 @@ export class UnfitHeadError extends Error {
 
 const linesPattern = /^[\t -~\x80-\xff]+\r\n(?:[!#$%&'*+\-.^_`|~\w]+: [\t -~\x80-\xff]*\r\n)*$/
 
-/** The first line of a message and its fields (names and values in turn), without the empty line at the end. Throws an {@link UnfitHeadError}. */
+/** Formats a start line and flat headers, without the closing empty line. Throws an {@link UnfitHeadError}. */
 export function headText(firstLine: string, fields: readonly string[]): string {
   let text = `${firstLine}\r\n`
   for (let i = 0; i < fields.length; i += 2) text += `${fields[i]}: ${fields[i + 1]}\r\n`
@@ -15,7 +15,7 @@ export function headText(firstLine: string, fields: readonly string[]): string {
   return text
 }
 
-/** More lines would be fields that were hidden in the value of another. */
+/** Detects header injection: an extra line would be a field hidden in another one's value. */
 function hasLines(text: string, count: number): boolean {
   let at = -1
   for (let i = 0; i < count; i++) at = text.indexOf('\n', at + 1)

@@ -26,7 +26,7 @@ export const httpProxyDefaults = {
   maxRequestBodyBytes: 16 * 1024 * 1024,
   maxReplayBytes: 64 * 1024,
   maxClientConnections: 65_536,
-  // Each event stream and long poll holds one, so this is above the gateway's bound on requests to an instance.
+  // Each event stream and long poll holds a connection, so this exceeds the gateway's limit of requests per instance.
   maxInstanceConnections: 4_096,
   connectTimeout: '2s',
   replyTimeout: '30s',
@@ -37,8 +37,8 @@ export const httpProxyDefaults = {
 type Bounds = ReturnType<typeof boundsOf>
 
 const maxReplyHeadBytes = 256 * 1024
-/** For a request that is on its way on a kept connection while the server drains. */
-const momentMs = 1_000
+/** While draining, how long to wait for a request that may already be on its way over a keep-alive connection. */
+const quietMs = 1_000
 
 /** The gateway's HTTP and WebSocket transport on Node.js. Pass it to `createGateway` as `http`. */
 export class NodeHttpProxyHost implements HttpProxyHost {
@@ -62,7 +62,7 @@ export class NodeHttpProxyHost implements HttpProxyHost {
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Validates the limits and applies their defaults. Throws `invalid-argument`. */
 function boundsOf(given: Omit<HttpProxyOptions, 'address' | 'tls'>) {
   assertKnownOptions(given, Object.keys(httpProxyDefaults))
   const limits = withDefaults(httpProxyDefaults, given)
@@ -138,17 +138,17 @@ class NodeHttpProxyServer implements HttpProxyServer {
     const sweeps = idleMs === undefined ? undefined : this.#exchanges.cutIdleFeeds(idleMs)
     const { server } = this.#http1
     if (withinMs > 0) await acceptWaiting(server)
-    // HTTP's own `close` would cut idle connections at once.
+    // The HTTP server's own `close` would cut idle connections at once.
     const closed = new Promise<void>((resolve) => NetServer.prototype.close.call(server, () => resolve()))
     this.#http2.goAway()
     let timer: NodeJS.Timeout | undefined
-    const late = new Promise<void>((resolve) => {
+    const deadline = new Promise<void>((resolve) => {
       timer = setTimeout(resolve, withinMs)
     })
-    await Promise.race([closed, late, this.#quiet()])
+    await Promise.race([closed, deadline, this.#quiet()])
     this.#http1.closeIdle()
     this.#http2.closeIdle()
-    await Promise.race([closed, late])
+    await Promise.race([closed, deadline])
     clearTimeout(timer)
     sweeps?.cancel()
     this.#cut()
@@ -157,13 +157,13 @@ class NodeHttpProxyServer implements HttpProxyServer {
     this.#exchanges.context.instances.close()
   }
 
-  /** Resolves once no request has come for a moment, and none is under way. */
+  /** Resolves once no request is in flight, and none has arrived for `quietMs`. */
   async #quiet(): Promise<void> {
     let begun: number
     do {
       begun = this.#exchanges.begun
       await this.#exchanges.idle()
-      await new Promise((resolve) => setTimeout(resolve, momentMs).unref())
+      await new Promise((resolve) => setTimeout(resolve, quietMs).unref())
     } while (begun !== this.#exchanges.begun || !this.#exchanges.isIdle)
   }
 
@@ -172,7 +172,7 @@ class NodeHttpProxyServer implements HttpProxyServer {
       this.#http1.cut()
       this.#http2.cut()
     }
-    // A reply that has been handed to the system in full is still sent: only what cannot end by itself is cut.
+    // With nothing in flight, wait one turn, so that replies already handed to the kernel are still sent.
     if (this.#exchanges.isIdle) setImmediate(cut)
     else {
       this.#exchanges.cut()
@@ -181,12 +181,10 @@ class NodeHttpProxyServer implements HttpProxyServer {
   }
 }
 
-/**
- * Resolves once no connection waits to be accepted: the system resets those that do when the server closes. Node.js accepts one in each turn of its loop, so a turn
- * without any shows it; the first may have begun already.
- */
+// Resolves once no connection waits to be accepted, since the kernel would reset it when the server closes. Node.js
+// accepts one per turn of its loop, so a whole turn without one proves that. The first turn may be partial.
 async function acceptWaiting(server: NetServer): Promise<void> {
-  const endMs = performance.now() + momentMs
+  const endMs = performance.now() + quietMs
   let quietTurns = 0
   const accepted = (): void => {
     quietTurns = 0

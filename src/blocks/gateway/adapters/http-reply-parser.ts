@@ -1,28 +1,28 @@
 /** The head of a reply. */
 export interface ReplyHead {
   readonly statusCode: number
-  /** Bytes outside ASCII as Latin-1, here and in the fields. */
+  /** Decoded as Latin-1, like the headers. */
   readonly statusMessage: string
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly rawHeaders: readonly string[]
-  /** The body comes in chunks, so that fields may follow it. */
+  /** True if the body is chunked, so that trailers may follow it. */
   readonly isChunked: boolean
 }
 
 /** Called in this order: `informed`*, then `switched`, or `replied`, `body`* and `completed`. */
 export interface ReplyListener {
-  /** A 1xx before the reply proper. */
+  /** An informational (1xx) reply before the final one. */
   informed(reply: ReplyHead): void
-  /** Status 101, properly: the bytes that follow are no HTTP. */
+  /** A valid 101 reply. The bytes that follow are not HTTP. */
   switched(reply: ReplyHead): void
   replied(reply: ReplyHead): void
-  /** `bytes` are the caller's, and valid during this call only. `isLast`: `completed` follows at once. */
+  /** `bytes` is valid only during this call. `isLast` means that `completed` follows at once. */
   body(bytes: Buffer, isLast: boolean): void
-  /** `trailers`: names and values in turn. */
+  /** `trailers` holds alternating names and values. */
   completed(trailers: readonly string[]): void
 }
 
-/** A reply that is not HTTP/1.1, or over the bound. */
+/** Thrown for a reply that is not valid HTTP/1.1, or exceeds a size limit. */
 export class ReplyError extends Error {
   readonly code: string
 
@@ -37,7 +37,7 @@ type State = 'head' | 'length' | 'until-close' | 'chunk-size' | 'chunk' | 'chunk
 const headEnd = Buffer.from('\r\n\r\n')
 const tokenPattern = /^[!#$%&'*+\-.^_`|~\w]+$/
 const statusLinePattern = /^HTTP\/(?:1\.[01]|2\.0) [1-9]\d\d(?: .*)?$/
-/** All that may not stand in a head. CR and LF are looked at apart. */
+/** Matches what a head must not contain: control characters, and a CR or LF on its own. */
 const forbiddenPattern = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]|\r(?!\n)|(?<!\r)\n/
 const chunkSizePattern =
   /^([\da-f]{1,12})(?:;[!#$%&'*+\-.^_`|~\w]+(?:=(?:[!#$%&'*+\-.^_`|~\w]+|"[\t !#-[\]-~\x80-\xff]*"))?)*$/i
@@ -46,18 +46,18 @@ const maxChunkLineBytes = 16 * 1024
 const noFields: readonly string[] = []
 
 /**
- * Reads the replies of one connection, one after the other, as strictly as Node's own parser: where two recipients could disagree on the end of a reply,
- * one client would read the reply of another (RFC 9112, 11.1). Does no I/O.
+ * Parses the HTTP/1.1 replies on one connection, without doing I/O. It is as strict as Node's own parser: if two
+ * recipients disagreed on where a reply ends, one client could get another's reply (RFC 9112, 11.1).
  */
 export class ReplyParser {
   readonly #maxHeadBytes: number
   #listener: ReplyListener | undefined
   #method = ''
   #state: State = 'over'
-  /** Bytes of the body, or of the chunk, that are still to come. */
-  #left = 0
-  /** What came of a head or line whose end has not come. */
-  #begun = ''
+  /** The bytes of the body, or of the current chunk, that are still to come. */
+  #bytesLeft = 0
+  /** The start of a head or line whose end has not arrived. */
+  #partial = ''
   #trailers: string[] = []
   #trailerBytes = 0
   #persists = false
@@ -68,35 +68,35 @@ export class ReplyParser {
     this.#maxHeadBytes = maxHeadBytes
   }
 
-  /** The whole reply has been read, or nothing is asked. */
+  /** True if the whole reply has been read, or no request is pending. */
   get isOver(): boolean {
     return this.#state === 'over'
   }
 
-  /** After a reply: the instance keeps the connection. */
+  /** Whether the last reply allows the connection to be reused. */
   get persists(): boolean {
     return this.#persists
   }
 
-  /** After a reply: how long the instance says that it keeps an idle connection. */
+  /** The keep-alive timeout that the last reply announced. */
   get maxIdleMs(): number {
     return this.#maxIdleMs
   }
 
-  /** What follows on the connection is no HTTP. */
+  /** True once the connection has switched to another protocol. */
   get hasSwitched(): boolean {
     return this.#hasSwitched
   }
 
-  /** A request of this method is sent: its reply is to be read. */
+  /** Prepares to read the reply to a request with this method. */
   begin(method: string, listener: ReplyListener): void {
     this.#method = method
     this.#listener = listener
     this.#state = 'head'
-    this.#begun = ''
+    this.#partial = ''
   }
 
-  /** Nothing is told any more. */
+  /** Stops parsing, and delivers no more events. */
   stop(): void {
     this.#listener = undefined
     this.#state = 'over'
@@ -110,7 +110,7 @@ export class ReplyParser {
     return at
   }
 
-  /** The connection has ended. False when the reply is not whole. */
+  /** Call this when the connection has ended. Returns false if the reply is incomplete. */
   end(): boolean {
     if (this.#state === 'until-close') this.#complete(noFields)
     return this.#state === 'over'
@@ -132,7 +132,7 @@ export class ReplyParser {
   }
 
   #readHead(bytes: Buffer, at: number): number {
-    if (this.#begun !== '') return this.#readHeadOn(bytes, at)
+    if (this.#partial !== '') return this.#continueHead(bytes, at)
     const end = bytes.indexOf(headEnd, at)
     if (end < 0) {
       this.#hold(bytes.toString('latin1', at, bytes.length))
@@ -142,30 +142,30 @@ export class ReplyParser {
     return end + headEnd.length
   }
 
-  /** The head came in parts. */
-  #readHeadOn(bytes: Buffer, at: number): number {
-    const before = this.#begun
+  /** Continues a head that arrives in several pieces. */
+  #continueHead(bytes: Buffer, at: number): number {
+    const before = this.#partial
     const text = before + bytes.toString('latin1', at, Math.min(bytes.length, at + this.#maxHeadBytes + 4))
     const end = text.indexOf('\r\n\r\n', Math.max(0, before.length - 3))
     if (end < 0) {
       this.#hold(text)
       return bytes.length
     }
-    this.#begun = ''
+    this.#partial = ''
     this.#takeHead(text.slice(0, end))
     return at + end + headEnd.length - before.length
   }
 
-  /** What can no longer become a head is refused now: its sender may wait for us. */
+  /** Keeps an incomplete head. Refuses one that can no longer be valid now, since its sender may be waiting. */
   #hold(text: string): void {
     if (text.length > this.#maxHeadBytes) throw this.#overflow()
     const start = 'HTTP/'
     if (!text.startsWith(start.slice(0, text.length)))
       throw new ReplyError('HPE_INVALID_CONSTANT', 'the response is not HTTP')
-    for (let at = text.indexOf('\n', this.#begun.length); at >= 0; at = text.indexOf('\n', at + 1))
+    for (let at = text.indexOf('\n', this.#partial.length); at >= 0; at = text.indexOf('\n', at + 1))
       if (text[at - 1] !== '\r')
         throw new ReplyError('HPE_CR_EXPECTED', 'a line of the response ends without CR')
-    this.#begun = text
+    this.#partial = text
   }
 
   #overflow(): ReplyError {
@@ -187,9 +187,9 @@ export class ReplyParser {
     this.#frame(!line.startsWith('HTTP/1.0'), Number(line.slice(9, 12)), line.slice(13), rawHeaders)
   }
 
-  /** Where the body ends (RFC 9112, 6.3). */
+  /** Determines where the body ends (RFC 9112, 6.3), and delivers the head. */
   #frame(
-    persistsByItself: boolean,
+    persistsByDefault: boolean,
     statusCode: number,
     statusMessage: string,
     rawHeaders: readonly string[],
@@ -205,7 +205,7 @@ export class ReplyParser {
       this.#listener?.switched(head)
       return
     }
-    const persists = !framing.closes && (persistsByItself || framing.keeps)
+    const persists = !framing.closes && (persistsByDefault || framing.keeps)
     if (statusCode < 200) {
       if (!persists)
         throw new ReplyError(
@@ -218,45 +218,45 @@ export class ReplyParser {
     this.#persists = persists
     this.#maxIdleMs = framing.maxIdleMs
     const hasNoBody = this.#method === 'HEAD' || statusCode === 204 || statusCode === 304
-    if (hasNoBody || length === 0) this.#left = 0
+    if (hasNoBody || length === 0) this.#bytesLeft = 0
     else if (isChunked) this.#state = 'chunk-size'
     else if (length === undefined) {
       this.#state = 'until-close'
       this.#persists = false
     } else {
       this.#state = 'length'
-      this.#left = length
+      this.#bytesLeft = length
     }
     this.#listener?.replied(head)
     if (this.#state === 'head') this.#complete(noFields)
   }
 
   #readBody(bytes: Buffer, at: number): number {
-    const end = Math.min(bytes.length, at + this.#left)
-    this.#left -= end - at
-    const isLast = this.#left === 0 && this.#state === 'length'
-    if (this.#left === 0 && !isLast) this.#state = 'chunk-end'
+    const end = Math.min(bytes.length, at + this.#bytesLeft)
+    this.#bytesLeft -= end - at
+    const isLast = this.#bytesLeft === 0 && this.#state === 'length'
+    if (this.#bytesLeft === 0 && !isLast) this.#state = 'chunk-end'
     this.#listener?.body(at === 0 && end === bytes.length ? bytes : bytes.subarray(at, end), isLast)
     if (isLast) this.#complete(noFields)
     return end
   }
 
-  /** A line between chunks or after them. */
+  /** Reads a chunk's size line, its closing line, or a trailer. */
   #readLine(bytes: Buffer, at: number): number {
     const newline = bytes.indexOf(0x0a, at)
     const end = newline < 0 ? bytes.length : newline + 1
     const max = this.#state === 'trailers' ? this.#maxHeadBytes - this.#trailerBytes : maxChunkLineBytes
-    const line = this.#begun + bytes.toString('latin1', at, Math.min(end, at + max + 1))
+    const line = this.#partial + bytes.toString('latin1', at, Math.min(end, at + max + 1))
     if (line.length > max)
       throw new ReplyError(
         'HPE_HEADER_OVERFLOW',
         `a chunk header or trailer of the response is over ${max} bytes`,
       )
     if (newline < 0) {
-      this.#begun = line
+      this.#partial = line
       return end
     }
-    this.#begun = ''
+    this.#partial = ''
     if (!line.endsWith('\r\n') || forbiddenPattern.test(line))
       throw new ReplyError(
         'HPE_CR_EXPECTED',
@@ -292,8 +292,8 @@ export class ReplyParser {
         'HPE_INVALID_CHUNK_SIZE',
         `the response has an invalid chunk size: ${line.slice(0, 80)}`,
       )
-    this.#left = Number.parseInt(size, 16)
-    this.#state = this.#left === 0 ? 'trailers' : 'chunk'
+    this.#bytesLeft = Number.parseInt(size, 16)
+    this.#state = this.#bytesLeft === 0 ? 'trailers' : 'chunk'
     this.#trailers = []
     this.#trailerBytes = 0
   }
@@ -306,7 +306,7 @@ export class ReplyParser {
   }
 }
 
-/** Names and values in turn, from `at` on. */
+/** Parses the header lines from offset `at` into alternating names and values. */
 function fieldsOf(text: string, at: number): string[] {
   const fields: string[] = []
   for (let start = at; start < text.length; ) {
@@ -325,7 +325,7 @@ function fieldsOf(text: string, at: number): string[] {
   return fields
 }
 
-/** Without blanks and tabs around it. `trim` would take more, such as the no-break space. */
+/** Strips spaces and tabs. `trim` would strip more, such as the no-break space. */
 function trimmed(text: string, from: number, to: number): string {
   let start = from
   let end = to
@@ -341,7 +341,7 @@ function isBlank(code: number): boolean {
 interface Framing {
   length: number | undefined
   isChunked: boolean
-  /** `Connection` says so. */
+  /** This and the next two say whether `Connection` lists `close`, `keep-alive` and `upgrade`. */
   closes: boolean
   keeps: boolean
   upgrades: boolean
@@ -360,7 +360,7 @@ function framingOf(fields: readonly string[]): Framing {
   let offersUpgrade = false
   for (let i = 0; i < fields.length; i += 2) {
     const name = fields[i] as string
-    // Most fields differ from these by their length.
+    // Switch on the length first, which rules out most fields cheaply.
     switch (name.length) {
       case 7:
         if (name.toLowerCase() === 'upgrade') offersUpgrade = true

@@ -26,8 +26,8 @@ type ServeConnection = (this: unknown, socket: Socket) => void
 type Http1Options = ServerOptions<typeof ClientRequestMessage, typeof PlainReply>
 
 /**
- * Clients that speak HTTP/1.1, on the server that takes all connections. Simple requests are read here, which costs a fraction of what the server of Node.js takes for
- * them; all others are left to it.
+ * The gateway's listening server, and its HTTP/1.1 clients. Simple requests are parsed by `SimpleClient`, at a
+ * fraction of the cost of Node's HTTP server. All other requests go to that server.
  */
 export class Http1Clients implements SimpleClientOwner {
   readonly server: Http1Server
@@ -37,13 +37,13 @@ export class Http1Clients implements SimpleClientOwner {
   readonly #serveByNode: ServeConnection
   readonly #everySecond: NodeJS.Timeout
   readonly #connections = new Set<Duplex>()
-  /** The newest request of each connection, until its reply is out: what else comes there must not be answered in its middle. */
+  /** The latest request on each of Node's sockets, until its reply ends. Later input must not interrupt that reply. */
   readonly #replying = new WeakMap<Duplex, PlainRequest>()
-  /** Connections that end with a refusal. What follows there is not looked at. */
+  /** Marks the sockets that are closing after a refusal. Further input on them is ignored. */
   readonly #refused = new WeakSet<Duplex>()
   #isClosing = false
 
-  /** `serveHttp2` takes the connections of clients that have chosen it. */
+  /** `serveHttp2` takes the connections that have negotiated HTTP/2. */
   constructor(
     bounds: ClientBounds,
     exchanges: Exchanges,
@@ -55,20 +55,20 @@ export class Http1Clients implements SimpleClientOwner {
       maxHeaderSize: maxRequestHeadBytes,
       IncomingMessage: ClientRequestMessage,
       ServerResponse: PlainReply,
-      // A body may take its time, but not fall silent: see RequestBody.
+      // A body may be slow, but must not stall. `RequestBody` enforces that.
       requestTimeout: 0,
       headersTimeout: Math.min(20_000, bounds.requestTimeoutMs),
-      // Looked at below, with a reason for the client.
+      // `admit` checks the host instead, and tells the client the reason.
       requireHostHeader: false,
       connectionsCheckingInterval: 1_000,
       keepAliveTimeout: keepAliveMs,
       noDelay: true,
-      // Whatever the process was started with: a lenient parser lets requests be smuggled past this one.
+      // Overrides the process's flags, since a lenient parser would allow request smuggling.
       insecureHTTPParser: false,
     }
     this.server = certificates === undefined ? createServer(options) : secureServer(options, certificates)
     this.server.maxConnections = bounds.maxClientConnections
-    // The head is bounded by its bytes. Past this number Node.js would drop fields without a word.
+    // Limit the head only by its bytes. With a count, Node.js would silently drop further fields.
     this.server.maxHeadersCount = 0
     const isSecure = certificates !== undefined
     const opened = isSecure ? 'secureConnection' : 'connection'
@@ -100,7 +100,7 @@ export class Http1Clients implements SimpleClientOwner {
       .on('clientError', (error: NodeJS.ErrnoException, socket) => this.#onClientError(error, socket))
   }
 
-  /** Closes connections without a request now, the others after their reply. */
+  /** Closes idle connections now, and the others after their reply. */
   closeIdle(): void {
     this.#isClosing = true
     const busy = new Set<Duplex>([...this.#simple].map(({ socket }) => socket))
@@ -174,7 +174,7 @@ export class Http1Clients implements SimpleClientOwner {
   }
 
   #onClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
-    // Without a handshake there is nobody to answer.
+    // After a reset or a failed TLS handshake, there is nobody to answer.
     if (error.code === 'ECONNRESET' || !this.#connections.has(socket)) {
       socket.destroy()
       return
@@ -233,7 +233,7 @@ function secureServer(options: Http1Options, certificates: ServerCertificates): 
     handshakeTimeout: maxHandshakeMs,
     SNICallback: (host, done) => done(null, certificates.for(host).context),
   })
-  // Before the handshake begins.
+  // Switch to a renewed default certificate before the handshake begins.
   server.prependListener('connection', () => {
     if (served === certificates.first) return
     served = certificates.first

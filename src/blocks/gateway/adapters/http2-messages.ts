@@ -3,7 +3,7 @@ import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'nod
 import type { IncomingRequest, OutgoingReply } from './client.ts'
 import { type FlatHeaders } from './headers.ts'
 
-/** A request of HTTP/2 in the form of HTTP/1.1 (RFC 9113, 8.3.1 and 8.2.3). */
+/** Adapts an HTTP/2 request to the shape of HTTP/1.1 (RFC 9113, 8.3.1 and 8.2.3). */
 export class Http2Request implements IncomingRequest {
   readonly method: string
   url: string
@@ -11,7 +11,7 @@ export class Http2Request implements IncomingRequest {
   readonly headers: IncomingHttpHeaders
   readonly rawHeaders: string[]
   rawTrailers: readonly string[] = []
-  /** Of an extended CONNECT (RFC 8441): the protocol that it opens. */
+  /** The protocol that an extended CONNECT opens (RFC 8441). */
   readonly protocol: string | undefined
   readonly #stream: ServerHttp2Stream
 
@@ -27,7 +27,7 @@ export class Http2Request implements IncomingRequest {
     })
   }
 
-  /** The stream of a client that left may end like that of one that has sent all. */
+  /** Also checks `aborted`, since the stream of a client that left can end like a complete one. */
   get complete(): boolean {
     const { endAfterHeaders, readableEnded, aborted } = this.#stream
     return endAfterHeaders || (readableEnded && !aborted)
@@ -37,7 +37,7 @@ export class Http2Request implements IncomingRequest {
     return this.#stream.readableEnded
   }
 
-  /** From here on a body without a length looks as it does in HTTP/1.1. */
+  /** Marks a body without a length as chunked, as it would be in HTTP/1.1. */
   announceBody(): void {
     if (!this.#stream.endAfterHeaders && this.headers['content-length'] === undefined)
       this.headers['transfer-encoding'] = 'chunked'
@@ -85,7 +85,7 @@ export class Http2Request implements IncomingRequest {
   }
 }
 
-/** The way back to a client of HTTP/2. */
+/** A reply to an HTTP/2 client. */
 export class Http2Reply implements OutgoingReply {
   readonly chunkedEncoding = true
   readonly #stream: ServerHttp2Stream
@@ -134,7 +134,7 @@ export class Http2Reply implements OutgoingReply {
   }
 
   write(chunk: Buffer | string): boolean {
-    // Replies without a body have ended with their head.
+    // A reply without a body has already ended with its head.
     if (chunk.length === 0 || this.#stream.writableEnded) return true
     return this.#stream.write(chunk)
   }
@@ -151,7 +151,7 @@ export class Http2Reply implements OutgoingReply {
     this.#stream.close(constants.NGHTTP2_INTERNAL_ERROR)
   }
 
-  /** It is told by `close`, later. */
+  /** Whether the client has left. The `close` event reports that later. */
   get #hasLeft(): boolean {
     return this.#stream.closed || this.#stream.destroyed
   }
@@ -161,9 +161,9 @@ export class Http2Reply implements OutgoingReply {
   }
 }
 
-/** Throws where HTTP/1.1 would: a value has a character that none may have. */
+/** Converts a reply's head for HTTP/2. Like HTTP/1.1, it throws for an invalid character in a value. */
 export function replyFields(status: number, headers: FlatHeaders): OutgoingHttpHeaders {
-  // Node.js sends no others. Clients take them for a 500 (RFC 9110, 15).
+  // Node.js refuses statuses above 599. Clients treat those as 500 anyway (RFC 9110, 15).
   return { ...fieldsOf(headers), ':status': status > 599 ? 500 : status }
 }
 
@@ -173,7 +173,7 @@ function fieldsOf(flat: FlatHeaders): OutgoingHttpHeaders {
   for (let i = 0; i < flat.length; i += 2) {
     const name = (flat[i] as string).toLowerCase()
     const value = flat[i + 1] as string
-    if (ofConnection.has(name)) continue
+    if (connectionFields.has(name)) continue
     validateHeaderValue(name, value)
     const earlier = fields[name]
     if (name === 'set-cookie') cookies.push(value)
@@ -182,8 +182,8 @@ function fieldsOf(flat: FlatHeaders): OutgoingHttpHeaders {
   return cookies.length === 0 ? fields : { ...fields, 'set-cookie': cookies }
 }
 
-/** RFC 9113, 8.2.2. */
-const ofConnection: ReadonlySet<string> = new Set([
+/** The connection-specific fields, which HTTP/2 forbids (RFC 9113, 8.2.2). */
+const connectionFields: ReadonlySet<string> = new Set([
   'connection',
   'keep-alive',
   'transfer-encoding',

@@ -16,17 +16,17 @@ import { WaitTimer } from './wait-timer.ts'
 import { refuseRequest } from './refusal.ts'
 import { StreamClient } from './tunnel-client.ts'
 
-/** Requests at once on one connection; more are refused, and the client knows that it may send them again. */
+/** The most concurrent requests on one connection. Further ones are refused in a way that allows a retry. */
 const maxStreams = 128
-/** Of one request's body, held while the instance is slow. */
+/** How much of one request's body is buffered while the instance is slow. */
 const windowBytes = 256 * 1024
-/** What Node.js takes in. What is over our own bound gets an answer, up to here. */
+/** The largest head that Node.js accepts. Between our own limit and this, the client gets a proper 431. */
 const maxHeadBytes = 4 * maxRequestHeadBytes
-/** Each field counts 32 bytes more (RFC 9113, 10.5.1). */
+/** Each field counts as at least 32 bytes (RFC 9113, 10.5.1). */
 const maxFields = maxHeadBytes / 32
 const idleMs = 60_000
 
-/** Clients that speak HTTP/2, on the connections that it is handed. */
+/** Serves the gateway's HTTP/2 clients, on the TLS connections that the listening server hands over. */
 export class Http2Clients {
   readonly #server: Http2Server
   readonly #exchanges: Exchanges
@@ -55,12 +55,12 @@ export class Http2Clients {
     this.#server.emit('connection', socket)
   }
 
-  /** Tells clients to send new requests elsewhere. What they have sent is answered. */
+  /** Tells clients to send new requests elsewhere. Requests already sent are still answered. */
   goAway(): void {
     for (const session of this.#sessions) if (!session.destroyed) session.goaway()
   }
 
-  /** Closes connections without a request now, the others after their replies. */
+  /** Closes idle connections now, and the others after their replies. */
   closeIdle(): void {
     for (const session of this.#sessions) session.close()
   }
@@ -107,7 +107,7 @@ export class Http2Clients {
     origin: Origin,
   ): void {
     const request = new Http2Request(stream, headers, rawHeaders)
-    const verdict = refused(request, rawHeaders) ?? admit(request, true)
+    const verdict = refusalOf(request, rawHeaders) ?? admit(request, true)
     if (verdict !== undefined) {
       answer(stream, verdict)
       return
@@ -119,9 +119,9 @@ export class Http2Clients {
   }
 }
 
-function refused(request: Http2Request, rawHeaders: readonly string[]): Verdict | undefined {
+function refusalOf(request: Http2Request, rawHeaders: readonly string[]): Verdict | undefined {
   const { method, protocol, headers } = request
-  // As HTTP/1.1 would write it.
+  // Measure the head as HTTP/1.1 would encode it.
   const headBytes = rawHeaders.reduce((sum, text) => sum + text.length + 2, 0)
   if (headBytes > maxRequestHeadBytes) return { status: 431, error: headTooLarge() }
   if (method === 'CONNECT' && protocol === undefined) return { status: 405, error: noForwardProxy() }
@@ -138,7 +138,7 @@ function answer(stream: ServerHttp2Stream, { status, error, headers = {} }: Verd
   if (error === undefined) reply.writeHead(status, '', ['content-length', '0'])
   else refuseRequest(reply, status, error, headers, true)
   reply.end()
-  // The rest of the body is not waited for.
+  // Do not wait for the rest of the body.
   if (!stream.endAfterHeaders) stream.close(constants.NGHTTP2_NO_ERROR)
 }
 

@@ -1,17 +1,17 @@
 import { parseAddress } from '../../../core/contracts/address.ts'
 import { type ConnectionOwner, InstanceConnection } from './connection.ts'
 
-/** Shorter than most servers keep an idle connection (5 s in Node.js): a request that meets the close of its connection is lost. */
+/** Shorter than most servers' keep-alive timeout (5 s in Node.js), since a request that races with a close fails. */
 const idleMs = 4_000
-/** Of the time that an instance names. */
+/** An idle connection is kept for this share of the keep-alive timeout that the instance announces. */
 const idleShare = 0.8
 
-/** Who waits for a connection. */
+/** A request that waits for a free connection. */
 export interface ConnectionWaiter {
   assigned(connection: InstanceConnection): void
 }
 
-/** The kept connections to one instance. The one that was used last is used first, so that the others may close. */
+/** The pool of connections to one instance. It reuses the most recent one first, so that the others can expire. */
 export class Instance implements ConnectionOwner {
   readonly host: string
   readonly port: number
@@ -30,7 +30,7 @@ export class Instance implements ConnectionOwner {
     this.#maxHeadBytes = maxHeadBytes
   }
 
-  /** `undefined`: all are busy, and `waiter` is given the next one. */
+  /** Returns a connection, or `undefined` if all are busy. `waiter` then gets the next free one. */
   take(waiter: ConnectionWaiter): InstanceConnection | undefined {
     const nowMs = performance.now()
     for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop()) {
@@ -42,7 +42,7 @@ export class Instance implements ConnectionOwner {
     return undefined
   }
 
-  /** A new one that does not count, for a request that may turn it into a tunnel. */
+  /** Opens a connection outside the pool's limit, for a request that may become a tunnel. */
   open(): InstanceConnection {
     return this.#open(true)
   }
@@ -61,7 +61,7 @@ export class Instance implements ConnectionOwner {
     this.closeIdle()
   }
 
-  /** Cuts everything. */
+  /** Closes all connections, including busy ones. */
   close(): void {
     this.retire()
     clearTimeout(this.#sweep)
@@ -111,19 +111,19 @@ export class Instance implements ConnectionOwner {
   }
 }
 
-/** The kept connections to all instances. */
+/** The gateway's connection pools, one for each instance. */
 export class InstanceConnections {
   readonly #maxConnections: number
   readonly #maxHeadBytes: number
   readonly #instances = new Map<string, Instance>()
 
-  /** `maxConnections`: to one instance; past it requests wait. */
+  /** `maxConnections` applies to each instance. Beyond it, requests wait. */
   constructor(maxConnections: number, maxReplyHeadBytes: number) {
     this.#maxConnections = maxConnections
     this.#maxHeadBytes = maxReplyHeadBytes
   }
 
-  /** Throws `invalid-argument` when the address cannot be one. */
+  /** Returns the pool for an address. Throws `invalid-argument` if the address is malformed. */
   to(address: string): Instance {
     const known = this.#instances.get(address)
     if (known !== undefined) return known
@@ -133,12 +133,12 @@ export class InstanceConnections {
     return instance
   }
 
-  /** One idle connection was found closed: the others may be about to close too. */
+  /** Call this when an idle connection was found closed, since the others may be about to close too. */
   closeIdle(address: string): void {
     this.#instances.get(address)?.closeIdle()
   }
 
-  /** Closes the connections to all others: idle ones now, busy ones after their reply. */
+  /** Drops the pools of all other addresses. Idle connections close now, and busy ones after their reply. */
   retain(addresses: ReadonlySet<string>): void {
     for (const [address, instance] of this.#instances) {
       if (addresses.has(address)) continue
@@ -147,7 +147,6 @@ export class InstanceConnections {
     }
   }
 
-  /** Cuts everything. */
   close(): void {
     for (const instance of this.#instances.values()) instance.close()
     this.#instances.clear()

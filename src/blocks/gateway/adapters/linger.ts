@@ -6,8 +6,8 @@ const lingerMs = 30_000
 const silenceMs = 2_000
 
 /**
- * Ends a reply with `rest`. One that comes before the end of the request would be lost if the connection were closed on unread bytes, and browsers read it only when
- * they have sent all: so what still comes is read for a while, and dropped.
+ * Ends a reply with `rest`. If the request is still arriving, reads and drops it for a while (a lingering close).
+ * Closing on unread bytes would lose the reply, and browsers read it only after they have sent everything.
  */
 export function endReply(
   request: IncomingRequest,
@@ -20,20 +20,20 @@ export function endReply(
     return
   }
   if (rest !== undefined) response.write(rest)
-  // An end without a length must be written to be seen.
+  // A chunked reply is not complete for the client until its end is written.
   if (response.chunkedEncoding) response.end()
   const total = new WaitTimer(timers)
   const silence = new WaitTimer(timers)
   const finish = (): void => {
     total.stop()
     silence.stop()
-    request.off('data', listen).off('end', finish).off('close', finish)
+    request.off('data', restartSilenceTimer).off('end', finish).off('close', finish)
     if (!response.writableEnded) response.end()
     if (!request.complete) request.destroy()
   }
-  const listen = (): void => silence.start(silenceMs, finish)
-  request.on('data', listen).on('end', finish).on('close', finish)
+  const restartSilenceTimer = (): void => silence.start(silenceMs, finish)
+  request.on('data', restartSilenceTimer).on('end', finish).on('close', finish)
   total.start(lingerMs, finish)
-  listen()
+  restartSilenceTimer()
   request.resume()
 }

@@ -3,12 +3,12 @@ import type { Duplex } from 'node:stream'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import type { OutgoingReply } from './client.ts'
 
-/** A refusal is JSON: `{ "error": { "code", "message", "retryable", ... } }`. */
+/** The body of a reply by which the gateway refuses a request: `{ "error": { "code", "message", ... } }`. */
 function bodyOf(error: AlthingError): string {
   return `${JSON.stringify({ error: error.toJSON() })}\n`
 }
 
-/** Writes the whole refusal. The caller ends it. */
+/** Writes the head and body of a refusal. The caller ends the reply. */
 export function refuseRequest(
   response: OutgoingReply,
   status: number,
@@ -27,7 +27,7 @@ export function refuseRequest(
   response.write(body)
 }
 
-/** On a bare connection, which is closed afterwards. */
+/** Writes a refusal to a raw socket, and then closes it. */
 export function refuseConnection(
   socket: Duplex,
   status: number,

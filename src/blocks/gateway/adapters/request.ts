@@ -33,25 +33,25 @@ export interface ProxyContext {
   readonly isDraining: () => boolean
 }
 
-/** One plain request: its attempts, one after the other, and the passing on of one reply. */
+/** Proxies one HTTP request. Makes the attempts that the exchange asks for, and forwards one reply to the client. */
 export class PlainRequest implements HedgeOwner {
   readonly #context: ProxyContext
   readonly #request: IncomingRequest
   readonly #response: OutgoingReply
   readonly #exchange: ProxyExchange
   readonly #done: () => void
-  readonly #silence: WaitTimer
+  readonly #bodyTimer: WaitTimer
   readonly #awaitsContinue: boolean
-  /** Bytes of a body are under way from the client: it may not listen before it has sent them. */
+  /** True if the client is sending a body. It may not read a reply until it has sent all of it. */
   #isBodyComing: boolean
   #body: RequestBody | undefined
   #step: ForwardStep | undefined
   #attempt: Attempt | undefined
-  /** Beside `#attempt`, while neither has a reply. */
+  /** A second attempt that races with `#attempt`, while neither has a reply. */
   #hedge: Hedge | undefined
-  readonly #untilHedge: WaitTimer
-  /** The last part of the reply's body, which goes out with its end. */
-  #rest: Buffer | undefined
+  readonly #hedgeTimer: WaitTimer
+  /** The last chunk of the reply's body, held so that it goes out together with the end. */
+  #lastChunk: Buffer | undefined
   #hasBodyBegun = false
   #replyHeaders: readonly string[] | undefined
   #replyBytes = 0
@@ -72,14 +72,14 @@ export class PlainRequest implements HedgeOwner {
     this.#isBodyComing = RequestBody.isAnnounced(request) && !awaitsContinue
     this.#exchange = exchange
     this.#done = done
-    this.#silence = new WaitTimer(context.timers)
-    this.#untilHedge = new WaitTimer(context.timers)
+    this.#bodyTimer = new WaitTimer(context.timers)
+    this.#hedgeTimer = new WaitTimer(context.timers)
     request.on('error', () => {})
     response.on('error', () => {})
     response.once('close', () => this.#clientLeft())
   }
 
-  /** Events that answer a POST are work in flight, which the client cannot simply request again. */
+  /** The bytes sent, for an event stream opened by GET. One that answers a POST cannot simply be requested again. */
   get feedBytes(): number | undefined {
     const type = fieldOf(this.#replyHeaders ?? [], 'content-type') ?? ''
     return this.#request.method === 'GET' && /^text\/event-stream/i.test(type) ? this.#replyBytes : undefined
@@ -88,7 +88,7 @@ export class PlainRequest implements HedgeOwner {
   run(): void {
     if (this.#isEnded) return
     const { ready } = this.#exchange
-    // Most requests wait for nothing.
+    // Most requests can be routed at once, without a promise.
     if (ready === undefined && !RequestBody.isAnnounced(this.#request)) this.#next()
     else void this.#prepare()
   }
@@ -115,14 +115,13 @@ export class PlainRequest implements HedgeOwner {
     this.#next()
   }
 
-  /** Cuts it. */
   abort(): void {
     this.#response.destroy()
   }
 
-  /** The rest of the connection's input is no HTTP. */
+  /** Called when further input on the connection is not valid HTTP. */
   inputBroke(status: number, error: AlthingError): void {
-    // What is wrong may come after this request: its reply must not be taken for the answer to that.
+    // If the bad input follows this request, abort. The client must not take this reply for the answer to it.
     if (this.#isEnded || this.#request.complete || this.#response.headersSent) this.abort()
     else {
       this.#isBodyComing = false
@@ -131,7 +130,7 @@ export class PlainRequest implements HedgeOwner {
   }
 
   informed({ statusCode, statusMessage, rawHeaders }: ReplyHead): void {
-    // Whether the body is sent was settled with the client.
+    // The gateway has already handled `Expect: 100-continue` itself.
     if (statusCode === 100 || this.#response.headersSent) return
     const fields = passOnHeaders(rawHeaders, { 'content-length': undefined })
     this.#response.passInformation(statusCode, statusMessage, fields)
@@ -139,7 +138,7 @@ export class PlainRequest implements HedgeOwner {
 
   replied({ statusCode: status, statusMessage, rawHeaders, isChunked }: ReplyHead): void {
     if (this.#isEnded) return
-    this.#untilHedge.stop()
+    this.#hedgeTimer.stop()
     this.#dropHedge(undefined)
     const { replyHeaders } = this.#step as ForwardStep
     const hasNoBody = status === 204 || status === 304 || this.#request.method === 'HEAD'
@@ -150,7 +149,7 @@ export class PlainRequest implements HedgeOwner {
         isChunked && !hasNoBody && this.#request.httpVersion !== '1.0',
       )
       if (this.#context.isDraining()) headers.push('connection', 'close')
-      // Throws when the head is not fit for HTTP: then nothing has been passed on, and the attempt has failed.
+      // This throws for an invalid head. Nothing has been forwarded then, so it counts as a failed attempt.
       this.#response.writeHead(status, statusMessage, headers)
     } catch (error) {
       this.#attempt?.abort()
@@ -164,12 +163,12 @@ export class PlainRequest implements HedgeOwner {
   body(chunk: Buffer, isLast: boolean): void {
     this.#hasBodyBegun = true
     this.#replyBytes += chunk.length
-    if (isLast) this.#rest = chunk
+    if (isLast) this.#lastChunk = chunk
     else this.#response.write(chunk)
   }
 
   awaiting(): void {
-    // A stream may be silent after its head, which Node.js would hold back until the first byte of the body.
+    // Flush the head. Node.js would hold it until the first body byte, and a stream may be silent for long.
     if (!this.#hasBodyBegun) this.#response.write(nothing)
     this.#hasBodyBegun = true
     if (!this.#response.writableNeedDrain) {
@@ -177,7 +176,7 @@ export class PlainRequest implements HedgeOwner {
       return
     }
     this.#attempt?.pause()
-    this.#silence.stop()
+    this.#bodyTimer.stop()
     this.#response.once('drain', () => {
       this.#awaitMore()
       this.#attempt?.resume()
@@ -190,7 +189,7 @@ export class PlainRequest implements HedgeOwner {
     if (this.#response.chunkedEncoding && trailers.length > 0)
       this.#response.addTrailers(trailersOf(trailers, replyHeaders))
     this.#end('replied')
-    endReply(this.#request, this.#response, this.#context.timers, this.#rest)
+    endReply(this.#request, this.#response, this.#context.timers, this.#lastChunk)
   }
 
   switched(_reply: ReplyHead, socket: Socket): void {
@@ -214,7 +213,7 @@ export class PlainRequest implements HedgeOwner {
     }
     const failure = attemptFailure(error, attempt, this.#body?.canReplay ?? true)
     if (failure.wasIdle) this.#context.instances.closeIdle((this.#step as ForwardStep).address)
-    this.#untilHedge.stop()
+    this.#hedgeTimer.stop()
     if (this.#hedge !== undefined) {
       this.#followHedge(failure)
       return
@@ -232,7 +231,7 @@ export class PlainRequest implements HedgeOwner {
     this.#dropHedge(attemptFailure(error, this.#hedge?.attempt, true))
   }
 
-  #askSecond(): void {
+  #startHedge(): void {
     const step = this.#exchange.hedge?.()
     if (step === undefined) return
     const hedge = new Hedge(step, this)
@@ -253,7 +252,7 @@ export class PlainRequest implements HedgeOwner {
     this.#exchange.dropped?.('hedge', failure)
   }
 
-  /** The first attempt is over. */
+  /** Makes the hedge the only attempt, after the first one has failed or lost. */
   #followHedge(failure: AttemptFailure | undefined): void {
     const hedge = this.#hedge as Hedge
     this.#hedge = undefined
@@ -266,11 +265,11 @@ export class PlainRequest implements HedgeOwner {
   #next(): void {
     if (this.#isEnded) return
     const step = this.#exchange.next()
-    if (step instanceof Promise) void step.then((known) => this.#take(known))
-    else this.#take(step)
+    if (step instanceof Promise) void step.then((known) => this.#applyStep(known))
+    else this.#applyStep(step)
   }
 
-  #take(step: ProxyStep): void {
+  #applyStep(step: ProxyStep): void {
     if (this.#isEnded) return
     if (step.kind === 'refuse') this.#refuse(step.status, step.error, step.replyHeaders)
     else this.#forward(step)
@@ -297,10 +296,10 @@ export class PlainRequest implements HedgeOwner {
     if (this.#body === undefined) this.#attempt.end()
     else this.#body.sendTo(this.#attempt, step.requestHeaders, (error) => this.failed(error))
     if (step.hedgeAfterMs !== undefined && this.#body === undefined)
-      this.#untilHedge.start(step.hedgeAfterMs, () => this.#askSecond())
+      this.#hedgeTimer.start(step.hedgeAfterMs, () => this.#startHedge())
   }
 
-  /** Throws when the address cannot be one, or the head cannot be sent. */
+  /** Starts an attempt. Throws if the address is malformed, or the head cannot be sent. */
   #attemptAt(step: ForwardStep, events: AttemptEvents): Attempt {
     const { instances, bounds, timers } = this.#context
     const head = {
@@ -324,7 +323,7 @@ export class PlainRequest implements HedgeOwner {
   #awaitMore(): void {
     if (this.#isEnded) return
     const { bodyTimeoutMs } = this.#context.bounds
-    this.#silence.start(bodyTimeoutMs, () => {
+    this.#bodyTimer.start(bodyTimeoutMs, () => {
       this.#attempt?.abort()
       this.failed(new AttemptError('ETIMEDOUT', `the instance sent no response data for ${bodyTimeoutMs} ms`))
     })
@@ -369,13 +368,13 @@ export class PlainRequest implements HedgeOwner {
   #end(end: ExchangeEnd): void {
     if (this.#isEnded) return
     this.#isEnded = true
-    this.#silence.stop()
-    this.#untilHedge.stop()
+    this.#bodyTimer.stop()
+    this.#hedgeTimer.stop()
     this.#exchange.ended(end)
     this.#done()
   }
 }
 
 const nothing = Buffer.alloc(0)
-/** Methods whose requests do without `Content-Length: 0`. */
+/** The methods whose requests need no `Content-Length: 0`. */
 const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])

@@ -6,7 +6,7 @@ import type { ServerCertificate, ServerTls } from '../../../core/contracts/http.
 import type { Logger } from '../../../core/contracts/world.ts'
 import { FreshFiles } from '../../../world/fresh-files.ts'
 
-/** What one certificate has become. `cert` and `key` are for the server's own context, which can be made of nothing else. */
+/** A loaded certificate. `cert` and `key` are kept for the server's default context, which takes only PEM. */
 export interface ServedCertificate {
   readonly cert: string
   readonly key: string
@@ -14,18 +14,17 @@ export interface ServedCertificate {
   readonly names: X509Certificate
 }
 
-/** The certificates of a server for many hosts, as their files are now. */
+/** The gateway's TLS certificates, chosen by host name, and reloaded when their files change. */
 export class ServerCertificates {
   readonly #certificates: readonly FreshFiles<ServedCertificate>[]
 
-  /** Throws `invalid-argument`. */
   constructor({ certificates }: ServerTls, logger: Logger) {
     if (!Array.isArray(certificates) || certificates.length === 0)
       throw invalidArgument('tls.certificates', certificates, 'a list of one certificate or more')
     this.#certificates = certificates.map((given, i) => freshOf(given, `tls.certificates[${i}]`, logger))
   }
 
-  /** For clients that name no host. The same object until its files change. */
+  /** The default, for clients that name no host. It is the same object until its files change. */
   get first(): ServedCertificate {
     return (this.#certificates[0] as FreshFiles<ServedCertificate>).value
   }
@@ -54,7 +53,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value !== ''
 }
 
-/** Refuses a key that does not belong to the certificate, and PEM that is half written. */
+/** Loads a certificate. Throws for a key that does not match it, or for a half-written PEM file. */
 function servedOf(cert: string, key: string, from: string): ServedCertificate {
   try {
     return {

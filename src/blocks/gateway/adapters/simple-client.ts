@@ -3,20 +3,20 @@ import type { Exchanges, Origin } from './exchanges.ts'
 import { SimpleReply } from './simple-reply.ts'
 import { readSimpleRequest } from './simple-request.ts'
 
-/** Bytes held that came before the reply to the request before them was written. */
+/** The most pipelined bytes to buffer while a reply is in flight, before reading pauses. */
 const maxHeldBytes = 64 * 1024
 
 export interface SimpleClientOwner {
   readonly exchanges: Exchanges
   readonly keepAliveSeconds: number
-  /** The connection is Node's from now on, with `bytes` as the next that come. */
+  /** Hands the connection to Node's HTTP server, with `bytes` as its next input. */
   passOn(client: SimpleClient, bytes: Buffer | undefined): void
   closed(client: SimpleClient): void
 }
 
 /**
- * A connection whose requests have all been simple so far. The first that is not goes to the HTTP server of Node.js with all its bytes, and the connection with it: so each
- * request is read by one reader only.
+ * The fast path for an HTTP/1.1 connection whose requests have all been simple (see `simple-request.ts`). At the
+ * first other request, the connection moves to Node's HTTP server for good, so no request is read by two parsers.
  */
 export class SimpleClient {
   readonly socket: Socket
@@ -41,13 +41,13 @@ export class SimpleClient {
       .on('close', this.#closed)
   }
 
-  /** Closes the connection, after the reply that is under way. */
+  /** Closes the connection, after the reply in flight if there is one. */
   leave(): void {
     this.#isLast = true
     if (this.#reply === undefined) this.socket.destroySoon()
   }
 
-  /** Called once a second. A client that has yet to send something is watched by Node.js. */
+  /** Called once a second to time out idle connections. One that has sent nothing yet is left to Node's timeouts. */
   passSecond(): void {
     if (this.#reply !== undefined) return
     this.#quietSeconds += 1
@@ -84,7 +84,7 @@ export class SimpleClient {
   readonly #drained = (): void => this.#reply?.drained()
 
   readonly #ended = (): void => {
-    // As Node.js does it: a client that has ended its side gets no reply any more.
+    // As in Node.js, a client that has closed its side gets no more of the reply.
     if (this.#reply === undefined) this.socket.destroySoon()
     else this.socket.destroy()
   }

@@ -2,11 +2,11 @@ import { headText } from './http-message-head.ts'
 import type { OutgoingReply } from './client.ts'
 import { type FlatHeaders, isNamed } from './headers.ts'
 
-/** Longer parts of a body are not copied to stand behind what comes before them. */
+/** A body chunk of up to this size is copied into one buffer with its framing. Larger ones use several writes. */
 const maxCopiedBytes = 16 * 1024
 const nothing = Buffer.alloc(0)
 
-/** The connection that a reply goes out by. */
+/** The socket to which a reply is written. */
 export interface ReplySocket {
   readonly writableNeedDrain: boolean
   write(data: Buffer | string, encoding?: 'latin1'): boolean
@@ -15,7 +15,7 @@ export interface ReplySocket {
   destroy(): unknown
 }
 
-/** A reply in HTTP/1.1 as Node.js would write it, in as few writes as possible. */
+/** Writes an HTTP/1.1 reply on the gateway's fast path, like Node.js would, but in as few writes as possible. */
 export class SimpleReply implements OutgoingReply {
   headersSent = false
   chunkedEncoding = false
@@ -25,13 +25,13 @@ export class SimpleReply implements OutgoingReply {
   readonly #onEnd: (closes: boolean) => void
   #hasBody: boolean
   #closes = false
-  /** Waits for the first bytes of the body. */
+  /** The head, held so that it goes out with the first bytes of the body. */
   #head = ''
   #trailers: readonly string[] = []
   #onDrain: (() => void) | undefined
   #onClose: (() => void) | undefined
 
-  /** `onEnd`: all is written. `closes`: nothing may follow on the connection. */
+  /** `onEnd` is called once all is written. Its `closes` says that the connection must not be reused. */
   constructor(
     socket: ReplySocket,
     method: string,
@@ -48,7 +48,7 @@ export class SimpleReply implements OutgoingReply {
     return this.#socket.writableNeedDrain
   }
 
-  /** Each event has one listener at most. */
+  /** Keeps only one listener for each event. */
   on(event: 'drain' | 'close' | 'error', listener: () => void): void {
     if (event === 'drain') this.#onDrain = listener
     if (event === 'close') this.#onClose = listener
@@ -64,7 +64,7 @@ export class SimpleReply implements OutgoingReply {
     listener?.()
   }
 
-  /** The connection is gone. */
+  /** Called when the connection has closed. */
   closed(): void {
     this.#onClose?.()
   }

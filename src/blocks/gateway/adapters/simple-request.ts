@@ -3,11 +3,11 @@ import { hostPattern } from './admission.ts'
 import type { RequestBodyBounds } from './body.ts'
 import type { IncomingRequest } from './client.ts'
 
-/** Longer ones are read by Node.js, which also knows their bound. */
+/** Longer requests go to Node's parser, which also enforces the size limit. */
 const maxRequestBytes = 16 * 1024
 const headPattern =
   /^(?:GET|HEAD|POST|PUT|PATCH|DELETE) \/[!-~]* HTTP\/1\.1\r\n(?:[A-Za-z][A-Za-z\d-]*: [!-~][ -~\x80-\xff]*\r\n)+\r\n/
-/** Fields that change how a message is read, or of which several may come. */
+/** Fields that change how a message is parsed, or that need special handling. */
 const notSimple: ReadonlySet<string> = new Set([
   'constructor',
   'expect',
@@ -20,7 +20,7 @@ const notSimple: ReadonlySet<string> = new Set([
 ])
 const noTrailers: readonly string[] = []
 
-/** A whole request that no two readers could understand differently. */
+/** A complete HTTP/1.1 request in so plain a form that no two parsers could disagree on it. */
 export class SimpleRequest implements IncomingRequest {
   readonly method: string
   readonly url: string
@@ -46,7 +46,7 @@ export class SimpleRequest implements IncomingRequest {
     this.whole = body
   }
 
-  /** Nothing more comes of it. */
+  /** The request is already complete, so it emits no events. */
   on(): this {
     return this
   }
@@ -63,8 +63,8 @@ export class SimpleRequest implements IncomingRequest {
 }
 
 /**
- * The request that `bytes` are, when they are exactly one and in the plainest form. `undefined` in any doubt: then it is for the parser of Node.js to read or refuse
- * them. The result shares no memory with `bytes` but its body.
+ * The gateway's fast parser. Returns the request if `bytes` are exactly one in the plainest form. In any doubt it
+ * returns `undefined`, which leaves them to Node's parser. Only the body shares memory with `bytes`.
  */
 export function readSimpleRequest(
   bytes: Buffer,
@@ -85,7 +85,7 @@ export function readSimpleRequest(
     const name = text.slice(at, colon)
     const lower = name.toLowerCase()
     if (headers[lower] !== undefined || notSimple.has(lower)) return undefined
-    // Not a slice of `text`, which would be kept as long as the value.
+    // Decode again, since a slice of `text` would keep all of it in memory.
     const value = bytes.toString('latin1', colon + 2, end)
     headers[lower] = value
     rawHeaders.push(name, value)

@@ -8,17 +8,17 @@ import { Http2Reply, type Http2Request, replyFields } from './http2-messages.ts'
 import { refuseConnection, refuseRequest } from './refusal.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
-/** The client's end of a tunnel, whichever version of HTTP opened it. */
+/** The client's end of a WebSocket tunnel, over HTTP/1.1 or HTTP/2. */
 export interface TunnelClient {
   readonly stream: Duplex
-  /** Whether the instance has understood the handshake. */
+  /** Whether the instance's reply to the handshake is valid. */
   accepts(reply: ReplyHead): boolean
-  /** `isOpen`: the tunnel is up. Else the instance has refused, and its body follows. */
+  /** Forwards the instance's reply. Unless `isOpen`, the instance has refused, and its body follows. */
   answer(status: number, message: string, headers: FlatHeaders, isOpen: boolean): void
   refuse(status: number, error: AlthingError, headers: Readonly<Record<string, string>>): void
 }
 
-/** The bare connection of HTTP/1.1. */
+/** A WebSocket client over HTTP/1.1, which owns the whole connection. */
 export class ConnectionClient implements TunnelClient {
   readonly stream: Duplex
 
@@ -26,7 +26,7 @@ export class ConnectionClient implements TunnelClient {
     this.stream = stream
   }
 
-  /** The client sees to it: it has made the key. */
+  /** The client made the handshake's key, and so checks the reply itself. */
   accepts(): boolean {
     return true
   }
@@ -43,7 +43,7 @@ export class ConnectionClient implements TunnelClient {
   }
 }
 
-/** A stream of HTTP/2 (RFC 8441). Such a client makes no key for the handshake, so this side does. */
+/** A WebSocket client on an HTTP/2 stream (RFC 8441). It sends no handshake key, so the gateway makes one. */
 export class StreamClient implements TunnelClient {
   readonly stream: ServerHttp2Stream
   readonly #key = randomBytes(16).toString('base64')
@@ -59,7 +59,7 @@ export class StreamClient implements TunnelClient {
   }
 
   answer(status: number, _message: string, headers: FlatHeaders, isOpen: boolean): void {
-    // In HTTP/2, any 2xx says that the WebSocket is open.
+    // In HTTP/2 any 2xx means that the WebSocket is open, so a refusal must not have one.
     const refusal = status < 300 ? 502 : status
     const { 'sec-websocket-accept': _, ...fields } = replyFields(isOpen ? 200 : refusal, headers)
     if (!this.stream.closed) this.stream.respond(fields)

@@ -9,20 +9,20 @@ import type { ProxyContext } from './request.ts'
 import type { TunnelClient } from './tunnel-client.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
-/** After one side has ended, the other has so long to follow. */
+/** After one side has ended, the other has this long to follow. */
 const lingerMs = 10_000
 const keepAliveMs = 30_000
 
 /**
- * One WebSocket handshake and what follows it. The handshake is passed on with the client's own key, so both ends see each other's; after status 101
- * bytes are carried both ways and never looked at.
+ * Proxies one WebSocket. The handshake is forwarded with the client's own key, and after status 101 bytes are piped
+ * both ways without being inspected.
  */
 export class Tunnel implements AttemptEvents {
   readonly #context: ProxyContext
   readonly #request: IncomingRequest
   readonly #client: TunnelClient
   readonly #stream: Duplex
-  /** Bytes that the client sent after its handshake without waiting. */
+  /** Bytes that the client sent right after its handshake, without waiting for the reply. */
   readonly #early: Buffer
   readonly #exchange: ProxyExchange
   readonly #done: () => void
@@ -50,7 +50,7 @@ export class Tunnel implements AttemptEvents {
     this.#stream.on('error', () => this.#stream.destroy())
     this.#stream.once('close', () => this.#clientClosed())
     this.#stream.once('end', () => {
-      // Without a tunnel, nothing passes the client's end on to the instance.
+      // Before the tunnel is up, no pipe passes the client's end on to the instance.
       if (this.#instance === undefined) this.#stream.destroy()
     })
   }
@@ -68,11 +68,11 @@ export class Tunnel implements AttemptEvents {
   #next(): void {
     if (this.#isEnded) return
     const step = this.#exchange.next()
-    if (step instanceof Promise) void step.then((known) => this.#take(known))
-    else this.#take(step)
+    if (step instanceof Promise) void step.then((known) => this.#applyStep(known))
+    else this.#applyStep(step)
   }
 
-  #take(step: ProxyStep): void {
+  #applyStep(step: ProxyStep): void {
     if (this.#isEnded) return
     if (step.kind === 'forward') {
       this.#forward(step)
@@ -82,14 +82,13 @@ export class Tunnel implements AttemptEvents {
     this.#client.refuse(step.status, step.error, step.replyHeaders)
   }
 
-  /** Cuts it. */
   abort(): void {
     this.#stream.destroy()
     this.#attempt?.abort()
     this.#instance?.destroy()
   }
 
-  /** Nothing is passed on before the answer: a WebSocket has no use for hints. */
+  /** Informational replies are dropped, since a WebSocket has no use for them. */
   informed(): void {}
 
   switched(reply: ReplyHead, socket: Socket, early: Buffer): void {
@@ -106,7 +105,7 @@ export class Tunnel implements AttemptEvents {
     this.#carry(socket)
   }
 
-  /** The instance does not open a WebSocket: its reply ends with the connection. */
+  /** The instance refused the upgrade. Its reply is forwarded, and ends by closing the connection. */
   replied(reply: ReplyHead): void {
     this.#answer(reply, false)
   }
@@ -183,7 +182,7 @@ export class Tunnel implements AttemptEvents {
       other.once('close', () => clearTimeout(timer))
     })
     one.once('close', () => {
-      // What was received before is still written; after an error there is nothing more to come.
+      // After a clean end, data in flight is still delivered. After an error, close the other side at once.
       if (!one.readableEnded) other.destroy()
     })
   }

@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../../../core/contracts/world.ts'
 
-/** One wait at a time: for the other side to connect, to answer, or to go on. */
+/** A restartable timer, for one timeout at a time. */
 export class WaitTimer {
   readonly #timers: Timers
   #timer: Timer | undefined
@@ -9,10 +9,10 @@ export class WaitTimer {
     this.#timers = timers
   }
 
-  /** Replaces the wait before it. */
-  start(ms: number, onOver: () => void): void {
+  /** Starts the timer, and cancels any earlier one. */
+  start(ms: number, onTimeout: () => void): void {
     this.#timer?.cancel()
-    this.#timer = this.#timers.after(ms, onOver)
+    this.#timer = this.#timers.after(ms, onTimeout)
   }
 
   stop(): void {

@@ -15,7 +15,7 @@ export interface AdmissionOptions {
   readonly priority: Priority
   readonly priorityHeader: string | undefined
   readonly priorityOf: ((request: ProxyRequest) => Priority | undefined) | undefined
-  /** Peers whose `priorityHeader` is believed. */
+  /** The peers whose `priorityHeader` is trusted. */
   readonly trustedProxies: IpNetworks
   readonly latencyTargetMs: number | undefined
   readonly maxRequests: number
@@ -23,10 +23,8 @@ export interface AdmissionOptions {
   readonly clients: ClientLimitOptions
 }
 
-/**
- * Why the gateway refuses a request before it asks where to send it. `client-…`: a limit of this client. `requests`, `tunnels`: the gateway is at its bound. `latency`: replies are slower than
- * the target, and others have priority.
- */
+// Why the gateway refuses a request before routing it. `client-…` is a limit of this client, and `requests` or
+// `tunnels` one of the gateway. `latency` means that replies are slower than the target, so load is being shed.
 export type RefusalCause = ClientRefusal['cause'] | 'requests' | 'tunnels' | 'latency'
 
 export type Admission =
@@ -46,7 +44,7 @@ const clientBounds: Readonly<Record<ClientRefusal['cause'], string>> = {
   'client-tunnels': 'open WebSocket connections',
 }
 
-/** Decides whether a request is served at all. Pure: time is given. */
+/** Decides whether the gateway serves a request, by client limits, load and priority. The caller passes the time. */
 export class AdmissionControl {
   readonly latency: LoadShedding
   #options: AdmissionOptions
@@ -63,7 +61,7 @@ export class AdmissionControl {
     this.#clients.reconfigure(options.clients)
   }
 
-  /** `open`: what the gateway has under way, without this request. `rulePriority`: of the rule that fits it. */
+  /** `open` counts what is in flight, without this request. `rulePriority` is that of the matching rule. */
   admit(
     request: ProxyRequest,
     identity: ClientIdentity,
@@ -80,17 +78,17 @@ export class AdmissionControl {
     return refusal
   }
 
-  /** The request, or its tunnel, is over. */
+  /** Call this when the request, or its tunnel, has ended. */
   ended(admission: Admission): void {
     if (admission.kind === 'admitted' && admission.use !== undefined) this.#clients.end(admission.use)
   }
 
   #priorityOf(request: ProxyRequest): Priority | undefined {
     const { priorityOf, priorityHeader, trustedProxies } = this.#options
-    const own = priorityOf?.(request)
-    if (own !== undefined) return own
-    const said = priorityHeader === undefined ? undefined : request.headers[priorityHeader]
-    const known = priorities.find((each) => each === said)
+    const custom = priorityOf?.(request)
+    if (custom !== undefined) return custom
+    const claimed = priorityHeader === undefined ? undefined : request.headers[priorityHeader]
+    const known = priorities.find((each) => each === claimed)
     return known !== undefined && trustedProxies.hasText(request.remoteAddress) ? known : undefined
   }
 
@@ -102,10 +100,10 @@ export class AdmissionControl {
     nowMs: number,
   ): Admission | undefined {
     const { maxRequests, maxTunnels, latencyTargetMs } = this.#options
-    const room = roomOf[priority]
-    if (open.requests >= Math.max(1, Math.round(maxRequests * room)))
+    const capacityShare = roomOf[priority]
+    if (open.requests >= Math.max(1, Math.round(maxRequests * capacityShare)))
       return overloaded('requests', `at its limit of ${maxRequests} requests in flight`, maxRequests)
-    if (isTunnel && open.tunnels >= Math.round(maxTunnels * room))
+    if (isTunnel && open.tunnels >= Math.round(maxTunnels * capacityShare))
       return overloaded('tunnels', `at its limit of ${maxTunnels} open WebSocket connections`, maxTunnels)
     if (latencyTargetMs === undefined || !this.latency.refuses(priority, clientKey, latencyTargetMs, nowMs))
       return undefined
@@ -115,7 +113,7 @@ export class AdmissionControl {
   }
 }
 
-/** A client can invent ids and drop cookies, but not its address. */
+/** The key that limits count a client by. It is the address unless the id is verified, since ids can be invented. */
 export function limitKey({ isVerified, key, address }: ClientIdentity): string {
   return isVerified === true ? key : `address:${networkOf(address)}`
 }

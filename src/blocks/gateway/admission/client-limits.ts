@@ -6,12 +6,12 @@ import type { LimitRules } from '../../resilience/rate-limit.ts'
 export type ManageLimit = (rules: LimitRules) => CallLimit
 
 export interface ClientLimitOptions {
-  /** Requests under way. */
+  /** The most requests in flight for one client. */
   readonly maxRequests: number | undefined
   readonly requestsPerSecond: number | undefined
-  /** Requests that may come at once after a pause. */
+  /** How many requests may arrive at once after a pause. */
   readonly burst: number
-  /** Open WebSocket connections. */
+  /** The most open WebSockets for one client. */
   readonly maxTunnels: number | undefined
 }
 
@@ -21,7 +21,7 @@ export interface ClientRefusal {
   readonly retryAfterMs: number
 }
 
-/** What one client has under way. Given back to {@link ClientLimits.end}. */
+/** One counted request or tunnel. Pass it to {@link ClientLimits.end} when it ends. */
 export interface ClientUse {
   readonly key: string
   readonly isTunnel: boolean
@@ -30,24 +30,24 @@ export interface ClientUse {
 interface Client {
   requests: number
   tunnels: number
-  /** Requests that may come now. */
+  /** The client's rate limit. */
   readonly rate: TokenBucket
   atMs: number
 }
 
-/** Clients with nothing under way beyond this number are forgotten, the oldest first. */
+/** Beyond this many clients, idle ones are forgotten, oldest first. */
 const maxClients = 100_000
-/** How many of the oldest are looked at when a client comes: so the table shrinks faster than it grows. */
-const looks = 4
+/** How many of the oldest clients each new one checks for eviction, so the table shrinks faster than it grows. */
+const evictionChecks = 4
 
-/** Bounds what a single client takes of the gateway. Pure: time is given. */
+/** Limits each client's requests in flight, request rate and WebSockets. The caller passes the time. */
 export class ClientLimits {
   #options: ClientLimitOptions
   readonly #rate: TokenBounds
-  /** In order of their last request. */
+  /** Ordered by the time of the last request. */
   readonly #clients = new Map<string, Client>()
   readonly #manage: ManageLimit | undefined
-  /** Takes the place of the clients' own buckets. */
+  /** A limiter that operators can manage. If set, it replaces the clients' own token buckets. */
   #managed: CallLimit | undefined
 
   constructor(options: ClientLimitOptions, manage?: ManageLimit) {
@@ -67,14 +67,14 @@ export class ClientLimits {
       this.#managed && burst === this.#options.burst && requestsPerSecond === this.#options.requestsPerSecond
     if (!isSame && requestsPerSecond !== undefined) {
       const every = (1_000 * burst) / requestsPerSecond
-      // A limiter has no period this short.
+      // A managed limiter does not support periods below 1 ms.
       this.#managed = every < 1 ? undefined : this.#manage?.({ calls: burst, every })
     }
     this.#options = options
     Object.assign(this.#rate, rateOf(options))
   }
 
-  /** Counts the request from now on, unless it is refused. `undefined`: clients have no limits. */
+  /** Counts a request, or returns why it is refused. Returns `undefined` if no limit is configured. */
   begin(key: string, isTunnel: boolean, nowMs: number): ClientUse | ClientRefusal | undefined {
     const { maxRequests, requestsPerSecond, maxTunnels } = this.#options
     if (maxRequests === undefined && requestsPerSecond === undefined && maxTunnels === undefined)
@@ -101,7 +101,7 @@ export class ClientLimits {
     if (client !== undefined) client[isTunnel ? 'tunnels' : 'requests'] -= 1
   }
 
-  /** The client, as the last of the table. */
+  /** Finds or creates a client, and marks it as the most recently used. */
   #clientAt(key: string, nowMs: number): Client {
     const known = this.#clients.get(key)
     if (known === undefined) this.#forgetIdle(nowMs)
@@ -115,7 +115,7 @@ export class ClientLimits {
   #forgetIdle(nowMs: number): void {
     const { requestsPerSecond, burst } = this.#options
     const fullAfterMs = requestsPerSecond === undefined ? 0 : (burst / requestsPerSecond) * 1_000
-    let left = looks
+    let left = evictionChecks
     for (const [key, { requests, tunnels, atMs }] of this.#clients) {
       if (left-- === 0) return
       const isIdle = requests + tunnels === 0

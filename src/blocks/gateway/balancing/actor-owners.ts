@@ -4,7 +4,7 @@ import { OwnerMap, type OwnerMapParts } from './owner-map.ts'
 import type { ClientIdentity } from '../clients/client-identity.ts'
 import type { Rule } from '../rules/rule-table.ts'
 
-/** Follows the owners of the actor types that the rules name. */
+/** Tracks which instance hosts each actor, for the actor types that the gateway's rules route by. */
 export class ActorOwners {
   readonly #parts: OwnerMapParts | undefined
   readonly #maps = new Map<string, OwnerMap>()

@@ -32,7 +32,7 @@ import { SlowStart, type SlowStartOptions } from './slow-start.ts'
 import { clientIdOfSession, cookiePrefix, sessionOfClientId, StickyCookie } from '../clients/sticky-cookie.ts'
 import { TokenIdentity } from '../clients/token-identity.ts'
 
-/** Loads are bounded by their own means; so few points that ten thousand instances fit. */
+/** Few enough points per instance that ten thousand instances fit. Bounded loads even out the shares. */
 const ringPoints = 150
 
 /** Why a sticky session moved to another instance. */
@@ -66,9 +66,9 @@ export interface RouteQuestion {
   readonly identity: ClientIdentity
   readonly isUpgrade: boolean
   readonly socketIo?: SocketIoRequest | undefined
-  /** Instances that this request has been sent to in vain. */
+  /** The instances on which this request has already failed. */
   readonly failedIds: ReadonlySet<string>
-  /** The last failure left open whether the instance is well: the session stays with it and only this request goes elsewhere. */
+  /** True if the last failure does not prove the instance broken. The session stays, and only this request moves. */
   readonly keepSession: boolean
   /** Default `normal`. */
   readonly priority?: Priority
@@ -90,11 +90,11 @@ export interface InstanceView {
   readonly startShare?: number
 }
 
-/** An attempt whose reply began, failed, or was not waited for: because the client left, or because another instance was faster. */
+/** An attempt that has its outcome. It is `abandoned` if the client left, and `overtaken` if a hedge was faster. */
 export interface SettledAttempt {
   readonly sentMs: number
   readonly outcome: 'replied' | 'failed' | 'abandoned' | 'overtaken'
-  /** False where the time until the reply depends on the client, as with a long upload. */
+  /** False if the time until the reply depends on the client, as with a long upload. */
   readonly tellsLatency: boolean
 }
 
@@ -103,16 +103,16 @@ export interface PolicyDependencies {
   readonly hash: KeyHash
   readonly random: Pick<Random, 'float' | 'bytes'>
   readonly nowMs: number
-  /** What the gateways tell each other. Default: they do not. */
+  /** The session placements that gateways share. Default: they share none. */
   readonly places?: SharedPlaces | undefined
 }
 
-/** For so long after an instance joined, gateways tell each other which sessions stay elsewhere. */
+/** A new instance gets no sessions for this long, while gateways share which sessions stay elsewhere. */
 const settleMs = 2_000
 /** By default, socket.io answers an idle poll after 25 s, and the client polls again. */
 const maxPollMs = 30_000
 
-/** Everything that decides where a request goes. Does no I/O; time and randomness are given. */
+/** Decides which instance of one service gets each request. It does no I/O: the caller passes time and randomness. */
 export class GatewayPolicy {
   readonly sessions: SessionTable
   readonly retries: RetryBudget
@@ -131,11 +131,11 @@ export class GatewayPolicy {
   #cookie: StickyCookie | undefined
   #token: TokenIdentity | undefined
   #instances = new Map<string, ServiceInstance>()
-  /** Some of them may be given new work. */
+  /** Whether any instance may be given new work. */
   #hasEligible = false
-  /** When they changed last. */
+  /** When the list of instances last changed. */
   #changedMs = Number.NEGATIVE_INFINITY
-  /** Sessions that may have to be told to the other gateways since then. */
+  /** The sessions from before that change, which may still have to be shared with the other gateways. */
   #unchecked: Iterator<Session, void> | undefined
   #silenceCheckedMs = Number.NEGATIVE_INFINITY
 
@@ -164,7 +164,7 @@ export class GatewayPolicy {
     return this.#instances.size
   }
 
-  /** Other options from now on. Sessions, loads, ejections and what clients have used up stay. */
+  /** Applies new options. Sessions, loads, ejections and the clients' usage are kept. */
   reconfigure(config: RoutingConfig): void {
     const { balancer, loadFactor } = this.#config
     this.#config = config
@@ -181,7 +181,7 @@ export class GatewayPolicy {
     this.#token = config.token && new TokenIdentity(config.token)
   }
 
-  /** The service's instances now, in place of those before. */
+  /** Replaces the list of the service's instances. */
   setInstances(instances: readonly ServiceInstance[], nowMs: number): void {
     const ids = new Set(instances.map(({ id }) => id))
     this.#slowStart.retain(ids, nowMs)
@@ -200,7 +200,7 @@ export class GatewayPolicy {
     this.#places.wake()
   }
 
-  /** `wallMs`: tokens and cookies end by the clock on the wall. */
+  /** Identifies a request's client. It takes the wall time, by which tokens and cookies expire. */
   identify(request: ProxyRequest, wallMs: number): ClientIdentity {
     const identity = this.#clientOf(request, wallMs)
     if (!this.#usesCookie(identity)) return identity
@@ -211,12 +211,12 @@ export class GatewayPolicy {
       : { ...identity, cookie, session: sessionOfClientId(cookie.clientId) }
   }
 
-  /** For {@link record}. */
+  /** The route and client of a request, for {@link record}. */
   scopeOf({ target }: Pick<ProxyRequest, 'target'>, identity: ClientIdentity): RequestScope {
     return { route: routeOf(target), client: sessionKey(identity) }
   }
 
-  /** For {@link route}. */
+  /** The request's role in a socket.io connection, if any, for {@link route}. */
   socketIoOf({ target }: ProxyRequest): SocketIoRequest | undefined {
     return socketIoRequest(target)
   }
@@ -240,7 +240,7 @@ export class GatewayPolicy {
     return { kind: 'cookie', key: cookiePrefix + clientId, address, cookie }
   }
 
-  /** Set when a token must be verified before {@link identify} can tell its user. Never rejects. */
+  /** Returns a promise if a token must be verified before {@link identify} can name its user. Never rejects. */
   checkToken(request: ProxyRequest, wallMs: number): Promise<void> | undefined {
     return this.#token?.check(request.headers, wallMs)
   }
@@ -258,12 +258,12 @@ export class GatewayPolicy {
       (request.headers['x-forwarded-proto'] === 'https' &&
         this.#config.identity.trustedProxies.hasText(request.remoteAddress))
     const key = sessionKey(identity)
-    // A request that only steps aside does not take its session along.
+    // Use the session's instance, since a request that takes a detour does not move the session.
     const place = this.sessions.placeOf(key) ?? identity.cookie?.instanceId ?? instanceId
     return this.#cookie?.renewed(clientIdOfSession(key), identity.cookie, place, isSecure, wallMs)
   }
 
-  /** Where this request goes. Changes nothing: {@link commit} does. */
+  /** Chooses the instance for a request. It has no side effects: {@link commit} applies the choice. */
   route(question: RouteQuestion, nowMs: number): Route {
     const owner = question.ownerId === undefined ? undefined : this.#instances.get(question.ownerId)
     if (
@@ -291,7 +291,7 @@ export class GatewayPolicy {
     return { ...chosen, reason: chosen.reason === 'panic' ? 'panic' : 'moved', movedFrom }
   }
 
-  /** The request is being sent along `route`: the session is there from now on, unless it only steps aside for this request. */
+  /** Binds the session to the route's instance, unless only this one request takes a detour. */
   commit(question: RouteQuestion, route: Route, nowMs: number): Session | undefined {
     if (!this.#config.sticky || route.kind === 'none' || route.reason === 'owner') return undefined
     const key = sessionKey(question.identity)
@@ -299,18 +299,18 @@ export class GatewayPolicy {
     const cause = route.movedFrom?.cause
     const isDetour =
       (cause === 'full' && route.reason !== 'balanced') || (cause === 'failed' && question.keepSession)
-    const own = this.sessions.find(key, nowMs)
-    const isNews = own === undefined || own.instanceId !== id || own.usedMs <= this.#changedMs
-    if (isDetour || own?.instanceId === id) this.sessions.touch(key, nowMs)
+    const existing = this.sessions.find(key, nowMs)
+    const isNews = existing === undefined || existing.instanceId !== id || existing.usedMs <= this.#changedMs
+    if (isDetour || existing?.instanceId === id) this.sessions.touch(key, nowMs)
     else this.sessions.bind(key, id, nowMs)
     if (isDetour) return undefined
     this.#share(key, id, isNews, nowMs)
-    const session = own?.instanceId === id ? own : this.sessions.find(key, nowMs)
+    const session = existing?.instanceId === id ? existing : this.sessions.find(key, nowMs)
     if (session !== undefined && question.socketIo !== undefined) session.polledMs = nowMs
     return session
   }
 
-  /** Looks at sessions that were there before the instances changed, and offers those that other gateways would not find. False: none is left. */
+  /** Shares up to `maxCount` older sessions that other gateways would route elsewhere. Returns false when done. */
   offerDisplaced(maxCount: number, nowMs: number): boolean {
     for (let i = 0; i < maxCount && this.#unchecked !== undefined; i++) {
       const { value } = this.#unchecked.next()
@@ -320,16 +320,16 @@ export class GatewayPolicy {
     return this.#unchecked !== undefined
   }
 
-  /** Another gateway told where these sessions are. */
+  /** Applies the session placements that another gateway has shared. */
   learn(places: Places, nowMs: number): void {
     for (const [key, instanceId] of places) {
-      const own = this.sessions.find(key, nowMs)
-      if (own === undefined || own.instanceId === instanceId || own.tunnels > 0) continue
+      const session = this.sessions.find(key, nowMs)
+      if (session === undefined || session.instanceId === instanceId || session.tunnels > 0) continue
       if (this.#instances.has(instanceId)) this.sessions.bind(key, instanceId, nowMs)
     }
   }
 
-  /** What came of an attempt on the instance. True when it has been ejected for it. */
+  /** Records the outcome of an attempt. Returns true if that ejects the instance. */
   record(
     instanceId: string,
     outcome: OutcomeOfAttempt,
@@ -338,12 +338,12 @@ export class GatewayPolicy {
     scope?: RequestScope,
   ): boolean {
     const isEjected = this.#ejection.record(instanceId, outcome, cause, nowMs, scope)
-    // It gets no requests now, so no reply could clear its silence before it comes back.
+    // An ejected instance gets no requests, so no reply could clear its unanswered ones before it returns.
     if (isEjected) this.#loads.forgive(instanceId)
     return isEjected
   }
 
-  /** An attempt begins. {@link settled} ends it. */
+  /** Records the start of an attempt, which {@link settled} ends. */
   sent(instanceId: string, nowMs: number): void {
     this.#loads.sent(instanceId, nowMs)
     this.admission.latency.sent()
@@ -363,7 +363,7 @@ export class GatewayPolicy {
     if (this.#instances.has(instanceId)) this.#latencies.record(instanceId, latencyMs, !hasReply, nowMs)
   }
 
-  /** Ejects instances that do not reply any more (`hangAfter`), and returns them with the cause. */
+  /** Ejects the instances that have stopped replying (`hangAfter`), and returns them with the cause. */
   ejectSilent(nowMs: number): readonly { readonly instance: ServiceInstance; readonly cause: string }[] {
     const { hangAfterMs } = this.#config
     if (hangAfterMs === undefined || nowMs - this.#silenceCheckedMs < hangAfterMs / 10) return []
@@ -372,7 +372,7 @@ export class GatewayPolicy {
     return this.#loads.silent(hangAfterMs, nowMs).flatMap((id) => {
       const instance = this.#instances.get(id)
       if (instance === undefined) return []
-      // One that may not be ejected yet stays suspect: it gets requests, and a reply clears it.
+      // An instance that cannot be ejected yet stays suspect. It still gets requests, and a reply clears it.
       if (!this.#ejection.isEjected(id, nowMs))
         return this.record(id, 'refused', cause, nowMs) ? [{ instance, cause }] : []
       this.#loads.forgive(id)
@@ -380,13 +380,13 @@ export class GatewayPolicy {
     })
   }
 
-  /** Requests or tunnels that began (+1) or ended (-1) on the instance. */
+  /** Counts a request or tunnel that began (+1) or ended (-1) on the instance. */
   count(instanceId: string, what: 'requests' | 'tunnels', change: 1 | -1): void {
     this.#loads.count(instanceId, what, change)
     if (change < 0 && !this.#instances.has(instanceId)) this.#loads.retain(this.#instances)
   }
 
-  /** Ordered by id. */
+  /** The instances as the gateway sees them, ordered by id. */
   view(nowMs: number): InstanceView[] {
     const views = [...this.#instances.values()].map((instance) => this.#viewOf(instance, nowMs))
     return views.sort((a, b) => (a.id < b.id ? -1 : 1))
@@ -406,51 +406,55 @@ export class GatewayPolicy {
     return { lengthMs: slowStartMs, settleMs: sticky && this.#places !== undefined ? settleMs : 0 }
   }
 
-  /** A new process, or a recovery that the registry knows of, begins with a clean record. */
+  /** Clears the history of an instance that is a new process, or that the registry reports as recovered. */
   #noticeReturn(instance: ServiceInstance, nowMs: number): void {
     const { id, registrationRevision } = instance
     const before = this.#instances.get(id)
     if (before === undefined) return
-    const isOther = before.registrationRevision !== registrationRevision
-    const isWell = before.health.state === 'unhealthy' && instance.health.state === 'healthy'
-    if (isOther || isWell) {
+    const isNewProcess = before.registrationRevision !== registrationRevision
+    const hasRecovered = before.health.state === 'unhealthy' && instance.health.state === 'healthy'
+    if (isNewProcess || hasRecovered) {
       this.#ejection.forget(id)
       this.#latencies.forget(id)
       this.#loads.forgive(id)
     }
-    // Where none could be used, none is to be spared.
-    if (this.#hasEligible && (isOther || (!isEligible(before) && isEligible(instance))))
+    // Slow start makes sense only if other instances can take the load.
+    if (this.#hasEligible && (isNewProcess || (!isEligible(before) && isEligible(instance))))
       this.#slowStart.begin(id, nowMs)
   }
 
-  /** Where the client's session may be, the likeliest place first. */
+  /** The instances that may have the client's session, most likely first. */
   #placesOf(identity: ClientIdentity, nowMs: number): readonly Place[] {
     if (!this.#config.sticky) return []
     const key = sessionKey(identity)
-    const own = this.sessions.find(key, nowMs)
+    const local = this.sessions.find(key, nowMs)
     const places: Place[] = []
-    // A user's devices share a session, so the cookie of one may be out of date.
-    const isOutranked = !key.startsWith(cookiePrefix) && (own ?? this.#places?.find(key)) !== undefined
-    const named = isOutranked ? undefined : identity.cookie?.instanceId
-    if (named !== undefined && named !== own?.instanceId) places.push({ instanceId: named, reason: 'cookie' })
-    if (own !== undefined) places.push({ instanceId: own.instanceId, session: own, reason: 'session' })
-    const told = places.length === 0 ? this.#places?.find(key) : undefined
-    if (told !== undefined && this.#instances.has(told)) places.push({ instanceId: told, reason: 'shared' })
+    // A user's devices share a session, so one device's cookie may be out of date.
+    const isOutranked = !key.startsWith(cookiePrefix) && (local ?? this.#places?.find(key)) !== undefined
+    const cookieId = isOutranked ? undefined : identity.cookie?.instanceId
+    if (cookieId !== undefined && cookieId !== local?.instanceId)
+      places.push({ instanceId: cookieId, reason: 'cookie' })
+    if (local !== undefined) places.push({ instanceId: local.instanceId, session: local, reason: 'session' })
+    const sharedId = places.length === 0 ? this.#places?.find(key) : undefined
+    if (sharedId !== undefined && this.#instances.has(sharedId))
+      places.push({ instanceId: sharedId, reason: 'shared' })
     return places
   }
 
-  /** Tells the other gateways of the session, unless they know or would choose the same instance. `isNews`: it began, moved, or the instances have changed. */
+  // Shares a session's placement, unless the other gateways know it or would choose the same instance. `isNews` means
+  // that the session began or moved, or that the instances have changed.
   #share(key: string, instanceId: string, isNews: boolean, nowMs: number): void {
     const places = this.#places
     if (places === undefined || key.startsWith(cookiePrefix)) return
-    const told = places.find(key)
-    if (told === undefined && (!isNews || this.#homeOf(key) === instanceId)) return
+    const sharedId = places.find(key)
+    if (sharedId === undefined && (!isNews || this.#homeOf(key) === instanceId)) return
     const instance = this.#instances.get(instanceId)
     if (instance === undefined || !isEligible(instance) || places.isKnown(key, instanceId, nowMs)) return
     places.offer(key, instanceId)
   }
 
-  /** Where every gateway would look for a client of which it knows nothing, were no instance ejected, full or new. With a bound on sessions each would choose by those that it has itself. */
+  // The instance that every gateway would choose for an unknown client, if none were ejected, full or new. There is
+  // none with `loadFactor`, since each gateway then chooses by its own session counts.
   #homeOf(key: string): string | undefined {
     const { balancer, loadFactor } = this.#config
     return isHashed(balancer) && loadFactor === undefined ? this.#firstOnRing(key)?.id : undefined
@@ -465,8 +469,8 @@ export class GatewayPolicy {
   }
 
   /**
-   * With `loadFactor`, moves a quiet session to an instance that came after it and lacks its share. Only the
-   * session's first instance on the ring qualifies, so gateways with different counts never pull it to and fro.
+   * With `loadFactor`, moves an idle session to a newer instance that has less than its share. Only the session's
+   * first instance on the ring qualifies, so gateways with different counts never move it back and forth.
    */
   #routeHome(session: Session, question: RouteQuestion, nowMs: number): Route | undefined {
     const { balancer, loadFactor, sessions } = this.#config
@@ -482,7 +486,7 @@ export class GatewayPolicy {
     return { kind: 'to', instance: home, reason: 'balanced', movedFrom: { instanceId, cause: 'full' } }
   }
 
-  /** The instance's sessions, minus its share of all. */
+  /** The instance's number of sessions, minus its fair share. */
   #surplusOf(instanceId: string, nowMs: number): number {
     const eligible = [...this.#instances.values()].filter(isEligible)
     const sessions = eligible.reduce((sum, { id }) => sum + this.sessions.countOn(id), 0)
@@ -497,22 +501,23 @@ export class GatewayPolicy {
     if (eligible.length === 0) return { kind: 'none', cause: 'all-draining-or-unhealthy' }
     const untried = eligible.filter(({ id }) => !question.failedIds.has(id))
     if (untried.length === 0) return { kind: 'none', cause: 'all-failed' }
-    const open = untried.filter(({ id }) => !this.#isFull(id, question.priority))
-    if (open.length === 0) return { kind: 'none', cause: 'all-full' }
-    const sound = open.filter(({ id }) => !this.#ejection.isEjected(id, nowMs))
+    const notFull = untried.filter(({ id }) => !this.#isFull(id, question.priority))
+    if (notFull.length === 0) return { kind: 'none', cause: 'all-full' }
+    const notEjected = notFull.filter(({ id }) => !this.#ejection.isEjected(id, nowMs))
     const key = sessionKey(question.identity)
-    const candidates = this.#candidates(sound.length > 0 ? sound : open, key, nowMs)
+    const candidates = this.#candidates(notEjected.length > 0 ? notEjected : notFull, key, nowMs)
     const picked = this.#balancer.pick(candidates, key) as Candidate
     return {
       kind: 'to',
       instance: this.#instances.get(picked.id) as ServiceInstance,
-      reason: sound.length > 0 && this.#hasEligible ? 'balanced' : 'panic',
+      reason: notEjected.length > 0 && this.#hasEligible ? 'balanced' : 'panic',
     }
   }
 
   /**
-   * What keeps the session from staying where it is. A draining instance keeps a session while it holds a tunnel of it, but is given no new
-   * tunnel; so a client that is told to go away comes back elsewhere. A polling socket.io connection counts as a tunnel.
+   * Why a request cannot go to an instance, if anything prevents it. A draining instance keeps a session while that
+   * has a tunnel there, but gets no new tunnel, so a client that is disconnected reconnects elsewhere. A polling
+   * socket.io connection counts as a tunnel.
    */
   #obstacleTo(
     instanceId: string,
@@ -527,7 +532,7 @@ export class GatewayPolicy {
     const { socketIo, isUpgrade } = question
     const isDraining = instance.state === 'draining'
     const opensTunnel = socketIo === undefined ? isUpgrade : socketIo === 'opens'
-    // A draining instance fails its readiness check, too.
+    // Skip the health check for a poll on a draining instance, since draining also fails its readiness check.
     if (!isDraining || opensTunnel || !isPolling(session, question, nowMs)) {
       if (instance.health.state === 'unhealthy' && this.#hasEligible) return 'unhealthy'
       if (isDraining && (opensTunnel || (session?.tunnels ?? 0) === 0)) return 'draining'
@@ -541,7 +546,7 @@ export class GatewayPolicy {
     return this.#loads.of(instanceId).requests >= max
   }
 
-  /** Those that start slowly have less weight. Where the client's key decides, they are left out for a part of the clients, which gets smaller. */
+  /** Applies slow start by lowering weights. Hash balancers instead skip the instance for a shrinking share of keys. */
   #candidates(instances: readonly ServiceInstance[], key: string, nowMs: number): readonly Candidate[] {
     const { balancer } = this.#config
     const candidates: Candidate[] = []
@@ -589,7 +594,7 @@ function isPolling(session: Session | undefined, { socketIo }: RouteQuestion, no
   return socketIo === 'continues' || nowMs - (session?.polledMs ?? -Infinity) < maxPollMs
 }
 
-/** Not one that has yet to say that it is ready. */
+/** Whether an instance may serve when none is healthy. One that has never been ready may not. */
 function isLastResort({ state, weight, health }: ServiceInstance): boolean {
   return state === 'up' && weight > 0 && health.state === 'unhealthy'
 }

@@ -1,24 +1,24 @@
 import type { ProxyRequest } from '../../../core/contracts/http.ts'
 import { isSafeMethod } from '../requests/retry-verdict.ts'
 
-/** Replies whose times are remembered. */
+/** How many recent reply times are kept. */
 const maxSamples = 512
-/** Fewer tell nothing about the slowest twentieth. */
+/** Fewer samples say nothing about the 95th percentile. */
 const minSamples = 40
-/** Replies between two looks at all of them. */
+/** The percentile is recomputed after this many replies. */
 const samplesBetween = 20
 
-/** After how long a wait a request is sent to a second instance as well: milliseconds, or the time within which 95 % of the last replies began. */
+/** The delay before a request also goes to a second instance: milliseconds, or the recent 95th percentile. */
 export type HedgeAfter = number | 'p95'
 
-/** Knows how long a reply usually takes. Pure. */
+/** Decides when a slow request is hedged: sent to a second instance as well. */
 export class Hedging {
   #after: HedgeAfter | undefined
   readonly #recentMs: number[] = []
   #count = 0
   #p95Ms: number | undefined
 
-  /** `undefined`: never. */
+  /** Without `after`, no request is hedged. */
   constructor(after: HedgeAfter | undefined) {
     this.#after = after
   }
@@ -27,7 +27,7 @@ export class Hedging {
     this.#after = after
   }
 
-  /** `undefined`: this request waits for its one instance. Only one that asks for no change, and has no body, is sent twice. */
+  /** The hedging delay, or `undefined` if the request is not hedged. Only safe methods without a body are. */
   afterMs({ method, headers, isUpgrade }: ProxyRequest): number | undefined {
     if (this.#after === undefined || isUpgrade || !isSafeMethod(method)) return undefined
     if (headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0)
@@ -35,7 +35,7 @@ export class Hedging {
     return this.#after === 'p95' ? this.#p95Ms : this.#after
   }
 
-  /** A reply began after so long. */
+  /** Records the time until a reply began. */
   replied(latencyMs: number): void {
     if (this.#after !== 'p95') return
     this.#recentMs[this.#count++ % maxSamples] = latencyMs

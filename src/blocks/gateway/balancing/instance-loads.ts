@@ -5,20 +5,20 @@ interface Load {
   waiting: number
   /** Requests that were sent since the instance last replied, counted up to {@link minSilentRequests}. */
   unanswered: number
-  /** When the last of them was sent. */
+  /** When the last counted one was sent, or when the instance last replied. */
   unansweredMs: number
 }
 
-/** A single slow request says nothing of an instance. */
+/** It takes this many unanswered requests to call an instance hung, since one slow request proves nothing. */
 const minSilentRequests = 5
 
 const none = { requests: 0, tunnels: 0 } as const
 
-/** What each instance has under way, and whether it still replies. Pure: time is given. */
+/** Tracks each instance's requests in flight, and whether it still replies. The caller passes the time. */
 export class InstanceLoads {
   readonly #loads = new Map<string, Load>()
 
-  /** Forgets the others, once they have nothing under way. */
+  /** Forgets all other instances, once they have nothing in flight. */
   retain(instanceIds: { has(id: string): boolean }): void {
     for (const [id, load] of this.#loads) if (isIdle(load) && !instanceIds.has(id)) this.#loads.delete(id)
   }
@@ -39,7 +39,7 @@ export class InstanceLoads {
     load.unansweredMs = nowMs
   }
 
-  /** The instance replied: those that still wait are counted anew from now. */
+  /** Records a reply. The requests that still wait count as unanswered from now on. */
   replied(instanceId: string, nowMs: number): void {
     const load = this.#at(instanceId)
     load.waiting -= 1
@@ -47,14 +47,14 @@ export class InstanceLoads {
     load.unansweredMs = nowMs
   }
 
-  /** No reply will come. `hasWaited` false: it was given up too early to tell anything of the instance. */
+  /** Records that no reply will come. Unless `hasWaited`, it ended too early to count against the instance. */
   gaveUp(instanceId: string, hasWaited: boolean): void {
     const load = this.#at(instanceId)
     load.waiting -= 1
     if (!hasWaited && load.unanswered > 0) load.unanswered -= 1
   }
 
-  /** Instances that left several requests in a row without a reply, each for so long. */
+  /** The instances that have left several consecutive requests unanswered for `forMs`. */
   silent(forMs: number, nowMs: number): string[] {
     const found: string[] = []
     for (const [id, { unanswered, unansweredMs }] of this.#loads)
@@ -62,7 +62,7 @@ export class InstanceLoads {
     return found
   }
 
-  /** What it left without a reply so far counts no more. */
+  /** Resets the instance's count of unanswered requests. */
   forgive(instanceId: string): void {
     this.#at(instanceId).unanswered = 0
   }

@@ -13,24 +13,24 @@ export interface SessionSharingOptions {
   readonly store: Store
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
   readonly service: string
-  /** After so long without a request a session is over. */
+  /** A session ends after this long without a request. */
   readonly idleMs: number
 }
 
 const maxPlaces = 100_000
-/** In one message, of at most 256 characters and more each. */
+/** The most placements in one message. Each may take 256 characters or more. */
 const placesPerMessage = 1_000
-/** Sessions looked at in one go, after instances changed. */
+/** How many sessions are checked at a time after the instances have changed. */
 const sessionsPerStep = 5_000
-/** So long, what is to be told is gathered. */
+/** How long placements are collected before they are sent. */
 const gatherMs = 20
 const retryMs = 1_000
-/** A gateway that starts waits no longer for what the others have told. */
+/** The longest that a starting gateway waits for the placements that others have shared. */
 const maxReadyMs = 2_000
 
 /**
- * Carries {@link SharedPlaces} between the gateways of a service: each message is a key on a lease, which all watch. Messages are not removed, they expire. While the store cannot be
- * reached, a gateway goes on with what it knows.
+ * Exchanges session placements ({@link SharedPlaces}) between the gateways of a service. Each message is a key on a
+ * lease, which all gateways watch until it expires. While the store is unreachable, each uses what it knows.
  *
  *     /althing/gateways/SERVICE/MESSAGE   {"worker-1": ["user:42", "user:7"], "worker-2": ["user:9"]}
  */
@@ -42,23 +42,23 @@ export class SessionSharing {
   readonly #closing = new AbortController()
   #policy: GatewayPolicy | undefined
   #lease: { readonly id: LeaseId; readonly grantedMs: number } | undefined
-  #isStepping = false
-  /** The log knows that nothing can be told. */
-  #isTroubled = false
+  #isSending = false
+  /** True once a failure to send has been logged, so that it is not logged again. */
+  #hasLoggedFailure = false
 
   constructor(options: SessionSharingOptions) {
     this.#options = options
     this.#prefix = `/althing/gateways/${keySegment('service', options.service)}/`
-    this.places = new SharedPlaces({ maxPlaces, renewMs: options.idleMs / 2 }, () => void this.#step())
+    this.places = new SharedPlaces({ maxPlaces, renewMs: options.idleMs / 2 }, () => void this.#sendPending())
   }
 
-  /** Resolves once the policy knows what the others have told, or after 2 s: with false when this has been closed meanwhile. */
+  /** Waits up to 2 s for the placements that others have shared. Resolves to false if closed in the meantime. */
   async start(policy: GatewayPolicy): Promise<boolean> {
     this.#policy = policy
     const { store, world } = this.#options
     const signal = this.#closing.signal
     const range = prefixRange(this.#prefix)
-    const onState = (state: RangeState): void => this.#hear(state)
+    const onState = (state: RangeState): void => this.#onMessages(state)
     followRange({ store, world, range, signal, onState, survivesDenial: true }).catch((error: unknown) => {
       this.#report(
         'could not watch the sticky sessions of other gateways; gateways may route the same client to different instances',
@@ -74,7 +74,7 @@ export class SessionSharing {
     this.#closing.abort()
   }
 
-  #hear({ kvs, changed }: RangeState): void {
+  #onMessages({ kvs, changed }: RangeState): void {
     const nowMs = this.#options.world.clock.monotonicMs()
     const known = new Set(this.places.batches())
     if (changed === undefined) for (const key of known) if (!kvs.has(key)) this.places.forget(key)
@@ -88,13 +88,13 @@ export class SessionSharing {
       else this.#policy?.learn(this.places.hear(key, places, nowMs), nowMs)
     }
     this.#ready.resolve()
-    if (this.places.hasOffers) void this.#step()
+    if (this.places.hasOffers) void this.#sendPending()
   }
 
-  /** Tells the others what there is to tell, until there is nothing more, or the last message has yet to come back. */
-  async #step(): Promise<void> {
-    if (this.#isStepping) return
-    this.#isStepping = true
+  /** Sends the pending placements, until none is left or the last message has yet to come back through the watch. */
+  async #sendPending(): Promise<void> {
+    if (this.#isSending) return
+    this.#isSending = true
     const { world } = this.#options
     const { signal } = this.#closing
     for (;;) {
@@ -106,7 +106,7 @@ export class SessionSharing {
       if (places !== undefined && !(await this.#send(message, places))) await pause(world, retryMs, signal)
       else if (places === undefined && !hasMore) break
     }
-    this.#isStepping = false
+    this.#isSending = false
   }
 
   async #send(key: string, places: Places): Promise<boolean> {
@@ -115,22 +115,22 @@ export class SessionSharing {
     try {
       const lease = await this.#currentLease()
       await store.txn({ then: [{ op: 'put', key, value: encodePlaces(places), lease }] }, { signal })
-      this.#isTroubled = false
+      this.#hasLoggedFailure = false
       return true
     } catch (error) {
       this.#lease = undefined
       this.places.failed(key)
-      if (!signal.aborted && !this.#isTroubled)
+      if (!signal.aborted && !this.#hasLoggedFailure)
         this.#report(
           'could not notify other gateways of moved sessions; gateways may route the same client to different instances',
           error,
         )
-      this.#isTroubled = true
+      this.#hasLoggedFailure = true
       return false
     }
   }
 
-  /** A message lives until its sessions have been told again, or are over. */
+  /** The lease for new messages. It lasts until their sessions have been shared again, or have ended. */
   async #currentLease(): Promise<LeaseId> {
     const { store, world, idleMs } = this.#options
     const nowMs = world.clock.monotonicMs()

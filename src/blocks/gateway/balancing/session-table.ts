@@ -1,7 +1,7 @@
 export interface SessionTableOptions {
-  /** Past it the session used least recently is forgotten, those with open tunnels last. Default 200,000. */
+  /** Beyond this, the least recently used session is dropped, those with open tunnels last. Default 200,000. */
   readonly maxSessions: number
-  /** A session without tunnels is forgotten after so long without a request. Default 10 minutes. */
+  /** A session without tunnels is dropped after this long without a request. Default 10 minutes. */
   readonly idleMs: number
 }
 
@@ -10,9 +10,9 @@ export interface Session {
   readonly instanceId: string
   readonly tunnels: number
   readonly usedMs: number
-  /** When it came to this instance. */
+  /** When the session was bound to this instance. */
   readonly boundMs: number
-  /** Requests in flight, which count themselves. */
+  /** The number of requests in flight, which the attempts maintain. */
   requests: number
   /** When socket.io last polled. */
   polledMs?: number
@@ -23,13 +23,13 @@ interface Entry extends Session {
   tunnels: number
 }
 
-/** How many of the oldest are looked at when room is needed: keeps an insert O(1) when all of them have tunnels. */
-const evictionLooks = 8
+/** How many of the oldest sessions an insert checks for eviction. This keeps it O(1) when all have tunnels. */
+const evictionChecks = 8
 
-/** Which instance serves which client, in order of use. Pure: time is given. */
+/** The gateway's sticky sessions: an LRU map from each client to its instance. The caller passes the time. */
 export class SessionTable {
   #options: SessionTableOptions
-  /** Least recently used first: an entry that is used is put in anew. */
+  /** Ordered from least to most recently used, by reinserting an entry on each use. */
   readonly #entries = new Map<string, Entry>()
   readonly #counts = new Map<string, number>()
 
@@ -41,12 +41,12 @@ export class SessionTable {
     return this.#entries.size
   }
 
-  /** Holds for the sessions that there are too. */
+  /** The new options also apply to existing sessions. */
   reconfigure(options: SessionTableOptions): void {
     this.#options = options
   }
 
-  /** Sessions last used at this time or before, the oldest first. May be read on while the table changes. */
+  /** Yields the sessions last used at or before this time, oldest first. The table may change during iteration. */
   *usedUntil(timeMs: number): Generator<Session, void> {
     for (const entry of this.#entries.values()) {
       if (entry.usedMs > timeMs) return
@@ -58,7 +58,7 @@ export class SessionTable {
     return this.#counts.get(instanceId) ?? 0
   }
 
-  /** The instance of the session, whether it is idle or not. */
+  /** The session's instance, even if the session has expired. */
   placeOf(key: string): string | undefined {
     return this.#entries.get(key)?.instanceId
   }
@@ -78,11 +78,11 @@ export class SessionTable {
     if (entry === undefined) return
     entry.usedMs = nowMs
     this.#entries.delete(entry.key)
-    // Not the request's own text: it would have to be kept.
+    // Reuse the stored key, so that the request's own string can be garbage-collected.
     this.#entries.set(entry.key, entry)
   }
 
-  /** Begins the session, or moves it. */
+  /** Creates the session on this instance, or moves it there. */
   bind(key: string, instanceId: string, nowMs: number): void {
     const old = this.#entries.get(key)
     if (old !== undefined) this.#forget(old)
@@ -91,7 +91,7 @@ export class SessionTable {
     this.#counts.set(instanceId, this.countOn(instanceId) + 1)
   }
 
-  /** A tunnel of the session opened on this instance. What it returns is to be given to {@link tunnelClosed}. */
+  /** Counts a tunnel of the session on this instance. Pass the result to {@link tunnelClosed}. */
   tunnelOpened(key: string, instanceId: string): Session | undefined {
     const entry = this.#entries.get(key)
     if (entry?.instanceId !== instanceId) return undefined
@@ -99,7 +99,7 @@ export class SessionTable {
     return entry
   }
 
-  /** Changes nothing when the session has moved in the meantime, be it away and back: its tunnels were counted with the old place. */
+  /** Does nothing if the session has moved since, even away and back: the tunnel was counted in its old entry. */
   tunnelClosed(session: Session | undefined, nowMs: number): void {
     const entry = session === undefined ? undefined : this.#entries.get(session.key)
     if (entry === undefined || entry !== session) return
@@ -112,9 +112,9 @@ export class SessionTable {
   }
 
   #makeRoom(nowMs: number): void {
-    let looks = 0
+    let checked = 0
     for (const entry of this.#entries.values()) {
-      if (looks++ >= evictionLooks) break
+      if (checked++ >= evictionChecks) break
       const isFull = this.#entries.size >= this.#options.maxSessions
       if (this.#isIdle(entry, nowMs) || (isFull && entry.tunnels === 0)) this.#forget(entry)
     }

@@ -1,24 +1,25 @@
-/** Where a session is, as one gateway told all. */
+/** A session's instance, as one gateway announced it to all. */
 interface Known {
   readonly instanceId: string
-  /** The message that told it. */
+  /** The id of the message that announced it. */
   readonly batch: string
   readonly heardMs: number
 }
 
-/** Places of sessions, by the session's key. */
+/** Session placements: the instance id for each session key. */
 export type Places = ReadonlyMap<string, string>
 
 export interface SharedPlacesOptions {
-  /** Past it, no more are told to the others. */
+  /** Beyond this many placements, no new ones are shared. */
   readonly maxPlaces: number
-  /** What is in use is told again after so long, because it is forgotten after a multiple of it. */
+  /** A placement in use is announced again after this long, since messages expire after a multiple of it. */
   readonly renewMs: number
 }
 
 /**
- * What gateways tell each other about sessions that none of them could find by itself. All hear the same messages in the same order, and the last one counts; until its own message has come
- * back, a gateway holds on to what it told. Pure: it neither sends nor receives.
+ * The session placements that gateways share because hashing would not find them. All gateways receive the same
+ * messages in the same order, and the last one wins. Until its own message comes back, a gateway keeps to what it
+ * sent. This class does no I/O: `SessionSharing` sends and receives.
  */
 export class SharedPlaces {
   readonly #options: SharedPlacesOptions
@@ -28,7 +29,7 @@ export class SharedPlaces {
   readonly #offered = new Map<string, string>()
   #sent: { readonly batch: string; readonly places: Places } | undefined
 
-  /** `onOffer`: there is something to take, or sessions to be looked at. */
+  /** `onOffer` is called when there are placements to send, or sessions to check. */
   constructor(options: SharedPlacesOptions, onOffer: () => void) {
     this.#options = options
     this.#onOffer = onOffer
@@ -38,7 +39,7 @@ export class SharedPlaces {
     return this.#known.size
   }
 
-  /** There are sessions to be looked at. */
+  /** Signals that there are sessions to check. */
   wake(): void {
     this.#onOffer()
   }
@@ -51,14 +52,14 @@ export class SharedPlaces {
     return this.#offered.get(key) ?? this.#sent?.places.get(key) ?? this.#known.get(key)?.instanceId
   }
 
-  /** True when the others know this place of the session, and will for a while. */
+  /** Whether the other gateways know this placement, and will for a while. */
   isKnown(key: string, instanceId: string, nowMs: number): boolean {
     if (this.#isPending(key)) return this.find(key) === instanceId
     const known = this.#known.get(key)
     return known?.instanceId === instanceId && nowMs - known.heardMs < this.#options.renewMs
   }
 
-  /** The others should know that the session is there. */
+  /** Queues a placement to be sent to the other gateways. */
   offer(key: string, instanceId: string): void {
     const isNew = !this.#known.has(key) && !this.#isPending(key)
     if (isNew && this.#known.size + this.#offered.size >= this.#options.maxPlaces) return
@@ -66,7 +67,7 @@ export class SharedPlaces {
     this.#onOffer()
   }
 
-  /** What is to be sent next. One message at a time: `undefined` until the one before has been heard, or when there is nothing. */
+  /** Takes the next message to send. Returns `undefined` if there is none, or the previous one has not come back. */
   take(batch: string, maxCount: number): Places | undefined {
     if (this.#sent !== undefined || this.#offered.size === 0) return undefined
     const places = new Map<string, string>()
@@ -79,7 +80,7 @@ export class SharedPlaces {
     return places
   }
 
-  /** The message could not be sent: what it told is offered again, unless there is something newer. */
+  /** Requeues the placements of a message that could not be sent, unless newer ones are queued. */
   failed(batch: string): void {
     if (this.#sent?.batch !== batch) return
     for (const [key, instanceId] of this.#sent.places)
@@ -87,7 +88,7 @@ export class SharedPlaces {
     this.#sent = undefined
   }
 
-  /** A message, in the order of all. Returns the places that are news here. */
+  /** Receives the next message in the common order. Returns the placements that this gateway should adopt. */
   hear(batch: string, places: Places, nowMs: number): Places {
     const isOwn = this.#sent?.batch === batch
     if (isOwn) this.#sent = undefined
@@ -100,14 +101,14 @@ export class SharedPlaces {
     return news
   }
 
-  /** The message has expired. */
+  /** Drops the placements of a message that has expired. */
   forget(batch: string): void {
     for (const key of this.#keysOfBatch.get(batch) ?? [])
       if (this.#known.get(key)?.batch === batch) this.#known.delete(key)
     this.#keysOfBatch.delete(batch)
   }
 
-  /** The messages that were heard and have not expired. */
+  /** The ids of the received messages that have not expired. */
   batches(): Iterable<string> {
     return this.#keysOfBatch.keys()
   }

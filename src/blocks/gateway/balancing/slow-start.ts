@@ -1,17 +1,17 @@
-/** What an instance is given of its share at once: with less, it would hardly be noticed that it fails. */
+/** The initial share. With less traffic, a failing instance would hardly be noticed. */
 const minShare = 0.1
 
 export interface SlowStartOptions {
-  /** 0: none. */
+  /** The length of the ramp, or 0 for none. */
   readonly lengthMs: number
-  /** An instance that joins is given no new session for so long. */
+  /** A joining instance gets no new session for this long. */
   readonly settleMs: number
 }
 
-/** Gives an instance that joined, or came back, a growing share of new sessions. Pure: time is given. */
+/** Ramps up the share of new sessions for an instance that joined or came back. The caller passes the time. */
 export class SlowStart {
   #options: SlowStartOptions
-  /** Those of the first list are not there: where all are new, none is to be spared. */
+  /** When each instance joined. Those of the first list are missing, since a ramp is useless when all are new. */
   readonly #joinedMs = new Map<string, number>()
   #known: ReadonlySet<string> | undefined
 
@@ -23,7 +23,7 @@ export class SlowStart {
     this.#options = options
   }
 
-  /** The instances now. */
+  /** Updates the set of instances. */
   retain(instanceIds: ReadonlySet<string>, nowMs: number): void {
     for (const id of this.#joinedMs.keys()) if (!instanceIds.has(id)) this.#joinedMs.delete(id)
     if (this.#known !== undefined && this.#known.size > 0)
@@ -31,7 +31,7 @@ export class SlowStart {
     this.#known = instanceIds
   }
 
-  /** The instance is another process now, or healthy again. */
+  /** Restarts the ramp of an instance that is a new process, or healthy again. */
   begin(instanceId: string, nowMs: number): void {
     this.#joinedMs.set(instanceId, nowMs)
   }
@@ -42,7 +42,7 @@ export class SlowStart {
     return joinedMs === undefined ? undefined : joinedMs + this.#options.settleMs
   }
 
-  /** The share of new sessions that it is given now, of those that are its own: 0..1. `returnedMs`: the end of its last ejection. */
+  /** The fraction of its normal share that an instance gets now. `returnedMs` is the end of its last ejection. */
   shareOf(instanceId: string, returnedMs: number | undefined, nowMs: number): number {
     const { lengthMs, settleMs } = this.#options
     const joinedMs = this.#joinedMs.get(instanceId)

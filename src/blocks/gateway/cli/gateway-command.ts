@@ -51,7 +51,7 @@ Examples:
   $ althing gateway why 5f2a9c01be77-1x
 `
 
-/** `althing gateway`: a reverse proxy before services in discovery, until SIGTERM or SIGINT; and questions to those that run. */
+/** Registers `althing gateway`, which runs a reverse proxy, and its subcommands, which query running ones. */
 export function registerGatewayCommand(program: Command): void {
   const about =
     'run an HTTP and WebSocket gateway for services in discovery, or inspect its routing decisions'
@@ -61,7 +61,7 @@ export function registerGatewayCommand(program: Command): void {
     ),
   )
   for (const [name, operation] of Object.entries(operations)) registerOperation(command, name, operation)
-  // Both have these, and commander gives them to the first.
+  // The command and its subcommands both have these options, and commander gives them to the command.
   command.hook('preAction', (gateway, called) => {
     if (called === gateway) return
     for (const name of ['url', 'accept']) called.setOptionValue(name, gateway.getOptionValue(name))
@@ -155,7 +155,7 @@ function certificatesOf({ cert = [], key = [] }: Options): readonly ServerCertif
 
 const maxRulesBytes = 4 * 1024 * 1024
 
-/** A list of rules, or an object that has it under `routes`, as a configuration does. */
+/** Reads a list of rules, or an object that has it under `routes`, as a configuration does. */
 async function rulesIn(file: string): Promise<readonly GatewayRule[]> {
   const text = await readTextFile(file, maxRulesBytes)
   let given: unknown

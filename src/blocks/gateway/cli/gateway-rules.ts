@@ -5,19 +5,19 @@ import { type GatewayRules, gatewayRules } from '../rules/gateway-rule-schema.ts
 import type { Althing } from '../../althing.ts'
 
 /**
- * Follows the rules in a configuration. Where no schema is stored with it, or one that lacks options, this one's is, so that wrong rules are refused when
- * they are written.
+ * Watches the gateway's rules in a configuration. If that has no schema, or an older one, this stores the current
+ * schema, so that invalid rules are refused when they are written.
  */
 export function followRules(
   althing: Althing,
   name: string,
   localCopy: string | undefined,
 ): ConfigReader<GatewayRules> {
-  void storeForm(althing, name)
+  void storeSchema(althing, name)
   return althing.config.open(name, { schema: gatewayRules, localCopy })
 }
 
-async function storeForm({ config, world }: Althing, name: string): Promise<void> {
+async function storeSchema({ config, world }: Althing, name: string): Promise<void> {
   try {
     const { schema, stale } = await config.get(name)
     if (stale) throw new Error('the store has no quorum')
@@ -27,18 +27,15 @@ async function storeForm({ config, world }: Althing, name: string): Promise<void
     world.logger.log(
       'warn',
       'could not store the schema for gateway rules; changes to them will not be validated on write',
-      {
-        config: name,
-        error: errorText(error),
-      },
+      { config: name, error: errorText(error) },
     )
   }
 }
 
-/** A gateway's schema that knows fewer options of a rule. One that somebody else wrote stays. */
+/** Whether the stored schema is a gateway's, with fewer options than ours. Anybody else's schema is left alone. */
 function lacksOptions(stored: JsonSchema): boolean {
-  const own = jsonSchemaFrom(gatewayRules)
-  return stored['title'] === own['title'] && optionsIn(stored) < optionsIn(own)
+  const current = jsonSchemaFrom(gatewayRules)
+  return stored['title'] === current['title'] && optionsIn(stored) < optionsIn(current)
 }
 
 function optionsIn(schema: JsonSchema): number {

@@ -21,17 +21,17 @@ import { followKeyFiles, type KeyFiles } from './key-files.ts'
 import { backEndOf } from '../../telemetry/adapters/otlp-receiver.ts'
 import { commandOptions } from '../../../core/contracts/format-level.ts'
 
-/** One of `service`, `routes` and `config`. */
+/** The options of `althing gateway`. Set exactly one of `service`, `routes` and `config`. */
 export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'>, Pick<OpenOptions, 'accept'> {
   readonly service?: string
   readonly routes?: readonly GatewayRule[]
-  /** Where the store is, with the discovery of the service's instances. */
+  /** The URL of the store that holds the service registry. */
   readonly url: string
-  /** The configuration that has the rules. */
+  /** The name of the configuration that holds the rules. */
   readonly config?: string
-  /** `host:port` of this machine, for metrics and questions. Default: a free port. */
+  /** A loopback `host:port` for metrics and queries. Default: a free port. */
   readonly admin?: string
-  /** A folder that keeps the last good rules and the instances, so that the gateway starts while the store (`althing://`) is away. Default: none. */
+  /** A folder that caches rules and instances, for starting while the store (`althing://`) is down. Default: none. */
   readonly data?: string
   /** How long `close` waits for requests in flight. Default 25,000. */
   readonly graceMs?: number
@@ -43,17 +43,17 @@ export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'>, P
 
 export interface GatewayServer {
   readonly gateway: Gateway
-  /** `host:port` of this machine: `/metrics`, `/stats`, `/why`. */
+  /** The loopback `host:port` that serves `/metrics`, `/stats` and `/why`. */
   readonly admin: string
-  /** Lets what is under way finish, then ends. Idempotent. */
+  /** Lets requests in flight finish, and then closes. Safe to call more than once. */
   close(): Promise<void>
 }
 
-/** Enough to find a request a while later. */
+/** Enough to look up a request a while after it has ended. */
 const maxRecentRoutes = 10_000
 const retryMs = 1_000
 
-/** A gateway as a server: fed by the cluster's discovery, and found through it by the console. */
+/** Starts a standalone gateway. It finds instances through discovery, and registers there for the console. */
 export async function startGatewayServer(options: GatewayServerOptions): Promise<GatewayServer> {
   const {
     url,
@@ -61,19 +61,19 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     admin: adminAddress = '127.0.0.1:0',
     data,
     graceMs = 25_000,
-    traces: retryHint = false,
+    traces: tracesOption = false,
     keyFiles = {},
     accept,
     ...gatewayOptions
   } = options
-  const traces = retryHint === true ? { service: 'gateway' } : retryHint
-  const own = data === undefined ? undefined : quietWorld(expandHome(data), { tls: tlsOf({}) })
+  const traces = tracesOption === true ? { service: 'gateway' } : tracesOption
+  const dataWorld = data === undefined ? undefined : quietWorld(expandHome(data), { tls: tlsOf({}) })
   const althing = await open(url, {
     ...commandOptions,
     traces,
     accept,
-    world: own,
-    awaitStore: own === undefined || !url.startsWith('althing:'),
+    world: dataWorld,
+    awaitStore: dataWorld === undefined || !url.startsWith('althing:'),
   })
   const { world, discovery } = althing
   if (traces && !url.startsWith('althing:') && backEndOf(traces.to, 'traces') === undefined)
@@ -83,8 +83,8 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
   let admin: HttpListener | undefined
   try {
     const directory = data === undefined ? discovery : await RememberedDirectory.open(discovery, world)
-    const copy = data === undefined ? undefined : 'rules'
-    const rules = config === undefined ? {} : { routes: followRules(althing, config, copy) }
+    const localCopy = data === undefined ? undefined : 'rules'
+    const rules = config === undefined ? {} : { routes: followRules(althing, config, localCopy) }
     gateway = await createGateway({ world, http: new NodeHttpProxyHost(), directory, store: althing.raw }, {
       maxRecentRoutes,
       ...gatewayOptions,
@@ -95,7 +95,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
       ...adminMetadata(admin.address),
       upstream: upstreamOf(options),
     })
-    // Without a folder there is no start without the store.
+    // Without a cache folder the gateway needs the store anyway, so wait for the registration.
     if (data === undefined) await registering
     followKeyFiles(world, gateway, keyFiles, ending.signal)
     return openGateway(althing, gateway, admin, { ending, graceMs }, registering)
@@ -107,7 +107,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
   }
 }
 
-/** Tries again while the store is away. `undefined`: the gateway ended before. */
+/** Registers the gateway, retrying while the store is down. Resolves to `undefined` if it closes first. */
 async function register(
   { world, discovery }: Althing,
   { address }: Gateway,
@@ -143,16 +143,16 @@ function openGateway(
     try {
       ending.abort()
       const registration = await registering.catch(() => undefined)
-      // Requests under way do not need the store.
-      await registration?.drain().catch((error: unknown) =>
-        althing.world.logger.log(
-          'warn',
-          'the gateway could not announce its shutdown to service discovery; its registration will expire',
-          {
-            error: errorText(error),
-          },
-        ),
-      )
+      // Drain even if the store is down, since requests in flight do not need it.
+      await registration
+        ?.drain()
+        .catch((error: unknown) =>
+          althing.world.logger.log(
+            'warn',
+            'the gateway could not announce its shutdown to service discovery; its registration will expire',
+            { error: errorText(error) },
+          ),
+        )
       await gateway.drain({ within: graceMs, idle: '5s' })
       await registration?.deregister()
     } finally {
@@ -172,7 +172,7 @@ function openGateway(
   }
 }
 
-/** What it stands before, for those who look at its registration. */
+/** Describes the services behind the gateway, for its registration. */
 function upstreamOf({ service, routes, config }: GatewayServerOptions): string {
   return (
     service ??
@@ -181,7 +181,7 @@ function upstreamOf({ service, routes, config }: GatewayServerOptions): string {
   )
 }
 
-/** What the gateway tells of itself, on this machine only. */
+/** The admin endpoints, which are served on loopback only. */
 function adminApp(gateway: Gateway, options: GatewayServerOptions): Hono {
   const app = new Hono()
   const metrics = gatewayMetrics(
@@ -202,7 +202,7 @@ function adminApp(gateway: Gateway, options: GatewayServerOptions): Hono {
       recentRoutes: gateway.recentRoutes().slice(0, 50),
     }),
   )
-  // By the id of a request, or for the next one of a client.
+  // Explains a past request by its id, or else the next request of a client.
   app.get('/why', (context) => {
     const { request, user, device, address, method, host, path } = context.req.query()
     if (request === undefined)

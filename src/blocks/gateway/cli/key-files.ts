@@ -6,7 +6,7 @@ import { expandHome } from '../../../world/home-folder.ts'
 import { readPlainFile } from '../../../world/input-file.ts'
 import { type Gateway, type GatewayOptions, replaceKeys } from '../gateway.ts'
 
-/** By the option that each fills. */
+/** The paths of the files that hold the gateway's cookie secrets and token keys, by the option that each fills. */
 export type KeyFiles = Readonly<Partial<Record<'cookie' | 'token', string>>>
 
 export function readKeyFiles({ cookie, token }: KeyFiles): Pick<GatewayOptions, keyof KeyFiles> {
@@ -16,7 +16,7 @@ export function readKeyFiles({ cookie, token }: KeyFiles): Pick<GatewayOptions, 
   }
 }
 
-/** Applies each file's changes within a second. A pipe can be read only once. */
+/** Reloads each file within a second of a change. Skips a pipe, which can be read only once. */
 export function followKeyFiles(world: World, gateway: Gateway, files: KeyFiles, ended: AbortSignal): void {
   for (const [option, file] of Object.entries(files)) {
     if (file === undefined) continue

@@ -24,7 +24,7 @@ Example:
   $ curl http://127.0.0.1:7481/orders/42
 `
 
-/** `althing sidecar`: calls services for programs of any language, until SIGTERM or SIGINT. */
+/** Registers `althing sidecar`, a local proxy through which programs in any language call services. */
 export function registerSidecarCommand(program: Command): void {
   const about = 'call services by their names from any language, through a proxy on this machine'
   const command = addCommand(program, 'sidecar', { about, isLocal: true, takes, more, run: runSidecar })

@@ -17,7 +17,7 @@ import { refusedExchange, SidecarExchange } from '../server/sidecar-exchange.ts'
 import { commandOptions } from '../../../core/contracts/format-level.ts'
 
 export interface SidecarOptions extends Pick<OpenOptions, 'accept'> {
-  /** Of the store that has the discovery. */
+  /** The URL of the store that holds the service registry. */
   readonly url: string
   /** `host:port`; port 0 takes a free one. */
   readonly listen: string
@@ -25,11 +25,11 @@ export interface SidecarOptions extends Pick<OpenOptions, 'accept'> {
 
 const firstStateMs = 5_000
 
-/** Calls services for programs on the same machine that cannot use `althing.calls`: `/SERVICE/PATH`, or the service as the host. */
+/** A local proxy for programs that cannot use `althing.calls`. They request `/SERVICE/PATH`, or the service as host. */
 export class Sidecar implements ProxyHandler {
   readonly #althing: Althing
   readonly #services: ServiceCatalogue
-  readonly #known = createDeferred<void>()
+  readonly #registryLoaded = createDeferred<void>()
   readonly #isLocal: boolean
   #server: HttpProxyServer | undefined
   #ending: Promise<void> | undefined
@@ -46,7 +46,7 @@ export class Sidecar implements ProxyHandler {
     const althing = await open(url, { ...options, ...commandOptions })
     const sidecar = new Sidecar(althing, listen)
     try {
-      await settledWithin(althing.world, sidecar.#known.promise, firstStateMs)
+      await settledWithin(althing.world, sidecar.#registryLoaded.promise, firstStateMs)
       sidecar.#server = await new NodeHttpProxyHost().listen({ address: listen }, sidecar)
       return sidecar
     } catch (error) {
@@ -55,20 +55,20 @@ export class Sidecar implements ProxyHandler {
     }
   }
 
-  /** `host:port` as bound. */
+  /** The `host:port` that was bound. */
   get address(): string {
     return this.#server?.address ?? ''
   }
 
   begin(request: ProxyRequest): ProxyExchange {
     const { headers } = request
-    // Browsers say so: any page may send requests to this machine.
+    // Refuse requests that a browser marks as its own, since any web page can send requests to this machine.
     if ((headers['sec-fetch-site'] ?? 'none') !== 'none')
       return refusedExchange(
         refusal('permission-denied', 'the sidecar does not accept requests from pages in a browser'),
       )
-    const place = this.#placeOf(request)
-    if (place === undefined) {
+    const destination = this.#destinationOf(request)
+    if (destination === undefined) {
       const message =
         'the requested service has no instances: call /SERVICE/PATH, or give the service as the host'
       return refusedExchange(refusal('unavailable', message))
@@ -76,11 +76,11 @@ export class Sidecar implements ProxyHandler {
     const { leftMs, retriesLeft } = limitsInHeaders(headers)
     const deadlineMs = this.#althing.world.clock.monotonicMs() + leftMs
     const trace = traceContextIn(headers)
-    const client = this.#althing.calls.to(place.service)
-    return new SidecarExchange(client, request, place.target, { deadlineMs, retriesLeft, trace })
+    const client = this.#althing.calls.to(destination.service)
+    return new SidecarExchange(client, request, destination.target, { deadlineMs, retriesLeft, trace })
   }
 
-  /** Lets requests under way finish, then ends. Idempotent. */
+  /** Lets requests in flight finish, and then closes. Safe to call more than once. */
   close(graceMs = 25_000): Promise<void> {
     this.#ending ??= this.#end(graceMs)
     return this.#ending
@@ -93,16 +93,16 @@ export class Sidecar implements ProxyHandler {
   }
 
   #changed(): void {
-    this.#known.resolve()
+    this.#registryLoaded.resolve()
     const instances = this.#services.names().flatMap((name) => this.#services.instances(name) ?? [])
     this.#server?.retain(new Set(instances.map(({ address }) => address)))
   }
 
-  /** `undefined`: no service that is known. */
-  #placeOf({ target, headers }: ProxyRequest): { service: string; target: string } | undefined {
+  /** The service and path that a request names, or `undefined` if the service is unknown. */
+  #destinationOf({ target, headers }: ProxyRequest): { service: string; target: string } | undefined {
     const host = String(headers['host'] ?? 'localhost').replace(/:\d*$/, '')
     if (this.#isService(host)) return { service: host, target }
-    // A page in a browser may have given its own host this machine's address.
+    // Guard against DNS rebinding: a web page may have pointed its own host name at this machine.
     if (this.#isLocal && !isLoopback(`${host}:0`)) return undefined
     const [, service = '', rest = ''] = /^\/([^/?]+)(.*)$/.exec(target) ?? []
     return this.#isService(service)

@@ -8,7 +8,7 @@ export interface ClientIdentityOptions {
   readonly userHeader: string
   /** Default `x-device-id`. */
   readonly deviceHeader: string
-  /** Peers whose `X-Forwarded-For` is believed. Default none. */
+  /** The peers whose `X-Forwarded-For` is trusted. Default none. */
   readonly trustedProxies: IpNetworks
 }
 
@@ -31,16 +31,13 @@ export function sessionKey({ session, key }: ClientIdentity): string {
   return session ?? key
 }
 
-/** Longer ids are not taken: they would be kept in the table of sessions. */
+/** Longer ids are ignored, since the session table would have to store them. */
 export const maxIdentityLength = 256
 
-/** Hops of `X-Forwarded-For` that are looked at, from the nearest one. */
+/** How many hops of `X-Forwarded-For` are considered, starting from the nearest. */
 const maxForwardedHops = 32
 
-/**
- * User id, else device id, else address. It decides where a request goes and nothing else: it is the client's claim and no
- * authentication.
- */
+/** Identifies a client by user id, else device id, else address. This is for routing only, not authentication. */
 export function identifyClient(
   request: { readonly headers: HttpHeaders; readonly remoteAddress: string },
   options: ClientIdentityOptions,
@@ -54,8 +51,8 @@ export function identifyClient(
 }
 
 /**
- * The nearest address that no trusted proxy vouches for being one of them. Each hop of `X-Forwarded-For` was written by the
- * one after it, so it is believed only while all later ones, the peer included, are trusted; the rest may be invented.
+ * The nearest address that is not a trusted proxy. Each hop of `X-Forwarded-For` was written by the next one, so it
+ * is believed only while all later hops, and the peer, are trusted. The rest may be forged.
  */
 export function clientAddress(
   request: { readonly headers: HttpHeaders; readonly remoteAddress: string },
@@ -73,7 +70,7 @@ export function clientAddress(
   return formatIpAddress(current)
 }
 
-/** Some proxies add the client's port. */
+/** Strips the client's port, which some proxies add. */
 export function withoutPort(hop: string): string {
   return hop.trim().replace(/^([\d.]+|\[[^\]]+\]):\d+$/, '$1')
 }

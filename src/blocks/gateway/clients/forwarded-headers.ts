@@ -2,7 +2,7 @@ import type { ProxyRequest } from '../../../core/contracts/http.ts'
 import { fieldText } from '../header-fields.ts'
 import { type IpNetworks, normalIpAddress } from './ip-address.ts'
 
-/** Frameworks believe these too when they trust their proxy. */
+/** Frameworks that trust their proxy believe these fields too, so an untrusted client must not set them. */
 const otherProxyFields = [
   'x-real-ip',
   'x-forwarded-port',
@@ -12,8 +12,8 @@ const otherProxyFields = [
 ]
 
 /**
- * Fields that tell the instance who called. What an untrusted client says about earlier hops is dropped, and it cannot pass off a
- * gateway's own fields.
+ * The headers that tell the instance who called. Drops an untrusted client's claims about earlier hops, and any
+ * client's copies of the gateway's own headers.
  */
 export function forwardedHeaders(
   request: ProxyRequest,
@@ -21,14 +21,14 @@ export function forwardedHeaders(
 ): Readonly<Record<string, string | undefined>> {
   const peer = normalIpAddress(request.remoteAddress)
   const isTrusted = trustedProxies.hasText(request.remoteAddress)
-  const said = (name: string): string | undefined =>
+  const trustedField = (name: string): string | undefined =>
     isTrusted ? fieldText(request.headers, name) : undefined
-  const earlier = said('x-forwarded-for')
+  const earlier = trustedField('x-forwarded-for')
   const fields: Record<string, string | undefined> = {
     'x-forwarded-for': earlier && peer ? `${earlier}, ${peer}` : earlier || peer,
-    'x-forwarded-proto': said('x-forwarded-proto') ?? schemeOf(request),
-    'x-forwarded-host': said('x-forwarded-host') ?? fieldText(request.headers, 'host'),
-    forwarded: forwardedAfter(said('forwarded'), peer, schemeOf(request)),
+    'x-forwarded-proto': trustedField('x-forwarded-proto') ?? schemeOf(request),
+    'x-forwarded-host': trustedField('x-forwarded-host') ?? fieldText(request.headers, 'host'),
+    forwarded: forwardedAfter(trustedField('forwarded'), peer, schemeOf(request)),
     'x-althing-node': undefined,
     'x-althing-route': undefined,
   }
@@ -40,7 +40,7 @@ function schemeOf(request: ProxyRequest): 'http' | 'https' {
   return request.isSecure === true ? 'https' : 'http'
 }
 
-/** RFC 7239: a chain of hops goes on, so that its last element is the last hop. None is begun: instances read the fields above. */
+/** Appends this hop to a trusted `Forwarded` chain (RFC 7239). Starts none, as instances read `X-Forwarded-*`. */
 function forwardedAfter(
   earlier: string | undefined,
   peer: string | undefined,

@@ -1,11 +1,11 @@
 import { ipv6Bytes } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 
-/** No sign, and no leading zero, which some readers take for octal. */
+/** An octet without a sign or a leading zero, which some parsers take for octal. */
 const octet = String.raw`(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)`
 const ipv4Pattern = new RegExp(String.raw`^(?:${octet}\.){3}${octet}$`)
 
-/** 4 bytes for IPv4 (also when written as an IPv4-mapped IPv6 address), 16 for IPv6; `undefined` when `text` is neither. */
+/** Returns 4 bytes for IPv4 (even if mapped into IPv6), 16 for IPv6, or `undefined` if `text` is neither. */
 export function parseIpAddress(text: string): Uint8Array | undefined {
   const unbracketed = text.startsWith('[') && text.endsWith(']') ? text.slice(1, -1) : text
   // Node.js reports the IPv4 clients of a dual-stack server with this prefix.
@@ -15,7 +15,7 @@ export function parseIpAddress(text: string): Uint8Array | undefined {
   return bytes !== undefined && isIpv4Mapped(bytes) ? bytes.subarray(12) : bytes
 }
 
-/** The usual text of the address, so that one client has one name: IPv4 dotted, IPv6 as eight groups without leading zeros. */
+/** The canonical text, so that a client has one name: dotted IPv4, or eight IPv6 groups without leading zeros. */
 export function formatIpAddress(bytes: Uint8Array): string {
   if (bytes.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`
   const groups: string[] = []
@@ -23,15 +23,15 @@ export function formatIpAddress(bytes: Uint8Array): string {
   return groups.join(':')
 }
 
-/** The address in its usual text; `undefined` when it is none. */
+/** The canonical text of an address, or `undefined` if it is invalid. */
 export function normalIpAddress(text: string): string | undefined {
-  // Most are: nothing need be taken apart.
+  // Most addresses are plain IPv4, and need no parsing.
   if (ipv4Pattern.test(text)) return text
   const bytes = parseIpAddress(text)
   return bytes === undefined ? undefined : formatIpAddress(bytes)
 }
 
-/** What limits count a {@link normalIpAddress} as. One client has a whole /64 of IPv6 addresses to choose from. */
+/** The network by which limits count a {@link normalIpAddress}. An IPv6 client can choose from a whole /64. */
 export function networkOf(address: string): string {
   return address.includes(':') ? address.split(':').slice(0, 4).join(':') : address
 }
@@ -82,7 +82,7 @@ function isIpv4Mapped(bytes: Uint8Array): boolean {
   return bytes.subarray(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff && bytes[11] === 0xff
 }
 
-/** No sign, no leading zero (which some readers take for octal), at most three digits. */
+/** Parses up to three digits, without a sign or a leading zero. */
 function parseDecimal(text: string): number | undefined {
   return /^(0|[1-9]\d{0,2})$/.test(text) ? Number(text) : undefined
 }

@@ -2,10 +2,10 @@ import type { HttpHeaders, ProxyRequest } from '../../../core/contracts/http.ts'
 import type { Random } from '../../../core/contracts/world.ts'
 import type { IpNetworks } from './ip-address.ts'
 
-/** Names requests, so that a client, the gateway and the instance can speak of the same one. */
+/** Assigns the `x-request-id` by which the client, the gateway and the instance refer to a request. */
 export class RequestIds {
   readonly #trustedProxies: IpNetworks
-  /** Other gateways, and this one after a restart, have another. */
+  /** A random prefix, which differs between gateways and restarts. */
   readonly #prefix: string
   #count = 0
 
@@ -14,7 +14,7 @@ export class RequestIds {
     this.#prefix = Buffer.from(random.bytes(6)).toString('hex')
   }
 
-  /** That of a trusted proxy, else a new one. */
+  /** The id that a trusted proxy has sent, or else a new one. */
   of(request: ProxyRequest): string {
     return this.#given(request) ?? `${this.#prefix}-${(this.#count++).toString(36)}`
   }

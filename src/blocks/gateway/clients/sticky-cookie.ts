@@ -18,7 +18,7 @@ export interface StickyCookieOptions {
 
 export interface StickyCookieConfig extends Required<StickyCookieOptions> {
   readonly idleMs: number
-  /** Read when the cookie of `name` leads to no instance. */
+  /** A second cookie name, which is read if the cookie `name` leads to no instance. */
   readonly formerName?: string
 }
 
@@ -34,10 +34,10 @@ export interface StickyClaim {
 
 const sameSites = { lax: 'Lax', strict: 'Strict', none: 'None' } as const
 const maxSecrets = 4
-/** A cookie of a clock that is ahead by more is not believed. */
+/** A cookie that is dated further in the future than this is refused. */
 const maxAheadMs = 60_000
 
-/** Throws `invalid-argument`, which never shows a secret. */
+/** Validates the options. Throws `invalid-argument`, which never includes a secret. */
 export function parseCookieOptions(options: StickyCookieOptions, idleMs: number): StickyCookieConfig {
   if (typeof options !== 'object') throw invalidArgument('cookie', typeof options, 'an object')
   assertKnownOptions(options, ['secrets', 'name', 'sameSite'])
@@ -54,11 +54,11 @@ export function parseCookieOptions(options: StickyCookieOptions, idleMs: number)
   return { secrets, name, sameSite, idleMs }
 }
 
-/** Starts the key of a session that only a cookie identifies. */
+/** The prefix of the key of a session that only a cookie identifies. */
 export const cookiePrefix = 'cookie:'
-/** Starts a client id that spells out its session's key. No random id has this character. */
+/** The prefix of a client id that encodes its session's key. No random id contains this character. */
 const namedMark = '~'
-/** Starts such an id in a cookie, where it is encrypted. */
+/** The prefix of such an id inside a cookie, where it is encrypted. */
 const sealedMark = '!'
 const nonceBytes = 12
 const cipher = new NodeAesGcm()
@@ -74,27 +74,27 @@ export function sessionOfClientId(clientId: string): string {
   return Buffer.from(clientId.slice(namedMark.length), 'base64url').toString()
 }
 
-/** Several services would overwrite one cookie. Both names are read, because rules may add and remove services. */
+/** Gives each of several services its own cookie. Both names are read, since rules may add or remove services. */
 export function cookieOfService(
   config: StickyCookieConfig,
   service: string,
   isAlone: boolean,
 ): StickyCookieConfig {
-  const own = `${config.name}.${service}`
-  return isAlone ? { ...config, formerName: own } : { ...config, name: own, formerName: config.name }
+  const scoped = `${config.name}.${service}`
+  return isAlone ? { ...config, formerName: scoped } : { ...config, name: scoped, formerName: config.name }
 }
 
 /**
- * Names a client and its instance, in a form that only gateways with the secret can read: `CLIENT.INSTANCE.TIME.SIGNATURE`. So every gateway knows where the client was last sent, without
- * asking anybody. Pure: time and randomness are given.
+ * Reads and writes the sticky-session cookie, `CLIENT.INSTANCE.TIME.SIGNATURE`. Only gateways with the secret can
+ * decode it, and each then knows where the client was last sent, without asking the others.
  */
 export class StickyCookie {
   readonly #config: StickyCookieConfig
-  /** By the instance's form in cookies, under each secret. */
+  /** The instance id for each code that a cookie may carry, under any secret. */
   readonly #instances = new Map<string, string>()
-  /** Under the first secret. */
+  /** The code of each instance under the first secret. */
   readonly #codes = new Map<string, string>()
-  /** They encrypt the ids of users and devices. One for each secret. */
+  /** The keys that encrypt the ids of users and devices, one for each secret. */
   readonly #keys: readonly Buffer[]
 
   constructor(config: StickyCookieConfig) {
@@ -114,7 +114,7 @@ export class StickyCookie {
     }
   }
 
-  /** `undefined` unless there is a cookie that is genuine and was issued within the idle time. */
+  /** Returns `undefined` unless the request has a genuine cookie that was issued within the idle time. */
   read(headers: HttpHeaders, wallMs: number): StickyClaim | undefined {
     const { name, formerName } = this.#config
     const claim = this.#claimIn(cookieNamed(headers, name), wallMs)
@@ -133,7 +133,7 @@ export class StickyCookie {
     return { clientId: this.#opened(clientId), instanceId: this.#instances.get(code), issuedMs }
   }
 
-  /** The nonce follows from the id, so this needs no randomness. */
+  /** Encrypts a named client id. The nonce is derived from the id, so this needs no randomness. */
   #sealed(clientId: string): string {
     if (!clientId.startsWith(namedMark)) return clientId
     const key = this.#keys[0] as Buffer
@@ -143,7 +143,7 @@ export class StickyCookie {
     return sealedMark + Buffer.concat([nonce, sealed]).toString('base64url')
   }
 
-  /** An id that no secret decrypts still names a session of its own. */
+  /** Decrypts a client id. One that no secret decrypts is returned unchanged, and names a session of its own. */
   #opened(clientId: string): string {
     if (!clientId.startsWith(sealedMark)) return clientId
     const bytes = Buffer.from(clientId.slice(sealedMark.length), 'base64url')
@@ -154,7 +154,7 @@ export class StickyCookie {
     return clientId
   }
 
-  /** The `Set-Cookie` for a client that is sent to this instance; `undefined` while the cookie that it has will do. */
+  /** The `Set-Cookie` for a client that is sent to this instance, or `undefined` if its cookie is still good. */
   renewed(
     clientId: string,
     claim: StickyClaim | undefined,
@@ -182,8 +182,8 @@ function instanceCode(secret: string, instanceId: string): string {
   return createHmac('sha256', secret).update(`instance ${instanceId}`).digest('base64url').slice(0, 16)
 }
 
-function isSame(given: string, right: string): boolean {
+function isSame(given: string, expected: string): boolean {
   const a = Buffer.from(given)
-  const b = Buffer.from(right)
+  const b = Buffer.from(expected)
   return a.length === b.length && timingSafeEqual(a, b)
 }

@@ -34,12 +34,12 @@ export interface TokenConfig {
   readonly audience: string | undefined
 }
 
-/** Longer tokens count as none. */
+/** Longer tokens are ignored. */
 const maxTokenLength = 8 * 1024
-/** Genuine tokens that are remembered, so that each is verified once. */
+/** How many verified tokens are cached, so that each is verified only once. */
 const maxTokens = 10_000
 
-/** Throws `invalid-argument`, which never shows a key. */
+/** Validates the options. Throws `invalid-argument`, which never includes a key. */
 export function parseTokenOptions(options: TokenOptions): TokenConfig {
   if (typeof options !== 'object') throw invalidArgument('token', typeof options, 'an object')
   assertKnownOptions(options, ['keys', 'secrets', 'claim', 'cookie', 'issuer', 'audience'])
@@ -65,7 +65,7 @@ function keysIn(text: string | undefined): Pick<TokenConfig, 'keySet' | 'publicK
     if (Array.isArray(keySet.keys) && keySet.keys.length > 0 && keySet.keys.every(isPublicKey))
       return { keySet, publicKey: undefined }
   } catch {
-    // Told below.
+    // Invalid JSON is reported below.
   }
   const allowed = 'a JWK set with public RSA or EC keys, or a public key in PEM (BEGIN PUBLIC KEY)'
   throw invalidArgument('token.keys', 'in an unknown format', allowed)
@@ -81,10 +81,10 @@ interface Verified {
   readonly untilWallMs: number
 }
 
-/** Finds the user in a signed token (JWT). One that is not genuine, or not valid now, counts as none. */
+/** Identifies a request's user by its signed token (JWT). An invalid or expired token is ignored. */
 export class TokenIdentity {
   readonly #config: TokenConfig
-  /** By the token's hash, in the order in which they were verified. */
+  /** The verified tokens by their hash, oldest first. */
   readonly #verified = new Map<string, Verified>()
 
   constructor(config: TokenConfig) {
@@ -98,7 +98,7 @@ export class TokenIdentity {
     return verified !== undefined && wallMs < verified.untilWallMs ? verified.user : undefined
   }
 
-  /** Verifies the token, unless there is none or it is known already. Never rejects; afterwards {@link userOf} tells. */
+  /** Verifies the request's token unless it is cached, so that {@link userOf} knows it. Never rejects. */
   check(headers: HttpHeaders, wallMs: number): Promise<void> | undefined {
     const token = this.#tokenIn(headers)
     if (token === undefined || this.userOf(headers, wallMs) !== undefined) return undefined
@@ -119,7 +119,7 @@ export class TokenIdentity {
   async #verify(token: string, wallMs: number): Promise<JWTPayload> {
     const jose = await lateModule(() => import('jose'))
     const { keySet, publicKey, secrets, issuer, audience } = this.#config
-    // Of a date jose asks no more than this.
+    // `jose` only calls `getTime` on this date.
     const currentDate = { getTime: () => wallMs } as Date
     const options = { issuer, audience, currentDate }
     const { alg } = jose.decodeProtectedHeader(token)
@@ -147,7 +147,7 @@ export class TokenIdentity {
   }
 }
 
-/** Credentials are not kept. */
+/** The cache stores hashes, so that it holds no credentials. */
 function hashOf(token: string): string {
   return createHash('sha256').update(token).digest('base64url')
 }

@@ -1,6 +1,6 @@
-// Up to 0.7, rules in a configuration or a file could name their limits as `attemptsMax`.
+// Migrates gateway rules. Up to release 0.7, they could name their limits in the form `attemptsMax`.
 
-/** Today's name of each former one. */
+/** The current name of each former option. */
 export const currentNames = {
   attemptsMax: 'maxAttempts',
   failuresMax: 'maxFailures',
@@ -14,12 +14,12 @@ export const currentNames = {
   clientTunnelsMax: 'maxClientTunnels',
 } as const
 
-/** Returns stored rules under today's names. Anything that is no list of rules is left for the schema to refuse. */
+/** Returns stored rules under the current names. Leaves anything but a list for the schema to refuse. */
 export function withCurrentRuleNames<Rules>(stored: Rules): Rules {
   return Array.isArray(stored) ? (stored.map(currentRule) as Rules) : stored
 }
 
-/** If a rule has both names, the former one was in force. */
+/** If a rule has both names, the former one wins, as it did in 0.7. */
 function currentRule(stored: unknown): unknown {
   if (typeof stored !== 'object' || stored === null || Array.isArray(stored)) return stored
   const rule: Record<string, unknown> = { ...stored }

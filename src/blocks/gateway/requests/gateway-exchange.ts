@@ -34,14 +34,14 @@ import type { RuleMatch } from '../rules/rule-table.ts'
 import type { Session } from '../balancing/session-table.ts'
 import { isRetrySafe, refusalAfter } from './retry-verdict.ts'
 
-/** What the requests to one service have in common. */
+/** The state that all requests to one service share. */
 export interface ExchangeContext extends AttemptContext {
   readonly config: RoutingConfig
   readonly recent: RecentRoutes
   readonly owners: ActorOwners
-  /** Absent in a world without timers. */
+  /** The queue in which requests wait when the gateway is overloaded. Undefined in a world without timers. */
   readonly gate: RequestGate | undefined
-  /** Set until the instances of the service are known, or discovery has been silent for too long. Never rejects. */
+  /** Set until the service's instances are known, or discovery has taken too long. Never rejects. */
   readonly known?: Promise<void> | undefined
 }
 
@@ -51,10 +51,10 @@ interface Failed {
 }
 
 const maxHandshakeMs = 5_000
-/** Never sent, and not counted as a refusal. */
+/** The step for a client that has left. It is never sent, and does not count as a refusal. */
 const abandoned = refuseStep(408, refusal('aborted', 'the client disconnected'), '')
 
-/** One request on its way through the gateway: decides whether it is served, where each attempt goes, and when to give up. */
+/** The decisions for one request through the gateway: whether to serve it, where each attempt goes, when to stop. */
 export class GatewayExchange implements ProxyExchange {
   readonly #context: ExchangeContext
   readonly #request: ProxyRequest
@@ -68,15 +68,15 @@ export class GatewayExchange implements ProxyExchange {
   readonly #recentNumber: number
   readonly #failedIds = new Set<string>()
   readonly #attempts: RouteAttempt[] = []
-  /** Set while somebody traces. */
-  readonly #served: Operation | undefined
-  #last: Failed | undefined
+  /** The request's span, if tracing is on. */
+  readonly #span: Operation | undefined
+  #failed: Failed | undefined
   #attempt: InstanceAttempt | undefined
-  /** Beside `#attempt`, until one of the two is dropped. */
+  /** A second attempt that races with `#attempt`, until one of them is dropped. */
   #hedge: InstanceAttempt | undefined
   /** The session as it was when the tunnel opened. */
   #tunnelSession: Session | undefined
-  /** Held until the reply begins. */
+  /** The request's permit from the gate, held until the reply begins. */
   #pass: Pass | undefined
   /** Set while the request waits at the gate. */
   #cancelWait: (() => void) | undefined
@@ -95,8 +95,8 @@ export class GatewayExchange implements ProxyExchange {
     this.#request = request
     this.#requestId = requestId
     this.#match = match
-    this.#served = beginServed(request, context.service)
-    this.#served?.set({ 'althing.request.id': requestId })
+    this.#span = beginServed(request, context.service)
+    this.#span?.set({ 'althing.request.id': requestId })
     this.#identity = context.policy.identify(request, context.clock.wallMs())
     this.ready = this.#whenReady()
     this.#begunMs = context.clock.monotonicMs()
@@ -116,9 +116,9 @@ export class GatewayExchange implements ProxyExchange {
   }
 
   next(): ProxyStep | Promise<ProxyStep> {
-    const instead =
-      this.#last === undefined ? this.#refusalUnlessAdmitted() : this.#refusalUnlessRetry(this.#last)
-    return instead ?? this.#route()
+    const refusalOrWait =
+      this.#failed === undefined ? this.#refusalUnlessAdmitted() : this.#refusalUnlessRetry(this.#failed)
+    return refusalOrWait ?? this.#route()
   }
 
   #route(): ProxyStep {
@@ -128,7 +128,7 @@ export class GatewayExchange implements ProxyExchange {
     const question = this.#question()
     const route = this.#context.policy.route(question, nowMs)
     if (route.kind === 'none') return this.#refuseUnrouted(route)
-    if (this.#last !== undefined) this.#context.counters.count('retries')
+    if (this.#failed !== undefined) this.#context.counters.count('retries')
     if (route.movedFrom !== undefined) this.#context.counters.countMove(route.movedFrom.cause)
     const session = this.#context.policy.commit(question, route, nowMs)
     const step = this.#forward(route)
@@ -139,7 +139,7 @@ export class GatewayExchange implements ProxyExchange {
   failed(failure: AttemptFailure, attempt = this.#attempt as InstanceAttempt): void {
     attempt.failed(failure)
     if (!failure.wasIdle) this.#failedIds.add(attempt.instance.id)
-    this.#last = { failure, instanceId: attempt.instance.id }
+    this.#failed = { failure, instanceId: attempt.instance.id }
   }
 
   hedge(): ForwardStep | undefined {
@@ -189,9 +189,9 @@ export class GatewayExchange implements ProxyExchange {
     if (this.#admission !== undefined) policy.admission.ended(this.#admission)
     if (this.#status === 101) this.#closeTunnel()
     else counters.count('requestsOpen', -1)
-    if (end === 'broken') this.#served?.end('failed', 'the instance aborted its response midway')
-    if (end === 'abandoned') this.#served?.end('succeeded')
-    endHttp(this.#served, this.#status, { problem: this.#refusal })
+    if (end === 'broken') this.#span?.end('failed', 'the instance aborted its response midway')
+    if (end === 'abandoned') this.#span?.end('succeeded')
+    endHttp(this.#span, this.#status, { problem: this.#refusal })
     if (this.#status !== 101 && this.#meteredMs !== undefined) {
       const route = `${this.#request.method} ${this.#context.service}`
       countSince(this.#meteredMs, 'request', route, end === 'broken' || this.#status >= 500)
@@ -226,9 +226,9 @@ export class GatewayExchange implements ProxyExchange {
       failedIds: this.#failedIds,
       ownerId: this.#context.owners.ownerOf(this.#match.rule, this.#request, this.#identity),
       keepSession:
-        this.#last !== undefined &&
-        this.#last.failure.kind !== 'refused' &&
-        !this.#isHungHandshake(this.#last),
+        this.#failed !== undefined &&
+        this.#failed.failure.kind !== 'refused' &&
+        !this.#isHungHandshake(this.#failed),
       priority: this.#admission?.kind === 'admitted' ? this.#admission.priority : undefined,
     }
   }
@@ -251,7 +251,7 @@ export class GatewayExchange implements ProxyExchange {
     return this.#refuse(status, refusal('overloaded', message, { max, cause }), retryAfterMs)
   }
 
-  /** Undefined: the request need not wait. With `latencyTarget`, the user's own rule sheds instead. */
+  /** Returns a promise if the request must wait at the gate. With `latencyTarget`, load shedding replaces the gate. */
   #enterGate(priority: Priority): Promise<ProxyStep> | undefined {
     const { gate, config } = this.#context
     if (gate === undefined || priority === 'critical' || config.admission.latencyTargetMs !== undefined)
@@ -296,14 +296,18 @@ export class GatewayExchange implements ProxyExchange {
     return this.#refuse(status, error)
   }
 
-  /** A WebSocket that did not open is tried elsewhere, and its session goes with it: nothing has been said yet. */
+  /** A WebSocket whose handshake timed out can safely move elsewhere with its session, as no message was sent. */
   #isHungHandshake({ failure }: Failed): boolean {
     return this.#request.isUpgrade && failure.phase === 'reply' && failure.kind === 'timeout'
   }
 
   #refuseUnrouted(route: Extract<Route, { kind: 'none' }>): ProxyStep {
-    if (this.#last !== undefined) {
-      const { status, error } = refusalAfter(this.#request.method, this.#last.failure, this.#last.instanceId)
+    if (this.#failed !== undefined) {
+      const { status, error } = refusalAfter(
+        this.#request.method,
+        this.#failed.failure,
+        this.#failed.instanceId,
+      )
       return this.#refuse(status, error)
     }
     const { service, config } = this.#context
@@ -329,7 +333,7 @@ export class GatewayExchange implements ProxyExchange {
 
   #forward(
     route: Extract<Route, { kind: 'to' }>,
-    reason: RouteAttempt['reason'] = this.#last === undefined ? route.reason : 'retry',
+    reason: RouteAttempt['reason'] = this.#failed === undefined ? route.reason : 'retry',
   ): ForwardStep {
     const { instance, movedFrom } = route
     const { rule, target } = this.#match
@@ -357,7 +361,7 @@ export class GatewayExchange implements ProxyExchange {
         this.#deadlineMs !== Infinity && {
           'althing-deadline-ms': String(Math.max(0, Math.floor(this.#deadlineMs - sentMs))),
         },
-        // The state belongs to the place that it came with.
+        // Drop the client's `tracestate`, which belongs to the parent span that it arrived with.
         attempt.span && { tracestate: undefined, ...traceHeaders(attempt.span.context) },
         rule.requestHeaders,
       ),
@@ -372,12 +376,12 @@ export class GatewayExchange implements ProxyExchange {
   }
 
   #beginSent(instance: ServiceInstance, reason: RouteAttempt['reason']): Operation | undefined {
-    if (this.#served === undefined) return undefined
+    if (this.#span === undefined) return undefined
     const attributes = { 'althing.instance': instance.id, 'althing.route.reason': reason }
-    return beginSent(this.#request, instance.address, { cause: this.#served, attributes })
+    return beginSent(this.#request, instance.address, { cause: this.#span, attributes })
   }
 
-  /** Undefined: the gateway's own bound. A WebSocket that could open elsewhere waits less for its instance, which may hang. */
+  /** The reply timeout, or `undefined` for the default. A WebSocket that could open elsewhere waits less. */
   #replyTimeoutMs(): number | undefined {
     const { config, policy } = this.#context
     const { replyTimeoutMs } = this.#match.rule
@@ -404,8 +408,8 @@ export class GatewayExchange implements ProxyExchange {
     counters.count('requestsOpen', -1)
     counters.count('tunnelsOpen')
     counters.count('tunnelsOpened')
-    // A tunnel may stay open for days.
-    endHttp(this.#served, 101)
+    // End the span now, since a tunnel may stay open for days.
+    endHttp(this.#span, 101)
     const { instance } = this.#attempt as InstanceAttempt
     this.#tunnelSession = policy.sessions.tunnelOpened(sessionKey(this.#identity), instance.id)
   }
@@ -417,7 +421,7 @@ export class GatewayExchange implements ProxyExchange {
   }
 }
 
-/** A refusal by the gateway itself. */
+/** The step by which the gateway itself refuses a request. */
 export function refuseStep(
   status: number,
   error: AlthingError,

@@ -20,12 +20,12 @@ export interface AttemptContext {
   readonly service: string
 }
 
-/** One attempt at one instance. It keeps the books of that instance: load, latency and failures. */
+/** The accounting for one attempt at one instance: it updates that instance's load, latency and failures. */
 export class InstanceAttempt {
   readonly instance: ServiceInstance
-  /** For `why`. */
+  /** The record that `gateway.why` shows. */
   readonly record: { -readonly [Field in keyof RouteAttempt]: RouteAttempt[Field] }
-  /** Set while somebody traces. */
+  /** The attempt's span, if tracing is on. */
   span: Operation | undefined
   /** Undefined if a failure concerns the whole instance. */
   scope: RequestScope | undefined
@@ -59,12 +59,12 @@ export class InstanceAttempt {
 
   answered(status: number, nowMs: number): void {
     endHttp(this.span, status)
-    // An instance that keeps to the client's own deadline has neither failed nor been fast.
+    // A 504 at the client's own deadline says nothing about the instance's health or speed.
     const spentMs = this.record.startedMs + nowMs - this.#sentMs
     const isCutShort = status === 504 && isTimeUp(limitsInHeaders(this.#request.headers).leftMs - spentMs)
     this.record.durationMs = this.#settle('replied', nowMs, isCutShort)
     if (isCutShort) return
-    // With these, an instance says that it could not serve.
+    // With these statuses, an instance reports that it could not serve the request.
     if (status === 502 || status === 504) this.judge('failure', `status ${status}`, nowMs)
     else this.judge('success', '', nowMs)
     if (status === 101) this.#countAs('tunnels')
@@ -86,7 +86,7 @@ export class InstanceAttempt {
     this.end()
   }
 
-  /** The instance has no more work with it. Idempotent. */
+  /** Stops counting the attempt as load on the instance. Safe to call more than once. */
   end(): void {
     if (this.#load === undefined) return
     if (this.record.durationMs === undefined) this.#settle('abandoned')
@@ -95,13 +95,13 @@ export class InstanceAttempt {
     this.span?.end('succeeded')
   }
 
-  /** Counts for or against ejecting the instance. */
+  /** Records an outcome for outlier detection, which may eject the instance. */
   judge(outcome: OutcomeOfAttempt, cause: string, nowMs = this.#context.clock.monotonicMs()): void {
     if (this.#context.policy.record(this.instance.id, outcome, cause, nowMs, this.scope))
       reportEjection(this.#context, this.instance, cause)
   }
 
-  /** Ends the wait for a reply, and returns its length. */
+  /** Ends the wait for a reply, and returns how long it took. */
   #settle(
     outcome: SettledAttempt['outcome'],
     nowMs = this.#context.clock.monotonicMs(),
@@ -133,7 +133,7 @@ export function reportEjection(context: AttemptContext, instance: ServiceInstanc
   )
 }
 
-/** The time until the reply to a long upload is the client's as much as the instance's. */
+/** Latency counts only for small bodies, since a long upload's time depends on the client too. */
 function hasSmallBody({ headers }: ProxyRequest): boolean {
   return headers['transfer-encoding'] === undefined && Number(headers['content-length'] ?? 0) <= 64 * 1024
 }

@@ -43,7 +43,7 @@ export interface RouteAttempt {
   readonly failure?: string
 }
 
-/** Requests as they are remembered: those under way, and the last that ended. */
+/** Remembers how requests were routed: those in flight, and a ring buffer of those that ended last. */
 export class RecentRoutes {
   readonly #max: number
   readonly #records: RouteRecord[] = []
@@ -54,7 +54,7 @@ export class RecentRoutes {
     this.#max = max
   }
 
-  /** Returns the number by which the request is to be {@link end}ed. `explain` must return a new object each time. */
+  /** Returns the number to pass to {@link end}. `explain` must return a new object each time. */
   begin(request: { explain(): RequestExplanation }): number {
     return this.#max === 0 ? 0 : this.#open.add(request)
   }
@@ -66,19 +66,19 @@ export class RecentRoutes {
     this.#next = (this.#next + 1) % this.#max
   }
 
-  /** Newest first. */
+  /** The ended requests, newest first. */
   list(): RouteRecord[] {
     return [...this.#records.slice(this.#next), ...this.#records.slice(0, this.#next)].reverse()
   }
 
-  /** The newest of this id: a proxy may send one request twice. */
+  /** The newest request with this id, since a proxy may send one request twice. */
   find(requestId: string): RequestExplanation | undefined {
     const open = this.#open.values().map((request) => request.explain())
     return [...open.reverse(), ...this.list()].find((record) => record.requestId === requestId)
   }
 }
 
-/** Of the target of a request. */
+/** A request's path as it is recorded: without the query, masked and truncated. */
 export function recordedPath(target: string): string {
   const query = target.indexOf('?')
   return maskedPath(target.slice(0, Math.min(256, query < 0 ? target.length : query))).slice(0, 128)

@@ -1,29 +1,28 @@
+// Decides whether the gateway may retry a failed attempt, and what it replies if not.
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { AttemptFailure } from '../../../core/contracts/http.ts'
 
-/** Methods that ask for no change (RFC 9110, 9.2.1). A proxy may send them again by itself; others only when nothing was sent. */
+/** The safe methods (RFC 9110, 9.2.1), which a proxy may repeat. Others are retried only if nothing was sent. */
 const safeMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 
 export function isSafeMethod(method: string): boolean {
   return safeMethods.has(method)
 }
 
-/** Nothing is wrong with the instance: it closed an idle connection, or the gateway met a limit of its own. */
+/** Whether the instance is not at fault: it closed an idle connection, or the gateway hit its own limit. */
 export function isBlameless(failure: AttemptFailure): boolean {
   return failure.wasIdle || failure.isLocal === true || failure.kind === 'too-large'
 }
 
-/**
- * Whether the request may be sent again without the risk of acting twice. A reply that did not come in time is not waited for
- * again: the client has waited long enough. One that is too large would be so again.
- */
+// Whether a retry is useful and cannot apply the request twice. A reply timeout is not retried, since the client has
+// waited long enough. Nor is an oversized reply, which would recur.
 export function isRetrySafe(method: string, failure: AttemptFailure): boolean {
   if (!failure.canReplay) return false
   if (failure.phase === 'connect') return true
   return isSafeMethod(method) && failure.kind !== 'timeout' && failure.kind !== 'too-large'
 }
 
-/** What the client is told when no attempt is left. */
+/** The error reply for the client when no attempt is left. */
 export function refusalAfter(
   method: string,
   failure: AttemptFailure,
@@ -36,8 +35,8 @@ export function refusalAfter(
     return { status: 502, error: new AlthingError('too-large', message, { outcome }) }
   }
   const isTimeout = failure.kind === 'timeout'
-  // The system's message for a failed connection has the instance's address, which is not for clients.
-  // An address of the wrong form is shown, because no request has ever worked, and its developer is the one who asks.
+  // Hide the system's message, which contains the instance's address. A malformed address is the exception: no
+  // request can have worked yet, so the reader is its developer.
   const what =
     failure.phase === 'connect'
       ? `could not be reached (${failure.hasBadAddress ? failure.message : failure.kind})`

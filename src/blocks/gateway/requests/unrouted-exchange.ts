@@ -17,7 +17,7 @@ export interface Refusal {
   readonly error: AlthingError
 }
 
-/** A request for which the gateway has no service. */
+/** Refuses and records a request for which the gateway has no service. */
 export function unroutedExchange(
   { counters, recent, clock }: UnroutedContext,
   { method, headers, target }: ProxyRequest,
@@ -27,8 +27,8 @@ export function unroutedExchange(
   const atMs = Math.round(clock.wallMs())
   const begunMs = clock.monotonicMs()
   const place = { method, host: fieldText(headers, 'host') ?? '', path: recordedPath(target) }
-  const told = { requestId, atMs, ...place, client: '', attempts: [], refusal: error.message, status }
-  const number = recent.begin({ explain: () => ({ ...told, durationMs: clock.monotonicMs() - begunMs }) })
+  const record = { requestId, atMs, ...place, client: '', attempts: [], refusal: error.message, status }
+  const number = recent.begin({ explain: () => ({ ...record, durationMs: clock.monotonicMs() - begunMs }) })
   counters.count('requests')
   counters.count('unrouted')
   counters.countRefusal(error.code)

@@ -6,14 +6,14 @@ import { fieldText } from '../header-fields.ts'
 import type { ActorRouting } from './gateway-rule.ts'
 import { placeOf } from './request-place.ts'
 
-/** A rule's `actor`, checked. */
+/** The validated `actor` of a gateway rule, which routes each request to the instance that hosts its actor. */
 export interface ActorRule {
   readonly type: string
   /** Undefined or empty if the request names no actor. */
   idOf(request: Pick<ProxyRequest, 'target' | 'headers'>, identity: ClientIdentity): string | undefined
 }
 
-/** `segments`: the number of segments in the rule's path. Throws `invalid-argument`. */
+/** `segments` is the number of segments in the rule's path. Throws `invalid-argument`. */
 export function actorRule(
   field: string,
   { type, idFrom = 'path' }: ActorRouting,
@@ -35,7 +35,7 @@ function segmentAfter(segments: number, target: string): string | undefined {
   try {
     return segment && decodeURIComponent(segment)
   } catch {
-    // Not UTF-8. The instance decides what to answer.
+    // The segment is not UTF-8. Leave it to the instance to answer.
     return undefined
   }
 }

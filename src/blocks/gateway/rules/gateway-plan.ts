@@ -5,15 +5,15 @@ import type { GatewayRule } from './gateway-rule.ts'
 import { RuleTable } from './rule-table.ts'
 import { cookieOfService } from '../clients/sticky-cookie.ts'
 
-/** Rules as checked and completed: which requests go to which service, and how each service is routed. */
+/** The validated rules of a gateway: which requests go to which service, and each service's routing options. */
 export interface GatewayPlan {
   readonly table: RuleTable
   readonly services: ReadonlyMap<string, RoutingConfig>
   readonly actorTypes: ReadonlySet<string>
 }
 
-/** Fields of a rule that say which requests it is for and what happens to them. All others are options of its service. */
-const ownFields: ReadonlySet<string> = new Set([
+/** The fields that belong to a rule itself. All its other fields are options of its service. */
+const ruleFields: ReadonlySet<string> = new Set([
   'service',
   'name',
   'host',
@@ -29,15 +29,15 @@ const ownFields: ReadonlySet<string> = new Set([
   'actor',
 ])
 
-/** Throws `invalid-argument`, naming the rule. `shared`: options for all services, which those of the rules go before. */
+/** Validates the rules, which override the `shared` options. Throws `invalid-argument`, naming the rule. */
 export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOptions): GatewayPlan {
-  const own = new Map<string, Record<string, unknown>>()
+  const optionsByService = new Map<string, Record<string, unknown>>()
   rules.forEach((rule, i) => {
     const service = registryName(`routes[${i}].service`, rule.service)
-    const options = own.get(service) ?? {}
-    own.set(service, options)
+    const options = optionsByService.get(service) ?? {}
+    optionsByService.set(service, options)
     for (const [name, value] of Object.entries(rule)) {
-      if (ownFields.has(name) || value === undefined) continue
+      if (ruleFields.has(name) || value === undefined) continue
       if (name in options && JSON.stringify(options[name]) !== JSON.stringify(value))
         throw invalidArgument(
           `routes[${i}].${name}`,
@@ -47,9 +47,9 @@ export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOption
       options[name] = value
     }
   })
-  const services = [...own].map(([service, options]) => {
+  const services = [...optionsByService].map(([service, options]) => {
     const config = configOf(service, { ...shared, ...options })
-    const cookie = config.cookie && cookieOfService(config.cookie, service, own.size === 1)
+    const cookie = config.cookie && cookieOfService(config.cookie, service, optionsByService.size === 1)
     return [service, { ...config, cookie }] as const
   })
   const actorTypes = new Set(rules.flatMap(({ actor }) => actor?.type ?? []))

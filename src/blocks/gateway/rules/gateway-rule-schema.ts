@@ -1,3 +1,4 @@
+// The schemas that validate a gateway's routing rules.
 import { z } from 'zod'
 import { errorText } from '../../../core/base/error-text.ts'
 import { balancerNames } from '../../discovery/balancing-policies.ts'
@@ -70,18 +71,18 @@ export interface GatewayRules {
 }
 
 const maxRules = 2_000
-const rulesForm = z.object({ routes: z.array(rule).max(maxRules) })
+const rulesSchema = z.object({ routes: z.array(rule).max(maxRules) })
 
-/** A configuration checks each later write against this form, so the names of its stored rules stay valid. */
+/** Also accepts the former option names, since a configuration checks its stored rules again on each write. */
 const storedRule = rule.extend(
   Object.fromEntries(
     Object.entries(currentNames).map(([former, current]) => [former, serviceFields[current].optional()]),
   ),
 )
 
-/** Throws `invalid-argument` where the rules are not of their form. */
+/** Throws `invalid-argument` unless the rules match the schema. */
 export function checkedRules(routes: unknown): readonly GatewayRule[] {
-  return checkedDocument('rules', rulesForm, { routes }).routes as readonly GatewayRule[]
+  return checkedDocument('rules', rulesSchema, { routes }).routes as readonly GatewayRule[]
 }
 
 /**

@@ -2,10 +2,7 @@ import type { Duration } from '../../../core/base/duration.ts'
 import type { RoutingOptions } from '../gateway-options.ts'
 import type { Priority } from '../admission/load-shedding.ts'
 
-/**
- * The routing options that a rule can set for its service. Excludes functions, secrets and gateway-wide
- * options.
- */
+/** The routing options that a rule can set for its service. Excludes functions, secrets and gateway-wide ones. */
 export type ServiceRouting = {
   readonly [Name in keyof RoutingOptions as Name extends 'trustedProxies' | 'cookie' | 'token' | 'priority'
     ? never
@@ -33,18 +30,13 @@ export interface ActorRouting {
  * Routing options set in one rule apply to its whole service.
  */
 export interface GatewayRule extends ServiceRouting {
-  /**
-   * The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`.
-   */
+  /** The service to route to, by its name in discovery. Its instances must serve plain HTTP at `host:port`. */
   readonly service: string
   /** The rule's name, shown by `why`. Default: its host and path. */
   readonly name?: string
   /** The host to match, such as `shop.example.com` or `*.example.com`. Default: any. */
   readonly host?: string
-  /**
-   * The path prefix to match, by whole segments: `/orders` matches `/orders/7` but not `/orders-old`.
-   * Default: `'/'`.
-   */
+  /** The path prefix, by whole segments: `/orders` matches `/orders/7` but not `/orders-old`. Default: `'/'`. */
   readonly path?: string
   /** Matches only the exact path, not paths below it. Default: false. */
   readonly exact?: boolean
@@ -52,9 +44,7 @@ export interface GatewayRule extends ServiceRouting {
   readonly methods?: readonly string[]
   /** Headers that the request must have, with exactly these values. */
   readonly ifHeaders?: Readonly<Record<string, string>>
-  /**
-   * Removes the rule's path from the forwarded request, and sends it in `x-forwarded-prefix`. Default: false.
-   */
+  /** Removes the rule's path from the forwarded request, and sends it in `x-forwarded-prefix`. Default: false. */
   readonly stripPrefix?: boolean
   /** Headers to set on the forwarded request. `null` removes one. */
   readonly setRequestHeaders?: FieldChanges

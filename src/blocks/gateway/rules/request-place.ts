@@ -1,25 +1,25 @@
-/** Host and path of a request in the one form in which rules are compared with them. */
+/** A request's host and path, normalised for matching against the gateway's rules. */
 export interface RequestPlace {
-  /** Lower case, without port and final dot. `''`: none was named. */
+  /** In lower case, without the port or a trailing dot. Empty if the request named no host. */
   readonly host: string
-  /** To compare: as {@link path}, with all signs decoded that stand for themselves, and no slash at its end. `''` is the root. */
+  /** The path for matching: like {@link path}, but decoded further and without a trailing slash. `''` is the root. */
   readonly key: string
-  /** For the instance: without empty and dot segments, and with nothing encoded that need not be. */
+  /** The path for the instance, without empty or dot segments and without needless percent-encoding. */
   readonly path: string
-  /** With its question mark, as the client sent it. */
+  /** The query as the client sent it, including the question mark. */
   readonly query: string
 }
 
 const maxHostLength = 253
-/** Nothing in such a path could be written in another way. */
+/** Matches paths that are already normalised. */
 const plainPath = /^(?:\/[\w~-][\w.~!$&'()*+,;=:@-]*)+\/?$/
-/** A segment that some servers take for `..`, since they decode a slash or cut off what follows a semicolon. */
+/** Matches a segment that some servers take for `..`, because they decode a slash or cut at a semicolon. */
 const hiddenDots = /(?:^|\/|%2F|%5C)\.\.?(?:;|%3B|%2F|%5C)|(?:%2F|%5C)\.\.?(?:\/|$)/
-/** Allowed in a path as they are (RFC 3986, 3.3), so that an instance takes them for the same encoded. */
-const selfStanding = /%(?:2[1467-9ABC]|3[ABD]|40)/g
+/** Encoded characters that a path also allows unencoded (RFC 3986, 3.3), so an instance treats both alike. */
+const optionalEscapes = /%(?:2[1467-9ABC]|3[ABD]|40)/g
 const unreserved = /^[\w.~-]$/
 
-/** `undefined`: an instance could read the path in another way than the gateway. */
+/** Returns `undefined` if an instance could interpret the host or path differently from the gateway. */
 export function placeOf(host: string | undefined, target: string): RequestPlace | undefined {
   const name = hostName(host ?? '')
   if (name === undefined) return undefined
@@ -30,21 +30,21 @@ export function placeOf(host: string | undefined, target: string): RequestPlace 
   return { host: name, key: pathKey(path), path, query: question < 0 ? '' : target.slice(question) }
 }
 
-/** `undefined` for a name that stands encoded. */
+/** Returns `undefined` for a percent-encoded name. */
 function hostName(field: string): string | undefined {
   if (field.includes('%')) return undefined
   const name = field.replace(/:\d*$/, '').replace(/\.$/, '').toLowerCase()
   return name.length > maxHostLength ? '' : name
 }
 
-/** `undefined` for signs that no path has (RFC 3986, 3.3), broken encodings and hidden dots. */
+/** Normalises a path. Returns `undefined` for illegal characters, broken encodings or disguised dot segments. */
 export function normalPath(raw: string): string | undefined {
   if (raw === '*') return '/'
   if (/[\\#]|%(?![\dA-Fa-f]{2})/.test(raw)) return undefined
   const decoded = raw
     .replace(/%[\dA-Fa-f]{2}/g, (code) => {
-      const sign = String.fromCharCode(Number.parseInt(code.slice(1), 16))
-      return unreserved.test(sign) ? sign : code.toUpperCase()
+      const character = String.fromCharCode(Number.parseInt(code.slice(1), 16))
+      return unreserved.test(character) ? character : code.toUpperCase()
     })
     .replace(/[\u0080-\u00ff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`)
   if (hiddenDots.test(decoded)) return undefined
@@ -58,10 +58,10 @@ export function normalPath(raw: string): string | undefined {
   return kept.length === 0 ? '/' : `/${kept.join('/')}${isFolder ? '/' : ''}`
 }
 
-/** Of a {@link normalPath}. */
+/** Converts a {@link normalPath} to the key by which rules match it. */
 export function pathKey(path: string): string {
-  const open = path.endsWith('/') ? path.slice(0, -1) : path
-  return open.includes('%')
-    ? open.replace(selfStanding, (code) => String.fromCharCode(Number.parseInt(code.slice(1), 16)))
-    : open
+  const trimmed = path.endsWith('/') ? path.slice(0, -1) : path
+  return trimmed.includes('%')
+    ? trimmed.replace(optionalEscapes, (code) => String.fromCharCode(Number.parseInt(code.slice(1), 16)))
+    : trimmed
 }

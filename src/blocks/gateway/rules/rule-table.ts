@@ -7,11 +7,11 @@ import { fieldText } from '../header-fields.ts'
 import type { Priority } from '../admission/load-shedding.ts'
 import { normalPath, pathKey, placeOf, type RequestPlace } from './request-place.ts'
 
-/** A rule, checked and ready to be used. */
+/** A validated routing rule of the gateway. */
 export interface Rule {
   readonly name: string
   readonly service: string
-  /** Segments of the path that the instance does not get. */
+  /** How many leading path segments are stripped before forwarding. */
   readonly cutSegments: number
   readonly requestHeaders: Readonly<Record<string, string | undefined>>
   readonly replyHeaders: Readonly<Record<string, string | undefined>>
@@ -20,7 +20,7 @@ export interface Rule {
   readonly actor: ActorRule | undefined
 }
 
-/** Where a request goes. `target`: for the instance, where it is not the client's. */
+/** The result of matching a request. `target` is set if the instance gets a different one than the client sent. */
 export type RuleMatch =
   | { readonly kind: 'rule'; readonly rule: Rule; readonly target: string | undefined }
   | { readonly kind: 'none' | 'ambiguous' }
@@ -29,27 +29,27 @@ interface Entry {
   readonly rule: Rule
   readonly methods: ReadonlySet<string> | undefined
   readonly fields: readonly (readonly [name: string, value: string])[]
-  /** Where it was given, for messages. */
+  /** The rule's position in the options, such as `routes[2]`, for error messages. */
   readonly field: string
 }
 
-/** Rules for one host, by the key of their path; of one path, the most specific first. */
+/** The rules for one host, by the key of their path. Those of one path are sorted, most specific first. */
 interface PathRules {
   readonly exact: Map<string, readonly Entry[]>
   readonly prefixes: Map<string, readonly Entry[]>
-  /** Of the longest prefix: no more of a path is looked at. */
-  segmentsMax: number
+  /** The number of segments in the longest prefix. Matching ignores the rest of a path. */
+  maxSegments: number
 }
 
 const anyHost = ''
 
-/** Finds the most specific rule for a request. It takes time for the segments of the path and the labels of the host, not for the rules. */
+/** Finds the most specific rule for a request. Its cost depends on the path and host, not the number of rules. */
 export class RuleTable {
-  /** By host; a name that begins with a dot stands for all below it. */
+  /** The rules by host. A name that starts with a dot matches all its subdomains. */
   readonly #hosts = new Map<string, PathRules>()
   readonly #only: Rule | undefined
 
-  /** Throws `invalid-argument`, also for two rules of which neither is more specific for some request. */
+  /** Throws `invalid-argument` for an invalid rule, or for two that are equally specific for some request. */
   constructor(rules: readonly GatewayRule[]) {
     rules.forEach((given, i) => this.#add(given, `routes[${i}]`))
     const [first] = rules
@@ -58,7 +58,7 @@ export class RuleTable {
   }
 
   match(request: Pick<ProxyRequest, 'method' | 'target' | 'headers'>): RuleMatch {
-    // Where there is one way only, requests go it as they are.
+    // With a single catch-all rule, requests are forwarded unchanged.
     if (this.#only !== undefined) return { kind: 'rule', rule: this.#only, target: undefined }
     const { host } = request.headers
     const place = placeOf(typeof host === 'string' ? host : undefined, request.target)
@@ -75,10 +75,10 @@ export class RuleTable {
   #add(given: GatewayRule, field: string): void {
     const host = hostKey(`${field}.host`, given.host)
     const path = rulePath(`${field}.path`, given.path ?? '/')
-    const paths = this.#hosts.get(host) ?? { exact: new Map(), prefixes: new Map(), segmentsMax: 0 }
+    const paths = this.#hosts.get(host) ?? { exact: new Map(), prefixes: new Map(), maxSegments: 0 }
     this.#hosts.set(host, paths)
     const segments = countSegments(path)
-    if (given.exact !== true) paths.segmentsMax = Math.max(paths.segmentsMax, segments)
+    if (given.exact !== true) paths.maxSegments = Math.max(paths.maxSegments, segments)
     const table = given.exact === true ? paths.exact : paths.prefixes
     const entries: readonly Entry[] = table.get(path) ?? []
     const entry = entryOf(given, field, path)
@@ -101,7 +101,7 @@ function find(
   const fits = (entry: Entry): boolean => isFor(entry, request)
   const exact = paths.exact.get(key)?.find(fits)
   if (exact !== undefined) return exact
-  let end = endOfSegments(key, paths.segmentsMax)
+  let end = endOfSegments(key, paths.maxSegments)
   for (;;) {
     const found = paths.prefixes.get(key.slice(0, end))?.find(fits)
     if (found !== undefined || end <= 0) return found
@@ -116,7 +116,7 @@ function isFor(
   return (methods?.has(method) ?? true) && fields.every(([name, value]) => fieldText(headers, name) === value)
 }
 
-/** From the most specific to any. */
+/** The host keys to try, from the exact name through its parent domains to any host. */
 function* hostsFrom(host: string): Generator<string> {
   if (host !== anyHost) yield host
   for (let dot = host.indexOf('.'); dot >= 0; dot = host.indexOf('.', dot + 1)) yield host.slice(dot)
@@ -138,7 +138,7 @@ function countSegments(path: string): number {
   return path.split('/').length - 1
 }
 
-/** Where the first `count` segments of a path end. */
+/** The offset at which the first `count` segments of a path end. */
 function endOfSegments(path: string, count: number): number {
   let end = 0
   for (let i = 0; i < count && end < path.length; i++) {
@@ -153,7 +153,7 @@ function fitsAll({ host, path = '/', exact, methods, ifHeaders, stripPrefix }: G
   return !isNarrow && path === '/' && stripPrefix !== true
 }
 
-/** `key`: of the path. */
+/** Validates a rule. `key` is the normalised form of its path. */
 function entryOf(given: GatewayRule, field: string, key: string): Entry {
   const { service, stripPrefix = false, replyTimeout, exact = false, path = '/', host = '' } = given
   const methods = given.methods?.map((method) => methodName(`${field}.methods`, method))
@@ -207,7 +207,7 @@ function hostKey(field: string, host: string | undefined): string {
   return `${isWild ? '.' : ''}${hostname.replace(/\.$/, '')}`
 }
 
-/** The key of a path as a rule names it: in any letters, or encoded. */
+/** Validates a rule's path, which may be Unicode or percent-encoded, and returns its key. */
 function rulePath(field: string, path: string): string {
   const isPath = /^\/[^\s?#*]*$/.test(path)
   const normal = isPath ? normalPath(path.replace(/[^\u0000-\u007f]+/g, encodeURIComponent)) : undefined
@@ -217,7 +217,7 @@ function rulePath(field: string, path: string): string {
       path,
       'a path that starts with /, without * and ?; it also matches all paths below it',
     )
-  // Routers write a parameter so. Here it would be plain text, and fit no request.
+  // Routers write parameters like this. Here it would be literal text, and match no request.
   if (/\/[:{]/.test(path))
     throw invalidArgument(
       field,
@@ -238,7 +238,7 @@ function fieldName(field: string, name: string): string {
   return name.toLowerCase()
 }
 
-/** Fields by which the gateway and an instance keep messages apart. */
+/** The headers that control message framing, which rules must not change. */
 const framing =
   /^(connection|content-length|transfer-encoding|upgrade|te|trailer|keep-alive|expect|sec-websocket-.*)$/
 

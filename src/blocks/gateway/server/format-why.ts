@@ -31,7 +31,7 @@ const causes: Readonly<Record<string, string>> = {
 
 type Attempt = WhyAnswer['attempts'][number]
 
-/** The way of one request. */
+/** Formats the route that one request took, for `althing gateway why`. */
 export function formatWhy(answer: Sent<WhyAnswer>): string {
   const { method, host, path, client, atMs, rule, service, attempts, refusal, status, end, durationMs } =
     answer
@@ -46,7 +46,7 @@ export function formatWhy(answer: Sent<WhyAnswer>): string {
   ])
 }
 
-/** What each gateway would do with the next request of a client. */
+/** Formats what each gateway would do with a client's next request. */
 export function formatNextRoutes(routes: Sent<readonly NextRoute[]>): string {
   return textLines(
     routes.flatMap(({ gateway, identity, rule, service, route }) => [

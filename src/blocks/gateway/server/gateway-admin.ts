@@ -7,15 +7,15 @@ import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 const replyTimeoutMs = 800
 const maxReplyBytes = 4 * 1024 * 1024
 
-/** What a gateway registers of itself, so that it can be asked on its own machine. */
+/** The metadata that a gateway registers, so that its admin endpoint can be found from the same machine. */
 export function adminMetadata(admin: string): Readonly<Record<string, string>> {
   return { admin, machine: hostname() }
 }
 
-/** Asks a gateway of this machine. `undefined`: it knows nothing of that. Rejects with `unavailable`, `too-large`, or the system's own error. */
+/** Queries a local gateway's admin endpoint. Resolves to `undefined` for a 404, and rejects for other failures. */
 export async function askGateway({ metadata }: ServiceInstance, target: string): Promise<unknown> {
   const { admin, machine = hostname() } = metadata
-  // Anyone who may write to the store can write this address: only this machine's own are asked.
+  // Anyone who may write to the store can set this address, so only loopback is ever contacted.
   if (admin === undefined || !isLoopback(admin))
     throw refusal(
       'unavailable',

@@ -9,7 +9,7 @@ import {
 } from '../../../core/metrics/metric-table.ts'
 import type { GatewayMetrics } from '../gateway-metrics.ts'
 
-/** What a gateway has done for one service since it started, and has open now. */
+/** A gateway's counters and gauges for one service. */
 export interface ServiceMetrics {
   readonly service: string
   readonly metrics: GatewayMetrics
@@ -82,18 +82,18 @@ export const serviceMetrics: MetricTable<Services> = {
   ],
 }
 
-/** The metrics of one gateway, with the label `service`. `docs/reference/metrics.md` tells what each means. `unrouted`: requests that fit no rule so far, of no service. */
-export function gatewayMetrics(figures: () => readonly ServiceMetrics[], unrouted: () => number): Registry {
+/** The Prometheus registry of one gateway. `docs/reference/metrics.md` explains each metric. */
+export function gatewayMetrics(services: () => readonly ServiceMetrics[], unrouted: () => number): Registry {
   const registry = new Registry()
   registerTable(
     registry,
     { gateway_unrouted_total: ['Requests that matched no routing rule', (count) => count] },
     unrouted,
   )
-  registerTable(registry, serviceMetrics, figures)
+  registerTable(registry, serviceMetrics, services)
   const name = 'althing_gateway_reply_seconds'
   registerMetric(registry, name, 'histogram', 'Seconds until the response headers arrived', () =>
-    figures().flatMap(({ service, metrics }) => histogramValues(name, { service }, metrics.replyTimes)),
+    services().flatMap(({ service, metrics }) => histogramValues(name, { service }, metrics.replyTimes)),
   )
   return registry
 }

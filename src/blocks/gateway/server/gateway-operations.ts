@@ -102,7 +102,7 @@ export const operations = {
   }),
 }
 
-/** Asks all gateways of this machine that have registered. */
+/** Sends a query to every registered gateway on this machine. */
 class GatewayQuestions {
   readonly #store: Store
 
@@ -127,7 +127,7 @@ class GatewayQuestions {
     throw new AlthingError('unavailable', `no gateway answers: ${problems.join('; ')}`)
   }
 
-  async #ask<T extends object>(target: string, form: z.ZodType<T>, { signal, timeoutMs }: CallOptions) {
+  async #ask<T extends object>(target: string, schema: z.ZodType<T>, { signal, timeoutMs }: CallOptions) {
     const range = serviceRange(gatewayService)
     const { kvs } = await readWholeRange(this.#store, range, { signal, timeoutMs })
     const instances = kvs.flatMap((kv) => decodeInstance(kv) ?? [])
@@ -137,7 +137,7 @@ class GatewayQuestions {
     const ask = async (instance: ServiceInstance): Promise<void> => {
       try {
         const answer = await askGateway(instance, target)
-        if (answer !== undefined) answers.push({ ...form.parse(answer), gateway: instance.id })
+        if (answer !== undefined) answers.push({ ...schema.parse(answer), gateway: instance.id })
       } catch (error) {
         problems.push(`${instance.id}: ${errorText(error)}`)
       }

@@ -13,6 +13,7 @@ declare module '../../../server/http/http-plugin.ts' {
   }
 }
 
+/** Adds the gateways' statistics to a node's HTTP API and to the console's live view. */
 export const plugin: HttpPlugin = {
   routes: (http) => [
     plainRoute({

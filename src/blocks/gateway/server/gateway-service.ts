@@ -1,2 +1,2 @@
-/** Under this name gateways register themselves; `metadata.admin` is the address of their figures. */
+/** The service name under which gateways register. Their `metadata.admin` is the address of their metrics. */
 export const gatewayService = 'gateway'

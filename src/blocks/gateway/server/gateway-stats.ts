@@ -15,7 +15,7 @@ export const gatewayAnswer = z
   })
   .meta({ id: 'Gateway' })
 
-/** One gateway and what it says of itself. */
+/** One registered gateway, with the statistics that it reports. */
 export type GatewayView = Sent<z.output<typeof gatewayAnswer>>
 
 export function gatewayViews(instances: readonly ServiceInstance[]): Promise<readonly GatewayView[]> {
@@ -36,12 +36,12 @@ export function liveGatewayMetrics(gateways: readonly GatewayView[]): Partial<Fi
   return { requests: sum(metrics.map(({ requests }) => requests)), errors: sum(metrics.map(errorsIn)) }
 }
 
-/** Replies with 5xx, refusals of the gateway itself, and replies that broke off. */
+/** Counts the 5xx replies, the gateway's own refusals, and the replies that were aborted midway. */
 export function errorsIn({ replies, refusals, broken }: GatewayMetrics): number {
   return Object.values(refusals).reduce((total, count) => total + count, replies['5xx'] + broken)
 }
 
-/** Whatever has registered as a gateway may have answered. */
+/** Checks the shape first, since any program may have registered as a gateway. */
 function metricsIn(stats: unknown): GatewayMetrics | undefined {
   const metrics = (stats as { readonly metrics?: Partial<GatewayMetrics> } | null)?.metrics
   const isWhole = metrics?.replies !== undefined && metrics.refusals !== undefined

@@ -11,14 +11,14 @@ type Parts = Pick<World, 'disk' | 'logger'>
 
 const fileName = 'instances.json'
 
-/** Until the store has answered, services have the instances that they had last: those are kept in a file of the world's disk. */
+/** Caches each service's instances in a file, and serves them until the store has answered. */
 export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
   readonly #directory: Pick<ServiceDirectory, 'watch'>
   readonly #world: Parts
   #known: Known
   #isWriting = false
-  /** What the file has is not what is known. */
-  #isOld = false
+  /** True while the file is behind `#known`. */
+  #isDirty = false
 
   static async open(directory: Pick<ServiceDirectory, 'watch'>, world: Parts): Promise<RememberedDirectory> {
     return new RememberedDirectory(directory, world, await read(world))
@@ -33,7 +33,7 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
   watch(service: string): LiveSet {
     const live = this.#directory.watch(service)
     const last = Object.hasOwn(this.#known, service) ? this.#known[service] : undefined
-    let isHeard = false
+    let hasStoreAnswered = false
     return {
       service,
       ready: last === undefined ? live.ready : Promise.resolve(),
@@ -41,10 +41,10 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
       changes: live.changes,
       subscribe: (listener) =>
         live.subscribe((state) => {
-          // A replica without a quorum may know less than the file does.
-          isHeard ||= state.revision > 0 && !state.stale
-          if (isHeard) this.#remember(service, state.instances)
-          listener(isHeard || last === undefined ? state : { ...state, instances: last })
+          // A replica without a quorum may be older than the file.
+          hasStoreAnswered ||= state.revision > 0 && !state.stale
+          if (hasStoreAnswered) this.#remember(service, state.instances)
+          listener(hasStoreAnswered || last === undefined ? state : { ...state, instances: last })
         }),
       close: () => live.close(),
     }
@@ -52,23 +52,21 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
 
   #remember(service: string, instances: readonly ServiceInstance[]): void {
     this.#known = { ...this.#known, [service]: instances }
-    this.#isOld = true
+    this.#isDirty = true
     if (!this.#isWriting) void this.#write()
   }
 
   async #write(): Promise<void> {
     this.#isWriting = true
-    while (this.#isOld) {
-      this.#isOld = false
+    while (this.#isDirty) {
+      this.#isDirty = false
       try {
         await replaceFile(this.#world.disk, fileName, jsonBytes(this.#known))
       } catch (error) {
         this.#world.logger.log(
           'warn',
           'could not cache the instance list on disk; the gateway needs it to start while the store is down',
-          {
-            error: errorText(error),
-          },
+          { error: errorText(error) },
         )
       }
     }

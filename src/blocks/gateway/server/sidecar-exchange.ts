@@ -20,17 +20,17 @@ const codes: Partial<Record<AttemptFailure['kind'], ErrorCode>> = {
   'too-large': 'too-large',
 }
 
-/** One request through the sidecar. The service's policy decides when and where it is sent; the data path sends it. */
+/** One request through the sidecar. The service's resilience policy picks each attempt, and the proxy sends it. */
 export class SidecarExchange implements ProxyExchange {
   readonly #client: ServiceClient
   readonly #request: ProxyRequest
-  /** Path and query for the instance. */
+  /** The path and query for the instance. */
   readonly #target: string
   readonly #scope: CallScope
   readonly #over = new AbortController()
   #isRunning = false
   #step = createDeferred<ProxyStep>()
-  /** Settles with the attempt that is under way. */
+  /** Settles when the attempt in flight does. */
   #attempt: Deferred<void> | undefined
 
   constructor(client: ServiceClient, request: ProxyRequest, target: string, scope: CallScope) {
@@ -54,7 +54,7 @@ export class SidecarExchange implements ProxyExchange {
   }
 
   answered(status: number): void {
-    // The answer is on its way to the client, whatever it says.
+    // The reply is already being forwarded, so no retry is possible, whatever its status.
     this.#scope.retriesLeft = 0
     if (busyStatuses.includes(status))
       this.#fail(
@@ -85,7 +85,7 @@ export class SidecarExchange implements ProxyExchange {
   }
 
   #forward({ address, headers, signal }: InstanceContext): Promise<void> {
-    // The data path has one attempt at a time.
+    // The proxy sends only one attempt at a time.
     if (this.#attempt !== undefined) throw refusal('conflict', 'the sidecar does not support hedged requests')
     const attempt = createDeferred<void>()
     this.#attempt = attempt
@@ -109,7 +109,7 @@ export class SidecarExchange implements ProxyExchange {
   }
 }
 
-/** A request that goes nowhere. */
+/** An exchange that refuses its request at once. */
 export function refusedExchange(error: AlthingError): ProxyExchange {
   const step = refuseStep(error)
   return { next: () => step, failed: () => {}, answered: () => {}, ended: () => {} }

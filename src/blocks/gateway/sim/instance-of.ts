@@ -1,6 +1,6 @@
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 
-/** An instance as discovery would tell of it. */
+/** Builds a healthy service instance for simulations and tests. */
 export function instanceOf(id: string, changes: Partial<ServiceInstance> = {}): ServiceInstance {
   return {
     service: 'agora',

@@ -18,14 +18,14 @@ export interface GatewaySimulationOptions extends Partial<MachineRun<GatewayFaul
 }
 
 export interface GatewayReport extends MachineReport {
-  /** By all gateways. */
+  /** The total over all gateways. */
   readonly ejections: number
   readonly moves: number
   /** The most sessions on one instance, as a multiple of the mean. */
   readonly loadMax: number
 }
 
-/** How an instance is: it refuses connections, never replies, replies with a failure, or late. */
+/** An instance's condition: it works, refuses connections, never replies, replies with errors, or replies late. */
 type Condition = 'well' | 'crash' | 'hang' | 'fail' | 'slow'
 
 interface Instance {
@@ -33,9 +33,9 @@ interface Instance {
   condition: Condition
   /** When the condition began. */
   sinceMs: number
-  /** When it was last anything else than well. */
+  /** When the instance was last unwell. */
   unwellMs: number
-  /** By gateway: how often it was ejected since it was last well. */
+  /** By gateway: how often the instance was ejected since it was last well. */
   readonly ejections: Map<Gateway, number>
 }
 
@@ -51,7 +51,7 @@ interface Gateway {
 interface Place {
   readonly instance: string
   readonly sinceMs: number
-  /** A request found it there after {@link agreeMs}. Before that, gateways that chose at the same moment may settle on the other's choice. */
+  /** True once a request found the session there after {@link agreeMs}. Before that, gateways may still disagree. */
   isSettled: boolean
 }
 
@@ -61,23 +61,24 @@ const usersPerInstance = 12
 const replyMs: Readonly<Record<Condition, number>> = { well: 10, crash: 1, hang: 1_000, fail: 10, slow: 400 }
 const maxAttempts = 3
 const maxNewsMs = 300
-/** After its death an instance is in discovery for so long. */
+/** A crashed instance stays in discovery for this long. */
 const ttlMs = 5_000
-/** Share of the instances that may be unwell at once. */
+/** The share of the instances that may be unwell at once. */
 const maxUnwell = 0.25
-/** Gateways may disagree about a session for so long after it has moved. */
+/** Gateways may disagree about a session for this long after it has moved. */
 const agreeMs = 700
-/** Until every gateway places sessions on an instance that has joined. */
+/** The longest time until every gateway places sessions on a new instance. */
 const maxJoinMs = maxNewsMs + 2_000 + agreeMs
-/** Of an instance's fair share, plus a few. */
+/** An instance may have `factor` times its fair share of sessions, plus `more`. */
 const loadBound = { factor: 2, more: 8 } as const
 const ejectMs = 5_000
 const maxFailures = 5
 
 /**
- * Several gateways before hundreds of instances, with their real decisions, on virtual time. Rules: only instances that were unwell are ejected, and ever more rarely; no instance has
- * far more than its share of sessions; and once a session has been at an instance for a moment, every gateway sends it there while that can be used.
- * An instance that fails several users on several routes is ejected. A session is rebalanced only to an instance that joined later.
+ * Simulates several gateways with their real policy and hundreds of instances, on virtual time. It checks that:
+ * - Only unwell instances are ejected, and ever more rarely. One that fails several users and routes is ejected.
+ * - No instance has far more than its share of sessions. Sessions are rebalanced only to newer instances.
+ * - Once a session has settled on an instance, every gateway sends it there while that instance is usable.
  */
 export function simulateGateways(options: GatewaySimulationOptions): GatewayReport {
   return new GatewaySimulation(options).run()
@@ -91,9 +92,9 @@ class GatewaySimulation {
   readonly #endMs: number
   readonly #gateways: readonly Gateway[]
   readonly #instances = new Map<string, Instance>()
-  /** What happens at a step, by its time. */
+  /** The scheduled events, by their time. */
   readonly #plan = new Map<number, (() => void)[]>()
-  /** Where each session is, as its last request showed. */
+  /** Each user's instance, as of that user's last request. */
   readonly #places = new Map<number, Place>()
   #nowMs = 0
   #joined = 0
@@ -101,7 +102,7 @@ class GatewaySimulation {
   #ejections = 0
   #moves = 0
   #maxLoad = 0
-  /** What an instance that never failed has been due: an equal part of each session that began or moved. Sessions do not return to one that recovers. */
+  /** The sessions due to an instance that never failed: an equal part of each that began or moved. */
   #sessionsDue = 0
   #violation: string | undefined
 
@@ -132,7 +133,7 @@ class GatewaySimulation {
 
   run(): GatewayReport {
     for (let i = 0; i < this.#size; i++) this.#join()
-    this.#tellAll(0)
+    this.#notifyGateways(0)
     for (; this.#nowMs < this.#endMs && this.#violation === undefined; this.#nowMs += stepMs) {
       for (const happen of this.#plan.get(this.#nowMs) ?? []) happen()
       this.#plan.delete(this.#nowMs)
@@ -158,7 +159,7 @@ class GatewaySimulation {
     this.#plan.set(atMs, [...(this.#plan.get(atMs) ?? []), happen])
   }
 
-  #broken(rule: string): void {
+  #violate(rule: string): void {
     this.#violation ??= `at ${this.#nowMs} ms: ${rule}`
   }
 
@@ -181,13 +182,13 @@ class GatewaySimulation {
     })
   }
 
-  /** Each gateway hears of the instances of now, after a delay of its own. */
-  #tellAll(maxDelayMs: number): void {
+  /** Gives each gateway the current instances, after a random delay of its own. */
+  #notifyGateways(maxDelayMs: number): void {
     const entries = [...this.#instances.values()].map(({ entry }) => entry)
     for (const { policy } of this.#gateways) {
       if (maxDelayMs === 0) policy.setInstances(entries, this.#nowMs)
       else {
-        // News of one store come in order: the newest counts.
+        // Read the list on delivery, since a watch never delivers an older one after a newer one.
         const delayMs = this.#random.integer(0, maxDelayMs)
         this.#after(delayMs, () =>
           policy.setInstances(
@@ -202,7 +203,7 @@ class GatewaySimulation {
   #disturb(fault: GatewayFault): void {
     if (fault === 'join') {
       this.#join()
-      this.#tellAll(maxNewsMs)
+      this.#notifyGateways(maxNewsMs)
       return
     }
     const well = [...this.#instances.values()].filter(({ condition }) => condition === 'well')
@@ -210,25 +211,25 @@ class GatewaySimulation {
     const instance = this.#random.pick(well)
     if (fault === 'leave') this.#remove(instance)
     else {
-      this.#turn(instance, fault)
+      this.#setCondition(instance, fault)
       if (fault === 'crash') this.#after(ttlMs, () => this.#remove(instance))
-      else this.#after(this.#random.integer(1_000, 40_000), () => this.#turn(instance, 'well'))
+      else this.#after(this.#random.integer(1_000, 40_000), () => this.#setCondition(instance, 'well'))
     }
   }
 
   #remove({ entry }: Instance): void {
     this.#instances.delete(entry.id)
-    this.#tellAll(maxNewsMs)
+    this.#notifyGateways(maxNewsMs)
   }
 
-  #turn(instance: Instance, condition: Condition): void {
+  #setCondition(instance: Instance, condition: Condition): void {
     if (instance.condition !== 'well') instance.unwellMs = this.#nowMs
     instance.condition = condition
     instance.sinceMs = this.#nowMs
     if (condition !== 'well') instance.ejections.clear()
   }
 
-  /** What a gateway tells reaches all, itself included, in one order. */
+  /** Broadcasts a gateway's session placements to all gateways, itself included, in one order. */
   #share(gateway: Gateway): void {
     const { policy, places, name } = gateway
     policy.offerDisplaced(1_000, this.#nowMs)
@@ -259,7 +260,7 @@ class GatewaySimulation {
     const sentMs = this.#nowMs
     for (const { instance } of policy.ejectSilent(sentMs)) this.#ejected(gateway, instance.id)
     const route = policy.route(question, sentMs)
-    if (route.kind === 'none') return this.#broken(`no instance for a request (${route.cause})`)
+    if (route.kind === 'none') return this.#violate(`no instance for a request (${route.cause})`)
     this.#checkPlace(gateway, user, question, route)
     policy.commit(question, route, sentMs)
     const { id } = route.instance
@@ -306,10 +307,10 @@ class GatewaySimulation {
     const views = policy.view(this.#nowMs)
     const mayEject = views.filter(({ state }) => state === 'ejected').length < Math.floor(views.length / 2)
     if (mayEject && views.some((view) => view.id === id && view.state === 'up'))
-      this.#broken(`${name} keeps ${id}, which fails several users on several routes`)
+      this.#violate(`${name} keeps ${id}, which fails several users on several routes`)
   }
 
-  /** Only an instance that is or was just unwell may be ejected, and the longer it stays so, the more rarely. */
+  /** Checks an ejection: the instance must be or have just been unwell, and repeats must get rarer. */
   #ejected(gateway: Gateway, id: string): void {
     this.#ejections += 1
     const instance = this.#instances.get(id)
@@ -317,16 +318,16 @@ class GatewaySimulation {
     if (instance.condition === 'well') {
       const wellMs = this.#nowMs - instance.unwellMs
       if (wellMs > 2 * replyMs.hang)
-        this.#broken(`${gateway.name} ejects ${id}, which has been healthy for ${wellMs} ms`)
+        this.#violate(`${gateway.name} ejects ${id}, which has been healthy for ${wellMs} ms`)
       return
     }
     const count = (instance.ejections.get(gateway) ?? 0) + 1
     instance.ejections.set(gateway, count)
-    // Each ejection is twice as long as the one before, less a fifth at most.
+    // Each ejection is twice as long as the one before, less at most a fifth.
     const unwellMs = this.#nowMs - instance.sinceMs
     const maxCount = 1 + Math.floor(Math.log2(1 + unwellMs / (0.8 * ejectMs)))
     if (count > maxCount)
-      this.#broken(`${gateway.name} has ejected ${id} ${count} times within ${unwellMs} ms, not ${maxCount}`)
+      this.#violate(`${gateway.name} has ejected ${id} ${count} times within ${unwellMs} ms, not ${maxCount}`)
   }
 
   #checkPlace(
@@ -337,7 +338,7 @@ class GatewaySimulation {
   ): void {
     const cause = route.movedFrom?.cause
     const isRebalanced = cause === 'full' && route.reason === 'balanced'
-    // It steps aside for this one request.
+    // Only this one request takes a detour, so the session has not moved.
     if ((cause === 'full' && !isRebalanced) || (cause === 'failed' && question.keepSession)) return
     const before = this.#places.get(user)
     const instance = route.instance.id
@@ -354,7 +355,7 @@ class GatewaySimulation {
     if (!before.isSettled || question.failedIds.has(before.instance)) return
     const view = gateway.policy.view(this.#nowMs).find(({ id }) => id === before.instance)
     if (view?.state === 'up')
-      this.#broken(
+      this.#violate(
         `${gateway.name} sends user ${user} to ${instance} (${route.reason}), who has been at ${before.instance} for ${forMs} ms`,
       )
   }
@@ -370,13 +371,13 @@ class GatewaySimulation {
     for (const { instance } of this.#places.values())
       if (this.#instances.has(instance)) counts.set(instance, (counts.get(instance) ?? 0) + 1)
     const mean = this.#places.size / this.#instances.size
-    const most = Math.max(0, ...counts.values())
-    if (mean > 1) this.#maxLoad = Math.max(this.#maxLoad, most / mean)
-    // Only `loadFactor` makes a gateway look at the sessions that an instance has already.
+    const maxSessions = Math.max(0, ...counts.values())
+    if (mean > 1) this.#maxLoad = Math.max(this.#maxLoad, maxSessions / mean)
+    // Only `loadFactor` makes a gateway consider the sessions that an instance already has.
     const isBounded = this.#gateways.some(({ policy }) => policy.config.loadFactor !== undefined)
     const share = isBounded ? mean : Math.max(mean, this.#sessionsDue)
-    if (most > loadBound.factor * share + loadBound.more)
-      this.#broken(`${most} sessions are on one instance, whose share is ${share.toFixed(1)}`)
+    if (maxSessions > loadBound.factor * share + loadBound.more)
+      this.#violate(`${maxSessions} sessions are on one instance, whose share is ${share.toFixed(1)}`)
   }
 }
 
