@@ -1,3 +1,4 @@
+// Registers the bus with `open()`, access control, the command line and the simulator.
 import type { Block } from '../declaration.ts'
 import { busInventory } from './bus-inventory.ts'
 import { busRequirements, BusService } from './bus.ts'

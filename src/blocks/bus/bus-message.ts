@@ -1,3 +1,4 @@
+// The messages that travel on the bus: published messages, requests, and the answers to requests.
 import type { ErrorJson } from '../../core/contracts/errors.ts'
 import { type CallScope, needsScope } from '../../core/block/call-scope.ts'
 import { parseTraceparent } from '../../core/contracts/trace-context.ts'
@@ -17,31 +18,31 @@ export interface Message<Data = unknown> extends MessageHeader {
 export interface BusHeader extends MessageHeader {
   readonly id: string
   readonly subject: string
-  /** Of a published message: the sender's `Broadcast.scope`. */
+  /** In a published message: the sender's `Broadcast.scope`. */
   readonly scope?: string | undefined
-  /** Of a request: the one replier that is asked. Of an answer: who asked. */
+  /** In a request: the one replier that is asked. In an answer: the process that asked. */
   readonly to?: string | undefined
-  /** Of a request: who waits for the answer. */
+  /** In a request: the process that waits for the answer. */
   readonly from?: string | undefined
-  /** Of a request to a replier that has an address: the address for the answer. */
+  /** In a request to a replier that has an address: the address for the answer. */
   readonly replyTo?: string | undefined
-  /** Of a request: how long its answer is waited for, from when it is sent. */
+  /** In a request: how long the sender waits for the answer, counted from sending. */
   readonly timeoutMs?: number | undefined
-  /** Of a request: retries that calls on its behalf may still make. */
+  /** In a request: how many retries the calls made on its behalf may still use. */
   readonly retriesLeft?: number | undefined
-  /** Of an answer: why there is none. */
+  /** In an answer: why the request failed. */
   readonly error?: ErrorJson | undefined
-  /** Of an answer: the replier takes no more requests, another may. */
+  /** In an answer: true if the replier takes no more requests, so the sender may ask another. */
   readonly hasLeft?: boolean | undefined
 }
 
-/** A message on its way. Its data is read by each subscriber anew, so that none can change what another gets. */
+/** A received message. Each subscriber parses the body itself, so that none can change what another gets. */
 export interface BusMessage {
   readonly header: BusHeader
   readonly body: Uint8Array
 }
 
-/** Throws `corrupt`. */
+/** Throws `corrupt` for a malformed record. */
 export function decodeMessage(record: Uint8Array): BusMessage {
   return { header: headerOf<BusHeader>(record), body: bodyOf(record) }
 }
@@ -50,18 +51,19 @@ export function dataOf(message: BusMessage): unknown {
   return jsonIn(message.body)
 }
 
+/** The message as a handler gets it, without the fields that only route it. */
 export function shownMessage<Data>(message: BusMessage): Message<Data> {
   const { to: _to, from: _from, error: _error, hasLeft: _hasLeft, scope: _scope, ...request } = message.header
   const { timeoutMs: _timeoutMs, retriesLeft: _retriesLeft, replyTo: _replyTo, ...header } = request
   return { ...header, data: dataOf(message) as Data }
 }
 
-/** For how long a message is worth handling after it has come. `Infinity`: for ever. */
+/** For how long after its arrival a message is still worth handling. It may be `Infinity`. */
 export function worthMs({ ttlMs, timeoutMs }: BusHeader): number {
   return Math.min(ttlMs ?? Number.POSITIVE_INFINITY, timeoutMs ?? Number.POSITIVE_INFINITY)
 }
 
-/** Of the calls that its handler makes. `atMs`: when it came, on the monotonic clock. */
+/** The deadline, retry budget and trace for a handler's calls. `atMs` is the arrival, on the monotonic clock. */
 export function scopeOf(header: BusHeader, atMs: number): CallScope | undefined {
   const deadlineMs = atMs + worthMs(header)
   const { retriesLeft = Number.POSITIVE_INFINITY } = header

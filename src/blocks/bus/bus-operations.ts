@@ -1,3 +1,4 @@
+// The operator's view of the bus. Each operation becomes a CLI command and an HTTP route.
 import { checkNameExists } from '../../core/block/unknown-name.ts'
 import { z } from 'zod'
 import { formatTable } from '../../core/base/format-table.ts'
@@ -148,5 +149,5 @@ function ruleFrom(kind: string, rule: string | undefined): BindingRule {
 }
 
 function shownRule(rule: unknown): string {
-  return rule === undefined ? '' : typeof rule === 'string' ? rule : JSON.stringify(rule)
+  return typeof rule === 'string' ? rule : (JSON.stringify(rule) ?? '')
 }

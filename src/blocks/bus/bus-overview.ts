@@ -14,7 +14,7 @@ export interface ExchangeSummary extends ExchangeRecord {
   readonly name: string
 }
 
-/** The bus as operators see and use it: each call stands for itself. */
+/** Lets operators inspect and use the bus. It keeps no state: a call that needs a `BusService` opens its own. */
 export class BusOverview {
   readonly #store: Store
   readonly #world: World
@@ -33,7 +33,7 @@ export class BusOverview {
     })
   }
 
-  /** Programs that answer requests. Subscribers are known to nobody. */
+  /** Lists the reply handlers. Subscribers cannot be listed, since they are not registered anywhere. */
   async repliers(options: CallOptions = {}): Promise<readonly ReplierRecord[]> {
     const { kvs } = await readWholeRange(this.#store, prefixRange(repliersPrefix), options)
     return kvs.flatMap((kv) => replierIn(kv) ?? [])
@@ -51,7 +51,7 @@ export class BusOverview {
     return await this.#withBus((bus) => bus.request(subject, data, options))
   }
 
-  /** `undefined` while nothing is bound to it. */
+  /** Returns `undefined` while no queue is bound to the exchange. */
   async kindOf(exchange: string): Promise<ExchangeKind | undefined> {
     const [kv] = (await this.#store.range({ key: exchangeKey(exchange) })).kvs
     return exchangeIn(kv, exchange)?.kind

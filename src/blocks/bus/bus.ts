@@ -68,7 +68,7 @@ export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
 
 const requestOptionNames = ['timeout', ...sendOptionNames]
 const maxListenMs = 10_000
-/** By then, repliers that stop at the same moment have left the list. */
+/** How long a draining replier keeps its backlog. By then, others that stop with it have left the list. */
 const keepBacklogMs = 1_000
 
 /**
@@ -77,16 +77,16 @@ const keepBacklogMs = 1_000
  */
 export class BusService extends Service {
   readonly #options: BusOptions
-  /** Of this program: its messages have ids that begin with it. */
+  /** This process's id on the bus. The ids of its messages begin with it. */
   readonly #self: string
-  #ids = 0
-  readonly #stored: StoredBroadcast | undefined
+  #idCount = 0
+  readonly #storedBroadcast: StoredBroadcast | undefined
   readonly #broadcast: Broadcast
   readonly #subscribers = new SubjectTree<Inbox>()
   readonly #repliers: Repliers
   readonly #requests: Requests
   #listening: Promise<void> | undefined
-  /** By kind and name: programs may ask for one with each message. */
+  /** Cached by kind and name, since an application may ask for an exchange with each message. */
   readonly #exchanges = new Map<string, Exchange>()
   #queues: QueueService | undefined
   #liveParts: LiveParts | undefined
@@ -96,8 +96,8 @@ export class BusService extends Service {
     const { store, world, keeper, closing } = this
     this.#options = options
     this.#self = randomId(world)
-    if (store.broadcast === undefined) this.#stored = new StoredBroadcast(store, world, keeper)
-    this.#broadcast = store.broadcast ?? (this.#stored as StoredBroadcast)
+    if (store.broadcast === undefined) this.#storedBroadcast = new StoredBroadcast(store, world, keeper)
+    this.#broadcast = store.broadcast ?? (this.#storedBroadcast as StoredBroadcast)
     const { address } = this.#broadcast
     this.#repliers = new Repliers({ store, world, keeper, program: options.program ?? '', address, closing })
     this.#requests = new Requests({
@@ -108,15 +108,12 @@ export class BusService extends Service {
       address,
       send: (header, data, to, signal) => this.#broadcast.send(encodeRecord(header, data), { to, signal }),
     })
-    if (this.#stored !== undefined)
-      this.held.set(this.#stored, async () => {
-        // Repliers send their backlog back through it.
-        await Promise.allSettled(
-          [...this.held.keys()]
-            .filter((each) => each instanceof Subscription)
-            .map((each) => each[interrupt]()),
-        )
-        await this.#stored?.close()
+    if (this.#storedBroadcast !== undefined)
+      this.held.set(this.#storedBroadcast, async () => {
+        // Stop the subscriptions first, because repliers return their backlog through this broadcast.
+        const subscriptions = [...this.held.keys()].filter((held) => held instanceof Subscription)
+        await Promise.allSettled(subscriptions.map((subscription) => subscription[interrupt]()))
+        await this.#storedBroadcast?.close()
       })
   }
 
@@ -134,10 +131,8 @@ export class BusService extends Service {
     const header = this.#header(subject, options)
     const { signal, timeoutMs } = options
     const text = dataText(checkLoss('data', data), 'data', valueDialects.internal)
-    await this.#broadcast.send(
-      encodeRecord({ ...header, id: this.#newId(), scope: this.#broadcast.scope }, text),
-      { signal, timeoutMs },
-    )
+    const record = encodeRecord({ ...header, id: this.#newId(), scope: this.#broadcast.scope }, text)
+    await this.#broadcast.send(record, { signal, timeoutMs })
   }
 
   /**
@@ -191,9 +186,9 @@ export class BusService extends Service {
       isDefaultTimeout: options.timeout === undefined,
       signal,
     }
-    return await this.whileOpen(signal, async (either) => {
-      await this.#listen(either)
-      return (await this.#requests.ask({ ...question, signal: either })) as Answer
+    return await this.whileOpen(signal, async (combined) => {
+      await this.#listen(combined)
+      return (await this.#requests.ask({ ...question, signal: combined })) as Answer
     })
   }
 
@@ -225,7 +220,7 @@ export class BusService extends Service {
     await this.#listen(options.signal)
     const { id, stop } = this.#requests.serve(inbox)
     try {
-      const takeBack = await this.#within(options.signal, (signal) =>
+      const unregister = await this.#withTimeout(options.signal, (signal) =>
         this.#repliers.announce(id, pattern, signal),
       )
       const handBack = (): Promise<void> => this.#requests.handBack(inbox)
@@ -233,7 +228,7 @@ export class BusService extends Service {
         await settledWithin(this.world, drained, keepBacklogMs)
         if (inbox.hasBacklog && (await this.#repliers.isServed(pattern).catch(() => false))) await handBack()
       }
-      return this.#subscription(pattern, inbox, () => takeBack().then(stop), { handBack, shareBacklog })
+      return this.#subscription(pattern, inbox, () => unregister().then(stop), { handBack, shareBacklog })
     } catch (error) {
       stop()
       throw error
@@ -280,7 +275,7 @@ export class BusService extends Service {
   }
 
   #newId(): string {
-    return `${this.#self}.${++this.#ids}`
+    return `${this.#self}.${++this.#idCount}`
   }
 
   #header(subject: string, options: PublishOptions | RequestOptions): MessageHeader & { subject: string } {
@@ -319,24 +314,27 @@ export class BusService extends Service {
     return subscription
   }
 
-  /** Once for all that subscribe here. */
+  /** Starts the one listener that all subscriptions and requests of this service share. */
   async #listen(signal: AbortSignal | undefined): Promise<void> {
     this.#listening ??= detached(() => this.#startListening()).catch((error: unknown) => {
       this.#listening = undefined
       throw error
     })
-    await this.whileOpen(signal, (either) => untilAborted(this.#listening as Promise<void>, either))
+    await this.whileOpen(signal, (combined) => untilAborted(this.#listening as Promise<void>, combined))
   }
 
   async #startListening(): Promise<void> {
-    const stop = await this.#within(undefined, (signal) =>
-      this.#broadcast.listen((record) => this.#hear(record), { signal, timeoutMs: maxListenMs }),
+    const stop = await this.#withTimeout(undefined, (signal) =>
+      this.#broadcast.listen((record) => this.#receive(record), { signal, timeoutMs: maxListenMs }),
     )
     this.held.set(stop, stop)
     if (this.closing.aborted) stop()
   }
 
-  async #within<T>(signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #withTimeout<T>(
+    signal: AbortSignal | undefined,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const late = (): AlthingError =>
       new AlthingError('timeout', `the store did not answer within ${maxListenMs} ms`)
     const limit = new WaitLimit()
@@ -354,7 +352,7 @@ export class BusService extends Service {
     return scope === undefined || scope === this.#broadcast.scope
   }
 
-  #hear(record: Uint8Array): void {
+  #receive(record: Uint8Array): void {
     try {
       const message = decodeMessage(record)
       if (message.header.to !== undefined) this.#requests.take(message)

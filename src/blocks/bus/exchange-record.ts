@@ -5,17 +5,17 @@ import { compareAndWrite } from '../../core/block/compare-and-write.ts'
 import { exchangeKey } from './bus-keys.ts'
 import { type Binding, type ExchangeKind, exchangeKinds } from './routes.ts'
 
-/** An exchange as it is in the store: there while something is bound to it. */
+/** An exchange's stored record. It exists only while some queue is bound to the exchange. */
 export interface ExchangeRecord {
   readonly kind: ExchangeKind
   readonly bindings: readonly Binding[]
 }
 
 const maxBindings = 1_000
-/** The jobs of a message go into one transaction. */
+/** Limited, because all jobs of a message go into one transaction. */
 const maxQueues = 32
 
-/** `undefined` where there is none. Throws `corrupt`, and `conflict` where it is of another kind. */
+/** Parses the record, if there is one. Throws `corrupt`, or `conflict` if the exchange is of another kind. */
 export function exchangeIn(
   kv: KeyValue | undefined,
   name: string,
@@ -32,7 +32,7 @@ export function exchangeIn(
   return record as ExchangeRecord
 }
 
-/** Resolves with false where all stays as it is. Everybody who publishes from now on knows of the change. */
+/** Adds or removes bindings. Resolves with false if nothing changed. Every later publish sees the change. */
 export async function changeBindings(
   store: Store,
   name: string,
@@ -59,17 +59,10 @@ export async function changeBindings(
 }
 
 function checkSize(name: string, bindings: readonly Binding[]): void {
-  const queues = new Set(bindings.map(({ queue }) => queue)).size
-  for (const [what, count, limit] of [
-    ['bindings', bindings.length, maxBindings],
-    ['queues', queues, maxQueues],
-  ] as const)
-    if (count > limit)
-      throw refusal(
-        'too-large',
-        `exchange ${name} would have ${count} ${what}, but at most ${limit} are allowed`,
-        {
-          limit,
-        },
-      )
+  const check = (what: string, count: number, limit: number): void => {
+    const message = `exchange ${name} would have ${count} ${what}, but at most ${limit} are allowed`
+    if (count > limit) throw refusal('too-large', message, { limit })
+  }
+  check('bindings', bindings.length, maxBindings)
+  check('queues', new Set(bindings.map(({ queue }) => queue)).size, maxQueues)
 }

@@ -40,7 +40,8 @@ export type Routed =
   /** A job with the message's `id` already exists, so nothing was added. */
   | { readonly status: 'duplicate' }
 
-interface Known {
+/** The routes as last read. A publish commits only if the record still has this revision. */
+interface CachedRoutes {
   readonly modRevision: number
   readonly routes: Routes
 }
@@ -54,7 +55,7 @@ export class Exchange {
   readonly #store: Store
   readonly #open: (queue: string) => Queue
   readonly #queues = new Map<string, Queue>()
-  #known: Known | undefined
+  #cached: CachedRoutes | undefined
 
   constructor(
     { store }: { readonly store: Store },
@@ -75,7 +76,7 @@ export class Exchange {
    * exists.
    */
   async bind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
-    const isSame = this.#comparison(queue, rule)
+    const isSame = this.#matcherOf(queue, rule)
     const binding: Binding = rule === undefined ? { queue } : { queue, rule }
     return await changeBindings(
       this.#store,
@@ -88,7 +89,7 @@ export class Exchange {
 
   /** Removes a binding, and returns whether it existed. */
   async unbind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
-    const isSame = this.#comparison(queue, rule)
+    const isSame = this.#matcherOf(queue, rule)
     return await changeBindings(
       this.#store,
       this.name,
@@ -105,14 +106,14 @@ export class Exchange {
     wordsOf('subject', subject, false)
     checkedHeaders('headers', headers)
     const key = exchangeKey(this.name)
-    let isNewest = this.#known === undefined
-    let known = this.#known ?? (await this.#read({ signal, timeoutMs }))
+    let isFresh = this.#cached === undefined
+    let cached = this.#cached ?? (await this.#read({ signal, timeoutMs }))
     for (;;) {
-      const queues = known.routes(subject, headers)
+      const queues = cached.routes(subject, headers)
       if (queues.length === 0) {
-        if (isNewest) return { status: 'unroutable' }
-        isNewest = true
-        known = await this.#read({ signal, timeoutMs })
+        if (isFresh) return { status: 'unroutable' }
+        isFresh = true
+        cached = await this.#read({ signal, timeoutMs })
         continue
       }
       const writes: (JobWrites & { readonly queue: string })[] = []
@@ -121,11 +122,11 @@ export class Exchange {
           queue,
           ...(await this.#queue(queue).writes(data, { ...options, subject, fence: undefined })),
         })
-      const isSame = writtenAt(key, known.modRevision)
+      const isUnchanged = writtenAt(key, cached.modRevision)
       const { succeeded, replies } = await writeTxn(
         this.#store,
         {
-          compare: [isSame, ...writes.flatMap(({ compare }) => compare)],
+          compare: [isUnchanged, ...writes.flatMap(({ compare }) => compare)],
           then: writes.flatMap(({ then }) => then),
           else: [{ op: 'range', key }],
         },
@@ -133,10 +134,10 @@ export class Exchange {
       )
       if (succeeded) return { status: 'added', jobs: writes.map(({ queue, id }) => ({ queue, id })) }
       const [found] = replies
-      const before = known.modRevision
-      known = this.#learn(found?.op === 'range' ? found.kvs[0] : undefined)
-      if (known.modRevision === before) return { status: 'duplicate' }
-      isNewest = true
+      const before = cached.modRevision
+      cached = this.#cache(found?.op === 'range' ? found.kvs[0] : undefined)
+      if (cached.modRevision === before) return { status: 'duplicate' }
+      isFresh = true
     }
   }
 
@@ -146,20 +147,20 @@ export class Exchange {
     return queue
   }
 
-  #comparison(queue: string, rule: BindingRule): (binding: Binding) => boolean {
+  #matcherOf(queue: string, rule: BindingRule): (binding: Binding) => boolean {
     keySegment('queue', queue)
     checkRule(this.kind, rule)
     const text = JSON.stringify(rule)
     return (binding) => binding.queue === queue && JSON.stringify(binding.rule) === text
   }
 
-  async #read(options: CallOptions): Promise<Known> {
-    return this.#learn((await this.#store.range({ key: exchangeKey(this.name) }, options)).kvs[0])
+  async #read(options: CallOptions): Promise<CachedRoutes> {
+    return this.#cache((await this.#store.range({ key: exchangeKey(this.name) }, options)).kvs[0])
   }
 
-  #learn(kv: KeyValue | undefined): Known {
+  #cache(kv: KeyValue | undefined): CachedRoutes {
     const bindings = exchangeIn(kv, this.name, this.kind)?.bindings ?? []
-    this.#known = { modRevision: kv?.modRevision ?? 0, routes: routesOf(this.kind, bindings) }
-    return this.#known
+    this.#cached = { modRevision: kv?.modRevision ?? 0, routes: routesOf(this.kind, bindings) }
+    return this.#cached
   }
 }

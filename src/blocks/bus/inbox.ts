@@ -12,15 +12,15 @@ import { type BusMessage, scopeOf, worthMs } from './bus-message.ts'
 
 export interface InboxOptions {
   readonly world: World
-  /** For the log. */
+  /** The subscription's pattern, for the log. */
   readonly pattern: string
-  /** Handlers at a time. */
+  /** How many handlers may run at once. */
   readonly concurrency: number
-  /** That may wait for it. */
+  /** How many messages may wait for a handler. */
   readonly maxMessages: number
-  /** Of a replier, whose requests are shed under overload. Published messages are not. */
+  /** The admission metrics of a replier, whose requests are shed under overload. Absent for a subscriber. */
   readonly place: Place | undefined
-  /** After `handled`, the next message may start. A drain still waits for the result. */
+  /** Once it calls `handled`, the next message may start. A drain still waits for its result. */
   readonly handle: (message: BusMessage, handled: () => void) => unknown
 }
 
@@ -34,11 +34,12 @@ interface Waiting {
 const maxBytes = 64 * 1024 * 1024
 const logEveryMs = 10_000
 
-/** What waits for one handler: the highest priority first. What does not fit is dropped, and counted, so that a slow handler is nobody else's concern. */
+// The messages that wait for one bus subscription's handler, highest priority first. Messages that do not fit are
+// dropped and counted, so that a slow handler affects nobody else.
 export class Inbox {
   readonly #options: InboxOptions
   readonly #waiting = new Heap<Waiting>(isBefore)
-  /** Messages beyond `maxMessages`, oldest first. A burst comes in one turn of the loop: the handler gets that turn to make room. */
+  /** Messages beyond `maxMessages`. A burst comes in one loop turn, so the handler gets that turn to make room. */
   readonly #surplus = new Heap<Waiting>((a, b) => a.order < b.order)
   readonly #backlog: Backlog | undefined
   readonly #slices: TimeSlices
@@ -46,7 +47,7 @@ export class Inbox {
   #order = 0
   #bytes = 0
   #active = 0
-  /** Active messages that only wait for their reply to be written. */
+  /** How many active messages only wait for their reply to be written. */
   #replying = 0
   /** The messages being handled, by slot. A set would slow down quick handlers. */
   readonly #slots: (BusMessage | undefined)[] = []
@@ -79,15 +80,15 @@ export class Inbox {
     } else this.#add(waiting)
     // A message that did not fit counts too, or a full inbox would never seem to grow.
     if (this.#backlog?.arrived(atMs, ahead, atMs + worthMs(message.header), message.header.from) === true) {
-      const all = [...emptied(this.#waiting), ...emptied(this.#surplus)]
+      const all = [...popAll(this.#waiting), ...popAll(this.#surplus)]
       const shed = this.#backlog.shed(atMs, all, (each) => each.message.header.from)
       for (const each of all) if (!shed.has(each)) this.#add(each)
       for (const each of shed) this.#drop(each)
     }
-    this.#next()
+    this.#startWaiting()
   }
 
-  /** Takes no more, and resolves when all that it has is handled. */
+  /** Accepts no more messages, and resolves when all accepted ones are handled. */
   async drain(): Promise<void> {
     this.#isClosed = true
     if (this.#active + this.#waiting.size > 0) await this.#idle.promise
@@ -105,9 +106,9 @@ export class Inbox {
 
   /** Removes the messages that have not started, and returns them. */
   takeBacklog(): BusMessage[] {
-    const backlog = [...emptied(this.#waiting), ...emptied(this.#surplus)]
+    const backlog = [...popAll(this.#waiting), ...popAll(this.#surplus)]
     for (const each of backlog) this.#count(each, -1)
-    this.#settle()
+    this.#resolveIfIdle()
     return backlog.map(({ message }) => message)
   }
 
@@ -117,7 +118,7 @@ export class Inbox {
     return this.drain()
   }
 
-  /** Hands over nothing more. */
+  /** Drops the backlog, without waiting for the running handlers. */
   close(): void {
     this.#isClosed = true
     this.takeBacklog()
@@ -131,7 +132,7 @@ export class Inbox {
   #add(waiting: Waiting): void {
     if (this.#waiting.size < this.#options.maxMessages) return this.#waiting.push(waiting)
     this.#surplus.push(waiting)
-    if (!this.#isTrimDue) this.#options.world.timers.immediate(() => this.#trim())
+    if (!this.#isTrimDue) this.#options.world.timers.immediate(() => this.#dropSurplus())
     this.#isTrimDue = true
   }
 
@@ -140,10 +141,10 @@ export class Inbox {
     if (this.#options.place !== undefined) this.#options.place.waiting += change
   }
 
-  #next(): void {
+  #startWaiting(): void {
     while (this.#canStart && this.#slices.hasTime()) this.#startNext(this.#options.world.clock.monotonicMs())
     this.#slices.wake()
-    this.#settle()
+    this.#resolveIfIdle()
   }
 
   #startNext(nowMs: number): void {
@@ -155,14 +156,14 @@ export class Inbox {
     const { header } = next.message
     const isLate = nowMs - next.atMs > worthMs(header)
     if (place !== undefined) place[isLate ? 'expired' : 'admitted']++
-    if (isLate) return this.#settle()
+    if (isLate) return this.#resolveIfIdle()
     if (place !== undefined) place.waitedMs += nowMs - next.atMs
     this.#backlog?.started(nowMs)
     this.#active++
     void detached(() => withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message)))
   }
 
-  #settle(): void {
+  #resolveIfIdle(): void {
     if (this.#isClosed && this.#active + this.#waiting.size === 0) this.#idle.resolve()
   }
 
@@ -175,36 +176,27 @@ export class Inbox {
       await handle(message, () => {
         if (!isReplying) this.#replying++
         isReplying = true
-        this.#next()
+        this.#startWaiting()
       })
     } catch (error) {
       this.failed++
       const { subject, id } = message.header
-      logUserError(
-        world,
-        'final',
-        "a bus subscriber's handler threw; the message is not redelivered",
-        error,
-        {
-          pattern,
-          subject,
-          id,
-        },
-      )
+      const text = "a bus subscriber's handler threw; the message is not redelivered"
+      logUserError(world, 'final', text, error, { pattern, subject, id })
     }
     this.#slots[slot] = undefined
     this.#freeSlots.push(slot)
     this.#active--
     if (isReplying) this.#replying--
-    this.#next()
+    this.#startWaiting()
   }
 
-  #trim(): void {
+  #dropSurplus(): void {
     const { world, place } = this.#options
     // The handler has only yielded to the event loop, and has not had its whole turn.
-    if (this.#canStart) return world.timers.immediate(() => this.#trim())
+    if (this.#canStart) return world.timers.immediate(() => this.#dropSurplus())
     this.#isTrimDue = false
-    for (const each of emptied(this.#surplus)) {
+    for (const each of popAll(this.#surplus)) {
       place?.countShed(world.clock.monotonicMs())
       this.#drop(each)
     }
@@ -218,18 +210,12 @@ export class Inbox {
     const nowMs = world.clock.monotonicMs()
     if (nowMs - this.#loggedMs < logEveryMs) return
     this.#loggedMs = nowMs
-    world.logger.log(
-      'warn',
-      'a bus subscriber is too slow, so messages are dropped; raise its concurrency or maxMessages',
-      {
-        pattern,
-        dropped: this.dropped,
-      },
-    )
+    const text = 'a bus subscriber is too slow, so messages are dropped; raise its concurrency or maxMessages'
+    world.logger.log('warn', text, { pattern, dropped: this.dropped })
   }
 }
 
-function* emptied(heap: Heap<Waiting>): Generator<Waiting> {
+function* popAll(heap: Heap<Waiting>): Generator<Waiting> {
   for (let each = heap.pop(); each !== undefined; each = heap.pop()) yield each
 }
 

@@ -9,7 +9,7 @@ import type { World } from '../../core/contracts/world.ts'
 
 export interface OutboxOptions {
   readonly world: World
-  /** Of one batch. */
+  /** The maximum size of one batch. */
   readonly bytesMax: number
   /** Rejects with an `AlthingError`. */
   readonly write: (batch: readonly Outgoing[]) => Promise<void>
@@ -26,11 +26,11 @@ interface Waiting extends Outgoing {
 }
 
 const headBytes = 4
-/** Of what waits. Past it: `overloaded`. */
+/** If more than this waits to be sent, `send` fails with `overloaded`. */
 const maxWaitingBytes = 64 * 1024 * 1024
-const timeoutMsDefault = 5_000
+const defaultTimeoutMs = 5_000
 
-/** What gathers while a batch is being written goes out together in the next: so many messages cost one write, and keep their order. */
+/** Batches outgoing bus messages, in order. Those that arrive during one write go out together in the next. */
 export class Outbox {
   readonly #options: OutboxOptions
   readonly #waiting: Batcher<Waiting>
@@ -50,27 +50,19 @@ export class Outbox {
   }
 
   async send({ message, to }: Outgoing, options: CallOptions): Promise<void> {
-    const { signal, timeoutMs = timeoutMsDefault } = options
+    const { signal, timeoutMs = defaultTimeoutMs } = options
     const limit = this.#options.bytesMax - headBytes
-    if (message.length > limit)
-      throw refusal(
-        'too-large',
-        `the message has ${message.length} bytes, but at most ${limit} are allowed`,
-        {
-          limit,
-        },
-      )
+    if (message.length > limit) {
+      const text = `the message has ${message.length} bytes, but at most ${limit} are allowed`
+      throw refusal('too-large', text, { limit })
+    }
     const bytes = this.#waiting.bytes - headBytes * this.#waiting.length
-    if (bytes + message.length > maxWaitingBytes)
-      throw refusal(
-        'overloaded',
-        `${bytes} bytes of messages are already waiting to be sent; publish more slowly`,
-        {
-          limit: maxWaitingBytes,
-        },
-      )
+    if (bytes + message.length > maxWaitingBytes) {
+      const text = `${bytes} bytes of messages are already waiting to be sent; publish more slowly`
+      throw refusal('overloaded', text, { limit: maxWaitingBytes })
+    }
     const waiting: Waiting = { message, to, written: createDeferred(), state: 'waiting' }
-    // No signal of its own: on Node.js 20, one costs more than the rest of a message.
+    // No `AbortSignal` is created here: on Node.js 20, one costs more than the rest of a message.
     const giveUp = (code: 'aborted' | 'timeout', text: string): void => {
       const outcome = waiting.state === 'sent' ? 'unknown' : 'none'
       waiting.state = 'given-up'
@@ -106,7 +98,7 @@ export class Outbox {
   }
 }
 
-/** Each message after its length. */
+/** Encodes a batch: each message follows its length. */
 export function batchOf(messages: readonly Outgoing[]): Uint8Array {
   const parts = messages.flatMap(({ message }) => {
     const head = Buffer.alloc(headBytes)

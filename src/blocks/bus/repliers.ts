@@ -15,13 +15,13 @@ import { SubjectTree } from './subject-tree.ts'
 
 export interface ReplierRecord {
   readonly pattern: string
-  /** Who it is, in its own words: host and process. */
+  /** The name under which operators see the replier's process. */
   readonly program: string
 }
 
 interface Replier {
   readonly id: string
-  /** See `Broadcast.address`. Without one, it gets its requests by broadcast. */
+  /** See `Broadcast.address`. A replier without one gets its requests by broadcast. */
   readonly address?: string | undefined
 }
 
@@ -35,7 +35,7 @@ export interface RepliersParts extends LeaseParts {
 const ttl = '10s'
 const retryMs = 500
 
-/** Who replies to what, as the store says it: so an asker knows at once when nobody does, and asks one of them alone. */
+/** The store's registry of the bus's reply handlers. A requester picks one, or learns at once that there is none. */
 export class Repliers {
   readonly #parts: RepliersParts
   #known: SubjectTree<Replier> | undefined
@@ -45,18 +45,18 @@ export class Repliers {
     this.#parts = parts
   }
 
-  /** Resolves once others can find it, with what takes it back. */
+  /** Registers a handler. Resolves once others can find it, with a function that unregisters it. */
   async announce(id: string, pattern: string, signal: AbortSignal | undefined): Promise<() => Promise<void>> {
     const { closing } = this.#parts
     const ending = new AbortController()
-    const told = createDeferred<void>()
-    const running = this.#tell(id, pattern, told, anySignal([closing, ending.signal]))
+    const registered = createDeferred<void>()
+    const running = this.#keepRegistered(id, pattern, registered, anySignal([closing, ending.signal]))
     const end = async (): Promise<void> => {
       ending.abort()
       await running
     }
     try {
-      await untilAborted(told.promise, signal, ({ reason }) => reason)
+      await untilAborted(registered.promise, signal, ({ reason }) => reason)
     } catch (error) {
       await end()
       throw error
@@ -64,17 +64,17 @@ export class Repliers {
     return end
   }
 
-  /** Those who reply to a subject now, without those that are known to have left. */
+  /** The handlers that match a subject now, except those in `gone`. */
   async find(subject: string, gone: ReadonlySet<string>, options: CallOptions): Promise<readonly Replier[]> {
     this.#following ??= this.#follow()
     await untilAborted(this.#following, options.signal)
-    const without = (tree: SubjectTree<Replier>): Replier[] =>
+    const matchesIn = (tree: SubjectTree<Replier>): Replier[] =>
       [...tree.matching(subject)].filter(({ id }) => !gone.has(id))
-    const known = this.#known === undefined ? [] : without(this.#known)
+    const known = this.#known === undefined ? [] : matchesIn(this.#known)
     if (known.length > 0) return known
-    // The newest may not have been heard of yet.
+    // The watch may not have reported a new handler yet.
     const { kvs } = await readWholeRange(this.#parts.store, prefixRange(repliersPrefix), options)
-    return without(treeOf(kvs))
+    return matchesIn(treeOf(kvs))
   }
 
   async isServed(pattern: string): Promise<boolean> {
@@ -83,26 +83,31 @@ export class Repliers {
     return kvs.some((kv) => replierIn(kv)?.pattern === pattern)
   }
 
-  async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
+  async #keepRegistered(
+    id: string,
+    pattern: string,
+    registered: Deferred<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { store, world, keeper, program, address } = this.#parts
     const record = { pattern, program, address, althing: version }
     const value = jsonBytes(record satisfies ReplierRecord & ProcessRecord & Omit<Replier, 'id'>)
-    const lasting = { world, keeper, ttl, retryMs, what: 'the list of bus repliers' }
-    await onOwnLease(lasting, signal, async (lease, ended) => {
+    const leaseOptions = { world, keeper, ttl, retryMs, what: 'the list of bus repliers' }
+    await onOwnLease(leaseOptions, signal, async (lease, ended) => {
       try {
         const put = { op: 'put', key: repliersPrefix + id, value, lease: lease.id } as const
         await store.txn({ then: [put] }, { signal })
-        told.resolve()
+        registered.resolve()
       } catch (cause) {
         const error = asAlthingError(cause)
-        if (!error.retryable) told.reject(error)
+        if (!error.retryable) registered.reject(error)
         throw error
       }
       await untilAborted(new Promise(() => {}), ended)
     })
   }
 
-  /** Resolves when the first state is there. */
+  /** Watches the registry. Resolves when its first state has arrived. */
   #follow(): Promise<void> {
     const { store, world, closing: signal } = this.#parts
     const first = createDeferred<void>()

@@ -20,7 +20,7 @@ import type { Repliers } from './repliers.ts'
 
 export interface RequestsParts {
   readonly world: World
-  /** Of this program; its ids begin with it. */
+  /** This process's id on the bus. The results of `newId` begin with it. */
   readonly self: string
   newId(): string
   readonly repliers: Repliers
@@ -38,7 +38,7 @@ export interface Question {
   readonly header: MessageHeader & { readonly subject: string }
   readonly data: string
   readonly timeoutMs: number
-  /** The default timeout moves with a burst. */
+  /** In a burst, the default timeout counts from the last reply to an earlier request. */
   readonly isDefaultTimeout: boolean
   readonly signal: AbortSignal | undefined
 }
@@ -46,18 +46,18 @@ export interface Question {
 type AnswerFailure = Pick<BusHeader, 'error' | 'hasLeft'>
 
 const refusalLingerMs = 20
-/** A store that is down must not hold up a close. */
+/** How long to wait for requests to be handed back. A store that is down must not hold up a close. */
 const handBackMs = 1_000
 
-/** Questions to one of those who reply to a subject, and their answers. */
+/** Both sides of request/reply on the bus: it sends each request to one replier, and answers those sent here. */
 export class Requests {
   readonly #parts: RequestsParts
   readonly #bursts: BurstTracker
-  readonly #asked = new Map<string, Deferred<BusMessage>>()
+  readonly #awaitedAnswers = new Map<string, Deferred<BusMessage>>()
   readonly #inboxes = new Map<string, Inbox>()
   readonly #refusals: [BusMessage, AlthingError][] = []
   #refusalTimer: Timer | undefined
-  #turn = 0
+  #roundRobin = 0
 
   constructor(parts: RequestsParts) {
     this.#parts = parts
@@ -83,32 +83,40 @@ export class Requests {
       .endWith(scope?.signal)
       .endAfter({ timers: pending }, timeoutMs, late)
     let answered = createDeferred<BusMessage>()
-    this.#asked.set(id, answered)
+    this.#awaitedAnswers.set(id, answered)
     const gone = new Set<string>()
     const retriesLeft = Number.isFinite(scope?.retriesLeft) ? scope?.retriesLeft : undefined
     const work = async (): Promise<BusMessage> => {
       for (;;) {
-        const found = await repliers.find(subject, gone, { signal: limit.signal })
-        const replier = found[this.#turn % found.length]
+        const candidates = await repliers.find(subject, gone, { signal: limit.signal })
+        const replier = candidates[this.#roundRobin % candidates.length]
         if (replier === undefined)
           throw refusal('unavailable', `no reply handler is subscribed to the subject ${subject}`, {
             subject,
           })
-        this.#turn++
+        this.#roundRobin++
         const { id: to, address } = replier
         const replyTo = address && this.#parts.address
         outcome = 'unknown'
         const leftMs = pending.waitsInBurst
           ? timeoutMs
           : Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
-        const asked = { ...header, id, to, from: self, replyTo, timeoutMs: Math.max(0, leftMs), retriesLeft }
-        await send(asked, data, address, limit.signal)
+        const request = {
+          ...header,
+          id,
+          to,
+          from: self,
+          replyTo,
+          timeoutMs: Math.max(0, leftMs),
+          retriesLeft,
+        }
+        await send(request, data, address, limit.signal)
         const answer = await answered.promise
         if (answer.header.hasLeft !== true) return answer
         outcome = 'none'
         gone.add(to)
         answered = createDeferred()
-        this.#asked.set(id, answered)
+        this.#awaitedAnswers.set(id, answered)
       }
     }
     try {
@@ -119,58 +127,53 @@ export class Requests {
     } finally {
       limit.dispose()
       pending.end()
-      this.#asked.delete(id)
+      this.#awaitedAnswers.delete(id)
     }
   }
 
-  /** Gives an inbox what is sent to an id of its own, with what ends it. */
+  /** Gives an inbox an id, and routes the requests for that id to it until `stop` is called. */
   serve(inbox: Inbox): { readonly id: string; stop(): void } {
     const id = this.#parts.newId()
     this.#inboxes.set(id, inbox)
     return { id, stop: () => this.#inboxes.delete(id) }
   }
 
-  /** A question to somebody here, or an answer. Those for others are passed over. */
+  /** Handles a request or an answer for this process. Those for other processes are ignored. */
   take(message: BusMessage): void {
     const { id, to = '', from } = message.header
     const { self } = this.#parts
     if (from === undefined) {
-      if (to === self) this.#asked.get(id)?.resolve(message)
+      if (to === self) this.#awaitedAnswers.get(id)?.resolve(message)
       return
     }
     if (!to.startsWith(`${self}.`)) return
     const inbox = this.#inboxes.get(to)
-    if (inbox === undefined) void this.#answer(message, '', { hasLeft: true })
+    if (inbox === undefined) void this.#sendAnswer(message, '', { hasLeft: true })
     else inbox.offer(message, (error) => this.#refuse(message, error))
   }
 
-  /** Sends what `reply` returns, or what it fails with, to who has asked. */
+  /** Sends the result or the error of `reply` to the requester. */
   async answer(question: BusMessage, reply: () => unknown, handled: () => void): Promise<void> {
     try {
       const data = resultJson('data', await reply(), valueDialects.internal)
       this.#sendRefusals()
-      const written = this.#answer(question, data)
-      // Otherwise a replier would serve one request for each write of the store.
+      const written = this.#sendAnswer(question, data)
+      // Let the next request start now. Otherwise a replier would serve one for each write of the store.
       handled()
       await written
     } catch (error) {
       const { subject, id } = question.header
-      logUserError(
-        this.#parts.world,
-        'warn',
-        'a bus reply handler threw; the error is sent to the requester',
-        error,
-        { subject, id },
-      )
-      const written = this.#answer(question, '', { error: sentError(error).toJSON() })
+      const text = 'a bus reply handler threw; the error is sent to the requester'
+      logUserError(this.#parts.world, 'warn', text, error, { subject, id })
+      const written = this.#sendAnswer(question, '', { error: sentError(error).toJSON() })
       handled()
       await written
     }
   }
 
-  /** Tells the askers of an inbox's unstarted requests to try another replier. */
+  /** Asks the senders of an inbox's unstarted requests to try another replier. */
   async handBack(inbox: Inbox): Promise<void> {
-    const answers = inbox.takeBacklog().map((question) => this.#answer(question, '', { hasLeft: true }))
+    const answers = inbox.takeBacklog().map((question) => this.#sendAnswer(question, '', { hasLeft: true }))
     if (answers.length > 0) await settledWithin(this.#parts.world, Promise.all(answers), handBackMs)
   }
 
@@ -184,17 +187,17 @@ export class Requests {
     this.#refusalTimer?.cancel()
     this.#refusalTimer = undefined
     for (const [question, error] of this.#refusals.splice(0))
-      void this.#answer(question, '', { error: error.toJSON() })
+      void this.#sendAnswer(question, '', { error: error.toJSON() })
   }
 
-  async #answer({ header }: BusMessage, data: string, failure?: AnswerFailure): Promise<void> {
+  async #sendAnswer({ header }: BusMessage, data: string, failure?: AnswerFailure): Promise<void> {
     const { world, send } = this.#parts
     const { id, subject, from: to, replyTo, traceparent } = header
     const atMs = world.clock.wallMs()
     try {
       await send({ id, subject, to, atMs, traceparent, ...failure }, data, replyTo)
     } catch (cause) {
-      // Too large, say: the asker is told of it.
+      // The reply was not sent, perhaps because it is too large. `answer` then sends this error instead.
       if (failure === undefined && asAlthingError(cause).outcome === 'none') throw cause
       world.logger.log('warn', 'could not send the reply to a bus request; the request will time out', {
         subject,

@@ -1,3 +1,4 @@
+// The rules by which an exchange routes a message to its bound queues.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { checkedHeaders, type Headers } from '../../core/messages/message.ts'
 import { SubjectTree, wordsOf } from './subject-tree.ts'
@@ -20,40 +21,38 @@ export interface Binding {
   readonly rule?: BindingRule
 }
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` unless the rule suits this kind of exchange. */
 export function checkRule(kind: ExchangeKind, rule: BindingRule): void {
   if (kind === 'fanout') {
-    if (rule !== undefined)
-      throw invalidArgument(
-        'rule',
-        rule,
-        'omitted, because a fanout exchange sends every message to every queue',
-      )
+    const expected = 'omitted, because a fanout exchange sends every message to every queue'
+    if (rule !== undefined) throw invalidArgument('rule', rule, expected)
   } else if (kind === 'headers') checkHeaderRule(rule)
   else wordsOf(kind === 'topic' ? 'pattern' : 'subject', rule as string, kind === 'topic')
 }
 
 function checkHeaderRule(rule: BindingRule): void {
   const [[kind, headers] = []] = typeof rule === 'object' ? Object.entries(rule ?? {}) : []
-  const isRight = (kind === 'all' || kind === 'any') && Object.keys(rule ?? {}).length === 1
-  if (!isRight || Object.keys(checkedHeaders(kind, headers as Headers)).length === 0)
+  const hasOneMode = (kind === 'all' || kind === 'any') && Object.keys(rule ?? {}).length === 1
+  if (!hasOneMode || Object.keys(checkedHeaders(kind, headers as Headers)).length === 0)
     throw invalidArgument('rule', rule, '{ all: HEADERS } or { any: HEADERS }, with one header or more')
 }
 
-/** Which queues a message goes to, each once. */
+/** Returns the queues that a message goes to, each once. */
 export type Routes = (subject: string, headers: Headers) => readonly string[]
 
 export function routesOf(kind: ExchangeKind, bindings: readonly Binding[]): Routes {
   if (kind === 'headers')
     return (_, headers) => [
-      ...new Set(bindings.filter(({ rule }) => fits(rule as HeaderRule, headers)).map(({ queue }) => queue)),
+      ...new Set(
+        bindings.filter(({ rule }) => matchesHeaders(rule as HeaderRule, headers)).map(({ queue }) => queue),
+      ),
     ]
   const tree = new SubjectTree<string>()
   for (const { queue, rule } of bindings) tree.add(kind === 'fanout' ? '>' : (rule as string), queue)
   return (subject) => [...tree.matching(subject)]
 }
 
-function fits(rule: HeaderRule, headers: Headers): boolean {
+function matchesHeaders(rule: HeaderRule, headers: Headers): boolean {
   const has = ([name, value]: [string, unknown]): boolean => headers[name] === value
   return 'all' in rule ? Object.entries(rule.all).every(has) : Object.entries(rule.any).some(has)
 }

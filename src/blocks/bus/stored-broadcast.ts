@@ -13,18 +13,17 @@ import { directValue, StoredListener } from './stored-listener.ts'
 
 const ttl = '10s'
 
-/**
- * Broadcasts over any store: each sender overwrites one key on its lease, and listeners watch them all. Addressed messages go
- * under their addressee's prefix instead. So messages cost one write at most, and nothing is left behind.
- */
+// Carries the bus on an engine that cannot broadcast. Each sender overwrites one key on its lease, and listeners
+// watch them all. Addressed messages go under their addressee's prefix instead. So a message costs one write at most,
+// and nothing is left behind.
 export class StoredBroadcast implements Broadcast {
   readonly address: string | undefined
   readonly #store: Store
   readonly #world: World
   readonly #keeper: LeaseKeeper
   readonly #id: string
-  /** Keys under other programs' addresses that may exist. The next write deletes them. */
-  readonly #left = new Set<string>()
+  /** The keys that this sender may have left under other processes' addresses. The next write deletes them. */
+  readonly #leftoverKeys = new Set<string>()
   readonly #outbox: Outbox
   #leasing: Promise<KeptLease> | undefined
   #broadcastRevision = 0
@@ -78,17 +77,17 @@ export class StoredBroadcast implements Broadcast {
     const maxKeys = limitsOf(this.#store.capabilities).txnOperationsMax >> 1
     const direct = this.#directValues(batch, maxKeys)
     const values = direct ?? new Map([[messagesPrefix + this.#id, batchOf(batch)]])
-    const stale = [...this.#left].filter((key) => !values.has(key)).slice(0, maxKeys)
-    for (const key of direct?.keys() ?? []) this.#left.add(key)
+    const stale = [...this.#leftoverKeys].filter((key) => !values.has(key)).slice(0, maxKeys)
+    for (const key of direct?.keys() ?? []) this.#leftoverKeys.add(key)
     const puts = Array.from(values, ([key, value]) => ({ op: 'put', key, value, lease }) as const)
     const { revision } = await this.#store.txn({ then: [...puts, ...stale.map(deleteKey)] })
-    for (const key of stale) this.#left.delete(key)
+    for (const key of stale) this.#leftoverKeys.delete(key)
     if (direct === undefined) this.#broadcastRevision = revision
     // The store was restored to an earlier state.
     else if (revision <= this.#broadcastRevision) this.#broadcastRevision = 0
   }
 
-  /** `undefined`: the whole batch is broadcast, which keeps its order. */
+  /** The value to write for each addressee, or `undefined` if the whole batch must be broadcast to keep its order. */
   #directValues(batch: readonly Outgoing[], maxKeys: number): Map<string, Uint8Array> | undefined {
     const groups = grouped(batch, ({ to }) => to)
     if (groups.has(undefined) || groups.size > maxKeys) return undefined

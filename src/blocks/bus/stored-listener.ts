@@ -17,7 +17,8 @@ export function directValue(afterRevision: number, batch: Uint8Array): Uint8Arra
   return Buffer.concat([head, batch])
 }
 
-/** Hears stored broadcasts, and the messages to one address. Those wait for their sender's earlier broadcasts, which come on another watch. */
+// The receiving side of `StoredBroadcast`. It watches broadcasts, and the messages to one address. Those are held
+// until their sender's earlier broadcasts have arrived on the other watch.
 export class StoredListener {
   readonly #store: Store
   readonly #world: World
@@ -56,7 +57,7 @@ export class StoredListener {
     return new Promise((resolve, reject) => {
       const onBatch = (batch: WatchBatch): void => {
         resolve()
-        // What a resync shows may have been heard before.
+        // The keys of a resync are skipped, since they may have been delivered before.
         if (batch.kind === 'resync')
           this.#world.logger.log(
             'warn',
@@ -80,13 +81,13 @@ export class StoredListener {
   }
 
   #release(upTo: number): void {
-    const waiting = this.#held.findIndex(({ afterRevision }) => afterRevision > upTo)
-    for (const { batch } of this.#held.splice(0, waiting < 0 ? Infinity : waiting)) this.#deliver(batch)
-    if (waiting !== 0) {
+    const firstHeld = this.#held.findIndex(({ afterRevision }) => afterRevision > upTo)
+    for (const { batch } of this.#held.splice(0, firstHeld < 0 ? Infinity : firstHeld)) this.#deliver(batch)
+    if (firstHeld !== 0) {
       this.#timer?.cancel()
       this.#timer = undefined
     }
-    if (waiting >= 0) this.#timer ??= this.#world.timers.after(maxHoldMs, () => this.#release(Infinity))
+    if (firstHeld >= 0) this.#timer ??= this.#world.timers.after(maxHoldMs, () => this.#release(Infinity))
   }
 
   #deliver(batch: Uint8Array): void {

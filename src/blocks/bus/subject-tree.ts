@@ -7,14 +7,12 @@ interface Branch<T> {
 
 const maxDepth = 32
 
-/**
- * Finds who listens to a subject. A subject is words with dots between: `orders.eu.placed`. In a pattern `*` stands for one word, and `>` at the end for one or
- * more, as in NATS.
- */
+// A trie that finds the subscriptions of a subject. A subject is words separated by dots: `orders.eu.placed`. In a
+// pattern, `*` stands for one word, and a final `>` for one or more, as in NATS.
 export class SubjectTree<T> {
   readonly #root: Branch<T> = newBranch()
 
-  /** Returns what takes it out again. */
+  /** Returns a function that removes the item again. */
   add(pattern: string, item: T): () => void {
     const words = wordsOf('pattern', pattern, true)
     let branch = this.#root
@@ -27,14 +25,14 @@ export class SubjectTree<T> {
     return () => this.#remove(this.#root, words, 0, item)
   }
 
-  /** Each item once, however many of its patterns fit. */
+  /** Returns each item once, however many of its patterns match. */
   matching(subject: string): ReadonlySet<T> {
     const found = new Set<T>()
     collect(this.#root, wordsOf('subject', subject, false), 0, found)
     return found
   }
 
-  /** True when nothing is left below the branch. */
+  /** Returns true if the branch is empty afterwards. */
   #remove(branch: Branch<T>, words: readonly string[], at: number, item: T): boolean {
     const word = words[at]
     if (word === undefined) branch.items.delete(item)
@@ -59,21 +57,18 @@ function collect<T>(branch: Branch<T>, words: readonly string[], at: number, fou
   for (const item of branch.branches.get('>')?.items ?? []) found.add(item)
 }
 
-/** Throws `invalid-argument`. */
+/** Splits a subject or pattern into its words. Throws `invalid-argument`. */
 export function wordsOf(field: string, subject: string, mayBePattern: boolean): readonly string[] {
   const words = typeof subject === 'string' ? subject.split('.') : []
-  const isRight = words.every((word, i) => {
+  const isValid = words.every((word, i) => {
     if (word === '*') return mayBePattern
     if (word === '>') return mayBePattern && i === words.length - 1
     return /^[^\s.*>\p{Cc}]+$/u.test(word)
   })
-  if (isRight && words.length > 0 && words.length <= maxDepth) return words
-  const form = `1 to ${maxDepth} dot-separated words, such as orders.eu.placed`
-  throw invalidArgument(
-    field,
-    subject,
-    mayBePattern ? `${form}; * stands for one word, > for the rest` : form,
-  )
+  if (isValid && words.length > 0 && words.length <= maxDepth) return words
+  const wildcards = mayBePattern ? '; * stands for one word, > for the rest' : ''
+  const expected = `1 to ${maxDepth} dot-separated words, such as orders.eu.placed${wildcards}`
+  throw invalidArgument(field, subject, expected)
 }
 
 function newBranch<T>(): Branch<T> {

@@ -8,11 +8,11 @@ import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Inbox } from './inbox.ts'
 
 export interface SubscriptionHooks {
-  /** It has no more messages to start. */
+  /** Called once the subscription has no more messages to start. */
   release?(): void
-  /** Returns a replier's unstarted requests to their askers. */
+  /** Returns a replier's unstarted requests to their senders. */
   handBack?(): Promise<void>
-  /** The same during a shutdown, if `drained` is slow and another replier can take them. */
+  /** During a shutdown, returns those requests if `drained` is slow and another replier can take them. */
   shareBacklog?(drained: Promise<void>): Promise<void>
 }
 

@@ -2,7 +2,7 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { createLiveParts, type LiveParts } from './live-parts.ts'
 import { LiveStream } from './live-stream.ts'
 
-/** For a workflow, which knows only the name of its stream. */
+/** Erases a live stream by name, for a workflow that has no handle of it. */
 export function eraseStream(
   { store, world }: Pick<LiveParts, 'store' | 'world'>,
   name: string,

@@ -1,14 +1,15 @@
-// A model's deltas differ only in their last field. Stored in groups, they take about a quarter of the space, and still read as they were written:
+// Compresses a live stream's chunks. A language model's deltas differ only in their last field. Stored in groups,
+// they take about a quarter of the space, and are still read back as they were written:
 //
 //     {"type":"text-delta","delta":"a"},{"type":"text-delta","delta":"b"}    becomes    [{"type":"text-delta","delta":"a"},"b"]
 
-/** A chunk, and the last field of each chunk that follows it. */
+/** A whole chunk, and then the last field of each chunk that follows it. */
 export type ChunkGroup = readonly [first: unknown, ...texts: string[]]
 
-/** The chunks of a group must share no object, and a tab marks a type that plain JSON lacks. */
+/** The start of a chunk that can lead a group: no nested object to share, and no tab, which marks a non-JSON type. */
 const flatStart = /^\{[^{[\t]*":$/
 
-/** Takes and returns JSON, without the list's brackets. `undefined` if groups would be no shorter. */
+/** Takes and returns JSON, without the list's brackets. Returns `undefined` if groups would be no shorter. */
 export function joinedChunks(chunks: readonly string[]): string | undefined {
   let json = ''
   let start = ''
@@ -37,7 +38,7 @@ export function chunksOfGroups(groups: readonly ChunkGroup[]): unknown[] {
   return chunks
 }
 
-/** Where the string begins that ends this object, or -1. Each quote inside it follows a backslash. */
+/** The position of the string that ends this object, or -1. Each quote inside that string follows a backslash. */
 function lastTextAt(chunk: string): number {
   if (!chunk.endsWith('"}')) return -1
   let at = chunk.length - 2

@@ -1,17 +1,15 @@
-// What the bindings of agent frameworks may ask of a live stream, beyond its public options.
+// Private options of live streams, for the bindings of agent frameworks.
 import type { LiveEvent } from './live-types.ts'
 
-/**
- * On the owner of an attempt that does not append: the chunks with which it starts, in the write that replaces the
- * earlier attempt. Such an attempt never reopens an ended stream, and one of its chunks may fill the stream.
- */
+// A property of the owner of an attempt that does not append: the chunks with which it starts, in the write that
+// replaces the earlier attempt. Such an attempt never reopens an ended stream, and one chunk may fill the stream.
 export const firstChunks: unique symbol = Symbol.for('althing.live.firstChunks')
 
 export interface WithFirstChunks {
   readonly [firstChunks]?: readonly unknown[]
 }
 
-/** In the options of a response: its own {@link LiveEncoder}. */
+/** A property of a response's options: its own {@link LiveEncoder}. */
 export const ownEncoder: unique symbol = Symbol.for('althing.live.encoder')
 
 /** Turns a stream's events into the text of one response. */

@@ -1,3 +1,5 @@
+// Follows one live stream. It derives events from its cursor and the stream's head, the key with the current attempt
+// and its newest chunks. It buffers nothing, so a slow consumer costs no memory.
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { withoutDeadline } from '../../../core/block/call-scope.ts'
 import { insist } from '../../../core/block/insist.ts'
@@ -10,7 +12,6 @@ import type { LiveEvent } from './live-types.ts'
 
 type Event = LiveEvent<unknown>
 
-/** Derives events from its cursor and the newest head. It buffers nothing, so a slow consumer costs no memory. */
 export class LiveFollower implements Addressee {
   readonly #parts: LiveParts
   readonly #key: string
@@ -21,7 +22,7 @@ export class LiveFollower implements Addressee {
   #mustRead = true
   #hasNews = true
   #wake: (() => void) | undefined
-  /** The attempts whose interruption was reported, and whose pages were missing. */
+  /** The ids of the attempt whose interruption was reported, and of the one whose pages were missing. */
   #interruptedId: string | undefined
   #expiredId: string | undefined
 
@@ -37,7 +38,7 @@ export class LiveFollower implements Addressee {
     else this.#changed(undefined, event.modRevision)
   }
 
-  /** Its own read tells the follower whether the error is permanent. */
+  /** The watch has failed. The follower's own read then shows whether the error is permanent. */
   failed(): void {
     this.missed()
   }

@@ -1,5 +1,6 @@
-// The stream of a run changes its leases. While the run is unfinished, all keys are held on the longest lease.
-// Afterwards the chunks get the retention, and the head lasts as long as the run, so a late follower still gets an end.
+// Chooses the leases of a live stream that is a workflow run's output. While the run is unfinished, all keys are held
+// on the longest lease. Afterwards the chunks get the retention, and the head key lasts as long as the run, so that a
+// late follower still gets an end.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { writtenAt } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
@@ -24,33 +25,33 @@ export async function leaseForRun(
   const grant = async (ttlMs: number): Promise<number> =>
     (await store.grantLease({ ttlMs: Math.min(Math.ceil(ttlMs), leaseTtlMsMax) })).lease
   const [stored] = await reads.read([key])
-  const found = stored ? headIn(stored) : emptyHead(world)
-  const isWritten = found.state === 'open' && found.attempt > 0 && found.bytes === undefined
-  if (hasEnded ? found.state !== 'ended' || found.run?.isKept : (found.isHeld ?? isWritten)) return
-  const pages = stored ? (await readWholeRange(store, prefixRange(`${livePagesPrefix}${found.id}/`))).kvs : []
+  const current = stored ? headIn(stored) : emptyHead(world)
+  const isBeingWritten = current.state === 'open' && current.attempt > 0 && current.bytes === undefined
+  const needsNoChange = hasEnded
+    ? current.state !== 'ended' || current.run?.isKept
+    : (current.isHeld ?? isBeingWritten)
+  if (needsNoChange) return
+  const pages = stored
+    ? (await readWholeRange(store, prefixRange(`${livePagesPrefix}${current.id}/`))).kvs
+    : []
   const lease = await grant(hasEnded ? retentionMs : leaseTtlMsMax)
   const puts = pages.map(({ key, value }): Operation => ({ op: 'put', key, value, lease }))
-  let head: Head = { ...(found.start > 0 && pages.length === 0 ? emptyHead(world) : found), isHeld: true }
+  let head: Head = { ...(current.start > 0 && pages.length === 0 ? emptyHead(world) : current), isHeld: true }
   if (hasEnded) {
-    const { id, start, chunks, state, run = { startedMs, state } } = found
+    const { id, start, chunks, state, run = { startedMs, state } } = current
     puts.push(...pageWrites(id, start, chunks.map(textOf), lease))
-    head = {
-      ...found,
-      isHeld: undefined,
-      start: start + chunks.length,
-      chunks: [],
-      run: { ...run, isKept: true },
-    }
+    const keptRun = { ...run, isKept: true } as const
+    head = { ...current, isHeld: undefined, start: start + chunks.length, chunks: [], run: keptRun }
   }
   // The name of an erased stream stays only for the retention.
-  const outlasts = hasEnded && keepMs > retentionMs && found.erasedMs === undefined
-  puts.push(putHead(key, head, outlasts ? await grant(keepMs) : lease))
+  const headOutlastsPages = hasEnded && keepMs > retentionMs && current.erasedMs === undefined
+  puts.push(putHead(key, head, headOutlastsPages ? await grant(keepMs) : lease))
   const compare = [writtenAt(key, stored?.modRevision ?? 0)]
   for (const then of inChunks(puts, bytesOf, { maxCount: 64, bytesMax: maxInlineBytes })) {
     if ((await writes.write({ compare, then })) !== undefined) continue
     return await leaseForRun(parts, key, retentionMs, { startedMs, hasEnded, keepMs, error: undefined })
   }
-  // Only the pages of replaced attempts are left on it.
+  // Only the pages of replaced attempts are left on the old lease.
   await (stored && store.revokeLease(stored.lease))?.catch(ifError('lease-not-found'))
 }
 

@@ -1,4 +1,5 @@
-// Starts an attempt. To append, it continues the stream's pages. To replace chunks, it takes a new id, and copies the rest.
+// Starts an attempt to write a live stream, by replacing the stream's head (see `live-records.ts`). To append, the
+// attempt continues the stream's pages. To replace chunks, it takes a new id, and copies the chunks that stay.
 import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -34,11 +35,11 @@ export interface Attempt {
   readonly owner: LiveOwner & WithStepOrigin & WithStepLife & WithFirstChunks
   readonly retentionMs: number
   readonly ends: boolean
-  /** Set if it appends. */
+  /** Set if the attempt appends a part. */
   readonly part: Pick<Part, 'name' | 'run'> | undefined
 }
 
-/** What an attempt starts with. */
+/** The content and lease that an attempt starts with. */
 interface Base extends Pick<LeaseGrant, 'lease' | 'ttlMs'> {
   readonly id: string
   readonly start: number
@@ -53,13 +54,14 @@ export interface Opened extends Base {
 }
 
 const maxParts = 2_000
+const erasedMessage = 'the live stream was erased; use another name until its retention has passed'
 
 export class LiveOpening {
   readonly #parts: LiveParts
   readonly #attempt: Attempt
   readonly #signal: AbortSignal
   readonly #origin: StepOrigin | undefined
-  /** By the `writer` of their head, or else by its id. */
+  /** The heads that have been sent, by their `writer` or else their id, to recognise one whose reply was lost. */
   readonly #sent = new Map<string, Omit<Opened, 'revision'>>()
 
   constructor(parts: LiveParts, attempt: Attempt, signal: AbortSignal) {
@@ -76,7 +78,7 @@ export class LiveOpening {
     const signal = this.#signal
     for (;;) {
       const [stored] = await reads.read([key])
-      const opened = await this.#follow(stored)
+      const opened = await this.#replaceHead(stored)
       if (opened !== undefined) return opened
       // Throws if the fence was the condition that failed.
       if (owner.fence !== undefined) await fencedTxn(store, owner.fence, {}, { signal })
@@ -88,17 +90,14 @@ export class LiveOpening {
     return fence === undefined ? token : undefined
   }
 
-  /** `undefined` if the head has changed. */
-  async #follow(stored: KeyValue | undefined): Promise<Opened | undefined> {
+  /** Tries to replace the stored head. Returns `undefined` if it has changed meanwhile. */
+  async #replaceHead(stored: KeyValue | undefined): Promise<Opened | undefined> {
     const { key, owner, part } = this.#attempt
     const token = this.#token
     const former = stored && headIn(stored)
     // An erasure fails the running attempt, whose retry would write the same data again.
     if (former?.erasedMs !== undefined && (this.#origin?.startedMs ?? 0) < former.erasedMs)
-      throw refusal(
-        'stale-token',
-        'the live stream was erased; use another name until its retention has passed',
-      )
+      throw refusal('stale-token', erasedMessage)
     // An earlier try may have been applied although its reply was lost.
     const applied = former && this.#sent.get(former.writer ?? former.id)
     if (applied && former.state === 'ended') throw superseded()
@@ -108,7 +107,7 @@ export class LiveOpening {
     if (first !== undefined && former?.state === 'ended') throw superseded()
     const base =
       part && stored
-        ? await this.#keptOf(stored, part)
+        ? await this.#baseForAppend(stored, part)
         : await this.#copy(first?.map(textOf) ?? [], { former: former?.id, parts: [] }, stored)
     const { id, start, tail, lease, index } = base
     const attempt = (former?.attempt ?? 0) + 1
@@ -133,8 +132,8 @@ export class LiveOpening {
     return revision === undefined ? undefined : { ...base, head, revision }
   }
 
-  /** Keeps every part, except an unfinished one, those of this work's earlier attempts, and those that a restart repeats. */
-  async #keptOf(stored: KeyValue, { name, run }: Pick<Part, 'name' | 'run'>): Promise<Base> {
+  /** Keeps every part except an unfinished one, those of this work's earlier attempts, and those a restart repeats. */
+  async #baseForAppend(stored: KeyValue, { name, run }: Pick<Part, 'name' | 'run'>): Promise<Base> {
     const { store, reads } = this.#parts
     const signal = this.#signal
     const former = headIn(stored)
@@ -161,7 +160,7 @@ export class LiveOpening {
     let kept = chunks.slice(0, index.parts[0]?.start)
     const parts: Part[] = []
     for (const [at, each] of index.parts.entries()) {
-      // The unfinished part of other work keeps its entry, whose token still fences that work.
+      // An unfinished part of other work keeps its entry, whose token still fences that work.
       if (!isOwn(each) || !isReplaced(each)) parts.push({ ...each, start: kept.length })
       if (!isReplaced(each)) kept = kept.concat(chunks.slice(each.start, index.parts[at + 1]?.start))
     }

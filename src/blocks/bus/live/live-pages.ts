@@ -1,4 +1,4 @@
-// Reads and writes the chunks that are not in a stream's head.
+// Reads and writes the pages of a live stream: the older chunks, which are no longer in its head key.
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { sortable } from '../../../core/block/expiry.ts'
 import { putJson, recordIn } from '../../../core/block/key-operations.ts'
@@ -12,30 +12,26 @@ export const maxInlineBytes = 128 * 1024
 const pieceChars = 96 * 1024
 const pagesPerRead = 16
 
-/** Stores chunks, given as JSON, from position `start`. Each operation may fill a transaction. */
+/** The writes that store chunks, given as JSON, from position `start`. Each may fill a transaction. */
 export function* pageWrites(
   id: string,
   start: number,
   texts: readonly string[],
   lease: number,
 ): Generator<Operation> {
-  for (const some of inChunks(texts, Buffer.byteLength, { bytesMax: maxInlineBytes })) {
-    const [text = ''] = some
+  for (const page of inChunks(texts, Buffer.byteLength, { bytesMax: maxInlineBytes })) {
+    const [text = ''] = page
+    const key = pageKey(id, start + page.length)
     if (Buffer.byteLength(text) <= maxInlineBytes)
-      yield {
-        op: 'put',
-        key: pageKey(id, start + some.length),
-        value: withChunks({ start }, chunksField(some)),
-        lease,
-      }
+      yield { op: 'put', key, value: withChunks({ start }, chunksField(page)), lease }
     else
       for (let at = 0; at < text.length; at += pieceChars)
         yield putJson(piecesRange(id, start).key + sortable(at), text.slice(at, at + pieceChars), lease)
-    start += some.length
+    start += page.length
   }
 }
 
-/** The next chunks from `position`, which is before `head.start`. Empty if they have expired. */
+/** Reads the next chunks from `position`, which is before `head.start`. Returns none if they have expired. */
 export async function olderChunks(
   store: Store,
   head: Head,
@@ -55,7 +51,7 @@ export async function olderChunks(
   return kvs.length === 0 ? [] : [parseExactJson(kvs.map(recordIn<string>).join(''))]
 }
 
-/** `undefined` if they have expired. */
+/** Returns `undefined` if the chunks have expired. */
 export async function allChunks(
   store: Store,
   head: Head,

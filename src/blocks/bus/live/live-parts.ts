@@ -7,7 +7,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import { liveHeadsPrefix } from '../bus-keys.ts'
 import { PacedWrites } from './paced-writes.ts'
 
-/** Shared by all live streams of a process. */
+/** The batched reads and writes, and the one watch, that all live streams of a process share. */
 export interface LiveParts extends StoreParts {
   readonly closing: AbortSignal
   readonly reads: SharedReads
@@ -17,18 +17,9 @@ export interface LiveParts extends StoreParts {
 }
 
 export function createLiveParts(store: Store, world: World, closing: AbortSignal): LiveParts {
-  return {
-    store,
-    world,
-    closing,
-    reads: new SharedReads(store, world),
-    writes: new SharedWrites(store, () => false),
-    pace: new PacedWrites(world),
-    heads: new AddressedWatch({
-      store,
-      world,
-      prefix: liveHeadsPrefix,
-      failure: 'could not watch live streams; retrying',
-    }),
-  }
+  const failure = 'could not watch live streams; retrying'
+  const reads = new SharedReads(store, world)
+  const writes = new SharedWrites(store, () => false)
+  const heads = new AddressedWatch({ store, world, prefix: liveHeadsPrefix, failure })
+  return { store, world, closing, reads, writes, pace: new PacedWrites(world), heads }
 }

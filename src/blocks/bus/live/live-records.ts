@@ -1,14 +1,13 @@
-/**
- * A live stream in the store. All keys of an attempt share one lease, whose TTL is the retention. `live-leases.ts` has the exception.
- *
- *     heads/NAME      the current attempt, its state and its newest chunks
- *     pages/ID/END    older chunks of attempt ID, up to position END; never rewritten
- *     pages/ID/large/POSITION/OFFSET    a piece of a chunk that is too large for a page
- *     pages/ID/index  the parts that were appended, and the id that this one replaced
- *
- * An attempt that only appends keeps the id and the lease. Every small chunk passes through the head, so a follower that keeps up reads no pages.
- * A head or page has either `chunks` or `groups`: see `joined-chunks.ts`.
- */
+// How a live stream is stored. An attempt is one call of `produce`. All its keys share one lease, whose TTL is the
+// retention; `live-leases.ts` has the exception.
+//
+// - heads/NAME: the current attempt, its state and its newest chunks
+// - pages/ID/END: older chunks of attempt ID, up to position END; never rewritten
+// - pages/ID/large/POSITION/OFFSET: a piece of a chunk that is too large for a page
+// - pages/ID/index: the parts that were appended, and the id that this one replaced
+//
+// An attempt that only appends keeps the id and the lease. Every small chunk passes through the head, so a follower
+// that keeps up reads no pages. A head or page has either `chunks` or `groups`: see `joined-chunks.ts`.
 import { bytesFromText, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { sortable } from '../../../core/block/expiry.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
@@ -28,18 +27,18 @@ export interface Page {
 }
 
 export interface Head extends Page {
-  /** Random, and new whenever chunks are replaced. The fields up to `writer` must keep their order: see {@link onlyGrew}. */
+  /** Random, and new whenever chunks are replaced. {@link onlyGrew} relies on the order of fields up to `writer`. */
   readonly id: string
   readonly attempt: number
   readonly token: number
   readonly state: LiveSnapshot['state']
-  /** Random. It is set until the last part is complete. */
+  /** A random id of the appending attempt. It is set until the last part is complete. */
   readonly writer?: string | undefined
   /** The size of all chunks, once the last attempt has finished. */
   readonly bytes?: number | undefined
   readonly error?: string | undefined
   readonly erasedMs?: number
-  /** Its run is unfinished, so every attempt uses the head's long lease. False: it is yet to get that back. */
+  /** True while the stream's workflow run is unfinished, and so it has a long lease. False: that is yet to return. */
   readonly isHeld?: boolean | undefined
   /**
    * Set if a workflow's run has ended the stream: that run's start, and the state to which a resume returns.
@@ -54,7 +53,7 @@ export function emptyHead(world: World): Head {
   return { id: randomId(world), attempt: 0, token: 0, state: 'open', start: 0, chunks: [] }
 }
 
-/** Its run has only reserved it. */
+/** True if a workflow run has only reserved the stream. */
 export function isUnstarted({ isHeld, attempt, state }: Head): boolean {
   return isHeld === true && attempt === 0 && state === 'open'
 }
@@ -125,7 +124,7 @@ export function headIn(kv: KeyValue): Head {
   return pageIn(kv) as Head
 }
 
-/** Holds however often the attempt has written, so a fast stale writer cannot starve its successor. */
+/** Holds however often the attempt has written, so that a fast stale writer cannot starve its successor. */
 export function belongsTo(key: string, id: string): Compare[] {
   return startsWith(key, `{"id":"${id}"`)
 }
@@ -135,6 +134,7 @@ export function onlyGrew(key: string, { id, attempt, token, state, writer }: Hea
   return startsWith(key, JSON.stringify({ id, attempt, token, state, writer }).slice(0, -1))
 }
 
+/** Compares the start of a head's JSON. `-` is the character after `,`. */
 function startsWith(key: string, fields: string): Compare[] {
   return [
     { target: 'value', key, op: '>', value: bytesFromText(`${fields},`) },
@@ -146,7 +146,7 @@ export function eventId(id: string, position: number): string {
   return `${id}.${position}`
 }
 
-/** Throws `invalid-argument`. */
+/** Parses an event's id. Throws `invalid-argument`. */
 export function cursorOf(after: string | undefined): Cursor | typeof endId | undefined {
   if (after === undefined || after === '') return undefined
   if (after === endId) return endId

@@ -121,14 +121,14 @@ export class LiveStream<Chunk = string> {
       state = await readRun()
       if (state === undefined) return undefined
       const { startedMs, hasEnded, error } = state
-      const isEarlier = (found.erasedMs ?? found.run?.startedMs ?? startedMs) < startedMs
-      const head = isEarlier ? emptyHead(this.#parts.world) : found
+      const isOfEarlierRun = (found.erasedMs ?? found.run?.startedMs ?? startedMs) < startedMs
+      const head = isOfEarlierRun ? emptyHead(this.#parts.world) : found
       const { run } = head
-      // An end that the application has written stays.
+      // An end that the application itself has written is kept.
       const isOwnEnd = (run ?? head).state === 'ended'
       const reopened = run && { state: run.state, error: isOwnEnd ? head.error : undefined, run: undefined }
       const isHeld = run?.isKept ? false : head.isHeld
-      if (!hasEnded) return isEarlier ? head : reopened && { ...head, ...reopened, isHeld }
+      if (!hasEnded) return isOfEarlierRun ? head : reopened && { ...head, ...reopened, isHeld }
       if (isOwnEnd || (head.state === 'ended' && head.error === error)) return undefined
       return { ...head, state: 'ended', error, run: run ?? { startedMs, state: head.state } }
     })
@@ -147,8 +147,8 @@ export class LiveStream<Chunk = string> {
     const [stored] = await readKeys(store, [key], options)
     if (stored === undefined) return
     const { id: former, attempt, token, run, isHeld } = headIn(stored)
-    const isLong = isHeld !== undefined || run?.isKept
-    const { lease } = isLong ? await store.grantLease({ ttlMs: this.#retentionMs }, options) : stored
+    const hasLongLease = isHeld !== undefined || run?.isKept
+    const { lease } = hasLongLease ? await store.grantLease({ ttlMs: this.#retentionMs }, options) : stored
     const id = randomId(world)
     const head: Head = { id, attempt, token, state: 'ended', start: 0, chunks: [], error: 'erased' }
     const then = [
@@ -219,13 +219,11 @@ export class LiveStream<Chunk = string> {
   /** Sends server-sent events in the default format. This form can be bound as a route handler. */
   sse(request: LiveRequest, response: ServerResponse): Promise<void>
   async sse(request: LiveRequest, response: ServerResponse, options?: LiveResponseOptions): Promise<void> {
-    if (typeof response?.writeHead !== 'function')
-      throw invalidArgument(
-        'response',
-        typeof response,
-        'a Node.js response; in Fastify and Hono, use response()',
-      )
-    await sendSse(this.#parts, this.#key, checked(request), response, this.#encoderOf(options))
+    if (typeof response?.writeHead !== 'function') {
+      const expected = 'a Node.js response; in Fastify and Hono, use response()'
+      throw invalidArgument('response', typeof response, expected)
+    }
+    await sendSse(this.#parts, this.#key, checkedRequest(request), response, this.#encoderOf(options))
   }
 
   /** Like {@link sse}, but returns a Fetch API `Response` for Fastify and Hono. */
@@ -233,7 +231,7 @@ export class LiveStream<Chunk = string> {
   /** Returns a `Response` in the default format. This form can be bound as a route handler. */
   response(request: LiveRequest): Response
   response(request: LiveRequest, options?: LiveResponseOptions): Response {
-    return sseResponse(this.#parts, this.#key, checked(request), this.#encoderOf(options))
+    return sseResponse(this.#parts, this.#key, checkedRequest(request), this.#encoderOf(options))
   }
 
   /**
@@ -243,10 +241,10 @@ export class LiveStream<Chunk = string> {
   async webSocket(request: LiveRequest, socket: LiveSocket): Promise<void> {
     if (typeof socket?.ping !== 'function')
       throw invalidArgument('socket', typeof socket, 'a WebSocket of the ws package, such as ws.raw in Hono')
-    await sendToSocket(this.#parts, this.#key, checked(request), socket)
+    await sendToSocket(this.#parts, this.#key, checkedRequest(request), socket)
   }
 
-  /** False if `change` leaves the head as it is. */
+  /** Changes the head key by compare-and-swap. Returns false if `change` leaves it as it is. */
   async #changeHead(
     { fence, signal, timeoutMs }: WriteOptions,
     change: (head: Head) => Head | undefined | Promise<Head | undefined>,
@@ -277,7 +275,7 @@ export class LiveStream<Chunk = string> {
     }
   }
 
-  /** A step is known by its key, and a job by its id. The calls within one of their attempts add up. */
+  /** Names the part to append: a step by its key, and a job by its id. Calls within one of their attempts add up. */
   #partOf(
     owner: LiveOwner & { key?: unknown; id?: unknown; attempt?: unknown },
     append: unknown,
@@ -301,7 +299,7 @@ export class LiveStream<Chunk = string> {
     return format === 'ai' ? new UiMessageEncoder(this.name) : undefined
   }
 
-  /** Oldest first, so that a repeat finds the rest. */
+  /** Deletes an attempt's pages and those of its predecessors, oldest first, so that a repeat finds the rest. */
   async #deletePages(id: string, options: CallOptions): Promise<void> {
     const { store } = this.#parts
     const [index] = await readKeys(store, [indexKey(id)], options)
@@ -311,7 +309,7 @@ export class LiveStream<Chunk = string> {
   }
 }
 
-function checked(request: LiveRequest): LiveRequest {
+function checkedRequest(request: LiveRequest): LiveRequest {
   if (typeof request?.headers === 'object') return request
   throw invalidArgument('request', typeof request, 'a request with headers, such as context.req.raw in Hono')
 }

@@ -1,4 +1,5 @@
-// Sends a stream's events to a browser. Without an encoder, one message is one event as JSON.
+// Sends a live stream's events to a browser, as server-sent events or over a WebSocket. Without an encoder, each
+// message is one event as JSON.
 import type { ServerResponse } from 'node:http'
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
@@ -24,7 +25,7 @@ interface Client {
   onGone(listener: () => void): void
 }
 
-/** 204 stops an `EventSource` from reconnecting. */
+/** How a response begins. The status 204 stops an `EventSource` from reconnecting. */
 type Start =
   | { readonly status: 200; readonly cursor: Cursor | undefined }
   | { readonly status: 204 | 400; readonly headers?: Record<string, string>; readonly body?: string }
@@ -36,7 +37,7 @@ const sseHeaders = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 }
-/** The last one tells `shutdown` that another process can continue this answer. */
+/** The last header tells `shutdown` that another process can continue this answer. */
 const uiHeaders = { ...sseHeaders, 'x-vercel-ai-ui-message-stream': 'v1', 'x-althing-resumable': '1' }
 const fromStart: Start = { status: 200, cursor: undefined }
 const ssePreamble = 'retry: 500\n\n'
@@ -50,7 +51,7 @@ export async function sendSse(
   encoder?: LiveEncoder,
 ): Promise<void> {
   const start = encoder ? fromStart : startOf(request)
-  // The request's deadline may have answered it already.
+  // A handler of the request's deadline may have answered it already.
   if (response.headersSent || response.writableEnded) return
   if (start.status !== 200) {
     response.writeHead(start.status, start.headers)
@@ -136,27 +137,24 @@ export async function sendToSocket(
   else socket.close(1012, 'reconnect to resume')
 }
 
-/** Resolves with whether the client got the `end` event. Never rejects: the client reconnects. */
+/** Sends events until the client leaves. Resolves with whether it got `end`. Never rejects: the client reconnects. */
 function serve(parts: LiveParts, key: string, cursor: Cursor | undefined, client: Client): Promise<boolean> {
   return detached(async () => {
-    const over = new LinkedSignal([parts.closing])
+    const done = new LinkedSignal([parts.closing])
     const heartbeats = every(parts.world.timers, heartbeatMs, () => client.heartbeat())
     try {
-      client.onGone(() => over.abort())
-      for await (const events of new LiveFollower(parts, key, cursor, over.signal).batches()) {
+      client.onGone(() => done.abort())
+      for await (const events of new LiveFollower(parts, key, cursor, done.signal).batches()) {
         const sent = client.send(events)
         if (events.at(-1)?.type === 'end' || client.encoder?.isOver === true) return true
-        if (sent !== undefined) await untilAborted(sent, over.signal)
+        if (sent !== undefined) await untilAborted(sent, done.signal)
       }
     } catch (error) {
-      reportFailure(
-        parts.world,
-        'could not send a live stream to a client; the client can reconnect and resume',
-        error,
-      )
+      const message = 'could not send a live stream to a client; the client can reconnect and resume'
+      reportFailure(parts.world, message, error)
     } finally {
       heartbeats.cancel()
-      over.release()
+      done.release()
     }
     return false
   })

@@ -1,3 +1,5 @@
+// Runs one attempt to write a live stream. New chunks go into the stream's head key (the "tail"), and move to a page
+// when that is full. Each write requires the head to be as this writer left it, which fences a replaced writer.
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
@@ -26,22 +28,21 @@ import type { LiveOutput } from './live-types.ts'
 
 const maxChunkBytes = 2 * 1024 * 1024
 export const maxAttemptBytes = 16 * 1024 * 1024
-/** Every write repeats the head's chunks, so pages start small. They grow to keep an attempt below 3,000 keys. */
+/** Every write repeats the head's chunks, so pages start small. They grow, to keep an attempt below 3,000 keys. */
 const pageBytes = { first: 512, growth: 4 }
-/** How long a failed attempt delays its error to tell the followers. */
+/** How long a failed attempt delays its error, to inform the followers. */
 const interruptMs = 1_000
-/** A write notices a stop by itself. After this long without one, the writer watches its head. */
+/** A write notices by itself that it was replaced. After this long without one, the writer watches its head. */
 const silenceMs = 400
 
-/** One attempt at a live stream. Each write requires the head to be as this writer left it, which fences it. */
 export class LiveWriter {
   readonly #parts: LiveParts
   readonly #key: string
   readonly #attempt: Attempt
   readonly #step: StepLife | undefined
-  /** Nothing more is stored. */
+  /** Fires when nothing more may be stored. */
   readonly #stopped: LinkedSignal
-  /** Nothing more is accepted. */
+  /** Fires when no more chunks are accepted. */
   readonly #aborted: LinkedSignal
   #head: Omit<Head, 'chunks'> = { id: '', attempt: 0, token: 0, state: 'open', start: 0 }
   #revision = 0
@@ -95,7 +96,7 @@ export class LiveWriter {
     } finally {
       renewals?.cancel()
       this.#unwatch()
-      this.#stopped.abort(finished())
+      this.#stopped.abort(closedError())
     }
   }
 
@@ -112,12 +113,12 @@ export class LiveWriter {
     this.#tailBytes = Buffer.byteLength(opened.tail.join())
     this.#tailField = chunksField(opened.tail)
     this.#totalBytes = opened.bytes
-    // The size that pages have reached after so many bytes.
+    // Continue with the size that pages have reached after this many bytes.
     this.#pageBytes = Math.sqrt(pageBytes.first ** 2 + 2 * pageBytes.growth * opened.bytes)
     return opened.ttlMs
   }
 
-  /** Parallel steps would otherwise replace each other's unfinished parts. */
+  /** Waits for this process's other appends. Parallel steps would otherwise replace each other's unfinished parts. */
   #takeTurn(): Promise<void> {
     return new Promise((resolve) => {
       void withTurn(this.#parts, (turn) => {
@@ -134,7 +135,7 @@ export class LiveWriter {
 
   #write(chunk: unknown): void {
     this.#aborted.signal.throwIfAborted()
-    if (this.#hasReturned) throw finished()
+    if (this.#hasReturned) throw closedError()
     const text = valueJson('chunk', chunk, valueDialects.internal)
     if (text === '') throw invalidArgument('chunk', chunk, 'a JSON value')
     const bytes = Buffer.byteLength(text)
@@ -156,7 +157,7 @@ export class LiveWriter {
     this.#hasReturned = true
     if (this.#head.state === 'open') this.#wantedState = state
     this.#startSaving()
-    // The retention of a held stream starts when its run ends.
+    // A workflow run's stream is not renewed here: its retention starts when the run ends.
     await Promise.all([this.#saving, this.#head.isHeld || detached(() => this.#renew())])
   }
 
@@ -245,7 +246,7 @@ export class LiveWriter {
     })
   }
 
-  /** Followers see it with the next write of the head. If a piece is refused, so is that write. */
+  /** Followers see the chunk with the next write of the head. If a piece is refused, so is that write. */
   async #saveLargeChunk(): Promise<void> {
     const { world, writes } = this.#parts
     const { id, start } = this.#head
@@ -290,13 +291,11 @@ export class LiveWriter {
   }
 }
 
-function finished(): AlthingError {
+function closedError(): AlthingError {
   return refusal('closed', 'the live output is closed because the function passed to produce has finished')
 }
 
 function tooLarge(field: string, bytes: number, limit: number): AlthingError {
-  return refusal('too-large', `${field} has ${bytes} bytes as JSON, but the limit is ${limit}`, {
-    field,
-    limit,
-  })
+  const message = `${field} has ${bytes} bytes as JSON, but the limit is ${limit}`
+  return refusal('too-large', message, { field, limit })
 }

@@ -8,10 +8,8 @@ const msPerWrite = 1
 /** A write that hangs must not hold up the other streams. */
 const maxWaitMs = 500
 
-/**
- * Limits a process's live streams to 1,000 writes a second, and to half of the store's time. Streams take
- * turns, so more streams mean larger batches instead of more writes.
- */
+// Limits a process's live streams to 1,000 writes a second, and to half of the store's time. Streams take turns, so
+// more streams mean larger batches instead of more writes.
 export class PacedWrites {
   readonly #world: World
   readonly #waiting: (() => Promise<void>)[] = []

@@ -1,3 +1,6 @@
+// Turns a live stream's events into the UI message protocol of the `ai` package, for one response. After a `reset`,
+// the stream repeats the chunks that it has kept, and those are skipped. At the first difference, `reset-step` clears
+// the client's last step, and the part of that step which was kept is sent again.
 import { textHash } from '../../../core/base/text-hash.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
 import type { LiveEvent } from './live-types.ts'
@@ -8,12 +11,6 @@ interface UiChunk {
   readonly messageMetadata?: unknown
 }
 
-/**
- * Turns a stream's events into the UI message protocol of the `ai` package, for one response.
- *
- * After a `reset`, the stream repeats the chunks that it has kept, and those are skipped. At the first difference,
- * `reset-step` clears the client's last step, and what that step has kept is sent again.
- */
 export class UiMessageEncoder {
   isOver = false
   readonly #name: string
@@ -24,7 +21,7 @@ export class UiMessageEncoder {
   /** The stream's position, and its lines since its last `start-step`. */
   #position = 0
   #step = ''
-  /** Each model call writes one, but the client must get it only at the end. */
+  /** The latest `finish` chunk. Each model call writes one, but the client must get it only at the end. */
   #finish: UiChunk = {}
 
   constructor(name: string) {
@@ -71,7 +68,7 @@ export class UiMessageEncoder {
     return text
   }
 
-  /** The protocol cannot take back more than one step, so the client then has to resume. */
+  /** Takes back what the client shows beyond the position. If that is more than one step, the client must resume. */
   rewind(): string {
     if (this.#position === this.#shown.length) return ''
     if (this.#position < this.#stepStart) return this.close()

@@ -1,3 +1,4 @@
+// The invariants that the simulation of the bus checks.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { exchangesPrefix } from '../bus-keys.ts'
 import { exchangeIn } from '../exchange-record.ts'
@@ -8,16 +9,16 @@ import { isInRange } from '../../../testing/checkers/event-log.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** A message as one subscriber was given it. */
+/** A message as one subscriber received it. */
 export interface Heard {
   readonly subscriber: string
   readonly pattern: string
   readonly subject: string
-  /** Of this message alone. */
+  /** Identifies the message. */
   readonly message: string
 }
 
-/** No subscriber is given a message twice, nor one that its pattern does not fit. */
+/** No subscriber receives a message twice, or one that does not match its pattern. */
 export function checkHeard(heard: readonly Heard[]): InvariantViolation | undefined {
   const seen = new Set<string>()
   for (const { subscriber, pattern, subject, message } of heard) {
@@ -30,7 +31,8 @@ export function checkHeard(heard: readonly Heard[]): InvariantViolation | undefi
   return undefined
 }
 
-/** Of a topic exchange to which alone jobs are owed: each message is in all queues that were bound to its subject at that revision, and in no other. */
+// Checks that each message is in exactly the queues that were bound to its subject at that revision. All jobs in the
+// log must come from this one topic exchange.
 export function checkExchange(log: CommittedLog, name: string): InvariantViolation | undefined {
   let bindings: readonly Binding[] = []
   for (const { change } of log.commands) {
@@ -59,14 +61,14 @@ export function checkExchange(log: CommittedLog, name: string): InvariantViolati
   return undefined
 }
 
-/** Word by word, as one would say it: to compare with what is faster. */
+/** A plain reference implementation of matching, to compare `SubjectTree` with. */
 export function fitsPattern(pattern: string, subject: string): boolean {
   const words = subject.split('.')
   const parts = pattern.split('.')
-  const isOpen = parts.at(-1) === '>'
-  const own = isOpen ? parts.slice(0, -1) : parts
-  const hasLength = isOpen ? words.length > own.length : words.length === own.length
-  return hasLength && own.every((part, i) => part === '*' || part === words[i])
+  const endsWithRest = parts.at(-1) === '>'
+  const fixedParts = endsWithRest ? parts.slice(0, -1) : parts
+  const hasLength = endsWithRest ? words.length > fixedParts.length : words.length === fixedParts.length
+  return hasLength && fixedParts.every((part, i) => part === '*' || part === words[i])
 }
 
 function violated(message: string): InvariantViolation {

@@ -12,7 +12,7 @@ const subjects = ['a.a', 'a.b', 'c.b', 'c.a.b', 'c'] as const
 const queues = ['q1', 'q2', 'q3'] as const
 const exchangeName = 'x'
 
-/** Every user publishes, subscribes, asks, replies, and has messages put into queues whose bindings all of them change. */
+/** The simulation of the bus: every user publishes, subscribes, asks, replies, and routes through a shared exchange. */
 class BusWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/bus/']
   readonly #heard: Heard[] = []
@@ -24,7 +24,7 @@ class BusWorkload extends Workload {
     await insisted(user, () => bus.reply('succession', () => user.name))
   }
 
-  /** Until then requests go to the dead one too. */
+  /** Waits until the successor answers. Until then, requests go to the dead replier too. */
   override async takeOver(user: User): Promise<void> {
     const bus = new BusService(user)
     await insisted(user, () => bus.reply('succession', () => user.name))
@@ -69,7 +69,7 @@ class BusWorkload extends Workload {
     this.counts.published++
   }
 
-  /** Each request is a message that one replier gets once. */
+  /** Returns a reply handler that records each request, since only one replier may get it, and only once. */
   #square(user: User): (message: Message<number>) => number {
     const subscriber = `${user.name} replier`
     return ({ id, subject, data }) => {

@@ -1,3 +1,4 @@
+// The invariants that the simulation of live streams checks.
 import { recordIn } from '../../../core/block/key-operations.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
@@ -48,11 +49,13 @@ export function checkWriters(
       current.set(key, token)
     }
   }
-  const wronged = refused.find(({ name, token }) => token >= (highest.get(liveHeadsPrefix + name) ?? 0))
+  const wronglyRefused = refused.find(
+    ({ name, token }) => token >= (highest.get(liveHeadsPrefix + name) ?? 0),
+  )
   return (
-    wronged &&
+    wronglyRefused &&
     violated(
-      `a write to the live stream ${wronged.name} was refused, although its fencing token ${wronged.token} is the newest`,
+      `a write to the live stream ${wronglyRefused.name} was refused, although its fencing token ${wronglyRefused.token} is the newest`,
     )
   )
 }

@@ -10,7 +10,7 @@ import { checkWriters, type NumberedChunk, problemOfEvent } from './live-rules.t
 
 const retention = 20_000
 
-/** Outlives the processes, and resumes through whichever comes next. */
+/** A client that outlives the processes, and resumes through whichever serves it next. */
 interface Browser {
   readonly name: string
   shown: NumberedChunk[]
@@ -18,7 +18,7 @@ interface Browser {
   through?: string | undefined
 }
 
-/** Users write streams and take over each other's, while browsers follow them through changing processes. */
+/** The simulation of live streams: users take over each other's, while browsers follow through changing processes. */
 class LiveWorkload extends Workload {
   readonly leavesNothingUnder = [livePrefix]
   override readonly unrenewedMs = retention
@@ -80,7 +80,7 @@ class LiveWorkload extends Workload {
     }
   }
 
-  /** Steps in order, some of them repeated. The stream must end with the last attempt of each. */
+  /** Appends parts in order, some of them repeatedly. The stream must end with the last attempt of each. */
   async #append(user: User, bus: BusService): Promise<void> {
     const live = bus.live<{ delta: string }>(`parts${++this.#tokens}`, { retention })
     const wanted = new Map<string, string>()
@@ -99,10 +99,8 @@ class LiveWorkload extends Workload {
       else if (!isAlthingError(error, 'lost')) throw error
     }
     const found = await insisted(user, () => live.read())
-    if (
-      found?.attempt === 4 &&
-      found.chunks.map(({ delta }) => delta).join('') !== [...wanted.values()].join('')
-    )
+    const text = found?.chunks.map(({ delta }) => delta).join('')
+    if (found?.attempt === 4 && text !== [...wanted.values()].join(''))
       user.observations.violated('live-rules', `${live.name} has lost or repeated a part`)
   }
 
