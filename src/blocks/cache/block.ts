@@ -1,3 +1,4 @@
+// Registers caches with `open()`, access control, the command line, the metrics and the simulator.
 import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
 import { cacheInventory } from './cache-inventory.ts'

@@ -12,7 +12,7 @@ export interface BloomFilterOptions {
   readonly falsePositiveRate?: number | undefined
 }
 
-/** Before the bits: the version of the format, and the number of bits that a key sets. */
+/** The header before the bits: the format's version, and the number of bits that a key sets. */
 const headBytes = 2
 const version = 1
 const maxBitsPerKey = 20
@@ -34,8 +34,13 @@ export class BloomFilter {
 
   /** Restores a filter from the result of `toBytes`. */
   static fromBytes(bytes: Uint8Array): BloomFilter {
-    const [itsVersion, bitsPerKey = 0] = bytes
-    if (itsVersion !== version || bitsPerKey < 1 || bitsPerKey > maxBitsPerKey || bytes.length <= headBytes) {
+    const [savedVersion, bitsPerKey = 0] = bytes
+    if (
+      savedVersion !== version ||
+      bitsPerKey < 1 ||
+      bitsPerKey > maxBitsPerKey ||
+      bytes.length <= headBytes
+    ) {
       throw invalidArgument('bytes', `${bytes.length} bytes`, 'what `toBytes` of a BloomFilter returned')
     }
     const filter = new BloomFilter({ keys: 1 })
@@ -60,13 +65,12 @@ export class BloomFilter {
   /** Returns false if the key was definitely never added, and true if it probably was. */
   mayHave(key: string): boolean {
     const isSet = (at: number, bit: number): boolean => ((this.#bytes[at] as number) & bit) !== 0
-    // A saved filter may hold every number as the empty text, and its bytes do not say so.
+    // A saved filter may hold every non-string key as the empty string, and its bytes do not show that.
     return this.#visit(keyText(key), isSet) || (typeof key !== 'string' && this.#visit('', isSet))
   }
 
-  /**
-   * Shows the bits of a key until `visitor` returns false. Two hashes give all of them (Kirsch and Mitzenmacher, "Less Hashing, Same Performance", 2006).
-   */
+  // Visits a key's bits until `visitor` returns false. Two hashes give all of them (Kirsch and Mitzenmacher, "Less
+  // Hashing, Same Performance", 2006).
   #visit(key: string, visitor: (at: number, bit: number) => boolean): boolean {
     const bits = (this.#bytes.length - headBytes) * 8
     const step = textHash(key, 1)

@@ -1,3 +1,4 @@
+// The store keys of caches, and the change notice that each write sends to all processes.
 import { createHash } from 'node:crypto'
 import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
@@ -7,17 +8,17 @@ import { keySegment } from '../../core/block/names.ts'
 const root = '/althing/caches/'
 
 export const entriesPrefix = `${root}entries/`
-/** Who loads or writes a value now. */
+/** A key here is the claim of the process that is loading or writing a value. */
 export const loadsPrefix = `${root}loads/`
 export const reportsPrefix = `${root}reports/`
-/** Written with each change of any cache: its version numbers them. */
+/** Every change of any cache writes this key, so its version numbers the changes. */
 export const changesKey: ByteString = `${root}changes`
 
 const maxKeyChars = 8_192
 const maxSegmentChars = 256
-const control = /(?=\p{ASCII})\p{Cc}/u
+const controlCharacter = /(?=\p{ASCII})\p{Cc}/u
 
-/** Where one cache has its things in the store. */
+/** The store keys of one cache. */
 export class CacheKeys {
   readonly entries: KeySpan
   readonly loads: KeySpan
@@ -39,12 +40,12 @@ export class CacheKeys {
     return this.loads.key + segmentOf(key)
   }
 
-  /** Its value is the job of the key's latest write-behind value, until that is saved. Invalidations leave it alone. */
+  /** Holds the id of the job that saves the key's latest write-behind value. Invalidations leave it alone. */
   unsaved(key: string): ByteString {
     return `${root}unsaved/${this.#name}${segmentOf(key)}`
   }
 
-  /** The entries with a tag: each value is the entry's key as its user gave it. */
+  /** The index of the entries with a tag. Each value is an entry's key as the user gave it. */
   tag(tag: string): KeySpan {
     return prefixRange(`${this.tags.key}${keySegment('tag', tag)}/`)
   }
@@ -54,22 +55,22 @@ export class CacheKeys {
   }
 }
 
-/** A key that is long or has control characters, such as a URL or a query, is there by its hash. Names have no colon once they are encoded. */
+/** A key that is long or has control characters is stored by its hash. No encoded key has a colon, so none collide. */
 export function segmentOf(key: string): string {
-  if (typeof key !== 'string' || (key.length <= maxSegmentChars && !control.test(key)))
+  if (typeof key !== 'string' || (key.length <= maxSegmentChars && !controlCharacter.test(key)))
     return keySegment('key', key)
   if (key.length > maxKeyChars || /\p{Surrogate}/u.test(key))
     throw invalidArgument('key', key, `1..${maxKeyChars} characters of well-formed text`)
   return `sha256:${createHash('sha256').update(key).digest('hex')}`
 }
 
-/** What changed of a cache, told to all that have it open. */
+/** A change to one cache, announced to all processes that have it open. */
 export interface CacheChange {
   readonly cache: string
   readonly keys?: readonly string[]
-  /** The keys have write-behind values that the source lacks. */
+  /** True if the keys have write-behind values that the source lacks. */
   readonly unsaved?: true | undefined
-  /** Every load that began before is outdated. */
+  /** True if every load that began earlier is outdated. */
   readonly loads?: true
   readonly all?: true
   /** A load of this key ended without a value. */

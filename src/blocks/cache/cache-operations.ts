@@ -1,3 +1,4 @@
+// The operator's view of caches. Each operation becomes a CLI command and an HTTP route.
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { checkNameExists } from '../../core/block/unknown-name.ts'
 import { z } from 'zod'
@@ -71,7 +72,7 @@ export const operations = {
     answer: deleted,
     run: (context, { name, key }, call) =>
       deleteFrom(context, name, call, (caches) => caches.delete(name, key, call)),
-    show: said,
+    show: showDeleted,
   }),
   'invalidate-tag': change({
     summary: 'delete the entries that have a tag',
@@ -79,14 +80,14 @@ export const operations = {
     answer: deleted,
     run: (context, { name, tag }, call) =>
       deleteFrom(context, name, call, (caches) => caches.invalidateTag(name, tag, call)),
-    show: said,
+    show: showDeleted,
   }),
   clear: change({
     summary: 'delete all entries of a cache',
     input: { name },
     answer: deleted,
     run: (context, { name }, call) => deleteFrom(context, name, call, (caches) => caches.clear(name, call)),
-    show: said,
+    show: showDeleted,
   }),
 }
 
@@ -108,8 +109,8 @@ function formatCaches(caches: readonly CacheSummary[]): string {
     ['CACHE', 'PROCESSES', 'ENTRIES', 'HITS', 'SHARED HITS', 'LOADS', 'FAILED', 'STALENESS', 'HOTTEST KEY'],
     ...caches.map((cache) => {
       const { name, processes, entries, loads, loadsFailed, stalenessMsMax, hotKeys } = cache
-      const asked = cache.hits + cache.sharedHits + cache.misses
-      const share = (part: number): string => (asked === 0 ? '-' : `${Math.round((part / asked) * 100)}%`)
+      const reads = cache.hits + cache.sharedHits + cache.misses
+      const share = (part: number): string => (reads === 0 ? '-' : `${Math.round((part / reads) * 100)}%`)
       const [hottest] = hotKeys
       return [
         ...[name, processes, entries, share(cache.hits), share(cache.sharedHits), loads, loadsFailed],
@@ -120,6 +121,6 @@ function formatCaches(caches: readonly CacheSummary[]): string {
   ])
 }
 
-function said({ deleted }: { readonly deleted: number }): string {
+function showDeleted({ deleted }: { readonly deleted: number }): string {
   return textLines([deleted === 1 ? 'deleted 1 entry' : `deleted ${deleted} entries`])
 }

@@ -30,7 +30,7 @@ export interface ShownEntry {
   readonly ttlMs: number
 }
 
-const none: Omit<CacheSummary, 'name'> = {
+const emptySummary: Omit<CacheSummary, 'name'> = {
   processes: 0,
   entries: 0,
   hits: 0,
@@ -70,15 +70,15 @@ export class CacheOverview {
     const caches = new Map<string, Omit<CacheSummary, 'name'>>()
     const { kvs } = await readWholeRange(this.#store, prefixRange(reportsPrefix), options)
     for (const kv of kvs)
-      for (const { name, ...each } of reportIn(kv)?.caches ?? [])
-        caches.set(name, sumOf(caches.get(name) ?? none, each))
+      for (const { name, ...statistics } of reportIn(kv)?.caches ?? [])
+        caches.set(name, sumOf(caches.get(name) ?? emptySummary, statistics))
     const { plainKeys } = this.#store
     const counts = await (plainKeys
       ? countPlainEntries(plainKeys, this.#world.clock, quick, options)
       : this.#counts(options))
     return [...new Set([...caches.keys(), ...counts.keys()])]
       .sort()
-      .map((name) => ({ name, ...(caches.get(name) ?? none), entries: counts.get(name) ?? 0 }))
+      .map((name) => ({ name, ...(caches.get(name) ?? emptySummary), entries: counts.get(name) ?? 0 }))
   }
 
   /** Returns one entry, or rejects with `not-found`. */
@@ -112,11 +112,10 @@ export class CacheOverview {
   async #counts(options: CallOptions): Promise<Map<string, number>> {
     const store = this.#store
     const counts = new Map<string, number>()
-    const count = async (name: string) =>
-      counts.set(
-        name,
-        (await store.range({ ...new CacheKeys(name).entries, countOnly: true }, options)).count,
-      )
+    const count = async (name: string): Promise<void> => {
+      const reply = await store.range({ ...new CacheKeys(name).entries, countOnly: true }, options)
+      counts.set(name, reply.count)
+    }
     await Promise.all((await storedNames(store, entriesPrefix, options)).map(count))
     return counts
   }
@@ -128,19 +127,19 @@ export class CacheOverview {
   }
 }
 
-function sumOf(sum: Omit<CacheSummary, 'name'>, each: CacheStatistics): Omit<CacheSummary, 'name'> {
+function sumOf(sum: Omit<CacheSummary, 'name'>, statistics: CacheStatistics): Omit<CacheSummary, 'name'> {
   return {
     processes: sum.processes + 1,
     entries: 0,
-    hits: sum.hits + each.hits,
-    sharedHits: sum.sharedHits + each.sharedHits,
-    misses: sum.misses + each.misses,
-    loads: sum.loads + each.loads,
-    loadsAlone: sum.loadsAlone + each.loadsAlone,
-    loadsFailed: sum.loadsFailed + each.loadsFailed,
-    staleHits: sum.staleHits + each.staleHits,
-    stalenessMsMax: Math.max(sum.stalenessMsMax, each.stalenessMsMax),
-    hotKeys: hottest([...sum.hotKeys, ...each.hotKeys]),
+    hits: sum.hits + statistics.hits,
+    sharedHits: sum.sharedHits + statistics.sharedHits,
+    misses: sum.misses + statistics.misses,
+    loads: sum.loads + statistics.loads,
+    loadsAlone: sum.loadsAlone + statistics.loadsAlone,
+    loadsFailed: sum.loadsFailed + statistics.loadsFailed,
+    staleHits: sum.staleHits + statistics.staleHits,
+    stalenessMsMax: Math.max(sum.stalenessMsMax, statistics.stalenessMsMax),
+    hotKeys: hottest([...sum.hotKeys, ...statistics.hotKeys]),
   }
 }
 

@@ -2,7 +2,7 @@ import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { CacheStatistics } from './cache-types.ts'
 
-/** What one process says of the caches that it has open. */
+/** The statistics that one process publishes in the store about its open caches. */
 export interface CacheReport {
   readonly program: string
   readonly caches: readonly ({ readonly name: string } & CacheStatistics)[]
@@ -10,13 +10,13 @@ export interface CacheReport {
 
 const keyCharsShown = 256
 
-/** `undefined` for an entry of another form. */
+/** Returns `undefined` for a malformed report. */
 export function reportIn(kv: KeyValue): CacheReport | undefined {
   const report = objectFromBytes<CacheReport>(kv.value)
   return Array.isArray(report?.caches) ? (report as CacheReport) : undefined
 }
 
-/** Keys may be long. */
+/** Truncates the hot keys, which may be long. */
 export function shortened({ program, caches }: CacheReport): CacheReport {
   const short = caches.map(({ hotKeys, ...rest }) => ({
     ...rest,

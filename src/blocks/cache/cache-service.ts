@@ -70,16 +70,16 @@ export class CacheService extends Service {
     const shared = store.plainKeys
       ? new PlainEntries<Value>(parts, store.plainKeys, name)
       : new SharedEntries<Value>(parts, name)
-    this.#feed ??= this.#follow()
+    this.#feed ??= this.#startFeed()
     const leave = (closed: object): void => {
       this.#open.delete(closed as TwoLevelCache<unknown>)
       this.held.delete(closed)
     }
     const openBehind = () => this.#writeBehind(name, options, shared)
-    const isRival = (call: object) => (other: TwoLevelCache<unknown>) =>
+    const wrapsOtherFunction = (call: object) => (other: TwoLevelCache<unknown>) =>
       other.name === name && (other.wrapped.call ?? call) !== call
     // Two functions may have the same code, such as bound methods. Then only a random stamp keeps them apart.
-    const saltFor = (call: object) => ([...this.#open].some(isRival(call)) ? randomId(world) : '')
+    const saltFor = (call: object) => ([...this.#open].some(wrapsOtherFunction(call)) ? randomId(world) : '')
     const unsaved = new UnsavedWrites(parts, name)
     const cache = new TwoLevelCache<Value>(
       name,
@@ -112,8 +112,8 @@ export class CacheService extends Service {
     return new WriteBehind<Value>({ name, queues: this.#queues, shared, save })
   }
 
-  /** From the first cache on. */
-  #follow(): ChangeFeed {
+  /** Starts the change feed and the statistics reports, when the first cache is opened. */
+  #startFeed(): ChangeFeed {
     const { store, world, keeper } = this
     const report = () =>
       shortened({

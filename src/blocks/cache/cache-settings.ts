@@ -1,3 +1,4 @@
+// Validates a cache's options, applies the defaults, and converts durations to milliseconds.
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { copyValue } from '../../core/base/copy-value.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -21,7 +22,7 @@ export const cacheDefaults = {
   maxStale: '5s',
 } as const
 
-const withoutDefault = [
+const otherOptionNames = [
   'load',
   'save',
   'behind',
@@ -42,7 +43,7 @@ export interface CacheSettings<Value> {
   readonly ttlMs: number
   readonly jitter: number
   readonly missTtlMs: number
-  /** Infinity: only once it is stale. */
+  /** `Infinity` means that a value is reloaded only once it is stale. */
   readonly refreshAfterMs: number
   readonly staleForMs: number
   readonly graceForMs: number
@@ -50,17 +51,16 @@ export interface CacheSettings<Value> {
   readonly loadWaitMs?: number
   readonly maxStaleMs: number
   readonly maxLoads?: number | undefined
-  /** Returns the schema's output for a value as it is stored. Rejects if it does not fit. */
+  /** Validates a stored value, and returns the schema's output. Rejects if the value does not fit. */
   readonly parse: ((value: unknown) => Promise<Value | undefined>) | undefined
-  /** The cache works on without the store. A write-behind cache cannot, because its entries are newer than the source. */
+  /** True if the cache keeps working without the store. A write-behind cache cannot: it is newer than its source. */
   readonly isStoreOptional: boolean
-  /** Applies to each value that a caller gets. */
+  /** Applied to each value that a caller gets. */
   readonly copy: <Each>(value: Each) => Each
 }
 
-/** Throws `invalid-argument`. */
 export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSettings<Value> {
-  assertKnownOptions(options, [...Object.keys(cacheDefaults), ...withoutDefault])
+  assertKnownOptions(options, [...Object.keys(cacheDefaults), ...otherOptionNames])
   const given = withDefaults(cacheDefaults, options)
   const { load, save, mayExist, refreshAfter, maxLoads } = options
   if (typeof given.jitter !== 'number' || !(given.jitter >= 0 && given.jitter <= 1))
@@ -89,7 +89,7 @@ export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSetting
   }
 }
 
-/** `null` and `undefined` say that there is no value, which no schema needs to allow. */
+/** `null` and `undefined` mean that there is no value, so the schema need not allow them. */
 function parserOf<Value>(given: CacheOptions<Value>['schema']): CacheSettings<Value>['parse'] {
   if (given === undefined) return undefined
   const schema = checkedSchema('schema', given)
@@ -97,7 +97,7 @@ function parserOf<Value>(given: CacheOptions<Value>['schema']): CacheSettings<Va
     (value === undefined || value === null ? value : await checkedData(schema, value, 'value')) as Value
 }
 
-/** How a value is kept, over what was said before. Throws `invalid-argument`. */
+/** Validates a value's TTL and tags, and merges them over `before`. Throws `invalid-argument`. */
 export function keptAs(before: KeepOptions, { ttl, tags }: KeepOptions): KeepOptions {
   if (ttl !== undefined) durationArgument('ttl', ttl)
   if (tags !== undefined) {
@@ -108,7 +108,7 @@ export function keptAs(before: KeepOptions, { ttl, tags }: KeepOptions): KeepOpt
   return { ttl: ttl ?? before.ttl, tags: tags ?? before.tags }
 }
 
-/** Chance takes a little off the ttl, so that values written together do not end together. */
+/** The TTL is shortened at random by up to `jitter`, so that values written together do not expire together. */
 export function newEntry<Value>(
   { random }: Pick<World, 'random'>,
   settings: CacheSettings<Value>,
@@ -116,7 +116,9 @@ export function newEntry<Value>(
   { ttl, tags = [] }: KeepOptions,
   stamp?: string,
 ): NewEntry {
-  const usualMs = value === undefined || value === null ? settings.missTtlMs : settings.ttlMs
-  const ttlMs = Math.floor(durationArgument('ttl', ttl ?? usualMs) * (1 - random.float() * settings.jitter))
+  const defaultTtlMs = value === undefined || value === null ? settings.missTtlMs : settings.ttlMs
+  const ttlMs = Math.floor(
+    durationArgument('ttl', ttl ?? defaultTtlMs) * (1 - random.float() * settings.jitter),
+  )
   return { value, ttlMs, extraMs: Math.max(settings.staleForMs, settings.graceForMs), tags, stamp }
 }

@@ -1,3 +1,6 @@
+// Receives every change of any cache, in order, so that this process can drop outdated values from memory. After a
+// gap, `epoch` changes, and values read in an earlier epoch are no longer tracked. While the caches are in use, it
+// also polls the newest change number, and so knows the last time at which it had received everything.
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
@@ -9,8 +12,8 @@ import type { World } from '../../core/contracts/world.ts'
 import type { CacheChange } from './cache-keys.ts'
 import type { ChangeSource } from './change-sources.ts'
 
-const pauses = { minMs: 50, maxMs: 2_000 }
-/** A change that a lossy source has not delivered by then is lost. */
+const retryPauses = { minMs: 50, maxMs: 2_000 }
+/** A change that a lossy source has not delivered within this time counts as lost. */
 const lostAfterMs = 1_000
 
 export interface ChangeFeedOptions {
@@ -20,23 +23,19 @@ export interface ChangeFeedOptions {
   readonly hear: (change: CacheChange, revision: number) => void
 }
 
-/**
- * Hears of every change of any cache, in order. After a gap {@link epoch} is another, and what was read in an earlier one
- * is no longer followed. While it is used it also asks the store for the newest number, and so knows at which time it had heard everything.
- */
 export class ChangeFeed {
-  /** 0: nothing is followed yet. */
+  /** 0 until the first subscription works. */
   epoch = 0
-  /** All changes that were acknowledged before this monotonic time have been heard. */
+  /** All changes that were acknowledged before this monotonic time have been received. */
   completeAtMs = Number.NEGATIVE_INFINITY
-  /** When a subscription that had worked ended, unless a new one works. */
+  /** When the last working subscription ended. Reset once a new one works. */
   brokeAtMs = Number.NEGATIVE_INFINITY
   readonly #options: ChangeFeedOptions
-  #heard: readonly number[] = []
-  #asked: { readonly newest: readonly number[]; readonly atMs: number } | undefined
+  #received: readonly number[] = []
+  #polled: { readonly newest: readonly number[]; readonly atMs: number } | undefined
   #everyMs = Number.POSITIVE_INFINITY
   #isUsed = false
-  #isAsking = false
+  #isPolling = false
   #following: AbortController | undefined
 
   constructor(options: ChangeFeedOptions) {
@@ -44,52 +43,52 @@ export class ChangeFeed {
     void detached(() => this.#follow())
   }
 
-  /** From now on {@link completeAtMs} is to be at most so old while the feed is used. */
+  /** Polls often enough that {@link completeAtMs} is at most this old while the feed is in use. */
   keepWithin(ms: number): void {
     this.#everyMs = Math.min(this.#everyMs, ms / 4)
   }
 
-  /** Something that is followed was served, or could have been. */
+  /** Call it whenever a value in memory is read. Polling continues only while that happens. */
   used(): void {
     this.#isUsed = true
-    if (!this.#isAsking) void detached(() => this.#ask())
+    if (!this.#isPolling) void detached(() => this.#poll())
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     const { source, world, signal } = this.#options
-    this.#isAsking = true
+    this.#isPolling = true
     while (this.#isUsed && !signal.aborted) {
       this.#isUsed = false
       const atMs = world.clock.monotonicMs()
       const following = this.#following
-      const heard = [...this.#heard]
+      const heard = [...this.#received]
       try {
         const newest = await source.newest({ signal, timeoutMs: this.#everyMs * 2 })
         if (following !== undefined && following === this.#following) {
-          const unheard = source.isLossy ? this.#asked : undefined
-          const isLost = unheard !== undefined && atMs - unheard.atMs > lostAfterMs
-          // The store may also have lost what was heard before.
+          const outstanding = source.isLossy ? this.#polled : undefined
+          const isLost = outstanding !== undefined && atMs - outstanding.atMs > lostAfterMs
+          // The store may also have lost changes that were already received.
           if (isLost || isBehind(newest, heard)) following.abort()
-          else this.#asked = unheard ?? { newest, atMs }
-          this.#compare()
+          else this.#polled = outstanding ?? { newest, atMs }
+          this.#noteIfComplete()
         }
       } catch {
-        // No answer: what is known grows older.
+        // The store did not answer, so `completeAtMs` stays behind.
       }
       await pause(forUpkeep(world), this.#everyMs, signal)
     }
-    this.#isAsking = false
+    this.#isPolling = false
   }
 
-  #compare(): void {
-    if (this.#asked === undefined || isBehind(this.#heard, this.#asked.newest)) return
-    this.completeAtMs = Math.max(this.completeAtMs, this.#asked.atMs)
-    this.#asked = undefined
+  #noteIfComplete(): void {
+    if (this.#polled === undefined || isBehind(this.#received, this.#polled.newest)) return
+    this.completeAtMs = Math.max(this.completeAtMs, this.#polled.atMs)
+    this.#polled = undefined
   }
 
   async #follow(): Promise<void> {
     const { world, signal } = this.#options
-    const backoff = new Backoff(world.random, pauses)
+    const backoff = new Backoff(world.random, retryPauses)
     while (!signal.aborted) {
       try {
         await this.#followOnce(() => backoff.reset())
@@ -101,14 +100,14 @@ export class ChangeFeed {
     }
   }
 
-  /** Until a gap. */
+  /** Follows the changes until there is a gap. */
   async #followOnce(onSuccess: () => void): Promise<void> {
     const { source, world, signal, hear } = this.#options
     const atMs = world.clock.monotonicMs()
     const following = new AbortController()
     const began = (heard: readonly number[]): void => {
-      this.#heard = heard
-      this.#asked = undefined
+      this.#received = heard
+      this.#polled = undefined
       this.#following = following
       this.epoch++
       this.completeAtMs = atMs
@@ -118,7 +117,7 @@ export class ChangeFeed {
     try {
       await withAnySignal([signal, following.signal], (either) =>
         source
-          .follow({ began, hear, advanced: () => this.#compare() }, either)
+          .follow({ began, hear, advanced: () => this.#noteIfComplete() }, either)
           .finally(() => following.abort()),
       )
     } finally {

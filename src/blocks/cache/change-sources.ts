@@ -1,3 +1,4 @@
+// The two sources of cache changes for `ChangeFeed`: a watched store key, and the notices of plain keys on Redis.
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { PlainKeys, PlainNotices } from '../../core/contracts/plain-keys.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
@@ -7,7 +8,7 @@ import { type CacheChange, changesKey, decodeChange } from './cache-keys.ts'
 
 /** The changes of all caches, numbered within each partition. */
 export interface ChangeSource {
-  /** A connection can lose changes without breaking. */
+  /** True if a connection can lose changes without breaking. */
   readonly isLossy: boolean
   newest(call: CallOptions): Promise<number[]>
   /** Resolves at a gap, or when the signal fires. */
@@ -15,7 +16,7 @@ export interface ChangeSource {
 }
 
 export interface ChangeFollower {
-  /** The source advances `heard` in place. */
+  /** `heard` has the last change number of each partition. The source advances it in place. */
   began(heard: number[]): void
   hear(change: CacheChange, revision: number): void
   advanced(): void
@@ -44,7 +45,7 @@ export function storeChanges(store: Store): ChangeSource {
   }
 }
 
-/** Each message names the one before it. */
+/** Changes that arrive as pub/sub notices. Each message names the one before it, so a gap shows. */
 export class PlainChanges implements ChangeSource {
   readonly isLossy = true
   readonly #keys: PlainKeys
@@ -103,14 +104,14 @@ export class PlainChanges implements ChangeSource {
   }
 }
 
-/** False at a gap. */
+/** Passes a message's changes to the follower. Returns false at a gap. */
 function passOn(
   { partition, after, notices }: PlainNotices,
   heard: number[],
   follower: ChangeFollower,
 ): boolean {
   const last = heard[partition] ?? -1
-  // A message from before the start is no gap.
+  // A message from before the subscription began is not a gap.
   if (after !== last) return notices.every(({ revision }) => revision <= last)
   for (const { revision, value } of notices) {
     heard[partition] = revision

@@ -1,3 +1,5 @@
+// A flight fetches one cache key for all callers in this process that miss it at the same time (single flight). It
+// reads the shared level, which is in the store. A claim there lets only one process load from the source.
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { Backoff } from '../../core/base/backoff.ts'
@@ -26,9 +28,9 @@ import type { WrappedFunction } from './wrapped-function.ts'
 export interface Fetched<Value> {
   readonly value: Value | undefined
   readonly from: 'shared' | 'load' | 'nowhere'
-  /** It is to be loaded anew in the background. */
+  /** True if the value should be reloaded in the background. */
   readonly isDue?: boolean
-  /** It is past its ttl. */
+  /** True if the value is past its TTL. */
   readonly isStale?: boolean
 }
 
@@ -50,35 +52,31 @@ export interface FlightRequest<Value> {
   readonly key: string
   readonly load: Load<Value | undefined> | undefined
   readonly keep: KeepOptions
-  /** Nobody waits for it: it loads what is due, unless another does. */
+  /** True for a background reload. No caller waits for it, and it gives way if another process is loading. */
   readonly isRefresh: boolean
 }
 
 interface Loading<Value> {
-  /** `undefined`: the shared level or another's load took too long. */
+  /** Absent if the shared level, or another process's load, took too long. */
   readonly claim?: KeyClaim
-  /** What there is from before. */
+  /** The expired entry, which may be served if the load fails. */
   readonly former?: LocalEntry<Value> | undefined
 }
 
-const looks = { minMs: 100, maxMs: 1_000 }
-/** After a failed load the source is left alone so long, if there is a value that can be served. */
-const restMs = 1_000
+const pollPauses = { minMs: 100, maxMs: 1_000 }
+/** After a failed load, the stale value is served for this long before the source is tried again. */
+const retryAfterFailureMs = 1_000
 const maxOverdueKeys = 1_000
 
-/** An entry of another shape or function counts as one that ended long ago: a load replaces it. */
+/** An entry of another schema or wrapped function counts as long expired, so that a load replaces it. */
 function unusable<Value>(found: FoundEntry<Value>): FoundEntry<Value> {
   return { ...found, value: undefined, ageMs: Infinity }
 }
 
-/**
- * One value on its way to all callers in this process that ask for it at the same time.
- *
- *     look --the store has it-------------------------------------> serve
- *       |---another loads it--> wait for a change, and look again
- *       |---claimed-----------> load --> keep in both levels -----> serve
- *       '---waited too long---> load --> keep in this process ----> serve
- */
+//     read --the store has it-------------------------------------> serve
+//       |---another loads it--> wait for a change, and read again
+//       |---claimed-----------> load --> keep in both levels -----> serve
+//       '---waited too long---> load --> keep in this process ----> serve
 export class Flight<Value> {
   readonly isRefresh: boolean
   readonly result: Promise<Fetched<Value>>
@@ -89,21 +87,21 @@ export class Flight<Value> {
   readonly #startedMs: number
   /** The cache's keys whose current load has outlasted `loadWait`. It may hang, so nobody waits that long again. */
   readonly #overdue: Set<string>
-  /** Others' loads that ended without a value while this flight waited. */
+  /** How many loads of other processes ended without a value while this flight waited. */
   #emptyLoads = 0
-  #waiting = 0
+  #callerCount = 0
   #loading: { readonly sinceMs: number; readonly closed: Deferred<never> } | undefined
-  /** Its value is not for callers that come later. */
+  /** True once later callers must not join, because the entry has changed. */
   #isOutdated = false
-  /** Its value is not for the local level either. */
+  /** True once the value must not be kept in memory either. */
   #isDoubtful = false
-  /** Since the last look began. */
+  /** Whether the entry has changed since the last read began. */
   #hasChanged = false
-  /** Only a flight that waits for another's load has it. */
+  /** Set only while the flight waits for another process's load. */
   #changed: Deferred<void> | undefined
-  #changedAt = 0
-  /** The same, since the last look began. */
-  #changedInLookAt = 0
+  #changedRevision = 0
+  /** Like `#changedRevision`, but only since the last read began. */
+  #changedDuringRead = 0
 
   constructor(
     parts: FlightParts<Value>,
@@ -121,7 +119,7 @@ export class Flight<Value> {
     this.result.catch(() => {})
   }
 
-  /** Whether it serves one who comes now: if it can do as much, and hears of changes or is young. */
+  /** A new caller may join if the flight can load when the caller can, and is known to be current. */
   canBeJoined(canLoad: boolean): boolean {
     if (this.isRefresh || this.#isOutdated || this.#ending.fired) return false
     const { feed, settings } = this.#parts
@@ -131,35 +129,35 @@ export class Flight<Value> {
     return (this.#canLoad || !canLoad) && this.#nowMs() - knownAtMs <= settings.maxStaleMs
   }
 
-  /** Ends with the signal; the load ends when nobody waits any more. */
+  /** Waits for the result until the signal fires. The load is aborted when its last caller has left. */
   async join(signal: AbortSignal | undefined): Promise<Fetched<Value>> {
-    this.#waiting++
+    this.#callerCount++
     try {
       return await untilAborted(this.result, signal)
     } finally {
-      this.#waiting--
-      if (this.#waiting === 0 && signal?.aborted === true) this.#ending.abort(undefined)
+      this.#callerCount--
+      if (this.#callerCount === 0 && signal?.aborted === true) this.#ending.abort(undefined)
     }
   }
 
-  /** Fails its callers, and frees the key without waiting for the load. */
+  /** Fails the flight's callers, and frees the key without waiting for the load. */
   close(reason: Error): void {
     this.#loading?.closed.reject(reason)
     this.#ending.abort(reason)
   }
 
-  /** The entry was changed at this revision; or, where none is given, another's load has ended without a value. */
+  /** Reports a change of the entry at this revision, or without one, that another load ended without a value. */
   changed(revision = 0): void {
     this.#overdue.delete(this.#request.key)
     if (revision === 0) this.#emptyLoads++
-    this.#changedAt = Math.max(this.#changedAt, revision)
-    this.#changedInLookAt = Math.max(this.#changedInLookAt, revision)
+    this.#changedRevision = Math.max(this.#changedRevision, revision)
+    this.#changedDuringRead = Math.max(this.#changedDuringRead, revision)
     if (this.#loading !== undefined) this.#isOutdated = true
     this.#hasChanged = true
     this.#changed?.resolve()
   }
 
-  /** The entry may be changed at any moment. */
+  /** Reports a change whose outcome is unknown, and which may still take effect at any moment. */
   doubt(): void {
     this.#isOutdated = true
     this.#isDoubtful = true
@@ -174,11 +172,11 @@ export class Flight<Value> {
     const skipsShared = this.#parts.wait.isAway || this.#parts.unsent.covers(key)
     // Refuses a bad key, as the shared level would.
     if (skipsShared) segmentOf(key)
-    const looked = skipsShared ? {} : await this.#look()
-    if ('from' in looked) return looked
+    const outcome = skipsShared ? {} : await this.#readOrClaim()
+    if ('from' in outcome) return outcome
     const unsaved =
-      looked.claim?.unsavedJob && (await this.#unsavedEntry(looked.claim, looked.claim.unsavedJob))
-    return await this.#load(looked, unsaved ? () => unsaved.value as Value : this.#request.load)
+      outcome.claim?.unsavedJob && (await this.#unsavedEntry(outcome.claim, outcome.claim.unsavedJob))
+    return await this.#load(outcome, unsaved ? () => unsaved.value as Value : this.#request.load)
   }
 
   /** An invalidation has removed a write-behind value, which its job may still have. */
@@ -194,12 +192,12 @@ export class Flight<Value> {
     }
   }
 
-  /** Until there is a value, or it is ours to load. */
-  async #look(): Promise<Fetched<Value> | Loading<Value>> {
+  /** Reads the shared level until it has a value, or until this process should load it. */
+  async #readOrClaim(): Promise<Fetched<Value> | Loading<Value>> {
     const { world, settings, feed, shared, local, wrapped, unsaved } = this.#parts
     const { key, isRefresh } = this.#request
     let endMs = this.#startedMs + settings.waitTimeoutMs
-    const backoff = new Backoff(world.random, looks)
+    const backoff = new Backoff(world.random, pollPauses)
     let former: LocalEntry<Value> | undefined
     try {
       let canClaim = this.#canLoad && !isRefresh && shared.expectsMiss === true
@@ -208,26 +206,26 @@ export class Flight<Value> {
         const epoch = feed.epoch
         const timeoutMs = Math.ceil(endMs - asOfMs)
         this.#hasChanged = false
-        this.#changedInLookAt = 0
+        this.#changedDuringRead = 0
         const reading: KeyClaim | Reading<Value> = canClaim
           ? await this.#claim(former?.revision ?? 0, timeoutMs)
           : await this.#read(timeoutMs)
         if ('token' in reading) {
           this.#overdue.delete(key)
           if (reading.lease.isValid) return { claim: reading, former }
-          // It took so long to hear of the claim that another may have the key.
+          // The reply took so long that the claim may have expired.
           await this.#giveUp(reading)
           continue
         }
         const { isTaken } = reading
         const found = reading.found && settings.parse ? await this.#parsed(reading.found) : reading.found
         former = found && local.entryOf(wrapped.disowns(found) ? unusable(found) : found, asOfMs, epoch)
-        // It was changed while the answer was on its way.
-        const isOutdated: boolean = reading.revision < this.#changedInLookAt
+        // The entry may have changed while the reply was in transit.
+        const isOutdated: boolean = reading.revision < this.#changedDuringRead
         canClaim = this.#canLoad && !isOutdated
         if (isOutdated) continue
         unsaved.note(key, found?.isUnsaved === true)
-        const served = former && this.#served(former)
+        const served = former && this.#serveIfUsable(former)
         if (served !== undefined) return served
         if (!this.#canLoad || (isTaken && isRefresh)) return { value: undefined, from: 'nowhere' }
         if (!isTaken) continue
@@ -252,7 +250,7 @@ export class Flight<Value> {
     }
   }
 
-  /** The new end of the wait, after the store has shown that the loader's lease is alive. */
+  /** Returns the new end of the wait, after the store has shown that the loader's lease is alive. */
   #extended(endMs: number, pauseMs: number): number {
     const { waitTimeoutMs, loadWaitMs = waitTimeoutMs } = this.#parts.settings
     const { key } = this.#request
@@ -266,7 +264,7 @@ export class Flight<Value> {
     return lastMs
   }
 
-  /** Most flights end with this read, which costs less than making a signal for it. */
+  /** Most flights end with this read. It takes no signal, since creating one costs more than the read. */
   #read(timeoutMs: number): Promise<Reading<Value>> {
     return new Promise((resolve, reject) => {
       this.#ending.listen(reject)
@@ -281,7 +279,7 @@ export class Flight<Value> {
     try {
       return await wait.for(claiming)
     } catch (error) {
-      // Others would wait for a claim that succeeds late.
+      // Give up a claim that succeeds late, or others would wait for it.
       claiming.then((late) => ('token' in late ? shared.giveUp(late) : undefined)).catch(() => {})
       throw error
     }
@@ -292,7 +290,7 @@ export class Flight<Value> {
     if (claim !== undefined) await wait.for(shared.giveUp(claim)).catch(() => {})
   }
 
-  #served(entry: LocalEntry<Value>): Fetched<Value> | undefined {
+  #serveIfUsable(entry: LocalEntry<Value>): Fetched<Value> | undefined {
     const nowMs = this.#nowMs()
     const isDue = this.#canLoad && nowMs >= entry.refreshAtMs
     if (nowMs >= (this.#canLoad ? entry.staleUntilMs : entry.freshUntilMs)) return undefined
@@ -317,12 +315,10 @@ export class Flight<Value> {
     const { name, world, settings, counts, wrapped, unsaved } = this.#parts
     const { key, isRefresh } = this.#request
     if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
-    if (claim === undefined && unsaved.keys.has(key))
-      throw refusal(
-        'unavailable',
-        `the store does not answer, and holds an unsaved value of the cache "${name}"`,
-        { key },
-      )
+    if (claim === undefined && unsaved.keys.has(key)) {
+      const message = `the store does not answer, and holds an unsaved value of the cache "${name}"`
+      throw refusal('unavailable', message, { key })
+    }
     let keep = this.#request.keep
     const startedMs = this.#nowMs()
     const { signal } = this.#ending
@@ -349,7 +345,7 @@ export class Flight<Value> {
         }),
       )
       stored = await Promise.race([loaded, closed.promise])
-      // A load that was told to stop may have returned a part of the value, or nothing.
+      // A load that saw its signal fire may have returned a part of the value, or nothing.
       if (heedsSignal) signal.throwIfAborted()
       stored = asStored(stored, valueDialects.internal)
       value = settings.parse === undefined ? stored : await settings.parse(stored)
@@ -363,18 +359,13 @@ export class Flight<Value> {
 
   async #failed(error: unknown, { claim, former }: Loading<Value>): Promise<Fetched<Value>> {
     const { name, world } = this.#parts
-    const spared = this.#spared(former, claim)
+    const fallback = this.#staleFallback(former, claim)
     await this.#giveUp(claim)
-    const isUnseen = spared !== undefined || (this.#waiting === 0 && !this.isRefresh)
+    const isUnseen = fallback !== undefined || (this.#callerCount === 0 && !this.isRefresh)
+    const message = "a cache's load function threw; any waiting callers get the stale value"
     if (isUnseen && !isAbortOf(this.#ending.signal, error))
-      logUserError(
-        world,
-        'warn',
-        "a cache's load function threw; any waiting callers get the stale value",
-        error,
-        { cache: name, key: maskedPath(this.#request.key) },
-      )
-    if (spared !== undefined) return spared
+      logUserError(world, 'warn', message, error, { cache: name, key: maskedPath(this.#request.key) })
+    if (fallback !== undefined) return fallback
     throw error
   }
 
@@ -398,17 +389,20 @@ export class Flight<Value> {
     }
   }
 
-  /** What can be served in place of a value that could not be loaded. */
-  #spared(former: LocalEntry<Value> | undefined, claim: KeyClaim | undefined): Fetched<Value> | undefined {
+  /** Returns the stale value, if it may be served in place of one that could not be loaded. */
+  #staleFallback(
+    former: LocalEntry<Value> | undefined,
+    claim: KeyClaim | undefined,
+  ): Fetched<Value> | undefined {
     const { local, settings } = this.#parts
     const nowMs = this.#nowMs()
-    const isOutdated = claim === undefined || this.#changedAt > claim.revision
+    const isOutdated = claim === undefined || this.#changedRevision > claim.revision
     if (former === undefined || isOutdated || local.stalenessMs(former, nowMs) > settings.maxStaleMs)
       return undefined
     const untilMs = Math.max(former.graceUntilMs, former.staleUntilMs)
     if (nowMs >= untilMs) return undefined
-    const restUntilMs = Math.min(untilMs, nowMs + restMs)
-    this.#putLocally({ ...former, refreshAtMs: restUntilMs, staleUntilMs: restUntilMs })
+    const retryAtMs = Math.min(untilMs, nowMs + retryAfterFailureMs)
+    this.#putLocally({ ...former, refreshAtMs: retryAtMs, staleUntilMs: retryAtMs })
     return { value: former.value, from: 'load', isStale: true }
   }
 
@@ -423,21 +417,21 @@ export class Flight<Value> {
     const asOfMs = this.#nowMs()
     const epoch = feed.epoch
     const found = { value, ageMs: 0, ttlMs: entry.ttlMs }
-    const keepAlone = (): void => {
-      if (this.#changedAt === 0 && !this.#isDoubtful) local.putAlone(key, value, entry.ttlMs, startedMs)
+    const keepInMemoryOnly = (): void => {
+      if (this.#changedRevision === 0 && !this.#isDoubtful) local.putAlone(key, value, entry.ttlMs, startedMs)
     }
     if (entry.ttlMs < 1) return await this.#giveUp(claim)
-    if (claim === undefined) return keepAlone()
+    if (claim === undefined) return keepInMemoryOnly()
     try {
       const revision = await wait.for(shared.put(key, entry, claim))
-      if (revision !== undefined && revision >= this.#changedAt)
+      if (revision !== undefined && revision >= this.#changedRevision)
         this.#putLocally(local.entryOf({ ...found, revision }, asOfMs, epoch))
     } catch (error) {
       if (isAlthingError(error, 'invalid-argument')) throw error
       const message = 'could not store a loaded value in the cache; the caller still gets the value'
       if (settings.isStoreOptional && isOutage(error)) {
         reportFailure(world, message, error)
-        keepAlone()
+        keepInMemoryOnly()
       } else world.logger.log('warn', message, { key: maskedPath(key), error: String(error) })
     }
   }

@@ -7,7 +7,8 @@ import { keptAs } from './cache-settings.ts'
 import type { KeepOptions, Load } from './cache-types.ts'
 import { Flight, type FlightParts, type FlightRequest } from './flight.ts'
 
-/** The flights of one cache. A key can have several: one that nobody can join any more must still hear of changes. */
+// The flights of one cache. A flight fetches a key for all callers that miss it at the same time. A key can have
+// several, because one that nobody may join any more must still learn of changes.
 export class Flights<Value> {
   readonly #parts: FlightParts<Value>
   readonly #loads: AdmissionQueue | undefined
@@ -29,26 +30,21 @@ export class Flights<Value> {
     return [...this.#byKey.values()].flatMap((flights) => [...flights])
   }
 
-  /** One that a caller can join, started if need be. */
+  /** Returns a flight that the caller can join, and starts one if needed. */
   for(key: string, load: Load<Value | undefined> | undefined, keep: KeepOptions): Flight<Value> {
     for (const flight of this.of(key)) if (flight.canBeJoined(load !== undefined)) return flight
     return this.#start({ key, load, keep, isRefresh: false })
   }
 
-  /** Loads the value in the background, unless that is under way. */
+  /** Reloads the value in the background, unless a reload is already running. */
   refresh(key: string, load: Load<Value | undefined> | undefined, options: KeepOptions): void {
     if (load === undefined) return
     for (const { isRefresh } of this.of(key)) if (isRefresh) return
     const { name, world } = this.#parts
     this.#start({ key, load, keep: keptAs({}, options), isRefresh: true }).result.catch((error: unknown) => {
       if (isAlthingError(error, 'closed')) return
-      logUserError(
-        world,
-        'warn',
-        'could not refresh a cached value; the old value is served until it expires',
-        error,
-        { cache: name, key: maskedPath(key) },
-      )
+      const message = 'could not refresh a cached value; the old value is served until it expires'
+      logUserError(world, 'warn', message, error, { cache: name, key: maskedPath(key) })
     })
   }
 

@@ -1,15 +1,15 @@
 import type { Clock } from '../../core/contracts/world.ts'
 import type { HotKey } from './cache-types.ts'
 
-/** One use in so many is counted. */
-const sampled = 16
+/** One read in this many is counted. */
+const sampleEvery = 16
 const maxKeys = 1_000
 const windowMs = 10_000
 const maxShown = 10
-/** Keys that are asked for less often are not hot. */
+/** Keys that are read less often than this are not hot. */
 const minPerSecond = 10
 
-/** Which keys are asked for most, from a sample of the uses in windows of ten seconds. */
+/** Finds a cache's most frequently read keys, from a sample of the reads in windows of ten seconds. */
 export class HotKeys {
   readonly #clock: Clock
   #uses = 0
@@ -23,29 +23,29 @@ export class HotKeys {
   }
 
   used(key: string, nowMs: number): void {
-    if (++this.#uses % sampled !== 0) return
+    if (++this.#uses % sampleEvery !== 0) return
     const count = this.#counts.get(key)
     if (count !== undefined || this.#counts.size < maxKeys) this.#counts.set(key, (count ?? 0) + 1)
-    this.#turn(nowMs)
+    this.#rotateWindow(nowMs)
   }
 
-  /** The hottest first: of the last whole window, or of this one while it is the first. */
+  /** The hot keys of the last complete window, hottest first. If it had none, those of the current window. */
   get list(): readonly HotKey[] {
-    this.#turn(this.#clock.monotonicMs())
+    this.#rotateWindow(this.#clock.monotonicMs())
     return this.#last.length > 0 ? this.#last : this.#hottest(windowMs)
   }
 
-  #turn(nowMs: number): void {
-    const takenMs = nowMs - this.#startedMs
-    if (takenMs < windowMs) return
-    this.#last = this.#hottest(takenMs)
+  #rotateWindow(nowMs: number): void {
+    const elapsedMs = nowMs - this.#startedMs
+    if (elapsedMs < windowMs) return
+    this.#last = this.#hottest(elapsedMs)
     this.#counts = new Map()
-    this.#startedMs += takenMs
+    this.#startedMs += elapsedMs
   }
 
-  #hottest(takenMs: number): readonly HotKey[] {
+  #hottest(elapsedMs: number): readonly HotKey[] {
     return [...this.#counts]
-      .map(([key, count]) => ({ key, perSecond: Math.round((count * sampled * 1_000) / takenMs) }))
+      .map(([key, count]) => ({ key, perSecond: Math.round((count * sampleEvery * 1_000) / elapsedMs) }))
       .filter(({ perSecond }) => perSecond >= minPerSecond)
       .sort((a, b) => b.perSecond - a.perSecond)
       .slice(0, maxShown)

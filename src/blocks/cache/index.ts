@@ -1,3 +1,4 @@
+// Caches: in memory, shared through the store, replicated among a group's members, and for HTTP responses.
 export { createHttpCache, createMemoryCache } from './adapters/process-caches.ts'
 export { BloomFilter, type BloomFilterOptions } from './bloom-filter.ts'
 export { type CacheServiceOptions, CacheService, cacheRequirements } from './cache-service.ts'

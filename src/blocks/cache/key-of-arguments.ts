@@ -3,7 +3,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { hiddenStateOf } from '../../core/base/hidden-state.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 
-/** The default key of a call: its arguments as JSON. Throws `invalid-argument` if different arguments could have the same one. */
+/** The default cache key of a wrapped call: its arguments as JSON. Throws `invalid-argument` if that is ambiguous. */
 export function keyOfArguments(...given: readonly unknown[]): string {
   try {
     return JSON.stringify(given, distinct)
@@ -13,7 +13,7 @@ export function keyOfArguments(...given: readonly unknown[]): string {
   }
 }
 
-/** Spells out the values that plain JSON would confuse. */
+/** A replacer that spells out the values which plain JSON would confuse. */
 function distinct(this: unknown, _name: string, value: unknown): unknown {
   if (value === undefined) return Array.isArray(this) ? { Undefined: true } : value
   if (typeof value === 'function' || typeof value === 'symbol') throw new Error(`one has a ${typeof value}`)

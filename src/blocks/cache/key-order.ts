@@ -1,3 +1,5 @@
+// Keeps one process's writes to each cache key in the order of their calls. Writes that wait for the same turn form a
+// batch, in which the newest replaces the older ones. So a busy key builds up no backlog.
 import { createDeferred } from '../../core/base/deferred.ts'
 
 export type WriteKind = 'set' | 'delete'
@@ -7,23 +9,22 @@ export interface KeyTurn {
   readonly before: Promise<boolean> | undefined
   /** Whether the writes before this one leave an entry. Absent if only the store knows. */
   readonly findsEntry?: boolean | undefined
-  /** Ends the turn, also one that has given up waiting. */
+  /** Ends the turn. Call it even if the write gave up waiting. */
   end(hasLanded?: boolean): void
 }
 
-/** Writes that wait for the same turn. The newest goes first, and an older one runs only if all newer ones have failed. */
+/** The newest write of a batch goes first. An older one runs only if all newer ones have failed. */
 interface Batch {
   readonly kind: WriteKind
   readonly opened: Promise<unknown>
   readonly writes: { readonly kind: WriteKind; readonly isCovered: Promise<boolean> }[]
 }
 
-/** Keeps the writes of one process to each key in the order of their calls. A busy key builds up no backlog. */
 export class KeyOrder {
   readonly #last = new Map<string, Promise<unknown>>()
   readonly #batches = new Map<string, Batch>()
 
-  /** Without a key, the turn follows those of all keys, and holds up no later one. Without a kind, it is never replaced. */
+  /** Without a key, the turn follows all earlier ones and blocks no later one. Without a kind, it is never replaced. */
   enter(key: string | undefined, kind?: WriteKind): KeyTurn {
     if (key === undefined) {
       const before = this.#last.size === 0 ? undefined : Promise.all(this.#last.values()).then(() => false)
@@ -32,20 +33,20 @@ export class KeyOrder {
     const batch = kind && this.#batchFor(key, kind)
     if (batch === undefined) this.#batches.delete(key)
     const writes = batch?.writes ?? []
-    const place = writes.length
+    const index = writes.length
     const findsEntry = writes[0]?.kind === 'set' ? writes.at(-1)?.kind === 'set' : undefined
-    const before = (batch?.opened ?? this.#last.get(key))?.then(() => writes[place + 1]?.isCovered ?? false)
+    const before = (batch?.opened ?? this.#last.get(key))?.then(() => writes[index + 1]?.isCovered ?? false)
     const ended = createDeferred<boolean>()
     const isCovered = Promise.all([before, ended.promise]).then((outcomes) => outcomes.includes(true))
     if (kind !== undefined) writes.push({ kind, isCovered })
-    if (place === 0) {
+    if (index === 0) {
       this.#last.set(key, isCovered)
       void isCovered.then(() => this.#last.get(key) === isCovered && this.#last.delete(key))
     }
-    return { before, findsEntry, end: (hasLanded = false) => ended.resolve(hasLanded) }
+    return { before, findsEntry, end: (hasSucceeded = false) => ended.resolve(hasSucceeded) }
   }
 
-  /** A value never replaces the deletes at the start of a batch: their callers must learn whether the entry existed. */
+  /** A `set` never replaces the deletes that begin a batch: their callers must learn whether the entry existed. */
   #batchFor(key: string, kind: WriteKind): Batch | undefined {
     const waiting = this.#batches.get(key)
     if (waiting?.kind === kind || waiting?.kind === 'set') return waiting

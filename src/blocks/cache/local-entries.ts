@@ -6,14 +6,14 @@ import type { ChangeFeed } from './change-feed.ts'
 import { createMemoryCache, type MemoryCache } from './memory/memory-cache.ts'
 import type { FoundEntry } from './stored-entries.ts'
 
-/** A value with its times, by the monotonic clock of this process. */
+/** A cached value with its deadlines, on this process's monotonic clock. */
 export interface LocalEntry<Value> {
   readonly value: Value | undefined
-  /** Of the shared entry; 0: it is not in the shared level. */
+  /** The revision of the shared entry, or 0 if the value is not in the shared level. */
   readonly revision: number
-  /** It was current then. */
+  /** When the value was known to be current. */
   readonly asOfMs: number
-  /** Changes are heard as long as the feed is in the same one. */
+  /** The change feed's epoch at that time. While that lasts, this process learns of every change. */
   readonly epoch: number
   readonly refreshAtMs: number
   readonly freshUntilMs: number
@@ -21,15 +21,15 @@ export interface LocalEntry<Value> {
   readonly graceUntilMs: number
 }
 
-/** No epoch of a feed. */
+/** An epoch that no feed has. */
 const notFollowed = -1
 
-/** The level of a cache in this process. It serves nothing that has not been known to be current within `maxStaleMs`. */
+/** The in-memory level of a two-level cache. It serves only values known to be current within `maxStaleMs`. */
 export class LocalEntries<Value> {
   readonly #feed: ChangeFeed
   readonly #settings: CacheSettings<Value>
   readonly #memory: MemoryCache<LocalEntry<Value>> | undefined
-  /** The longest time for which something that was served had not been known to be current. */
+  /** The highest staleness of any value served so far. */
   stalenessMsMax = 0
 
   constructor(
@@ -45,7 +45,7 @@ export class LocalEntries<Value> {
     this.#memory = createMemoryCache<LocalEntry<Value>>({
       ...bounds,
       world,
-      // The entries have their own times, by which they are judged when they are asked for.
+      // The entries carry their own deadlines, which are checked at each read.
       ttl: Number.POSITIVE_INFINITY,
       weigh: weigh && (({ value }, key) => (value === undefined || value === null ? 1 : weigh(value, key))),
     })
@@ -71,13 +71,13 @@ export class LocalEntries<Value> {
     }
   }
 
-  /** How long ago the entry was known to be current. */
+  /** How long ago the entry was last known to be current. */
   stalenessMs({ epoch, asOfMs }: LocalEntry<Value>, nowMs: number): number {
     const feed = this.#feed
     return nowMs - (epoch === feed.epoch ? Math.max(asOfMs, feed.completeAtMs) : asOfMs)
   }
 
-  /** What may be served now; what is stale only where it can be loaded anew. */
+  /** Returns the entry if it may be served now. An expired one is served only if the caller can reload it. */
   served(key: string, canLoad: boolean, nowMs: number): LocalEntry<Value> | undefined {
     const entry = this.#memory?.get(key)
     if (entry === undefined) return undefined
@@ -101,7 +101,7 @@ export class LocalEntries<Value> {
     this.#memory?.set(key, this.entryOf({ value, ageMs: 0, ttlMs, revision: 0 }, asOfMs, notFollowed))
   }
 
-  /** The shared entry was changed at this revision. */
+  /** Drops the entry if it is older than this revision of the shared one. */
   outdate(key: string, revision: number): void {
     const entry = this.#memory?.peek(key)
     if (entry !== undefined && entry.revision < revision) this.#memory?.delete(key)

@@ -25,18 +25,17 @@ const ticketMs = 86_400_000
 
 type Parts = Pick<SharedEntriesParts, 'store' | 'world' | 'claimTtlMs'>
 
-/**
- * The shared level on plain keys. All that concerns one key is in one partition:
- *
- *     c/CACHE/KEY   the entry: time written, ttl (perhaps with `.STAMP`), job, tags, a space, and the value's JSON
- *     l/CACHE/KEY   the claim to load or write it
- *     l/CACHE       the set of claimed keys
- *     t/CACHE/TAG   the set of keys with the tag
- *     u/CACHE/KEY   the job of the latest write-behind value, until that is saved
- *     w/CACHE/JOB   the ticket to show the value of a write-behind job
- *
- * Any of them may be evicted. So a claim or a tagged entry counts only while its sets list it.
- */
+// The shared level of a cache on "plain keys": native Redis keys, outside the store's model. `SharedEntries` documents
+// the methods. A claim lets one process load or write a key. Everything about one key is in one partition:
+//
+//     c/CACHE/KEY   the entry: time written, ttl (perhaps with `.STAMP`), job, tags, a space, and the value's JSON
+//     l/CACHE/KEY   the claim to load or write it
+//     l/CACHE       the set of claimed keys
+//     t/CACHE/TAG   the set of keys with the tag
+//     u/CACHE/KEY   the mark: the job of the latest write-behind value, until that is saved
+//     w/CACHE/JOB   the ticket, which permits a write-behind job's value to be shown
+//
+// Redis may evict any of them. So a claim or a tagged entry counts only while its sets list it.
 export class PlainEntries<Value> implements SharedLevel<Value> {
   readonly #parts: Parts
   readonly #keys: PlainKeys
@@ -59,7 +58,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   }
 
   async read(key: string, call?: CallOptions): Promise<Reading<Value> & { readonly job?: string }> {
-    const entry = this.#entry(key)
+    const entry = this.#entryKey(key)
     const partition = this.#keys.partitionOf(key)
     const stored = await this.#keys.get(partition, entry, call)
     if (stored === undefined) return { found: undefined, revision: 0, isTaken: false }
@@ -81,7 +80,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     }
   }
 
-  /** `mark`: the key's mark of an unsaved value, which the first try expects to be absent. */
+  /** `mark` is the key's mark of an unsaved value. The first try expects that there is none. */
   async claimLoad(
     key: string,
     seen: number,
@@ -89,8 +88,8 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     mark?: PlainValue,
   ): Promise<KeyClaim | Reading<Value>> {
     const unchanged: PlainStep[] = [
-      { op: 'expect', key: this.#entry(key), revision: seen },
-      { op: 'expect', key: this.#mark(key), revision: mark?.revision ?? 0 },
+      { op: 'expect', key: this.#entryKey(key), revision: seen },
+      { op: 'expect', key: this.#markKey(key), revision: mark?.revision ?? 0 },
     ]
     const claim = await this.#claim(key, 'load', 0, unchanged, call).catch((error: unknown) => {
       // A full server refuses claims, and still serves reads.
@@ -103,25 +102,25 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     }
     const reading = await this.read(key, call)
     if (reading.revision !== seen) return reading
-    const newest = await this.#keys.get(this.#keys.partitionOf(key), this.#mark(key), call)
+    const newest = await this.#keys.get(this.#keys.partitionOf(key), this.#markKey(key), call)
     if (newest?.revision === mark?.revision) return { ...reading, isTaken: true }
     return await this.claimLoad(key, seen, call, newest)
   }
 
   async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
-    const steps: PlainStep[] = [{ op: 'delete', key: this.#entry(key) }, this.#changed({ keys: [key] })]
+    const steps: PlainStep[] = [{ op: 'delete', key: this.#entryKey(key) }, this.#changed({ keys: [key] })]
     for (let seen = 0; ; ) {
       const claim = await this.#claim(key, 'write', seen, steps, call)
       if (claim !== undefined) {
         // The fence may have ended between its check and the claim.
-        if (this.#isFencedApart(call))
+        if (this.#isFenceElsewhere(call))
           await writeTxn(this.#parts.store, {}, call).catch(async (error: unknown) => {
             await this.giveUp(claim)
             throw error
           })
         return claim
       }
-      const taken = await this.#keys.get(this.#keys.partitionOf(key), this.#load(key), call)
+      const taken = await this.#keys.get(this.#keys.partitionOf(key), this.#claimKey(key), call)
       if (taken?.value === 'write') return undefined
       seen = taken?.revision ?? 0
     }
@@ -129,8 +128,8 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
 
   async giveUp(claim: KeyClaim): Promise<void> {
     const { key } = claim
-    const steps: PlainStep[] = [...this.#ending(claim), { op: 'delete', key: this.#load(key) }]
-    // Otherwise it expires.
+    const steps: PlainStep[] = [...this.#ending(claim), { op: 'delete', key: this.#claimKey(key) }]
+    // If this fails, the claim expires.
     await this.#write(key, [...steps, this.#changed({ freed: key })]).catch(() => {})
   }
 
@@ -151,15 +150,13 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     }
   }
 
-  /**
-   * The job's transaction commits the write, and the entry follows. If the process dies between them, the value shows once it is saved.
-   * {@link settle} takes the ticket away, so a slow writer cannot mark a saved value as pending.
-   */
+  // The job's transaction commits the write, and the entry follows. If the process dies between them, the value shows
+  // once it is saved. `settle` deletes the ticket, so that a slow writer cannot mark a saved value as pending.
   async putPending(key: string, entry: NewEntry, job: JobWrites, call: WriteOptions = {}): Promise<number> {
     const pending = { ...entry, ttlMs: pendingMs, extraMs: 0 }
     // Refuses a bad value or key before the job is stored.
     this.#puts(key, pending)
-    const ticket = this.#ticket(job.id)
+    const ticket = this.#ticketKey(job.id)
     const discard = { op: 'delete', key: ticket } as const
     const unfenced = { ...call, fence: undefined }
     const issue = { op: 'put', key: ticket, value: '1', ttlMs: this.#pinned(ticketMs) } as const
@@ -168,16 +165,13 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     try {
       order = (await writeTxn(this.#parts.store, { compare: job.compare, then: job.then }, call)).revision
       const puts = this.#puts(key, pending, `${encodeURIComponent(job.id)}:${order}`)
-      puts.push({ op: 'put', key: this.#mark(key), value: job.id, ttlMs: this.#pinned(pendingMs) })
+      puts.push({ op: 'put', key: this.#markKey(key), value: job.id, ttlMs: this.#pinned(pendingMs) })
       for (let steps: PlainStep[] = [{ op: 'expect', key: ticket, revision: issued }, ...puts]; ; ) {
         const { revision, job: other = '' } = await this.read(key, unfenced)
         const isOvertaken = revision > issued && Number(other.split(':')[1]) > order
-        const isUnchanged = { op: 'expect', key: this.#entry(key), revision } as const
-        const reply = await this.#write(
-          key,
-          isOvertaken ? [discard] : [isUnchanged, ...steps, discard],
-          unfenced,
-        )
+        const isUnchanged = { op: 'expect', key: this.#entryKey(key), revision } as const
+        const attempt = isOvertaken ? [discard] : [isUnchanged, ...steps, discard]
+        const reply = await this.#write(key, attempt, unfenced)
         if (reply !== undefined) return reply[0]
         if (!(await this.#keys.get(this.#keys.partitionOf(key), ticket, unfenced))) steps = this.#deletes(key)
       }
@@ -191,26 +185,22 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     for (;;) {
       const { revision, job: pending = '' } = await this.read(key)
       const steps: PlainStep[] = [
-        { op: 'expect', key: this.#entry(key), revision },
-        { op: 'delete', key: this.#ticket(job) },
+        { op: 'expect', key: this.#entryKey(key), revision },
+        { op: 'delete', key: this.#ticketKey(job) },
       ]
-      // The entry of another job stays: that write is on its way.
+      // The entry of another job stays, since that write is still to come.
       if (pending === '') steps.push(...this.#deletes(key))
       else if (pending.split(':')[0] === encodeURIComponent(job))
-        steps.push(...this.#puts(key, entry), { op: 'delete', key: this.#mark(key) })
+        steps.push(...this.#puts(key, entry), { op: 'delete', key: this.#markKey(key) })
       if (pending === '') await this.unmark(key, job)
       if (await this.#write(key, steps)) return
     }
   }
 
   async unmark(key: string, job: string): Promise<void> {
-    const mark = this.#mark(key)
+    const mark = this.#markKey(key)
     const { value, revision = 0 } = (await this.#keys.get(this.#keys.partitionOf(key), mark)) ?? {}
-    if (value === job)
-      await this.#write(key, [
-        { op: 'expect', key: mark, revision },
-        { op: 'delete', key: mark },
-      ])
+    if (value === job) await this.#write(key, deleteIfUnchanged(mark, revision))
   }
 
   async delete(key: string, call?: WriteOptions): Promise<{ revision: number; deleted: number }> {
@@ -219,9 +209,9 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   }
 
   async deleteTagged(tag: string, call?: WriteOptions): Promise<number> {
-    const set = this.#tag(keySegment('tag', tag))
+    const set = this.#tagKey(keySegment('tag', tag))
     await this.#outdateLoads(call)
-    const deleted = await this.#drain(set, (key) => this.#entry(key), call)
+    const deleted = await this.#drain(set, (key) => this.#entryKey(key), call)
     // Processes may hold entries that an evicted set has listed.
     if (this.#keys.mayEvict) await this.#keys.write(0, [this.#changed({ all: true })], call)
     return deleted
@@ -231,78 +221,70 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   async clear(call?: WriteOptions): Promise<number> {
     await this.#outdateLoads(call)
     let deleted = 0
-    for await (const { partition, keys } of this.#keys.scan(`${plainEntriesPrefix}${this.#segment}/`, call))
-      deleted += deletedBy(
-        await this.#keys.write(
-          partition,
-          keys.map((key) => ({ op: 'delete', key })),
-          call,
-        ),
-      )
+    for await (const { partition, keys } of this.#keys.scan(`${plainEntriesPrefix}${this.#segment}/`, call)) {
+      const deletes = keys.map((key): PlainStep => ({ op: 'delete', key }))
+      deleted += deletedBy(await this.#keys.write(partition, deletes, call))
+    }
     await this.#keys.write(0, [this.#changed({ all: true })], call)
     return deleted
   }
 
-  /** Deletes an entry that one of its tags does not list. */
+  /** Checks that all of an entry's tags list it. If one does not, it deletes the entry. */
   async #isListed(key: string, revision: number, tags: string[], call?: CallOptions): Promise<boolean> {
     const partition = this.#keys.partitionOf(key)
-    const entry = this.#entry(key)
+    const entry = this.#entryKey(key)
     const listed = await Promise.all(
-      tags.map((tag) => this.#keys.hasMember(partition, this.#tag(tag), key, call)),
+      tags.map((tag) => this.#keys.hasMember(partition, this.#tagKey(tag), key, call)),
     )
     // A newer entry may have listed the key again.
     if (listed.every(Boolean)) return (await this.#keys.get(partition, entry, call))?.revision === revision
-    await this.#write(
-      key,
-      [
-        { op: 'expect', key: entry, revision },
-        { op: 'delete', key: entry },
-      ],
-      call,
-    )
+    await this.#write(key, deleteIfUnchanged(entry, revision), call)
     return false
   }
 
   #change(key: string, steps: readonly PlainStep[], call?: WriteOptions): Promise<PlainReply> {
-    if (this.#isFencedApart(call)) return this.#changeUnderClaim(key, steps, call)
+    if (this.#isFenceElsewhere(call)) return this.#changeUnderClaim(key, steps, call)
     return this.#write(key, steps, call) as Promise<PlainReply>
   }
 
-  #isFencedApart(call?: WriteOptions): boolean {
+  #isFenceElsewhere(call?: WriteOptions): boolean {
     return call?.fence !== undefined && this.#keys.partitions > 1
   }
 
-  /**
-   * Every change of a key ends its claim. So a write that needs a claim from before its fence was checked cannot follow
-   * a change by the next holder. Any client's claim will do.
-   */
+  // Applies a fenced change when the fence is in another partition. Every change of a key ends its claim. So a write
+  // that needs a claim from before its fence was checked cannot follow a change by the next holder. Any claim will
+  // do.
   async #changeUnderClaim(
     key: string,
     steps: readonly PlainStep[],
     call?: WriteOptions,
   ): Promise<PlainReply> {
     const partition = this.#keys.partitionOf(key)
-    const load = this.#load(key)
+    const load = this.#claimKey(key)
     for (;;) {
       const seen = (await this.#keys.get(partition, load, call))?.revision ?? 0
-      const stands = seen > 0 && (await this.#keys.hasMember(partition, this.#claims, key, call))
+      const isClaimed = seen > 0 && (await this.#keys.hasMember(partition, this.#claims, key, call))
       // A full server accepts an empty value, so deletes still work.
-      const own = stands ? undefined : await this.#claim(key, '', seen, [], { ...call, fence: undefined })
-      if (!stands && own === undefined) continue
+      const ownClaim = isClaimed
+        ? undefined
+        : await this.#claim(key, '', seen, [], { ...call, fence: undefined })
+      if (!isClaimed && ownClaim === undefined) continue
       const isListed = { op: 'expectMember', key: this.#claims, value: key } as const
-      const ending = own ? this.#ending(own) : [{ op: 'expect', key: load, revision: seen } as const]
+      const ending = ownClaim
+        ? this.#ending(ownClaim)
+        : [{ op: 'expect', key: load, revision: seen } as const]
       let reply: PlainReply | undefined
       try {
         reply = await this.#write(key, [isListed, ...ending, ...steps], call)
         if (reply !== undefined) return reply
       } finally {
-        if (own !== undefined && reply === undefined) await this.giveUp(own)
+        if (ownClaim !== undefined && reply === undefined) await this.giveUp(ownClaim)
       }
     }
   }
 
   async #outdateLoads(call?: WriteOptions): Promise<void> {
-    await this.#drain(this.#claims, (key) => this.#load(key), call)
+    await this.#drain(this.#claims, (key) => this.#claimKey(key), call)
     await this.#keys.write(0, [this.#changed({ loads: true })], call)
   }
 
@@ -334,21 +316,17 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     { signal, ...call }: WriteOptions = {},
   ): Promise<KeyClaim | undefined> {
     const { world, claimTtlMs: ttlMs } = this.#parts
-    const load = this.#load(key)
+    const load = this.#claimKey(key)
     const listed = { op: 'addMember', key: this.#claims, value: key, ttlMs } as const
     const untilMs = world.clock.monotonicMs() + ttlMs
     if (signal?.aborted) throw abortedError(signal)
-    // Without the signal: others would wait for a claim whose reply nobody has read.
+    // The write takes no signal, or others would wait for a claim whose reply nobody has read.
     const steps: PlainStep[] = [...first, { op: 'put', key: load, value, ttlMs }, listed, { op: 'nextToken' }]
     const reply = await this.#write(key, [{ op: 'expect', key: load, revision: seen }, ...steps], call)
     if (reply === undefined) return undefined
     const [revision] = reply
-    const claim = {
-      key,
-      revision,
-      token: reply.at(-1) as number,
-      lease: { isValid: world.clock.monotonicMs() < untilMs },
-    }
+    const lease = { isValid: world.clock.monotonicMs() < untilMs }
+    const claim = { key, revision, token: reply.at(-1) as number, lease }
     this.#renew(claim, [
       { op: 'expect', key: load, revision },
       { op: 'expectMember', key: this.#claims, value: key },
@@ -369,10 +347,8 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
       )
       if (this.#renewals.delete(claim) && isHeld) this.#renew(claim, steps)
     }
-    this.#renewals.set(
-      claim,
-      world.timers.after(claimTtlMs / 4, () => void detached(renew)),
-    )
+    const timer = world.timers.after(claimTtlMs / 4, () => void detached(renew))
+    this.#renewals.set(claim, timer)
   }
 
   /** Stops renewing the claim, and returns the steps that require and unlist it. */
@@ -381,7 +357,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     this.#renewals.get(claim)?.cancel()
     this.#renewals.delete(claim)
     return [
-      { op: 'expect', key: this.#load(key), revision },
+      { op: 'expect', key: this.#claimKey(key), revision },
       { op: 'removeMember', key: this.#claims, value: key },
     ]
   }
@@ -400,28 +376,24 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     const stamp = entry.stamp === undefined ? '' : `.${entry.stamp}`
     const header = [times + stamp, job, ...(this.#keys.mayEvict && job === '' ? tags : [])].join(',')
     const ttlMs = entry.ttlMs + entry.extraMs
+    const entryTtlMs = job === '' ? ttlMs : this.#pinned(ttlMs)
     return [
-      {
-        op: 'put',
-        key: this.#entry(key),
-        value: `${header} ${json}`,
-        ttlMs: job === '' ? ttlMs : this.#pinned(ttlMs),
-      },
-      { op: 'delete', key: this.#load(key) },
+      { op: 'put', key: this.#entryKey(key), value: `${header} ${json}`, ttlMs: entryTtlMs },
+      { op: 'delete', key: this.#claimKey(key) },
       this.#changed({ keys: [key], unsaved: job ? true : undefined }),
-      ...tags.map((tag): PlainStep => ({ op: 'addMember', key: this.#tag(tag), value: key, ttlMs })),
+      ...tags.map((tag): PlainStep => ({ op: 'addMember', key: this.#tagKey(tag), value: key, ttlMs })),
     ]
   }
 
-  /** A server that runs queues evicts only keys that expire. */
+  /** The TTL of a key that must not be evicted. A server that runs queues evicts only keys that expire. */
   #pinned(ttlMs: number): number {
     return this.#keys.mayEvict ? Infinity : ttlMs
   }
 
   #deletes(key: string): PlainStep[] {
     return [
-      { op: 'delete', key: this.#entry(key) },
-      { op: 'delete', key: this.#load(key) },
+      { op: 'delete', key: this.#entryKey(key) },
+      { op: 'delete', key: this.#claimKey(key) },
       this.#changed({ keys: [key] }),
     ]
   }
@@ -434,25 +406,30 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     return { op: 'notify', value: JSON.stringify({ cache: this.#name, ...change }) }
   }
 
-  #entry(key: string): string {
+  #entryKey(key: string): string {
     return `${plainEntriesPrefix}${this.#segment}/${segmentOf(key)}`
   }
 
-  #load(key: string): string {
+  #claimKey(key: string): string {
     return `${this.#claims}/${segmentOf(key)}`
   }
 
-  #mark(key: string): string {
+  #markKey(key: string): string {
     return `u/${this.#segment}/${segmentOf(key)}`
   }
 
-  #ticket(job: string): string {
+  #ticketKey(job: string): string {
     return `w/${this.#segment}/${job}`
   }
 
-  #tag(segment: string): string {
+  #tagKey(segment: string): string {
     return `t/${this.#segment}/${segment}`
   }
+}
+
+function deleteIfUnchanged(key: string, revision: number): PlainStep[] {
+  const isUnchanged = { op: 'expect', key, revision } as const
+  return [isUnchanged, { op: 'delete', key }]
 }
 
 function deletedBy(reply: PlainReply | undefined): number {

@@ -9,15 +9,15 @@ import { textFromBytes, bytesFromText } from '../../core/base/bytes.ts'
 import type { EntryLeases } from '../../core/leases/entry-leases.ts'
 import { type Reading, storedEntry, type StoredEntry, StoredEntries } from './stored-entries.ts'
 
-/** To load or to write one value, alone in the cluster. */
+/** The exclusive right, across all processes, to load or write one value. */
 export interface KeyClaim {
   readonly key: string
-  /** The store refuses what is written under it once another has the key, or the entry was changed. */
+  /** The fencing token. Writes under it are refused once another process has the key, or the entry has changed. */
   readonly token: number
-  /** Of the shared level, when the claim was made. */
+  /** The revision of the shared level when the claim was made. */
   readonly revision: number
   readonly lease: Pick<KeptLease, 'isValid'>
-  /** Of a load: the write-behind job whose value the source may lack. */
+  /** For a load: the write-behind job whose value the source may lack. */
   readonly unsavedJob?: string | undefined
 }
 
@@ -25,9 +25,9 @@ interface LeasedClaim extends KeyClaim {
   readonly lease: KeptLease
 }
 
-/** {@link SharedEntries} defines it on store keys. A claim goes back to the level that made it. */
+/** The shared level on any engine. {@link SharedEntries} documents it. A claim returns to the level that made it. */
 export interface SharedLevel<Value> extends Omit<SharedEntries<Value>, 'giveUp' | 'put'> {
-  /** Recent keys were absent, so a loader saves a round trip if it claims without reading first. */
+  /** True if recent keys were absent. A loader then saves a round trip by claiming without reading first. */
   readonly expectsMiss?: boolean
   giveUp(claim: KeyClaim): Promise<void>
   put(key: string, entry: NewEntry, claim?: KeyClaim, call?: WriteOptions): Promise<number | undefined>
@@ -36,23 +36,23 @@ export interface SharedLevel<Value> extends Omit<SharedEntries<Value>, 'giveUp' 
 export interface NewEntry {
   readonly value: unknown
   readonly ttlMs: number
-  /** It can be of use so long after its ttl. */
+  /** How long after its TTL the entry may still be served as stale. */
   readonly extraMs: number
   readonly tags: readonly string[]
-  /** Of the wrapped function that has made the value. */
+  /** Identifies the wrapped function that computed the value. */
   readonly stamp?: string | undefined
 }
 
 export interface SharedEntriesParts extends LeaseParts {
   readonly leases: EntryLeases
-  /** Who loads or writes a value and dies is replaced after this time. */
+  /** If a process dies while it loads or writes a value, another takes over after this time. */
   readonly claimTtlMs: number
 }
 
-/** What the source does not have yet does not end. */
+/** The TTL of a write-behind value that the source does not have yet. In effect, it never expires. */
 export const pendingMs = 365 * 86_400_000
 
-/** The level of a cache that all processes share: they load and write each value one at a time. */
+/** The level of a cache that all processes share, on store keys. Claims let one at a time load or write a value. */
 export class SharedEntries<Value> extends StoredEntries<Value> {
   readonly #parts: SharedEntriesParts
 
@@ -61,7 +61,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     this.#parts = parts
   }
 
-  /** To load the value: if the entry is still as it was seen (0: there was none) and nobody else is at it. */
+  /** Claims a load, if the entry still has the revision `seen` (0 if absent) and is unclaimed. Otherwise reads it. */
   async claimLoad(key: string, seen: number, call?: WriteOptions): Promise<KeyClaim | Reading<Value>> {
     const entry = this.keys.entry(key)
     const load = this.keys.load(key)
@@ -88,7 +88,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     })
   }
 
-  /** To write the value to its source: deletes the entry, and keeps loads out. `undefined` while another writes. */
+  /** Claims a write to the source: deletes the entry, and blocks loads. Returns `undefined` while another writes. */
   async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
     const load = this.keys.load(key)
     return await this.#onLease(call, async (lease) => {
@@ -128,10 +128,9 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     }
   }
 
-  /**
-   * Returns the revision at which it was written; `undefined` when the claim was lost: nothing is written then. Without a claim it is written in any case, and outdates loads under way. Rejects
-   * with `invalid-argument` for what JSON would lose. Ends the claim.
-   */
+  // Stores an entry, ends the claim, and returns the revision. If the claim was lost, it writes nothing and returns
+  // `undefined`. Without a claim it always writes, and outdates running loads. Rejects with `invalid-argument` for a
+  // value that JSON would lose.
   async put(
     key: string,
     entry: NewEntry,
@@ -149,7 +148,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     }
   }
 
-  /** Together with the job that is to write it to the source. */
+  /** Stores a write-behind value, together with the job that will save it to the source. */
   async putPending(key: string, entry: NewEntry, job: JobWrites, call?: WriteOptions): Promise<number> {
     const then = this.#writes(key, { ...entry, ttlMs: pendingMs }, 0, job.id)
     const mark = { op: 'put', key: this.keys.unsaved(key), value: bytesFromText(job.id) } as const
@@ -157,7 +156,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     return (await writeTxn(this.#parts.store, request, call)).revision
   }
 
-  /** The job has written it: the entry ends as others do. One that is older than what the source has now is deleted. */
+  /** Call it when the job has saved the value: the entry gets its normal TTL. One older than the source is deleted. */
   async settle(key: string, entry: NewEntry, job: string): Promise<void> {
     for (;;) {
       const { kvs } = await this.#parts.store.range({ key: this.keys.entry(key) })
@@ -167,7 +166,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
         await this.unmark(key, job)
         return void (await this.delete(key))
       }
-      // A later write is on its way.
+      // A later write is still to be saved.
       if (pending !== job) return
       const compare = writtenAt(kv.key, kv.modRevision)
       const unmark = deleteKey(this.keys.unsaved(key))
@@ -187,17 +186,17 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     entry: NewEntry,
     compare: readonly Compare[],
     call?: WriteOptions,
-    also: readonly Operation[] = [],
+    extraWrites: readonly Operation[] = [],
   ): Promise<number | undefined> {
     const { ttlMs, extraMs, tags } = entry
     return await this.#parts.leases.write(ttlMs + extraMs, 1 + tags.length, async (lease) => {
-      const then = [...this.#writes(key, entry, lease), ...also]
+      const then = [...this.#writes(key, entry, lease), ...extraWrites]
       const { succeeded, revision } = await writeTxn(this.#parts.store, { compare, then }, call)
       return succeeded ? revision : undefined
     })
   }
 
-  /** Throws `invalid-argument` for what JSON would lose. */
+  /** Throws `invalid-argument` for a value that JSON would lose. */
   #writes(
     key: string,
     { value, ttlMs, tags, stamp }: NewEntry,
@@ -215,7 +214,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     return then
   }
 
-  /** A lease for a claim, given back unless the claim is made. */
+  /** Runs `claim` with a lease, which is given back unless the claim succeeds. */
   async #onLease<Result>(
     call: WriteOptions | undefined,
     claim: (lease: KeptLease) => Promise<Result>,
@@ -227,7 +226,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
       if (!isClaimed) lease.giveBack()
       return result
     } catch (error) {
-      // The claim may have been made.
+      // Revoke the lease, since the claim may have been made.
       void lease.release().catch(() => {})
       throw error
     }

@@ -5,11 +5,12 @@ import type { World } from '../../core/contracts/world.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { UnsavedWrites } from './unsaved-writes.ts'
 
-/** A broken subscription is the first sign of a dead server. Until the client finds it slow, reads wait only briefly. */
-const broken = { forMs: 2_000, waitMs: 50 }
+/** A broken subscription is the first sign of a dead server. For `forMs` after one, reads wait only `waitMs`. */
+const afterBreak = { forMs: 2_000, waitMs: 50 }
 const awayError = (): Error => refusal('unavailable', 'the store does not answer')
 
-/** Ends a cache's wait for the shared level as soon as the client finds the store slow, or down if the source may be behind. */
+// Ends a cache's wait for the store as soon as the client finds the store slow, so that the source is asked instead.
+// If write-behind values may exist, the source may be behind, so it waits until the store is down.
 export class StoreWait {
   readonly #world: World
   readonly #health: HealthView | undefined
@@ -28,13 +29,13 @@ export class StoreWait {
     return this.#health?.state === 'down' || (this.#health?.state === 'slow' && !this.#unsaved.mayExist)
   }
 
-  /** Settles like `call`, or rejects with `unavailable`. The call then goes on by itself. */
+  /** Settles like `call`, or rejects early with `unavailable`. The call then continues in the background. */
   for<T>(call: Promise<T>, isRead = true): Promise<T> {
     if (this.#health === undefined) return call
     return new Promise((resolve, reject) => this.settle(call, resolve, reject, isRead))
   }
 
-  /** The same for a caller that has its own promise. Every read passes here, so it makes no other. */
+  /** Like `for`, for a caller that has its own promise. Every read passes here, so it creates no other. */
   settle<T>(
     call: Promise<T>,
     resolve: (value: T) => void,
@@ -46,8 +47,8 @@ export class StoreWait {
     const stop = this.#health.follow(() => this.isAway && giveUp())
     const { clock, timers } = this.#world
     const { brokeAtMs } = this.#feed
-    const isBrief = isRead && brokeAtMs > -Infinity && clock.monotonicMs() - brokeAtMs < broken.forMs
-    const timer = isBrief && !this.#unsaved.mayExist ? timers.after(broken.waitMs, giveUp) : undefined
+    const isBrief = isRead && brokeAtMs > -Infinity && clock.monotonicMs() - brokeAtMs < afterBreak.forMs
+    const timer = isBrief && !this.#unsaved.mayExist ? timers.after(afterBreak.waitMs, giveUp) : undefined
     if (this.isAway) giveUp()
     const end = <Outcome>(pass: (outcome: Outcome) => void, outcome: Outcome): void => {
       stop()
@@ -60,18 +61,18 @@ export class StoreWait {
     )
   }
 
-  /** The same, but the change is cancelled: otherwise it could overtake a later one. */
+  /** Like `for`, but cancels the change when it gives up. Otherwise the change could overtake a later one. */
   async forChange<T>(
     signal: AbortSignal | undefined,
     change: (signal: AbortSignal | undefined) => Promise<T>,
   ): Promise<T> {
     if (this.#health === undefined || signal?.aborted === true) return await change(signal)
     if (this.isAway) throw awayError()
-    const left = new AbortController()
+    const cancellation = new AbortController()
     try {
-      return await this.for(withAnySignal([signal, left.signal], change), false)
+      return await this.for(withAnySignal([signal, cancellation.signal], change), false)
     } catch (error) {
-      left.abort()
+      cancellation.abort()
       throw error
     }
   }

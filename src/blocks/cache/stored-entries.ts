@@ -6,15 +6,15 @@ import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import { jsonCodec } from '../../core/store/codecs.ts'
 import { type CacheChange, CacheKeys, changesKey } from './cache-keys.ts'
 
-/** As it stands in the store, for other programs too. */
+/** A cache entry as it is in the store, where other applications may read it too. */
 export interface StoredEntry {
-  /** Absent: there is none. */
+  /** Absent if the entry records that no value exists. */
   readonly value?: unknown
   readonly writtenAtMs: number
   readonly ttlMs: number
-  /** The job that is to write it to the source. Until then it stays. */
+  /** The write-behind job that will save the value to the source. Until then, the entry does not expire. */
   readonly job?: string
-  /** Of the wrapped function that has made the value. */
+  /** Identifies the wrapped function that computed the value. */
   readonly stamp?: string | undefined
 }
 
@@ -29,17 +29,17 @@ export interface FoundEntry<Value> {
 
 export interface Reading<Value> {
   readonly found: FoundEntry<Value> | undefined
-  /** The entry stood like this at this revision of the store. */
+  /** The store's revision at which the entry was read. */
   readonly revision: number
-  /** Another loads or writes the value. */
+  /** True if another process is loading or writing the value. */
   readonly isTaken: boolean
 }
 
-/** Each is deleted with its load and its tag, in one transaction. */
+/** How many tagged entries one transaction deletes, each with its key in the tag's index. */
 const taggedPerStep = 40
 const keysPerStep = 1_000
 
-/** What a cache has in the store. Each change is one transaction, which tells all processes too. */
+/** Reads and deletes a cache's entries in the store. Each change also notifies all processes, in one transaction. */
 export class StoredEntries<Value> {
   protected readonly keys: CacheKeys
   readonly #store: Store
@@ -97,7 +97,7 @@ export class StoredEntries<Value> {
     return deleted
   }
 
-  /** What was loaded from here on is as new as the call. */
+  /** Ends all claims, so that any value stored from now on was loaded after this call. */
   async #outdateLoads(call?: WriteOptions): Promise<void> {
     const then: Operation[] = [{ op: 'delete', ...this.keys.loads }, this.changed({ loads: true })]
     await writeTxn(this.#store, { then }, call)
@@ -105,14 +105,11 @@ export class StoredEntries<Value> {
 
   async #deleteAll({ key, end }: KeySpan, call?: WriteOptions): Promise<number> {
     for (let deleted = 0; ; ) {
-      const store = this.#store
-      const { kvs, more } = await store.range(
-        { key, end, limit: keysPerStep, skipCount: true, keysOnly: true },
-        call,
-      )
+      const page = { key, end, limit: keysPerStep, skipCount: true, keysOnly: true }
+      const { kvs, more } = await this.#store.range(page, call)
       const last = kvs.at(-1)
       if (last === undefined) return deleted
-      await writeTxn(store, { then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)
+      await writeTxn(this.#store, { then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)
       deleted += kvs.length
       if (!more) return deleted
     }
@@ -122,19 +119,13 @@ export class StoredEntries<Value> {
     return putJson(changesKey, { cache: this.#name, ...change })
   }
 
-  /** What is no entry counts as one that ended long ago: a load replaces it. */
+  /** Decodes an entry. A malformed one counts as long expired, so that a load replaces it. */
   protected found(kv: KeyValue | undefined): FoundEntry<Value> | undefined {
     if (kv === undefined) return undefined
     const { value, writtenAtMs, ttlMs, stamp, job } = storedEntry(kv.value)
     const ageMs = Math.max(0, this.#world.clock.wallMs() - writtenAtMs)
-    return {
-      value: value as Value | undefined,
-      revision: kv.modRevision,
-      ageMs,
-      ttlMs,
-      stamp,
-      isUnsaved: !!job,
-    }
+    const revision = kv.modRevision
+    return { value: value as Value | undefined, revision, ageMs, ttlMs, stamp, isUnsaved: !!job }
   }
 }
 
@@ -143,7 +134,7 @@ export function storedEntry(bytes: Uint8Array): StoredEntry {
     const stored = jsonCodec.decode(bytes) as StoredEntry
     if (Number.isFinite(stored.writtenAtMs) && Number.isFinite(stored.ttlMs)) return stored
   } catch {
-    // Another program has written here.
+    // Another application has written this key.
   }
   return { writtenAtMs: 0, ttlMs: 0 }
 }

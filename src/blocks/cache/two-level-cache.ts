@@ -1,3 +1,6 @@
+// The `Cache` that `caches.open` returns. It has a local level in this process's memory, and a shared level in the
+// store. It serves hits from the local level, and leaves misses to `Flights`, which lets concurrent callers share a
+// load. Both learn of every change, whichever process made it.
 import { withTimeout } from '../../core/block/call-limit.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
@@ -47,21 +50,20 @@ export interface TwoLevelCacheParts<Value> {
   readonly feed: ChangeFeed
   readonly shared: SharedLevel<Value>
   readonly unsaved: UnsavedWrites
-  /** Called once the options are known to be right. */
+  /** Called once the options have been validated. */
   openBehind(): WriteBehind<Value> | undefined
   leave(cache: object): void
   saltFor(call: object): string
 }
 
-/** A change in its turn. One that a newer write has replaced only works out its result. */
+/** A write, called when its turn comes. If a newer write has replaced it, it only works out its result. */
 type Change<Result> = (call: WriteOptions, isReplaced?: boolean, findsEntry?: boolean) => Promise<Result>
 
 const getOptionNames = ['signal', 'timeout']
 const deleteOptionNames = ['fence', 'signal', 'timeout']
 const setOptionNames = ['ttl', 'tags', 'signal', 'timeout']
-const writerLooks = { minMs: 20, maxMs: 500 }
+const writerPollPauses = { minMs: 20, maxMs: 500 }
 
-/** Serves hits from the local level, leaves misses to its {@link Flights}, and tells both about each change. */
 export class TwoLevelCache<Value> implements Cache<Value> {
   readonly name: string
   readonly wrapped = new WrappedFunction()
@@ -96,8 +98,8 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#local = new LocalEntries({ world, feed, settings }, options.memory)
     this.#hotKeys = new HotKeys(world.clock)
     this.#unsent = new UnsentInvalidations(world, name, shared, this.#order)
-    const isBrief = settings.isStoreOptional && options.waitTimeout === undefined
-    this.#wait = new StoreWait(world, isBrief ? parts.health : undefined, feed, unsaved)
+    const givesUpEarly = settings.isStoreOptional && options.waitTimeout === undefined
+    this.#wait = new StoreWait(world, givesUpEarly ? parts.health : undefined, feed, unsaved)
     this.#flights = new Flights({
       name,
       world,
@@ -113,7 +115,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     })
     this.#behind = parts.openBehind()
     feed.keepWithin(this.#settings.maxStaleMs)
-    if (isBrief) void unsaved.findOut()
+    if (givesUpEarly) void unsaved.findOut()
   }
 
   get statistics(): CacheStatistics {
@@ -156,11 +158,11 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     }
     if (save !== undefined) return await this.#saving(key, options, put)
     const startedMs = world.clock.monotonicMs()
-    const number = this.#changes + 1
+    const changeNumber = this.#changes + 1
     if (await this.#invalidating({ key }, options, put, 'set')) return true
     storedJson('value', value, valueDialects.store)
-    // A change that began meanwhile may concern this key.
-    if (entry.ttlMs >= 1 && number === this.#changes)
+    // Keep the value only if no other change has begun meanwhile, since that may concern this key.
+    if (entry.ttlMs >= 1 && changeNumber === this.#changes)
       this.#local.putAlone(key, parsed ?? asRead(), entry.ttlMs, startedMs)
     return false
   }
@@ -179,8 +181,8 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       if (!isOver) throw this.#writerTimeout(key)
     }
     try {
-      return await this.#within(options, async (call) => {
-        // The user's `save` may hang, but every call to the store ends.
+      return await this.#withCallLimits(options, async (call) => {
+        // Limit the wait for the user's `save`, which may hang. Every call to the store ends by itself.
         if (before !== undefined)
           await untilAborted<unknown>(this.#behind ? before : waitFor(before), call.signal)
         return await write(call)
@@ -190,9 +192,12 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     }
   }
 
-  #within<T>({ signal, timeout, fence }: WriteOptions, work: (call: WriteOptions) => Promise<T>): Promise<T> {
+  #withCallLimits<T>(
+    { signal, timeout, fence }: WriteOptions,
+    work: (call: WriteOptions) => Promise<T>,
+  ): Promise<T> {
     const limits = { signal, timeout }
-    return withTimeout(this.#parts.world, limits, (either) => work({ signal: either, fence }))
+    return withTimeout(this.#parts.world, limits, (combined) => work({ signal: combined, fence }))
   }
 
   async #put(key: string, entry: NewEntry, call: WriteOptions): Promise<void> {
@@ -239,23 +244,24 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     await this.#invalidating({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
   }
 
-  /**
-   * Resolves with `undefined` if the store is away and the invalidation is left for later. A fence needs the store.
-   * Only a deletion can be sent later, so a `set` waits out a stall.
-   */
+  // Runs a change in its turn. Resolves with `undefined` if the store is unavailable, and the invalidation is left
+  // for later. A fenced change needs the store. Only a deletion can be sent later, so a `set` waits out a stall.
   async #invalidating<Result>(
-    what: Invalidation,
+    invalidation: Invalidation,
     options: WriteOptions,
     change: Change<Result>,
     kind?: WriteKind,
   ): Promise<Result | undefined> {
     this.#changes++
     const { isStoreOptional, save } = this.#settings
-    // A write-through `save` may itself invalidate. Its claim orders it with deletions.
+    // A write-through `save` may itself invalidate, so it takes no turn. Its claim orders it with deletions.
     const turn =
       isStoreOptional && save
         ? undefined
-        : this.#order.enter('key' in what ? what.key : undefined, options.fence ? undefined : kind)
+        : this.#order.enter(
+            'key' in invalidation ? invalidation.key : undefined,
+            options.fence ? undefined : kind,
+          )
     const inTurn = async (call: WriteOptions): Promise<Result> => {
       const isReplaced = turn?.before !== undefined && (await untilAborted(turn.before, call.signal))
       const result = await change(call, isReplaced, turn?.findsEntry)
@@ -265,14 +271,16 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const briefly = (call: WriteOptions) => this.#wait.forChange(call.signal, (signal) => inTurn({ signal }))
     const needsStore = !isStoreOptional || options.fence !== undefined
     try {
-      if (needsStore) return await this.#within(options, inTurn)
-      return await this.#unsent.settling(what, () => this.#within(options, kind === 'set' ? inTurn : briefly))
+      if (needsStore) return await this.#withCallLimits(options, inTurn)
+      return await this.#unsent.settling(invalidation, () =>
+        this.#withCallLimits(options, kind === 'set' ? inTurn : briefly),
+      )
     } catch (error) {
       if (needsStore) throw error
       const isInDoubt = isAlthingError(error) && error.outcome === 'unknown'
       if (this.#isClosed || !(isInDoubt || isOutage(error) || isAlthingError(error, 'no-space'))) throw error
-      this.#unsent.add(what)
-      this.#doubt('key' in what ? what.key : undefined)
+      this.#unsent.add(invalidation)
+      this.#doubt('key' in invalidation ? invalidation.key : undefined)
       if (!isOutage(error) || (options.timeout !== undefined && isAlthingError(error, 'timeout'))) throw error
       return undefined
     } finally {
@@ -280,7 +288,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     }
   }
 
-  /** The entry of this key, or any entry, may be changed at any moment. */
+  /** After a change with an unknown outcome, stops trusting the entry of this key, or all entries. */
   #doubt(key?: string): void {
     if (key === undefined) this.#local.clear()
     else this.#local.outdate(key, Number.POSITIVE_INFINITY)
@@ -294,9 +302,9 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     if (this.#settings.load === undefined)
       throw invalidArgument('load', undefined, 'a function, so that the cache can be warmed')
     const failures: unknown[] = []
-    const left = new Set(keys).values()
+    const remainingKeys = new Set(keys).values()
     const worker = async (): Promise<void> => {
-      for (const key of left) {
+      for (const key of remainingKeys) {
         if (options.signal?.aborted === true) throw abortedError(options.signal)
         await this.get(key, call).catch((error: unknown) => failures.push(error))
       }
@@ -336,7 +344,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     return this.close()
   }
 
-  /** A change anywhere, in the order of the revisions. No method, so that it is not traced as a user's call. */
+  /** Applies a change from any process, in order of revision. It is a field, so that it is not traced as a call. */
   readonly hear = ({ keys, unsaved, loads, all, freed }: CacheChange, revision: number): void => {
     if (freed !== undefined) for (const flight of this.#flights.of(freed)) flight.changed()
     for (const key of keys ?? []) {
@@ -347,7 +355,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     if (all === true || loads === true) for (const flight of this.#flights.all()) flight.changed(revision)
   }
 
-  /** What this process has. Nothing is awaited or made on this way: it is the one that must be fast. */
+  /** Looks in this process's memory. This is the hot path, so it awaits and allocates nothing. */
   #hit(
     key: string,
     load: Load<Value | undefined> | undefined,
@@ -375,7 +383,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       this.#counts.misses++
       return undefined
     }
-    const fetched = await this.#within({ signal, timeout }, (call) =>
+    const fetched = await this.#withCallLimits({ signal, timeout }, (call) =>
       this.#flights.for(key, load, keptAs({}, options)).join(call.signal),
     )
     this.#counts[fetched.from === 'shared' ? 'sharedHits' : 'misses']++
@@ -406,7 +414,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     }
   }
 
-  /** Nobody else loads or saves this key meanwhile: so the cache has what was saved last. */
+  /** Saves under a claim. Nobody else loads or saves the key meanwhile, so the cache gets the last saved value. */
   async #save(
     key: string,
     entry: NewEntry,
@@ -430,7 +438,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   async #claimWrite(key: string, call: WriteOptions): Promise<KeyClaim> {
     const { world, shared } = this.#parts
     const { waitTimeoutMs } = this.#settings
-    const backoff = new Backoff(world.random, writerLooks)
+    const backoff = new Backoff(world.random, writerPollPauses)
     const endMs = world.clock.monotonicMs() + waitTimeoutMs
     while (world.clock.monotonicMs() < endMs) {
       // If the claim's lease ended before the store saw the claim, the next try takes another.

@@ -12,9 +12,9 @@ import { type PendingWrite, queueOfCache } from './write-behind.ts'
 
 const maxKeys = 10_000
 
-/** One process's view of a cache's write-behind values that the source lacks. Loading those would give an old value. */
+/** One process's view of a cache's write-behind values that the source lacks. Loading such a key gives old data. */
 export class UnsavedWrites {
-  /** The keys that were unsaved when this process last heard of them. */
+  /** The keys that were unsaved when this process last learnt of them. */
   readonly keys = new Set<string>()
   readonly #store: Store
   readonly #world: World
@@ -28,12 +28,12 @@ export class UnsavedWrites {
     this.#queue = queueOfCache(cache)
   }
 
-  /** Some process writes behind, or the store has not answered yet. */
+  /** True if some process writes behind, or the store has not answered yet. */
   get mayExist(): boolean {
     return this.#isWriteBehind || this.#isUnknown
   }
 
-  /** Asks whether the cache has a queue. If that fails, the first unsaved value will tell. */
+  /** Asks whether the cache has a write-behind queue. If that fails, the first unsaved value will show it. */
   async findOut(): Promise<void> {
     this.#isUnknown = true
     const reply = await detached(async () => {
@@ -52,7 +52,7 @@ export class UnsavedWrites {
     this.#isWriteBehind = true
   }
 
-  /** The entry that a job is to save, or `undefined` if the job has ended. */
+  /** The entry that a job will save, or `undefined` if the job has ended. */
   entryOf(job: string, call: CallOptions): Promise<NewEntry | undefined> {
     return withLinks(this.#store, this.#world, async (links) => {
       const link = links.to(this.#queue)

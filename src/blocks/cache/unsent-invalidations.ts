@@ -8,25 +8,25 @@ import type { World } from '../../core/contracts/world.ts'
 import { segmentOf } from './cache-keys.ts'
 import type { SharedLevel } from './shared-entries.ts'
 
-/** Of one key, of one tag, or else of all entries. */
+/** Invalidates one key, one tag, or else all entries. */
 export type Invalidation = { readonly key: string } | { readonly tag: string } | Record<never, never>
 
 /** Beyond this, the whole cache is cleared instead. */
 export const maxUnsent = 10_000
 const sentAtOnce = 100
-const pauses = { minMs: 50, maxMs: 500 }
+const retryPauses = { minMs: 50, maxMs: 500 }
 const lastTryMs = 1_000
 const closedWarning = 'a cache was closed with unsent invalidations; clear it, or old values may be served'
 
-/** One cache's invalidations that failed in an outage. They are retried until the store has them, or the cache closes. */
+/** One cache's invalidations that failed in an outage. They are retried until they succeed or the cache closes. */
 export class UnsentInvalidations {
   readonly #world: World
   readonly #name: string
   readonly #shared: SharedLevel<unknown>
   readonly #order: KeyOrder
   readonly #keys = new Map<string, Invalidation>()
-  /** Tags, and `''` for all entries. A tag's keys are unknown here, so it covers every key. */
-  readonly #wide = new Map<string, Invalidation>()
+  /** Tags, and `''` for all entries. A tag's keys are unknown here, so it counts for every key. */
+  readonly #tagsOrAll = new Map<string, Invalidation>()
   readonly #closing = new AbortController()
   #sending: Promise<void> | undefined
 
@@ -39,26 +39,26 @@ export class UnsentInvalidations {
 
   /** Whether the shared level may hold an outdated value of this key. */
   covers(key: string): boolean {
-    return this.#wide.size > 0 || this.#keys.has(key)
+    return this.#tagsOrAll.size > 0 || this.#keys.has(key)
   }
 
-  /** Throws `invalid-argument`, so that no bad key or tag is retried. */
-  add(what: Invalidation): void {
-    if ('key' in what) segmentOf(what.key)
-    if ('tag' in what) keySegment('tag', what.tag)
-    const [unsent, id] = this.#placeOf(what)
-    unsent.set(id, what)
+  /** Throws `invalid-argument` for a bad key or tag, which no retry would help. */
+  add(invalidation: Invalidation): void {
+    if ('key' in invalidation) segmentOf(invalidation.key)
+    if ('tag' in invalidation) keySegment('tag', invalidation.tag)
+    const [unsent, id] = this.#placeOf(invalidation)
+    unsent.set(id, invalidation)
     if (this.#size > maxUnsent) {
       this.#keys.clear()
-      this.#wide.clear()
-      this.#wide.set('', {})
+      this.#tagsOrAll.clear()
+      this.#tagsOrAll.set('', {})
     }
     this.#sending ??= detached(() => this.#keepSending())
   }
 
-  /** Makes a change that includes this invalidation. It settles only a failure from before it began. */
-  async settling<Result>(what: Invalidation, change: () => Promise<Result>): Promise<Result> {
-    const [unsent, id] = this.#placeOf(what)
+  /** Runs a change that includes this invalidation. Its success cancels only a retry from before it began. */
+  async settling<Result>(invalidation: Invalidation, change: () => Promise<Result>): Promise<Result> {
+    const [unsent, id] = this.#placeOf(invalidation)
     const failed = unsent.get(id)
     const result = await change()
     if (unsent.get(id) === failed) unsent.delete(id)
@@ -72,20 +72,24 @@ export class UnsentInvalidations {
   }
 
   get #size(): number {
-    return this.#keys.size + this.#wide.size
+    return this.#keys.size + this.#tagsOrAll.size
   }
 
-  #placeOf(what: Invalidation): [Map<string, Invalidation>, string] {
-    return 'key' in what ? [this.#keys, what.key] : [this.#wide, 'tag' in what ? what.tag : '']
+  #placeOf(invalidation: Invalidation): [Map<string, Invalidation>, string] {
+    return 'key' in invalidation
+      ? [this.#keys, invalidation.key]
+      : [this.#tagsOrAll, 'tag' in invalidation ? invalidation.tag : '']
   }
 
   async #keepSending(): Promise<void> {
     const { signal } = this.#closing
-    const backoff = new Backoff(this.#world.random, pauses)
-    // After a failure, a single one finds out whether the store is back.
+    const backoff = new Backoff(this.#world.random, retryPauses)
+    // After a failure, send just one to find out whether the store is back.
     for (let count = 1; this.#size > 0 && !signal.aborted; ) {
       try {
-        await Promise.all([...this.#wide.values(), ...this.#keys.values()].slice(0, count).map(this.#send))
+        await Promise.all(
+          [...this.#tagsOrAll.values(), ...this.#keys.values()].slice(0, count).map(this.#send),
+        )
         count = sentAtOnce
       } catch (error) {
         count = 1
@@ -97,21 +101,24 @@ export class UnsentInvalidations {
     this.#sending = undefined
   }
 
-  /** It follows the changes in flight, which may make it needless. */
-  readonly #send = async (what: Invalidation): Promise<void> => {
-    const [unsent, id] = this.#placeOf(what)
-    const { before, end } = this.#order.enter('key' in what ? what.key : undefined)
+  /** Waits for the changes in flight first, which may make this invalidation needless. */
+  readonly #send = async (invalidation: Invalidation): Promise<void> => {
+    const [unsent, id] = this.#placeOf(invalidation)
+    const { before, end } = this.#order.enter('key' in invalidation ? invalidation.key : undefined)
     try {
       await before
-      if (unsent.get(id) === what) await this.settling(what, () => this.#invalidate(what))
+      if (unsent.get(id) === invalidation)
+        await this.settling(invalidation, () => this.#invalidate(invalidation))
     } finally {
       end()
     }
   }
 
-  #invalidate(what: Invalidation): Promise<unknown> {
+  #invalidate(invalidation: Invalidation): Promise<unknown> {
     const call = { signal: this.#closing.signal }
-    if ('key' in what) return this.#shared.delete(what.key, call)
-    return 'tag' in what ? this.#shared.deleteTagged(what.tag, call) : this.#shared.clear(call)
+    if ('key' in invalidation) return this.#shared.delete(invalidation.key, call)
+    return 'tag' in invalidation
+      ? this.#shared.deleteTagged(invalidation.tag, call)
+      : this.#shared.clear(call)
   }
 }

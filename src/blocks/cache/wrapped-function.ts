@@ -1,15 +1,14 @@
 import { createHash } from 'node:crypto'
 import { refusal } from '../../core/contracts/errors.ts'
 
-/**
- * The one function that a cache wraps without a `key`. The cache's name is its identity, and the arguments are the key.
- * Its results also carry a stamp of its code. The stamp is no part of the key: it can only turn a hit into a miss.
- */
+// The one function that a cache may wrap without a `key`. The cache's name identifies it, and its arguments are the
+// key. Its results also carry a stamp of its code. The stamp is not part of the key: it can only turn a hit into a
+// miss.
 export class WrappedFunction {
   call: object | undefined
   stamp: string | undefined
 
-  /** Throws `conflict` if there is another. `salt` tells apart functions that are known to differ. */
+  /** Throws `conflict` if the cache wraps another function. `salt` separates functions that have the same code. */
   take(cache: string, call: (...given: never) => unknown, salt: string): void {
     if (this.call !== undefined)
       throw refusal(
@@ -24,7 +23,7 @@ export class WrappedFunction {
       .slice(0, 12)
   }
 
-  /** Whether another function has made this entry. A value that was `set` has no stamp. */
+  /** Whether another function computed this entry. A value that was `set` has no stamp. */
   disowns({ stamp }: { readonly stamp?: string | undefined }): boolean {
     return stamp !== undefined && this.stamp !== undefined && stamp !== this.stamp
   }

@@ -21,10 +21,11 @@ export interface WriteBehindParts<Value> {
 export const queueOfCache = (name: string): string => `caches/${name}`
 
 const maxSaves = 10
-/** Jobs take short keys only: those that are cut share one order. */
+/** A job's key must be short. Cache keys that are equal after truncation share one order. */
 const maxJobKeyChars = 64
 
-/** Writes to the source later. Each write is a job of a queue, stored together with the entry, so any process with the same cache does it. Those of one key keep their order. */
+// Saves a cache's values to their source later. Each write is a job, stored together with the entry, so any process
+// with the same cache can run it. The writes of one key keep their order.
 export class WriteBehind<Value> {
   readonly #parts: WriteBehindParts<Value>
   readonly #queue: Queue<PendingWrite>
@@ -36,7 +37,7 @@ export class WriteBehind<Value> {
       perKey: { concurrency: 1 },
       attempts: 1_000,
       backoff: { first: '1s', max: '1m' },
-      // A value must not outlive its deletion here.
+      // Do not keep a finished job's data: a value must not outlive its deletion from the cache.
       results: { data: false },
     })
     this.#worker = this.#queue.process(
@@ -49,7 +50,7 @@ export class WriteBehind<Value> {
     )
   }
 
-  /** Returns the revision at which entry and job were stored. */
+  /** Returns the revision at which the entry and the job were stored. */
   async put(key: string, entry: NewEntry, call: WriteOptions): Promise<number> {
     const job = await this.#queue.writes(
       { key, entry },
@@ -58,7 +59,7 @@ export class WriteBehind<Value> {
     return await this.#parts.shared.putPending(key, entry, job, call)
   }
 
-  /** What is not saved yet is left to other processes, or to the next start. */
+  /** Unsaved values are left to other processes, or to the next start. */
   async close(): Promise<void> {
     await this.#worker[interrupt]()
     await this.#queue.close()

@@ -1,4 +1,4 @@
-// The caches that need no store, on this process's clock unless they are given a world.
+// The public constructors of the caches that need no store. They use this process's clock unless given a `world`.
 import type { World } from '../../../core/contracts/world.ts'
 import { processWorld } from '../../../world/process-world.ts'
 import * as http from '../http/http-cache.ts'

@@ -1,4 +1,5 @@
-// Who may get a stored response. A response to a request with credentials is taken to be for that user, unless it says otherwise.
+// Decides who may get a response from the HTTP cache. A response to a request with credentials is assumed to be for
+// that user alone, unless it says otherwise.
 import type { TLSSocket } from 'node:tls'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { parseCacheControl } from './cache-directives.ts'
@@ -23,7 +24,7 @@ export function fingerprintOf(socket: unknown): string | undefined {
   return (socket as Partial<TLSSocket> | undefined)?.getPeerCertificate?.()?.fingerprint256
 }
 
-/** Empty without a client certificate. It is no credential, because a proxy or mesh presents one for all its visitors. */
+/** The client certificates, or ''. They are not credentials, since a proxy or mesh presents one for all visitors. */
 export function certificatesOf({ certificate = '', headers }: HttpRequest): string {
   const passedOn = Object.keys(headers).filter((name) => certificateName.test(name))
   return certificate + passedOn.map((name) => textOf(headers, name)).join()
@@ -41,6 +42,6 @@ export function isShareable(request: HttpRequest, headers: HttpHeaders): boolean
   const credentials = credentialsOf(request)
   if (credentials.length === 0 || isPublic(headers)) return true
   const varied = listOf(headers, 'vary').map((name) => name.toLowerCase())
-  // RFC 9111, 3.5 does not let `Vary` stand in for `public`.
+  // RFC 9111, 3.5 does not accept `Vary` instead of `public` for `Authorization`.
   return credentials.every((name) => name !== 'authorization' && varied.includes(name))
 }

@@ -1,10 +1,10 @@
-/** By lower-case name. `true`: the directive has no value. */
+/** The directives of a `Cache-Control` header, by lower-case name. `true` means that a directive has no value. */
 export type CacheDirectives = Readonly<Record<string, string | true | undefined>>
 
-/** A name, then perhaps `=` and a quoted or a plain value. Quoted text is taken whole, so directives in it do not count. */
+/** A name, optionally with `=` and a quoted or plain value. Quoted text is skipped whole, with any directives in it. */
 const directive = /([^\s,=";]+)(?:=(?:"((?:[^"\\]|\\.)*)"|([^\s,"]*)))?|"(?:[^"\\]|\\.)*"/g
 
-/** The fields of a `Cache-Control`. Of a directive that comes twice, the first counts (RFC 9111, 4.2.1). */
+/** If a directive appears twice, the first counts (RFC 9111, 4.2.1). */
 export function parseCacheControl(text = ''): CacheDirectives {
   const directives: Record<string, string | true> = Object.create(null)
   for (const [, name, quoted, plain] of text.matchAll(directive)) {
@@ -13,7 +13,7 @@ export function parseCacheControl(text = ''): CacheDirectives {
   return directives
 }
 
-/** Of a directive such as `max-age`; 0 where its value is no whole number, so that a mistake never makes a response live longer. */
+/** Parses a value such as that of `max-age`. An invalid one gives 0, so that it never prolongs a response's life. */
 export function secondsOf(value: string | true | undefined): number | undefined {
   if (value === undefined) return undefined
   return typeof value === 'string' && /^\d+$/.test(value) ? Math.min(Number(value), 2 ** 31) : 0

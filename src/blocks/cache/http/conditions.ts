@@ -1,73 +1,64 @@
+// Conditional and range requests for the HTTP cache (RFC 9110, 13 and 14).
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { parseHttpDate } from './http-date.ts'
 import { type HttpRequest, type HttpResponse, listOf, type ResponseHead, textOf } from './http-message.ts'
 import type { StoredResponse } from './stored-response.ts'
 
-/** Headers of a request instead of the client's; `undefined` removes one. */
+/** Headers that replace the client's in a request. `undefined` removes one. */
 export type RequestChanges = Readonly<Record<string, string | undefined>>
 
-/** Asks the handler whether `stored` is still right; for everything where nothing is stored. */
+/** The headers that ask the handler whether `stored` is still current. Without `stored`, they ask for the body. */
 export function validating(stored: ResponseHead | undefined): RequestChanges {
+  const headers = stored?.headers ?? {}
   return {
-    'if-none-match': stored === undefined ? undefined : textOf(stored.headers, 'etag') || undefined,
-    'if-modified-since':
-      stored === undefined ? undefined : textOf(stored.headers, 'last-modified') || undefined,
+    'if-none-match': textOf(headers, 'etag') || undefined,
+    'if-modified-since': textOf(headers, 'last-modified') || undefined,
   }
 }
 
-/** Whether the client has the response already, by its `If-None-Match`, or else its `If-Modified-Since` (RFC 9110, 13.1). */
+/** Whether the client has the response already, by its `If-None-Match` or else its `If-Modified-Since`. */
 export function clientHas(request: HttpRequest, { status, headers }: ResponseHead): boolean {
   if (status !== 200) return false
   const tags = listOf(request.headers, 'if-none-match')
   if (tags.length > 0) {
-    const own = opaque(textOf(headers, 'etag'))
-    return tags.some((tag) => tag === '*' || (own !== '' && opaque(tag) === own))
+    const etag = withoutWeakMark(textOf(headers, 'etag'))
+    return tags.some((tag) => tag === '*' || (etag !== '' && withoutWeakMark(tag) === etag))
   }
   const since = parseHttpDate(textOf(request.headers, 'if-modified-since'))
-  const modified = parseHttpDate(
-    textOf(headers, headers['last-modified'] === undefined ? 'date' : 'last-modified'),
-  )
+  const dateHeader = headers['last-modified'] === undefined ? 'date' : 'last-modified'
+  const modified = parseHttpDate(textOf(headers, dateHeader))
   return since !== undefined && modified !== undefined && modified <= since
 }
 
-/** A stored response as this client wants it, with its age. */
+/** Turns a stored response into the reply to this request, with its `Age`. */
 export function replyFrom(stored: StoredResponse, request: HttpRequest, nowMs: number): HttpResponse {
   const age = String(Math.max(0, Math.floor((nowMs - stored.bornAtMs) / 1_000)))
   return fitTo(request, { ...stored, headers: { ...stored.headers, age } })
 }
 
-/** The response as this client wants it: not at all if it has it, without a body for `HEAD`, or the range that it asks for. */
+/** Adapts a response to the request: 304 if the client has it, no body for `HEAD`, or the requested range. */
 export function fitTo(request: HttpRequest, response: HttpResponse): HttpResponse {
   const { status, headers, body } = response
-  const none = new Uint8Array()
+  const emptyBody = new Uint8Array()
   if (clientHas(request, response)) {
     const { 'content-type': _, 'content-encoding': __, ...rest } = headers
-    return { status: 304, headers: rest, body: none }
+    return { status: 304, headers: rest, body: emptyBody }
   }
   const whole = { ...headers, 'content-length': String(body.length) }
-  if (request.method === 'HEAD') return { status, headers: whole, body: none }
+  if (request.method === 'HEAD') return { status, headers: whole, body: emptyBody }
   const range = status === 200 ? rangeOf(request.headers, response) : undefined
   if (range === undefined) return { status, headers: status === 204 ? headers : whole, body }
   if (range === 'unsatisfiable') {
-    return {
-      status: 416,
-      headers: { 'content-range': `bytes */${body.length}`, 'content-length': '0' },
-      body: none,
-    }
+    const rangeHeaders = { 'content-range': `bytes */${body.length}`, 'content-length': '0' }
+    return { status: 416, headers: rangeHeaders, body: emptyBody }
   }
   const part = body.subarray(range.first, range.last + 1)
-  return {
-    status: 206,
-    headers: {
-      ...headers,
-      'content-range': `bytes ${range.first}-${range.last}/${body.length}`,
-      'content-length': String(part.length),
-    },
-    body: part,
-  }
+  const contentRange = `bytes ${range.first}-${range.last}/${body.length}`
+  const partHeaders = { ...headers, 'content-range': contentRange, 'content-length': String(part.length) }
+  return { status: 206, headers: partHeaders, body: part }
 }
 
-/** A single range of bytes. Several at once, and ranges of another version (`If-Range`), are answered with the whole. */
+/** Parses a single byte range. Several ranges, or a range of another version (`If-Range`), get the whole body. */
 function rangeOf(
   request: HttpHeaders,
   { headers, body }: HttpResponse,
@@ -87,7 +78,7 @@ function rangeOf(
   return range.first > range.last ? 'unsatisfiable' : range
 }
 
-/** Tags are compared weakly for `If-None-Match` (RFC 9110, 13.1.2). */
-function opaque(tag: string): string {
+/** `If-None-Match` compares tags weakly (RFC 9110, 13.1.2). */
+function withoutWeakMark(tag: string): string {
   return tag.replace(/^W\//, '')
 }

@@ -1,3 +1,4 @@
+// Puts the HTTP cache in front of a Fetch API handler. `PageCache` decides; this file converts requests and responses.
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { withoutDeadline } from '../../../core/block/call-scope.ts'
 import { fingerprintOf } from './audience.ts'
@@ -16,23 +17,19 @@ export function fetchHandler<Rest extends readonly unknown[]>(
   handler: FetchHandler<Rest>,
 ): (request: Request, ...rest: Rest) => Promise<Response> {
   return async (request, ...rest) => {
-    // Hono's server for Node.js passes the request that it got.
-    const certificate = fingerprintOf(
-      (rest[0] as { incoming?: { socket?: unknown } } | undefined)?.incoming?.socket,
-    )
-    const asked = {
-      method: request.method,
-      url: request.url,
-      headers: headersOf(request.headers),
-      certificate,
-    }
-    const { reply, load } = await cache.answer(asked, true)
-    if (reply === undefined) return await loaded(cache, load, () => handler(changed(request, load), ...rest))
+    // Hono's server for Node.js passes the original request as `incoming`.
+    const incoming = (rest[0] as { incoming?: { socket?: unknown } } | undefined)?.incoming
+    const certificate = fingerprintOf(incoming?.socket)
+    const { method, url } = request
+    const incomingRequest = { method, url, headers: headersOf(request.headers), certificate }
+    const { reply, load } = await cache.answer(incomingRequest, true)
+    if (reply === undefined)
+      return await runHandler(cache, load, () => handler(withValidators(request, load), ...rest))
     if (load !== undefined) {
       const renewal = new Request(request.url, {
         headers: listOf({ ...load.request.headers, ...load.changes }),
       })
-      loaded(cache, load, () => withoutDeadline(() => handler(renewal, ...rest)))
+      runHandler(cache, load, () => withoutDeadline(() => handler(renewal, ...rest)))
         .then((response) => response.arrayBuffer())
         .catch((error: unknown) => cache.handlerFailed(request.url, error))
     }
@@ -40,8 +37,8 @@ export function fetchHandler<Rest extends readonly unknown[]>(
   }
 }
 
-/** Tells `load` what the handler answers, and returns what its client gets. */
-async function loaded(
+/** Calls the handler, reports its response to `load`, and returns the response for the client. */
+async function runHandler(
   cache: PageCache,
   load: PageLoad,
   call: () => Response | Promise<Response>,
@@ -66,12 +63,12 @@ async function loaded(
     const reply = load.end()
     return reply === undefined ? response : responseOf(reply)
   }
-  if (response.body !== null) return new Response(watched(response.body, load), response)
+  if (response.body !== null) return new Response(copiedToLoad(response.body, load), response)
   load.end()
   return response
 }
 
-function watched(body: ReadableStream<Uint8Array>, load: PageLoad): ReadableStream<Uint8Array> {
+function copiedToLoad(body: ReadableStream<Uint8Array>, load: PageLoad): ReadableStream<Uint8Array> {
   const reader = body.getReader()
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
@@ -96,8 +93,8 @@ function watched(body: ReadableStream<Uint8Array>, load: PageLoad): ReadableStre
   })
 }
 
-/** The client's request, with the headers by which the handler sees what is to be validated. */
-function changed(request: Request, load: PageLoad): Request {
+/** The client's request, with the conditional headers that validate the stored response. */
+function withValidators(request: Request, load: PageLoad): Request {
   const changes = Object.entries(load.changes).filter(
     ([name, value]) => (request.headers.get(name) ?? undefined) !== value,
   )

@@ -1,3 +1,4 @@
+// Decides whether the HTTP cache may store a response, and for how long it may reuse it (RFC 9111).
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { isShareable } from './audience.ts'
 import { type CacheDirectives, parseCacheControl, secondsOf } from './cache-directives.ts'
@@ -20,16 +21,14 @@ export interface Lifetime {
   readonly trustedUntilMs?: number
 }
 
-/** So long after its lifetime a response with a validator is kept, to be confirmed by a 304. */
+/** A response with a validator is kept for this long after its lifetime, so that a 304 can confirm it. */
 const validatedMs = 3_600_000
 
-/** Send the stored response, send it and renew it meanwhile, or ask the handler first. */
+/** What to do with a stored response: send it, send it and reload it meanwhile, or ask the handler first. */
 export type Verdict = 'fresh' | 'stale-while-revalidate' | 'validate'
 
-/**
- * Whether the response may be kept and sent to others (RFC 9111, 3). It must say so itself, with a lifetime or as `public` or `no-cache`: there are no
- * guesses from `Last-Modified`.
- */
+// Whether the response may be stored and sent to others (RFC 9111, 3). It must say so itself, with a lifetime or as
+// `public` or `no-cache`. Nothing is guessed from `Last-Modified`.
 export function mayStore(request: HttpRequest, { status, headers }: ResponseHead): boolean {
   const control = controlOf(headers)
   if (request.method !== 'GET' || status < 200 || status === 206 || status === 304) return false
@@ -45,7 +44,7 @@ function hasValidator(headers: HttpHeaders): boolean {
   return headers.etag !== undefined || headers['last-modified'] !== undefined
 }
 
-/** Of a response that has just come (RFC 9111, 4.2). */
+/** The lifetime of a response that has just arrived (RFC 9111, 4.2). */
 export function lifetimeOf(headers: HttpHeaders, nowMs: number): Lifetime {
   const control = controlOf(headers)
   const mustValidate = control['no-cache'] !== undefined
@@ -67,12 +66,12 @@ export function judge(lifetime: Lifetime, nowMs: number): Verdict {
   return ageMs < freshMs + staleWhileRevalidateMs ? 'stale-while-revalidate' : 'validate'
 }
 
-/** Whether the response may stand in for an error of the handler (RFC 5861, 4). */
+/** Whether the response may be served instead of an error of the handler (RFC 5861, 4). */
 export function mayReplaceError({ bornAtMs, freshMs, staleIfErrorMs }: Lifetime, nowMs: number): boolean {
   return nowMs - bornAtMs < freshMs + staleIfErrorMs
 }
 
-/** Time from now until the response serves for nothing, not even to be confirmed. */
+/** The time from now until the response is useless, even for revalidation. */
 export function usefulMs(stored: Lifetime & { readonly headers: HttpHeaders }, nowMs: number): number {
   const { bornAtMs, freshMs, staleWhileRevalidateMs, staleIfErrorMs, headers } = stored
   const staleMs = Math.max(hasValidator(headers) ? validatedMs : 0, staleWhileRevalidateMs, staleIfErrorMs)
@@ -83,7 +82,7 @@ function controlOf(headers: HttpHeaders): CacheDirectives {
   return parseCacheControl(textOf(headers, 'cache-control'))
 }
 
-/** `undefined`: the response does not say how long it is fresh. */
+/** Returns `undefined` if the response does not say how long it is fresh. */
 function explicitMs(headers: HttpHeaders, control: CacheDirectives, nowMs: number): number | undefined {
   const seconds = secondsOf(control['s-maxage'] ?? control['max-age'])
   if (seconds !== undefined) return seconds * 1_000

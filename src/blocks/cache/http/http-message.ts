@@ -1,8 +1,9 @@
+// Requests and responses as the HTTP cache sees them, independent of any framework.
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 
 export interface HttpRequest {
   readonly method: string
-  /** With protocol and host. */
+  /** The absolute URL, with protocol and host. */
   readonly url: string
   readonly headers: HttpHeaders
   /** The fingerprint of the connection's client certificate. */
@@ -31,7 +32,7 @@ const hopByHop = [
   'upgrade',
 ]
 
-/** The value of a header as one text; `''` where it is absent. */
+/** The value of a header as one string, or `''` if it is absent. */
 export function textOf(headers: HttpHeaders, name: string): string {
   const value = headers[name]
   return typeof value === 'string' ? value : (value?.join(', ') ?? '')
@@ -45,8 +46,8 @@ export function listOf(headers: HttpHeaders, name: string): readonly string[] {
     .filter((member) => member !== '')
 }
 
-/** What may be stored: without the headers of one connection (RFC 9111, 3.1). */
+/** The headers that may be stored: all except those that concern one connection (RFC 9111, 3.1). */
 export function endToEnd(headers: HttpHeaders): HttpHeaders {
-  const own = new Set([...hopByHop, ...listOf(headers, 'connection').map((name) => name.toLowerCase())])
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !own.has(name)))
+  const dropped = new Set([...hopByHop, ...listOf(headers, 'connection').map((name) => name.toLowerCase())])
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !dropped.has(name)))
 }

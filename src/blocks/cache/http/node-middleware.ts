@@ -1,3 +1,5 @@
+// The HTTP cache as Node.js middleware. To reload a stale page in the background, it emits a synthetic request on the
+// server, which passes through the application's routes and reaches this middleware again.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
@@ -13,17 +15,17 @@ import { captureResponse, replaceResponse } from './response-capture.ts'
 export type NodeMiddleware = (request: IncomingMessage, response: ServerResponse, next: () => void) => void
 
 export function nodeMiddleware(cache: PageCache): NodeMiddleware {
-  /** Requests that no client has sent, with what they renew. */
+  /** The synthetic requests, each with the load that it performs. */
   const renewals = new WeakMap<IncomingMessage, PageLoad>()
 
   async function handle(
     request: IncomingMessage,
     response: ServerResponse,
     next: () => void,
-    asked: HttpRequest,
+    cacheRequest: HttpRequest,
   ): Promise<void> {
     const server = serverOf(request)
-    const { reply, load } = await cache.answer(asked, server !== undefined)
+    const { reply, load } = await cache.answer(cacheRequest, server !== undefined)
     if (reply !== undefined) {
       replaceResponse(response, reply)
       if (load !== undefined && server !== undefined) renew(server, request, response, load)
@@ -33,29 +35,29 @@ export function nodeMiddleware(cache: PageCache): NodeMiddleware {
       load.fail()
       return
     }
-    change(request, load)
+    addValidators(request, load)
     captureResponse(response, load)
     next()
   }
 
   function renew(server: Server, request: IncomingMessage, response: ServerResponse, load: PageLoad): void {
-    const own = requestLike(request, load)
-    renewals.set(own, load)
-    server.emit('request', own, responseTo(own, response, load))
+    const synthetic = requestLike(request, load)
+    renewals.set(synthetic, load)
+    server.emit('request', synthetic, responseTo(synthetic, response, load))
   }
 
   return (request, response, next) => {
     const renewal = renewals.get(request)
-    const asked = renewal === undefined ? requestOf(request) : undefined
+    const cacheRequest = renewal === undefined ? requestOf(request) : undefined
     if (renewal !== undefined) {
       captureResponse(response, renewal)
       next()
-    } else if (asked === undefined) next()
-    else void handle(request, response, next, asked)
+    } else if (cacheRequest === undefined) next()
+    else void handle(request, response, next, cacheRequest)
   }
 }
 
-/** `undefined` where the URL cannot be told for certain: then the handler answers. */
+/** Returns `undefined` if the URL cannot be determined for certain. The request then bypasses the cache. */
 function requestOf(request: IncomingMessage & { originalUrl?: string }): HttpRequest | undefined {
   const { method = 'GET', headers, socket } = request
   const target = request.originalUrl ?? request.url ?? ''
@@ -67,27 +69,26 @@ function requestOf(request: IncomingMessage & { originalUrl?: string }): HttpReq
   return { method, url, headers: { ...headers }, certificate: fingerprintOf(socket) }
 }
 
-/** Sets the headers by which the handler sees what is to be validated. */
-function change(request: IncomingMessage, load: PageLoad): void {
+/** Sets the conditional headers that validate the stored response. */
+function addValidators(request: IncomingMessage, load: PageLoad): void {
   for (const [name, value] of Object.entries(load.changes)) {
     if (value === undefined) delete request.headers[name]
     else request.headers[name] = value
   }
 }
 
-/** The server that the request came to, if it can be given another one. */
+/** The server that received the request, if a synthetic request can be emitted on it. */
 function serverOf({ socket, httpVersionMajor }: IncomingMessage): Server | undefined {
   const { server } = socket as Socket & { server?: Server }
-  return httpVersionMajor === 1 && server !== undefined && server.listenerCount('request') > 0
-    ? server
-    : undefined
+  const canEmit = httpVersionMajor === 1 && server !== undefined && server.listenerCount('request') > 0
+  return canEmit ? server : undefined
 }
 
-/** A request as the client's, without a connection. */
+/** A copy of the client's request, without a connection. */
 function requestLike(request: IncomingMessage & { originalUrl?: string }, load: PageLoad): IncomingMessage {
   const client = request.socket as TLSSocket
   const { remoteAddress, remotePort, encrypted, authorized } = client
-  // The client may have left when the handler asks.
+  // Read the certificate now, since the client may have left by the time the handler asks.
   const certificate = client.getPeerCertificate?.(true)
   const x509 = client.getPeerX509Certificate?.()
   const tls = certificate && {
@@ -97,12 +98,12 @@ function requestLike(request: IncomingMessage & { originalUrl?: string }, load: 
   }
   const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() })
   const Message = request.constructor as typeof IncomingMessage
-  const own = new Message(
+  const synthetic = new Message(
     Object.assign(socket, { remoteAddress, remotePort, encrypted }, tls) as unknown as Socket,
   )
   const headers: HttpHeaders = { ...load.request.headers, ...load.changes }
   const present = Object.entries(headers).filter(([, value]) => value !== undefined)
-  Object.assign(own, {
+  Object.assign(synthetic, {
     method: 'GET',
     url: request.originalUrl ?? request.url,
     httpVersion: request.httpVersion,
@@ -112,8 +113,8 @@ function requestLike(request: IncomingMessage & { originalUrl?: string }, load: 
     rawHeaders: present.flatMap(([name, value]) => [name, String(value)]),
     complete: true,
   })
-  own.push(null)
-  return own
+  synthetic.push(null)
+  return synthetic
 }
 
 function responseTo(request: IncomingMessage, like: ServerResponse, load: PageLoad): ServerResponse {
@@ -124,7 +125,7 @@ function responseTo(request: IncomingMessage, like: ServerResponse, load: PageLo
     response.detachSocket(request.socket)
     response.emit('close')
   })
-  // Where the request does not come as far as this cache again.
+  // Ends the load if the request never reaches this middleware again.
   response.once('close', () => load.fail())
   return response
 }

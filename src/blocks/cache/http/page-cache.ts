@@ -1,3 +1,5 @@
+// The core of the HTTP cache. It decides whether a request is answered from storage or by the handler behind it (a
+// "load"), and lets concurrent requests for a page share one load. It does no HTTP itself.
 import { createHash } from 'node:crypto'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -8,17 +10,17 @@ import { credentialsOf } from './audience.ts'
 import { replyFrom } from './conditions.ts'
 import { judge, usefulMs } from './freshness.ts'
 import { type HttpRequest, type HttpResponse, type ResponseHead, textOf } from './http-message.ts'
-import { type LoadEnd, PageLoad } from './page-load.ts'
+import { type LoadEnd, PageLoad, type PageLoadOptions } from './page-load.ts'
 import type { PageStorage } from './page-storage.ts'
 import { matching, selectionOf, storedFor, type StoredPage, type StoredResponse } from './stored-response.ts'
 
 export interface PageCacheOptions {
   readonly maxBodyBytes: number
-  /** So long a request waits for the load of another. */
+  /** How long a request waits for the load of another request. */
   readonly loadWaitMs: number
 }
 
-/** `reply`: from the cache; `load` then renews it, and nobody waits for it. Without `reply`, the client waits for the `load`. */
+/** With a `reply` from the cache, a `load` reloads it in the background. Without one, the client waits for `load`. */
 export type PageAnswer =
   | { readonly reply: HttpResponse; readonly load?: PageLoad }
   | { readonly reply?: undefined; readonly load: PageLoad }
@@ -33,29 +35,32 @@ export interface PageStatistics {
   readonly loads: number
 }
 
-/** Responses of one URL, for different values of what `Vary` names. */
+interface LoadSettings extends Partial<Pick<PageLoadOptions, 'stored' | 'isPlain'>> {
+  readonly key?: string
+}
+
+/** The most responses of one URL, for different values of the headers that `Vary` names. */
 const maxVariants = 16
-/** URLs whose responses are for one client each. Requests for them do not wait for one another. */
-const maxOwnPages = 10_000
-/** URLs up to this are keys as they are. */
+/** How many URLs with private responses are remembered. Requests for them do not wait for one another. */
+const maxPrivatePages = 10_000
+/** A longer URL is stored under its hash. */
 const maxKeyChars = 200
 
-/** Safe methods whose answers are never kept. Every other one but GET and HEAD may change the page. */
-const passedOn = ['OPTIONS', 'TRACE']
+/** Safe methods whose responses are never stored. All others except GET and HEAD may change the page. */
+const uncachedSafeMethods = ['OPTIONS', 'TRACE']
 const conditions = ['if-none-match', 'if-modified-since', 'range', 'if-range']
-/** The handler answers a request with one of these for its client alone. */
-const ownHeaders = ['authorization', 'range', 'if-range', 'if-match', 'if-unmodified-since']
+/** The response to a request with one of these headers is for that client alone. */
+const privateHeaders = ['authorization', 'range', 'if-range', 'if-match', 'if-unmodified-since']
 
-/** Decides what comes from the cache and what from the handler behind it. It does no HTTP itself. */
 export class PageCache {
   readonly #world: Pick<World, 'clock' | 'timers' | 'logger'>
   readonly #storage: PageStorage
   readonly #options: PageCacheOptions
-  /** Each until its response is stored. */
+  /** The running loads, each until its response is stored. */
   readonly #loads = new Map<PageLoad, Promise<unknown>>()
-  /** Loads that others wait for. */
+  /** The loads that other requests may wait for. */
   readonly #shared = new Map<string, Promise<LoadEnd['outcome']>>()
-  readonly #ownPages = new Set<string>()
+  readonly #privatePages = new Set<string>()
   readonly #counts = { hits: 0, staleHits: 0, loads: 0 }
 
   constructor(
@@ -72,7 +77,7 @@ export class PageCache {
     return { ...this.#counts }
   }
 
-  /** `canRenew`: the caller can carry out a load that no client waits for. */
+  /** `canRenew` says whether the caller can perform a load in the background. */
   async answer(request: HttpRequest, canRenew: boolean): Promise<PageAnswer> {
     const { method, url } = request
     if (!isRead(request)) return { load: this.#load(request, { isPlain: true }) }
@@ -84,33 +89,30 @@ export class PageCache {
       if (stored !== undefined && verdict === 'fresh') return { reply: this.#reply(request, stored) }
       const key = `${audienceKey(request)}\n${selectionOf(page, request)}`
       const running = this.#shared.get(key)
-      if (
-        stored !== undefined &&
-        verdict === 'stale-while-revalidate' &&
-        (canRenew || running !== undefined)
-      ) {
+      const mayServeStale = verdict === 'stale-while-revalidate' && (canRenew || running !== undefined)
+      if (stored !== undefined && mayServeStale) {
         this.#counts.staleHits++
         const reply = this.#reply(request, stored)
         return running === undefined
           ? { reply, load: this.#load(unconditional(request), { stored, key }) }
           : { reply }
       }
-      if (method === 'HEAD' || this.#isOwn(request))
+      if (method === 'HEAD' || this.#isPrivate(request))
         return { load: this.#load(request, { stored, isPlain: true }) }
       if (running === undefined) return { load: this.#load(request, { stored, key }) }
       if (awaited.has(key)) return { load: this.#load(request, { stored }) }
       const outcome = await this.#outcomeOf(running)
-      // It may never end, so later requests do not wait for it.
+      // The load may never end, so later requests must not wait for it.
       if (outcome === undefined) this.#unshare(key, running)
       if (outcome !== 'broken') awaited.add(key)
     }
   }
 
-  /** Deletes all responses of the URL, and keeps out those under way. */
+  /** Deletes all responses of the URL, and keeps running loads from storing theirs. */
   async delete(url: string): Promise<void> {
     const reading = [...this.#loads].filter(([{ request }]) => request.url === url && isRead(request))
     for (const [load] of reading) load.outdate()
-    await Promise.all(reading.map(([, over]) => over))
+    await Promise.all(reading.map(([, finished]) => finished))
     await this.#storage.delete(keyOf(url))
   }
 
@@ -120,12 +122,15 @@ export class PageCache {
     return { ...reply, headers: { ...reply.headers, 'cache-status': 'althing; hit' } }
   }
 
-  #isOwn(request: HttpRequest): boolean {
+  #isPrivate(request: HttpRequest): boolean {
     const { headers } = request
-    return this.#ownPages.has(audienceKey(request)) || ownHeaders.some((name) => headers[name] !== undefined)
+    return (
+      this.#privatePages.has(audienceKey(request)) ||
+      privateHeaders.some((name) => headers[name] !== undefined)
+    )
   }
 
-  /** `undefined`: the load takes too long to wait for. */
+  /** Returns `undefined` if the load takes longer than `loadWaitMs`. */
   async #outcomeOf(running: Promise<LoadEnd['outcome']>): Promise<LoadEnd['outcome'] | undefined> {
     let outcome: LoadEnd['outcome'] | undefined
     const seen = running.then((value) => {
@@ -135,17 +140,10 @@ export class PageCache {
     return outcome
   }
 
-  /** With a `key`, other requests wait for this one. */
-  #load(
-    request: HttpRequest,
-    {
-      stored,
-      key,
-      isPlain = false,
-    }: { stored?: StoredResponse | undefined; key?: string; isPlain?: boolean },
-  ): PageLoad {
+  /** Starts a load. With a `key`, other requests wait for it. */
+  #load(request: HttpRequest, { stored, key, isPlain = false }: LoadSettings): PageLoad {
     this.#counts.loads++
-    const over = createDeferred<LoadEnd['outcome']>()
+    const finished = createDeferred<LoadEnd['outcome']>()
     const load = new PageLoad(request, {
       clock: this.#world.clock,
       maxBodyBytes: this.#options.maxBodyBytes,
@@ -156,27 +154,27 @@ export class PageCache {
           .catch((error: unknown) => this.#report(request.url, error))
           .finally(() => {
             this.#loads.delete(load)
-            if (key !== undefined) this.#unshare(key, over.promise)
-            over.resolve(end.outcome)
+            if (key !== undefined) this.#unshare(key, finished.promise)
+            finished.resolve(end.outcome)
           })
       },
     })
-    this.#loads.set(load, over.promise)
-    if (key !== undefined) this.#shared.set(key, over.promise)
+    this.#loads.set(load, finished.promise)
+    if (key !== undefined) this.#shared.set(key, finished.promise)
     return load
   }
 
   async #settle(request: HttpRequest, { outcome, response, head }: LoadEnd): Promise<void> {
     if (response !== undefined) {
-      this.#ownPages.delete(audienceKey(request))
+      this.#privatePages.delete(audienceKey(request))
       await this.#store(request, response)
     }
     if (request.method === 'GET') {
-      if (outcome === 'own') this.#markOwn(audienceKey(request))
+      if (outcome === 'own') this.#markPrivate(audienceKey(request))
       return
     }
     const hasChanged = head !== undefined && head.status >= 200 && head.status < 400
-    if (hasChanged && request.method !== 'HEAD' && !passedOn.includes(request.method)) {
+    if (hasChanged && request.method !== 'HEAD' && !uncachedSafeMethods.includes(request.method)) {
       await Promise.all(changedUrls(request, head).map((url) => this.delete(url)))
     }
   }
@@ -185,10 +183,10 @@ export class PageCache {
     if (this.#shared.get(key) === load) this.#shared.delete(key)
   }
 
-  #markOwn(key: string): void {
-    const [oldest] = this.#ownPages
-    if (this.#ownPages.size >= maxOwnPages && oldest !== undefined) this.#ownPages.delete(oldest)
-    this.#ownPages.add(key)
+  #markPrivate(key: string): void {
+    const [oldest] = this.#privatePages
+    if (this.#privatePages.size >= maxPrivatePages && oldest !== undefined) this.#privatePages.delete(oldest)
+    this.#privatePages.add(key)
   }
 
   async #store(request: HttpRequest, response: StoredResponse): Promise<void> {
@@ -214,26 +212,15 @@ export class PageCache {
     }
   }
 
-  /** For an error that no client sees, because a stored response stands in. */
+  /** Logs an error that no client sees, because a stored response was served instead. */
   handlerFailed(url: string, error: unknown): void {
-    logUserError(
-      this.#world,
-      'warn',
-      'a handler behind the HTTP cache failed; serving the cached response instead',
-      error,
-      { url },
-    )
+    const message = 'a handler behind the HTTP cache failed; serving the cached response instead'
+    logUserError(this.#world, 'warn', message, error, { url })
   }
 
   #report(url: string, error: unknown): void {
-    this.#world.logger.log(
-      'warn',
-      'the HTTP cache could not read or write its storage; the request continues without it',
-      {
-        url,
-        error: errorText(error),
-      },
-    )
+    const message = 'the HTTP cache could not read or write its storage; the request continues without it'
+    this.#world.logger.log('warn', message, { url, error: errorText(error) })
   }
 }
 

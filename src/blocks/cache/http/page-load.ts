@@ -1,3 +1,5 @@
+// One request to the handler behind the HTTP cache. It collects the response for storage, and decides what the client
+// gets. The middleware calls `answered`, then `write` for each chunk, and then `end` or `fail`.
 import type { Clock } from '../../../core/contracts/world.ts'
 import { clientHas, fitTo, replyFrom, type RequestChanges, validating } from './conditions.ts'
 import { mayReplaceError, mayStore } from './freshness.ts'
@@ -5,32 +7,31 @@ import type { HttpRequest, HttpResponse, ResponseHead } from './http-message.ts'
 import { renewed, type StoredResponse, storedResponse } from './stored-response.ts'
 
 export interface LoadEnd {
-  /** `kept`: others may have the response. `own`: it is for its client alone. `broken`: there was none, or only a part. */
+  /** `kept`: others may get the response. `own`: it is private to its client. `broken`: it is missing or partial. */
   readonly outcome: 'kept' | 'own' | 'broken'
-  /** To be stored. */
+  /** The response to store. */
   readonly response?: StoredResponse
-  /** Of the handler. */
+  /** The status and headers that the handler sent. */
   readonly head?: ResponseHead | undefined
 }
 
-/** Where the client's answer comes from: `confirmed` and `stale` are the stored response. */
+/** Where the client's answer comes from. `confirmed` and `stale` both mean the stored response. */
 type Answer = 'handler' | 'confirmed' | 'stale' | 'not-modified'
 
-/** After an error of the handler. */
-const restMs = 1_000
+/** After an error, the stored response is served for this long before the handler is tried again. */
+const retryAfterErrorMs = 1_000
 
 export interface PageLoadOptions {
   readonly clock: Pick<Clock, 'wallMs'>
   readonly maxBodyBytes: number
-  /** What is to be validated, or to stand in for an error. */
+  /** The stored response to validate, or to serve instead of an error. */
   readonly stored: StoredResponse | undefined
-  /** The handler gets the client's own conditions, and the client its answer. */
+  /** If true, the handler gets the client's own conditional headers, and the client gets the handler's answer. */
   readonly isPlain: boolean
   /** Called once. */
   ended(end: LoadEnd): void
 }
 
-/** One request to the handler behind the cache. Calls come in the order `answered`, `write`*, then `end` or `fail`. */
 export class PageLoad {
   readonly request: HttpRequest
   readonly #options: PageLoadOptions
@@ -46,12 +47,12 @@ export class PageLoad {
     this.#options = options
   }
 
-  /** To make to the request before the handler sees it. */
+  /** The changes to make to the request's headers before the handler sees it. */
   get changes(): RequestChanges {
     return this.#options.isPlain ? {} : validating(this.#options.stored)
   }
 
-  /** The head of the handler's response. `'hold'`: the client gets what {@link end} returns, not this response. */
+  /** Takes the handler's status and headers. After `'hold'`, the client gets the result of {@link end} instead. */
   answered(head: ResponseHead): 'send' | 'hold' {
     this.#head = head
     this.#answer = this.#choose(head)
@@ -68,16 +69,16 @@ export class PageLoad {
     return !isPlain && clientHas(this.request, head) ? 'not-modified' : 'handler'
   }
 
-  /** The handler's response goes to its client as it is, and nothing more is to be told here. */
+  /** True if the handler's response goes to the client unchanged, and this load needs no more calls. */
   get isOver(): boolean {
     return this.#isOver && this.#answer === 'handler'
   }
 
-  /** A piece of the handler's body. */
+  /** Takes a chunk of the handler's body. */
   write(chunk: Uint8Array): void {
     if (!this.#isKept) return
     this.#bytes += chunk.length
-    // A writer may use its buffer again.
+    // Copy the chunk, since the handler may reuse its buffer.
     this.#chunks.push(new Uint8Array(chunk))
     if (this.#bytes <= this.#options.maxBodyBytes) return
     this.#isKept = false
@@ -85,13 +86,13 @@ export class PageLoad {
     this.#finish('own')
   }
 
-  /** The handler's response is complete. Returns what the client gets in its place, if it was held. */
+  /** Call it when the handler's response is complete. Returns the client's response, if the handler's was held. */
   end(): HttpResponse | undefined {
     const head = this.#head
     const { stored, clock } = this.#options
     const nowMs = clock.wallMs()
     if (head === undefined) return this.fail()
-    if (stored !== undefined && this.#answer === 'stale') return this.#standIn(stored, nowMs)
+    if (stored !== undefined && this.#answer === 'stale') return this.#serveStale(stored, nowMs)
     if (stored !== undefined && this.#answer === 'confirmed') {
       return this.#confirmed(renewed(stored, this.request, head.headers, nowMs), head, nowMs)
     }
@@ -101,23 +102,23 @@ export class PageLoad {
     return this.#answer === 'not-modified' ? fitTo(this.request, { ...head, body }) : undefined
   }
 
-  /** The handler threw, or its response broke off. Returns what the client gets in its place, if there is anything. */
+  /** Call it if the handler threw, or its response broke off. Returns a stored response to send instead, if any. */
   fail(): HttpResponse | undefined {
     const { stored, clock } = this.#options
     const nowMs = clock.wallMs()
     if (this.#head === undefined && stored !== undefined && mayReplaceError(stored, nowMs)) {
-      return this.#standIn(stored, nowMs)
+      return this.#serveStale(stored, nowMs)
     }
     this.#finish('broken')
     return undefined
   }
 
-  /** The page has changed: nothing of this load is kept, not even the stored response that it was to confirm. */
+  /** Call it when the page has changed. Nothing of this load is stored, not even a confirmed response. */
   outdate(): void {
     this.#finish('broken')
   }
 
-  /** The stored response after a 304. A cookie that came with it is for this client alone. */
+  /** Returns the stored response after a 304. A cookie that came with the 304 goes only to this client. */
   #confirmed(response: StoredResponse, { headers }: ResponseHead, nowMs: number): HttpResponse {
     if (mayStore(this.request, response)) this.#finish('kept', response)
     else this.#finish('own')
@@ -126,9 +127,8 @@ export class PageLoad {
     return cookies === undefined ? reply : { ...reply, headers: { ...reply.headers, 'set-cookie': cookies } }
   }
 
-  /** The stored response, in place of an error. The handler then has a rest before it is asked again. */
-  #standIn(stored: StoredResponse, nowMs: number): HttpResponse {
-    this.#finish('kept', { ...stored, trustedUntilMs: nowMs + restMs })
+  #serveStale(stored: StoredResponse, nowMs: number): HttpResponse {
+    this.#finish('kept', { ...stored, trustedUntilMs: nowMs + retryAfterErrorMs })
     return replyFrom(stored, this.request, nowMs)
   }
 

@@ -3,9 +3,9 @@ import type { Cache } from '../cache-types.ts'
 import { createMemoryCache } from '../memory/memory-cache.ts'
 import type { StoredPage, StoredResponse } from './stored-response.ts'
 
-/** Where pages are kept. What it loses is loaded again. */
+/** Where the HTTP cache keeps pages: in memory, or in a shared cache. A page that is lost is loaded again. */
 export interface PageStorage {
-  /** Of the bodies of one page together. */
+  /** The limit for all bodies of one page together. */
   readonly pageBytesMax: number
   get(key: string): StoredPage | undefined | Promise<StoredPage | undefined>
   set(key: string, page: StoredPage, ttlMs: number): unknown
@@ -18,10 +18,10 @@ export type SharedPage = readonly (Omit<StoredResponse, 'body'> & {
   readonly body: string
 })[]
 
-/** With headers, and a third more as text, this is within the bound of a value in a store. */
+/** With its headers, and a third larger in base64, a page of this size still fits in a store's value. */
 export const maxSharedBytes = 700 * 1_024
 const maxEntries = 1_000_000
-/** What a response takes besides its body, with its headers. */
+/** An estimate of the memory that a response takes besides its body. */
 const headBytes = 1_024
 
 export function memoryStorage(
@@ -43,7 +43,7 @@ export function memoryStorage(
 }
 
 export function sharedStorage(pages: Cache<SharedPage>): PageStorage {
-  /** So that a page is decoded once for as long as the cache has it in the process. */
+  /** A page is decoded only once, for as long as the cache holds it in this process. */
   const decoded = new WeakMap<SharedPage, StoredPage>()
   return {
     pageBytesMax: maxSharedBytes,

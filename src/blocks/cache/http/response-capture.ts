@@ -3,31 +3,32 @@ import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import type { HttpResponse } from './http-message.ts'
 import type { PageLoad } from './page-load.ts'
 
-/** Where these were set before the cache, they count all the same. */
-const ofCaching = ['age', 'cache-control', 'date', 'etag', 'expires', 'last-modified', 'vary']
+/** These headers count as the handler's, even if they were set before the cache's middleware ran. */
+const cachingHeaders = ['age', 'cache-control', 'date', 'etag', 'expires', 'last-modified', 'vary']
 
 type Callback = () => void
 
-/** Tells `load` what the handler writes, and sends the client what is to be sent instead. */
+// Intercepts a Node.js response for the HTTP cache. It reports what the handler writes to `load`, which may hold that
+// back and have a stored response sent instead.
 export function captureResponse(response: ServerResponse, load: PageLoad): void {
   const { writeHead, write, end } = response
   const before = { ...response.getHeaders() }
-  let fate: 'send' | 'hold' | undefined
+  let decision: 'send' | 'hold' | undefined
   let isOver = false
 
   function decide(): 'send' | 'hold' {
-    // Others may have put their own functions before these, to add headers at the last moment.
-    if (fate === undefined) response.writeHead(response.statusCode)
-    return fate ?? 'send'
+    // Go through `writeHead`, since other middleware may have wrapped it to add headers at the last moment.
+    if (decision === undefined) response.writeHead(response.statusCode)
+    return decision ?? 'send'
   }
 
   response.writeHead = (status: number, ...rest: unknown[]) => {
-    if (fate === undefined) {
+    if (decision === undefined) {
       setHead(response, status, rest)
-      fate = load.answered({ status, headers: ownHeaders(response.getHeaders(), before) })
-      return fate === 'hold' ? response : writeHead.call(response, status)
+      decision = load.answered({ status, headers: ownHeaders(response.getHeaders(), before) })
+      return decision === 'hold' ? response : writeHead.call(response, status)
     }
-    return fate === 'hold' ? response : Reflect.apply(writeHead, response, [status, ...rest])
+    return decision === 'hold' ? response : Reflect.apply(writeHead, response, [status, ...rest])
   }
 
   response.write = (chunk: Uint8Array | string, ...rest: unknown[]) => {
@@ -43,7 +44,7 @@ export function captureResponse(response: ServerResponse, load: PageLoad): void 
     if (isOver) return Reflect.apply(end, response, given)
     const [chunk, encoding] = typeof given[0] === 'function' ? [] : given
     const bytes = chunk === undefined || chunk === null ? undefined : bytesOf(chunk as string, encoding)
-    if (fate === undefined) setLength(response, bytes?.length ?? 0)
+    if (decision === undefined) setLength(response, bytes?.length ?? 0)
     const isHeld = decide() === 'hold'
     if (bytes !== undefined) load.write(bytes)
     isOver = true
@@ -62,14 +63,14 @@ export function captureResponse(response: ServerResponse, load: PageLoad): void 
   })
 }
 
-/** Answers the client, who has no answer yet. */
+/** Sends a complete response from the cache. */
 export function replaceResponse(response: ServerResponse, { status, headers, body }: HttpResponse): void {
   setHeaders(response, headers)
   response.writeHead(status)
   response.end(body)
 }
 
-/** What `writeHead` was given besides the status: perhaps a message, then perhaps headers, as an object or a list. */
+/** Applies the arguments of `writeHead`: an optional message, then optional headers as an object or a list. */
 export function setHead(response: ServerResponse, status: number, rest: readonly unknown[]): void {
   response.statusCode = status
   const [first, second] = rest
@@ -87,17 +88,17 @@ function setHeaders(response: ServerResponse, headers: object): void {
     if (value !== undefined) response.setHeader(name, value)
 }
 
-/** As Node.js does it where the whole body is known before the head. */
+/** Sets `Content-Length`, as Node.js does when the whole body is known before the headers are sent. */
 export function setLength(response: ServerResponse, length: number): void {
-  const isOpen = !response.hasHeader('content-length') && !response.hasHeader('transfer-encoding')
+  const lacksLength = !response.hasHeader('content-length') && !response.hasHeader('transfer-encoding')
   const hasBody = response.statusCode >= 200 && response.statusCode !== 204 && response.statusCode !== 304
-  if (isOpen && hasBody && response.req.method !== 'HEAD') response.setHeader('content-length', length)
+  if (lacksLength && hasBody && response.req.method !== 'HEAD') response.setHeader('content-length', length)
 }
 
-/** The headers that the handler has set. Those set before it are set at each request. */
+/** The headers that the handler has set. Earlier middleware sets its own again for each request. */
 export function ownHeaders(headers: OutgoingHttpHeaders, before: OutgoingHttpHeaders): HttpHeaders {
   const own = Object.entries(headers).filter(
-    ([name, value]) => value !== undefined && (ofCaching.includes(name) || before[name] !== value),
+    ([name, value]) => value !== undefined && (cachingHeaders.includes(name) || before[name] !== value),
   )
   return Object.fromEntries(
     own.map(([name, value]) => [name, typeof value === 'number' ? String(value) : value]),

@@ -12,12 +12,12 @@ export interface StoredResponse extends HttpResponse, Lifetime {
   readonly selectedBy: Readonly<Record<string, string>>
 }
 
-/** All that is stored of one URL, the newest first. */
+/** All stored responses of one URL, newest first. */
 export type StoredPage = readonly StoredResponse[]
 
 /** Behind a proxy, these are part of the URL that the client asked for. */
 const forwarded = ['x-forwarded-host', 'x-forwarded-proto']
-/** Stands for the client certificate among the headers that select a response. */
+/** A pseudo-header for the client certificate, among the headers that select a response. */
 const certificate = ':certificate'
 
 export function storedResponse(
@@ -34,11 +34,11 @@ export function storedResponse(
     headers: headers.date === undefined ? { ...headers, date: formatHttpDate(nowMs) } : headers,
     body,
     ...lifetimeOf(headers, nowMs),
-    selectedBy: Object.fromEntries(varied.map((name) => [name.toLowerCase(), selecting(request, name)])),
+    selectedBy: Object.fromEntries(varied.map((name) => [name.toLowerCase(), selectingValue(request, name)])),
   }
 }
 
-/** Headers of a 304 that say nothing of what is stored, or of one client alone. */
+/** Headers of a 304 that do not describe the stored response, or are for one client alone. */
 const notRenewed = ['content-encoding', 'content-type', 'content-range', 'content-length', 'set-cookie']
 
 /** The response with the headers of a 304 that has confirmed it (RFC 9111, 3.2). */
@@ -54,13 +54,13 @@ export function renewed(
   return storedResponse(request, { status: stored.status, headers }, stored.body, nowMs)
 }
 
-/** The newest response that was chosen by what this request has too. */
+/** The newest response whose selecting headers match this request. */
 export function matching(page: StoredPage, request: HttpRequest): StoredResponse | undefined {
   const hasCertificate = certificatesOf(request) !== ''
   return page.find(
     ({ headers, selectedBy }) =>
       (!hasCertificate || certificate in selectedBy || isPublic(headers)) &&
-      Object.entries(selectedBy).every(([name, value]) => selecting(request, name) === value),
+      Object.entries(selectedBy).every(([name, value]) => selectingValue(request, name) === value),
   )
 }
 
@@ -73,14 +73,14 @@ export function storedFor(page: StoredPage, request: HttpRequest): StoredRespons
   return matching(allowed, request)
 }
 
-/** The values of the request by which the stored responses were chosen. */
+/** This request's values of the headers that select among the stored responses. */
 export function selectionOf(page: StoredPage, request: HttpRequest): string {
   const names = new Set(page.flatMap(({ selectedBy }) => Object.keys(selectedBy)))
-  return [...names].map((name) => `${name}:${selecting(request, name)}`).join('\n')
+  return [...names].map((name) => `${name}:${selectingValue(request, name)}`).join('\n')
 }
 
-/** Space around commas and the letters' case do not count in the headers that choose a response. Credentials are hashed. */
-function selecting(request: HttpRequest, name: string): string {
+/** The normalized value of a selecting header: space around commas is dropped, and credentials are hashed. */
+function selectingValue(request: HttpRequest, name: string): string {
   const lower = name.toLowerCase()
   const value = lower === certificate ? certificatesOf(request) : listOf(request.headers, lower).join(',')
   const isHashed = lower === certificate || isCredential(lower)

@@ -5,13 +5,13 @@ type TimeSource = Pick<World, 'clock'> & Partial<Pick<World, 'timers'>>
 
 const never = Number.POSITIVE_INFINITY
 
-/** When entries end. It has no memory for idle times, and does not ask for the time, as long as no entry needs it. */
+/** When the entries of a memory cache expire, by slot. Idle times and clock reads cost nothing until needed. */
 export class EntryTimes {
   readonly #world: TimeSource
-  /** `undefined`: to be asked for. */
+  /** The cached time, or `undefined` if the clock must be read. */
   #nowMs: number | undefined
   #expiresAtMs = new Float64Array(slotsAtFirst)
-  /** After how long without use each entry ends, and when that is. */
+  /** For each entry, how long it may go unused, and when that time runs out. */
   #idle: { ms: Float64Array; endsAtMs: Float64Array } | undefined
 
   constructor(world: TimeSource) {
@@ -33,7 +33,7 @@ export class EntryTimes {
     this.#idle.endsAtMs[slot] = nowMs + idleMs
   }
 
-  /** Why the entry has ended, if it has. */
+  /** Why the entry has expired, if it has. */
   ended(slot: number): 'expired' | 'idle' | undefined {
     const expiresAtMs = this.#expiresAtMs[slot] as number
     const idleAtMs = this.#idle === undefined ? never : (this.#idle.endsAtMs[slot] as number)
@@ -48,7 +48,7 @@ export class EntryTimes {
     if (idleMs !== never) this.#idle.endsAtMs[slot] = this.#now() + idleMs
   }
 
-  /** Asks the clock once in a millisecond: that would take most of the time of a `get`. */
+  /** Reads the clock at most once a millisecond, since that would take most of the time of a `get`. */
   #now(): number {
     if (this.#nowMs !== undefined) return this.#nowMs
     const { clock, timers } = this.#world

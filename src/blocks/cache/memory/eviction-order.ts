@@ -1,22 +1,22 @@
 import { SlotLists } from './slot-lists.ts'
 
-/** Decides which entry goes when a cache is full. */
+/** Decides which entry a full memory cache evicts. An entry is known by its slot, an index into the cache's arrays. */
 export interface EvictionOrder {
   added(slot: number, key: string): void
   used(slot: number): void
-  /** Its weight is another by so much. */
+  /** The entry's weight has changed by `change`. */
   reweighed(slot: number, change: number): void
   removed(slot: number): void
   /** The slot of the entry to evict. There is at least one entry. */
   next(): number
 }
 
-/** The slots below it are no entry's: orders have the heads of their lists there. */
+/** Slots below this hold no entry. Eviction orders keep the heads of their lists there. */
 export const firstSlot = 3
 
 const head = 0
 
-/** The entry that came first goes first. */
+/** Evicts the oldest entry. */
 export class FirstInFirstOut implements EvictionOrder {
   protected readonly lists = new SlotLists(1)
 
@@ -37,7 +37,7 @@ export class FirstInFirstOut implements EvictionOrder {
   }
 }
 
-/** The entry that was not used for the longest time goes first. */
+/** Evicts the entry that has gone unused for the longest time. */
 export class LeastRecentlyUsed extends FirstInFirstOut {
   override used(slot: number): void {
     if (this.lists.first(head) === slot) return

@@ -1,29 +1,27 @@
 import { mixBits } from '../../../core/base/mix-bits.ts'
 
-/** 64 bytes with 128 counters of 4 bits, so the four counters of a key are in one line of the processor's cache. */
+/** A block has 64 bytes, or 128 counters of 4 bits. So the four counters of a key share one CPU cache line. */
 const blockWords = 16
-/** Together 8 bytes for each entry. */
+/** This comes to 8 bytes for each entry. */
 const entriesPerBlock = 8
 const maxCount = 15
 
-/**
- * About how often each of many keys was seen lately: a count-min sketch. All counts are halved after ten times as many sightings as there are entries, so what was
- * popular once is forgotten (Einziger, Friedman and Manes, "TinyLFU", 2017).
- */
+// A count-min sketch, which estimates how often each key was seen lately. All counts are halved after ten sightings
+// for each entry, so that old popularity fades (Einziger, Friedman and Manes, "TinyLFU", 2017).
 export class FrequencySketch {
   #counters = new Uint32Array(blockWords * 8)
   #seen = 0
 
-  /** Sightings from one halving to the next. */
+  /** The number of sightings from one halving to the next. */
   get period(): number {
     return (this.#counters.length / blockWords) * entriesPerBlock * 10
   }
 
-  /** Makes room to tell the keys of so many entries apart. What was counted stays. */
+  /** Makes room to distinguish this many entries. The counts are kept. */
   grow(entries: number): void {
     while ((this.#counters.length / blockWords) * entriesPerBlock < entries) {
       const counters = new Uint32Array(this.#counters.length * 2)
-      // A key is found in the first half or the second, by one more bit of its hash.
+      // Copy the counters to both halves, since one more bit of a key's hash now picks the half.
       counters.set(this.#counters)
       counters.set(this.#counters, this.#counters.length)
       this.#counters = counters
@@ -34,23 +32,23 @@ export class FrequencySketch {
     const counters = this.#counters
     let word = this.#firstWord(hash)
     let choice = mixBits(hash)
-    let isMore = false
+    let hasIncreased = false
     for (let row = 0; row < 4; row++) {
       const at = word + (choice & 3)
       const shift = choice & 0x1c
       const counter = counters[at] as number
       if (((counter >>> shift) & maxCount) < maxCount) {
         counters[at] = counter + (1 << shift)
-        isMore = true
+        hasIncreased = true
       }
       word += 4
       choice >>>= 5
     }
-    if (isMore) this.#seen++
+    if (hasIncreased) this.#seen++
     if (this.#seen >= this.period) this.#halve()
   }
 
-  /** 0..15, seldom too much. */
+  /** The estimate, from 0 to 15. It is occasionally too high. */
   count(hash: number): number {
     let word = this.#firstWord(hash)
     let choice = mixBits(hash)

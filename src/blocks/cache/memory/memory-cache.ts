@@ -94,17 +94,17 @@ export const memoryCacheDefaults = {
   idle: Number.POSITIVE_INFINITY,
 } as const
 
-/** The most that a `Map` can hold, less one for the entry that is being added. */
+/** The most that a `Map` can hold, minus one for the entry that is being added. */
 const entriesLimit = 2 ** 24 - 1
 const entryOptionNames = ['ttl', 'idle', 'weight']
 const maxEntryWeight = 2 ** 32 - 1
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` if an option is invalid. */
 export function createMemoryCache<V>(options: MemoryCacheOptions<V>): MemoryCache<V> {
   return new SlottedCache(options)
 }
 
-/** Each entry has a slot: the place of its key, value, weight and times in arrays. */
+/** Each entry has a slot: the index of its key, value, weight and times in parallel arrays. */
 class SlottedCache<V> implements MemoryCache<V> {
   readonly #options: Defaulted<typeof memoryCacheDefaults, MemoryCacheOptions<V>>
   readonly #ttlMs: number
@@ -117,7 +117,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   #weight = 0
   readonly #times: EntryTimes
   readonly #order: EvictionOrder
-  /** The slot that was looked at last for an entry that has ended. */
+  /** The slot that `#sweep` checked last. */
   #swept = firstSlot
   readonly #stats = { hits: 0, misses: 0, sets: 0, evicted: 0, expired: 0, idle: 0, replaced: 0, deleted: 0 }
 
@@ -145,7 +145,7 @@ class SlottedCache<V> implements MemoryCache<V> {
 
   get(key: string): V | undefined {
     const slot = this.#slots.get(key)
-    if (slot === undefined || this.#hasEnded(slot)) {
+    if (slot === undefined || this.#removeIfExpired(slot)) {
       this.#stats.misses++
       return undefined
     }
@@ -175,11 +175,11 @@ class SlottedCache<V> implements MemoryCache<V> {
     this.#stats.sets++
     this.#sweep()
     let earlier = this.#slots.get(key)
-    // Who is told that it has ended may have set it anew.
-    if (earlier !== undefined && this.#hasEnded(earlier)) earlier = this.#slots.get(key)
+    // The `onEvict` listener may have set the key again.
+    if (earlier !== undefined && this.#removeIfExpired(earlier)) earlier = this.#slots.get(key)
     if (weight > this.#options.maxWeight) {
       if (earlier !== undefined) this.#remove(earlier, 'replaced')
-      this.#left(key, value, 'evicted')
+      this.#reportRemoval(key, value, 'evicted')
       return
     }
     if (earlier === undefined) this.#add(key, value, weight, ttlMs, idleMs)
@@ -191,7 +191,7 @@ class SlottedCache<V> implements MemoryCache<V> {
 
   delete(key: string): boolean {
     const slot = this.#slots.get(key)
-    if (slot === undefined || this.#hasEnded(slot)) return false
+    if (slot === undefined || this.#removeIfExpired(slot)) return false
     this.#remove(slot, 'deleted')
     return true
   }
@@ -232,7 +232,7 @@ class SlottedCache<V> implements MemoryCache<V> {
     this.#order.reweighed(slot, change)
     this.#times.begin(slot, ttlMs, idleMs)
     this.#order.used(slot)
-    this.#left(this.#keys[slot] as string, earlier, 'replaced')
+    this.#reportRemoval(this.#keys[slot] as string, earlier, 'replaced')
   }
 
   #remove(slot: number, reason: LeaveReason): void {
@@ -244,27 +244,27 @@ class SlottedCache<V> implements MemoryCache<V> {
     this.#values[slot] = undefined
     this.#weight -= this.#weights[slot] as number
     this.#free.push(slot)
-    this.#left(key, value, reason)
+    this.#reportRemoval(key, value, reason)
   }
 
-  #left(key: string, value: V, reason: LeaveReason): void {
+  #reportRemoval(key: string, value: V, reason: LeaveReason): void {
     this.#stats[reason]++
     this.#options.onEvict?.(key, value, reason)
   }
 
-  /** Removes the entry if its time is over. */
-  #hasEnded(slot: number): boolean {
+  /** Returns true, and removes the entry, if it has expired. */
+  #removeIfExpired(slot: number): boolean {
     const reason = this.#times.ended(slot)
     if (reason === undefined) return false
     this.#remove(slot, reason)
     return true
   }
 
-  /** With each `set` two places are looked at, so entries that have ended go before the cache has taken in half its size. */
+  /** Each `set` checks two slots, so an expired entry goes before the cache has taken in half its size. */
   #sweep(): void {
-    for (let looks = 0; looks < 2; looks++) {
+    for (let checked = 0; checked < 2; checked++) {
       this.#swept = this.#swept + 1 < this.#keys.length ? this.#swept + 1 : firstSlot
-      if (this.#keys[this.#swept] !== undefined) this.#hasEnded(this.#swept)
+      if (this.#keys[this.#swept] !== undefined) this.#removeIfExpired(this.#swept)
     }
   }
 }

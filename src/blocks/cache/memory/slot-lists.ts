@@ -1,23 +1,23 @@
 import { slotsAtFirst, withRoom } from './slot-numbers.ts'
 
-/** Doubly linked lists of slots: 8 bytes a slot. Each list is a ring through a slot of its own, its head, so its ends need no care. */
+/** Doubly linked lists of a cache's slots, at 8 bytes a slot. Each is a ring through a head slot, so it has no ends. */
 export class SlotLists {
   #next: Uint32Array
   #previous: Uint32Array
 
-  /** The slots below `heads` are the heads of as many empty lists. */
+  /** The slots below `heads` each become the head of an empty list. */
   constructor(heads: number) {
     this.#next = new Uint32Array(slotsAtFirst)
     for (let head = 0; head < heads; head++) this.#next[head] = head
     this.#previous = this.#next.slice()
   }
 
-  /** The slot put in last; `head` when the list is empty. */
+  /** The most recently added slot, or `head` if the list is empty. */
   first(head: number): number {
     return this.#next[head] as number
   }
 
-  /** The slot that is longest in the list; `head` when it is empty. */
+  /** The slot that has been in the list longest, or `head` if it is empty. */
   last(head: number): number {
     return this.#previous[head] as number
   }

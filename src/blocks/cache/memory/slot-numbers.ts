@@ -2,7 +2,7 @@ type SlotNumbers = Uint8Array | Uint32Array | Float64Array
 
 export const slotsAtFirst = 64
 
-/** `numbers`, or a copy with twice the places if it has none for `slot`. Slots are given out one after the other. */
+/** Returns `numbers`, or a copy of twice the length if `slot` does not fit. Slots are allocated one by one. */
 export function withRoom<Numbers extends SlotNumbers>(numbers: Numbers, slot: number): Numbers {
   if (slot < numbers.length) return numbers
   const larger = new (numbers.constructor as new (length: number) => Numbers)(numbers.length * 2)

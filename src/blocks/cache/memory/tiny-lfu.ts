@@ -1,3 +1,7 @@
+// The `lfu` eviction policy: W-TinyLFU (Einziger, Friedman and Manes, 2017). A new entry starts in the window. When
+// it leaves that, it stays in the cache only if its key was requested more often than that of the entry it would
+// evict. It is then on probation, where evictions happen, and becomes secured (the paper's "protected") if it is used
+// again.
 import type { Random } from '../../../core/contracts/world.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
 import type { EvictionOrder } from './eviction-order.ts'
@@ -6,7 +10,7 @@ import { SlotLists } from './slot-lists.ts'
 import { slotsAtFirst, withRoom } from './slot-numbers.ts'
 import { WindowShare } from './window-share.ts'
 
-/** The lists, by their heads: new entries, those that have to prove themselves, and those used since they were in the second. */
+/** The head slots of the three lists. */
 const window = 0
 const probation = 1
 const secured = 2
@@ -15,16 +19,9 @@ type Segment = typeof window | typeof probation | typeof secured
 /** The rest is on probation. */
 const windowAndSecuredShare = 0.8
 
-/** So many entries go from list to list with one call, so that it stays short when the share of the window changes. */
+/** The most entries that one call moves between lists, so that it stays short when the window's share changes. */
 const maxMoves = 16
 
-/**
- * W-TinyLFU (Einziger, Friedman and Manes, 2017). An entry that leaves the window stays only if its key was asked for more often than that of the entry which would go for it.
- *
- *     new -> window -> on probation <-> secured
- *                            |
- *                            v out
- */
 export class TinyLfu implements EvictionOrder {
   readonly #weightOf: (slot: number) => number
   readonly #random: Random
@@ -33,9 +30,9 @@ export class TinyLfu implements EvictionOrder {
   readonly #windowShare = new WindowShare(windowAndSecuredShare)
   #listOf = new Uint8Array(slotsAtFirst)
   #hashes = new Uint32Array(slotsAtFirst)
-  /** By list. */
+  /** The total weight of each list. */
   readonly #weights: [number, number, number] = [0, 0, 0]
-  /** So many entries at the head of the probation have just left the window, and were not compared. */
+  /** How many entries at the head of the probation list have just left the window, and were not compared yet. */
   #candidates = 0
   #isFull = false
 
@@ -54,7 +51,7 @@ export class TinyLfu implements EvictionOrder {
     this.#sketch.add(hash)
     if (this.#isFull) this.#windowShare.saw(false)
     this.#put(window, slot)
-    this.#candidates = this.#passOn(window, this.#windowShare.share)
+    this.#candidates = this.#demote(window, this.#windowShare.share)
   }
 
   used(slot: number): void {
@@ -63,7 +60,7 @@ export class TinyLfu implements EvictionOrder {
     const list = this.#listOf[slot] === window ? window : secured
     this.removed(slot)
     this.#put(list, slot)
-    if (list === secured) this.#passOn(secured, windowAndSecuredShare - this.#windowShare.share)
+    if (list === secured) this.#demote(secured, windowAndSecuredShare - this.#windowShare.share)
   }
 
   reweighed(slot: number, change: number): void {
@@ -88,7 +85,7 @@ export class TinyLfu implements EvictionOrder {
   #isWorthMore(candidate: number, victim: number): boolean {
     const count = this.#sketch.count(this.#hashes[candidate] as number)
     if (count > this.#sketch.count(this.#hashes[victim] as number)) return true
-    // Who knows the hash could make the count of a victim high for ever, if chance never helped.
+    // Without some randomness, an attacker who knows the hash could keep a victim's count high for ever.
     return count > 5 && this.#random.float() < 1 / 128
   }
 
@@ -98,8 +95,8 @@ export class TinyLfu implements EvictionOrder {
     this.#weights[list] += this.#weightOf(slot)
   }
 
-  /** Puts the oldest entries of a list on probation while it has more than its share of the weight. Returns their number. */
-  #passOn(list: Segment, share: number): number {
+  /** Moves a list's oldest entries to probation while it exceeds its share of the weight. Returns their number. */
+  #demote(list: Segment, share: number): number {
     const [inWindow, onProbation, inSecured] = this.#weights
     const maxWeight = Math.max(share * (inWindow + onProbation + inSecured), 1)
     let moves = 0

@@ -1,17 +1,15 @@
-const stepAtFirst = 0.0625
+const initialStep = 0.0625
 const stepDecay = 0.98
-/** When the hit rate changes by so much, the requests have become others, and large steps are taken again. */
+/** A change of the hit rate this large means that the workload has changed, so the steps become large again. */
 const hitRateChangeLarge = 0.05
 
-/**
- * The share of a cache that its newest entries have. It climbs towards the best hit rate: a step that made it worse is followed by one in the other direction
- * (Einziger, Eytan, Friedman and Manes, "Adaptive Software Cache Management", 2018).
- */
+// Tunes the share of a W-TinyLFU cache that goes to new entries, by hill climbing: a step that lowers the hit rate is
+// reversed (Einziger, Eytan, Friedman and Manes, "Adaptive Software Cache Management", 2018).
 export class WindowShare {
   readonly #max: number
   #share = 0.01
-  #step = stepAtFirst
-  /** Requests from one step to the next. */
+  #step = initialStep
+  /** The number of requests from one step to the next. */
   #period = 0
   #hits = 0
   #requests = 0
@@ -25,7 +23,7 @@ export class WindowShare {
     return this.#share
   }
 
-  /** The cache has so many entries: the more, the longer it takes until a step shows. */
+  /** Reports the number of entries. The larger the cache, the longer a step takes to show. */
   grow(entries: number): void {
     this.#period = Math.max(this.#period, entries * 10)
   }
@@ -41,7 +39,7 @@ export class WindowShare {
     const change = hitRate - this.#hitRate
     const step = change < 0 ? -this.#step : this.#step
     this.#share = Math.min(Math.max(this.#share + step, 0), this.#max)
-    this.#step = Math.abs(change) >= hitRateChangeLarge ? Math.sign(step) * stepAtFirst : step * stepDecay
+    this.#step = Math.abs(change) >= hitRateChangeLarge ? Math.sign(step) * initialStep : step * stepDecay
     this.#hitRate = hitRate
     this.#hits = 0
     this.#requests = 0

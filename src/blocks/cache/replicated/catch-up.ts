@@ -1,3 +1,5 @@
+// A full sync of a replicated cache with one member, which knows when it is complete. It sends the differences in
+// batches, because a full send queue drops frames. A ping after each batch confirms that it has arrived.
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -6,9 +8,9 @@ import type { ReplicaMessage } from './replica-message.ts'
 
 export interface CatchUpOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
-  /** Of the whole cache. */
+  /** The size limit of the whole cache. */
   readonly maxBytes: number
-  /** Monotonic. */
+  /** On the monotonic clock. */
   readonly deadlineMs: number
   nextAsk(): number
   send(messages: readonly ReplicaMessage[]): void
@@ -17,15 +19,14 @@ export interface CatchUpOptions {
 const batchBytes = 1024 * 1024
 const maxAnswerMs = 5_000
 
-/** Any release answers it, after all that it was sent before. */
+/** A member of any release answers it, after it has handled all earlier messages. */
 export function ping(asks: number): ReplicaMessage {
   return { kind: 'entries', entries: new Map(), wanted: [], asks, answers: 0 }
 }
 
-/** A comparison with one member that knows when it is complete. It goes in batches, because a full send queue drops frames. */
 export class CatchUp {
   readonly #options: CatchUpOptions
-  /** A message for each leaf that differs. */
+  /** A message for each leaf of the hash tree that differs. */
   readonly #pending: ReplicaMessage[] = []
   #waiting: { readonly asks: number; resolve(): void } | undefined
   #isBroken = false
@@ -34,7 +35,7 @@ export class CatchUp {
     this.#options = options
   }
 
-  /** True when both members have all that either had at the start. */
+  /** Resolves with true once both members have everything that either had at the start. */
   async run(compare: ReplicaMessage): Promise<boolean> {
     const leaves = Math.ceil((fanOut ** 2 * batchBytes) / this.#options.maxBytes)
     // The last batch is empty. It confirms the entries that the member has asked for.

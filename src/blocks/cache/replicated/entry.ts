@@ -1,35 +1,34 @@
+// The entries of a replicated cache, and how two members' versions of a key are merged.
 import { joinVersions } from '../../../protocols/clocks/dotted-versions.ts'
 import { type HybridTimestamp, hybridWallMs } from '../../../protocols/clocks/hybrid-clock.ts'
 
-/** One write: its writer and its time name it. */
+/** One write, identified by its writer and its timestamp. */
 export interface Version {
   readonly writer: string
   readonly stamp: HybridTimestamp
-  /** The value as JSON; `undefined`: it was deleted. */
+  /** The value as JSON, or `undefined` for a delete. */
   readonly text: string | undefined
 }
 
-/**
- * What a member knows of a key. `seen` is a vector clock that counts in hybrid timestamps: the last write of each writer that this entry takes into account. So one can tell from a clock how old its
- * parts are, and drop those of writers that are gone.
- */
+// One member's knowledge of a key. `seen` is a vector clock in hybrid timestamps: the last write of each writer that
+// this entry accounts for. So the age of its parts is known, and those of departed writers can be dropped.
 export interface Entry {
   readonly seen: ReadonlyMap<string, HybridTimestamp>
-  /** Newest first, never empty. More than one: they were written without knowledge of each other. */
+  /** Newest first, and never empty. If there are several, they were written concurrently. */
   readonly versions: readonly [Version, ...Version[]]
 }
 
-/** A write that knows all of `before`. */
+/** The entry after a write that supersedes all of `before`. */
 export function overwrite(before: Entry | undefined, version: Version): Entry {
   return { seen: new Map(before?.seen).set(version.writer, version.stamp), versions: [version] }
 }
 
-/** What two members know together. */
+/** Merges two members' entries. */
 export function join(a: Entry, b: Entry): Entry {
   return joinVersions<Version>(a, b) as Entry
 }
 
-/** Without all that was written up to `floor`: nobody holds a version any more that these parts of the clock could tell of. */
+/** Drops everything written up to `floor`. No member still holds a version that those parts of the clock describe. */
 export function forget({ seen, versions }: Entry, floor: HybridTimestamp): Entry | undefined {
   const [newest, ...others] = versions
   if (newest.stamp <= floor) return undefined

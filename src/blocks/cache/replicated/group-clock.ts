@@ -1,15 +1,14 @@
 import type { Clock } from '../../../core/contracts/world.ts'
 import { HybridClock, type HybridTimestamp, hybridWallMs } from '../../../protocols/clocks/hybrid-clock.ts'
 
-/**
- * Hybrid time that the members of a cache have in common. It begins as the wall clock's, runs by the steady one, and is set forward to the latest that another member shows. So it never goes back, no step of a wall clock moves it,
- * and what has expired for one member has expired for all that hear from it.
- */
+// The hybrid clock that the members of a replicated cache share. It starts from the wall clock, runs by the monotonic
+// one, and jumps forward to the latest time that another member sends. So it never goes back, steps of a wall clock
+// do not move it, and an entry that has expired for one member has expired for all that hear from it.
 export class GroupClock {
   readonly #clock: Clock
   readonly #hybrid = new HybridClock({ maxSkewMs: 2 ** 47 })
   #offsetMs: number
-  /** Whether the time is already the group's, or was used. Until then a wrong wall clock here does nobody harm. */
+  /** True once the time has been used, or taken from the group. Until then, a wrong wall clock here does no harm. */
   #isSettled = false
 
   constructor(clock: Clock) {
@@ -21,18 +20,18 @@ export class GroupClock {
     return this.#clock.monotonicMs() + this.#offsetMs
   }
 
-  /** The time of a write. */
+  /** Returns the timestamp for a write. */
   tick(): HybridTimestamp {
     this.#isSettled = true
     return this.#hybrid.now(this.nowMs())
   }
 
-  /** For others to hear; 0n: this member has no say yet. */
+  /** The time to send to other members, or 0n if it is not settled yet. */
   shown(): HybridTimestamp {
     return this.#isSettled ? this.tick() : 0n
   }
 
-  /** The last timestamp of `ms` ago; 0n while this member has no say. */
+  /** The timestamp of `ms` ago, or 0n if the time is not settled yet. */
   ago(ms: number): HybridTimestamp {
     return this.#isSettled ? BigInt(Math.max(0, Math.floor(this.nowMs() - ms))) << 16n : 0n
   }

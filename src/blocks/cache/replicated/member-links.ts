@@ -6,10 +6,10 @@ import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 
 export interface MemberLinksOptions {
   readonly world: Pick<World, 'network' | 'logger' | 'clock'>
-  /** The first is used to dial, and each is accepted. */
+  /** The pre-shared TLS keys. The first is used to dial, and all are accepted. */
   readonly peerKeys: readonly PeerKey[]
   received(frame: Uint8Array, from: Connection): void
-  /** Only for connections that this member has dialled. */
+  /** Called only for connections that this member has dialled. */
   connected(connection: Connection): void
   closed(connection: Connection): void
 }
@@ -23,14 +23,14 @@ interface Link {
 
 export const addressOptions = "'listen' or 'advertise' in openReplicatedCache()"
 
-/** Bytes that wait for a slow member, past which it gets no more: what it misses, it gets in a comparison later. */
+/** A slow member gets no more frames once this much is queued for it. A later sync repairs what it misses. */
 const maxQueuedBytes = 8 * 1024 * 1024
 const maxConnectMs = 2_000
 const maxSilentChecks = 5
 /** Membership usually notices a dead member sooner, and that needs no warning. */
 const reportAfterMs = 15_000
 
-/** The connections to the other members: each dials each, and answers where it was asked. */
+/** A replicated cache's connections. Each member dials every other, and answers on the connection that asked. */
 export class MemberLinks {
   readonly #options: MemberLinksOptions
   readonly #links = new Map<string, Link>()
@@ -44,7 +44,7 @@ export class MemberLinks {
     this.#options = options
   }
 
-  /** Resolves to the address as bound. Rejects with `unavailable` when it is taken. */
+  /** Resolves with the bound address. Rejects with `unavailable` if it is in use. */
   async listen(address: string): Promise<string> {
     const { network } = this.#options.world
     const peerKeys = new Map(this.#options.peerKeys.map((key) => [key.id, key]))
@@ -52,17 +52,17 @@ export class MemberLinks {
     return this.#listener.address
   }
 
-  /** One for each connected member. */
+  /** One connection for each member that this one has reached. */
   get dialled(): Connection[] {
     return [...this.#links.values()].flatMap(({ connection }) => connection ?? [])
   }
 
-  /** They include members that gossip has not announced yet. */
+  /** The incoming connections, including those of members that gossip has not announced yet. */
   get accepted(): Connection[] {
     return [...this.#accepted]
   }
 
-  /** Dials new addresses, over TLS where they map to true, and drops the rest. Resolves when those dials have ended. */
+  /** Dials new addresses, over TLS if they map to true, and drops unlisted ones. Resolves when the dials end. */
   async keep(peers: ReadonlyMap<string, boolean>): Promise<void> {
     for (const [address, link] of this.#links) if (!peers.has(address)) this.#drop(address, link)
     for (const address of this.#reportAtMs.keys()) if (!peers.has(address)) this.#reportAtMs.delete(address)
@@ -143,7 +143,7 @@ export class MemberLinks {
     try {
       return await world.network.connect(address, { ...options, as: 'node' })
     } catch (error) {
-      // This world has only the client secret.
+      // This process has no credentials of a node, so it connects as a client.
       if (isAlthingError(error, 'invalid-argument')) return await world.network.connect(address, options)
       throw error
     }
@@ -168,7 +168,7 @@ export class MemberLinks {
     this.#forget(address, link)
   }
 
-  /** It is dialled again when {@link keep} names it the next time. */
+  /** The address is dialled again the next time that {@link keep} lists it. */
   #forget(address: string, link: Link): void {
     if (this.#links.get(address) === link) this.#links.delete(address)
   }

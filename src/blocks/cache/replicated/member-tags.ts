@@ -1,8 +1,8 @@
-// How members find each other's caches: the tag `cache/NAME` holds the address.
+// How the members of a replicated cache find each other: the membership tag `cache/NAME` holds the cache's address.
 import type { Membership } from '../../membership/membership.ts'
 
 export const cacheTagPrefix = 'cache/'
-/** Present if the member's caches accept peer keys. */
+/** This tag is present if the member's caches accept pre-shared TLS keys. */
 const tlsTag = 'cache-tls'
 
 /** The other members' addresses for a cache, and whether each accepts TLS. */
@@ -22,15 +22,15 @@ export function announce(
   address: string | undefined,
   hasTls: boolean,
 ): void {
-  const { [tag]: told, [tlsTag]: mark, ...others } = members.self.tags
-  if (told === address) return
+  const { [tag]: announced, [tlsTag]: mark, ...others } = members.self.tags
+  if (announced === address) return
   const tags = address === undefined ? others : { ...others, [tag]: address }
   const isMarked =
     (hasTls || mark !== undefined) && Object.keys(tags).some((name) => name.startsWith(cacheTagPrefix))
   try {
     members.setTags(isMarked ? { ...tags, [tlsTag]: '1' } : tags)
   } catch {
-    // The mark may not fit. Frames are encrypted with the secret anyway.
+    // The TLS tag may not fit. Frames are encrypted with the secret anyway.
     members.setTags(tags)
   }
 }

@@ -1,3 +1,5 @@
+// The messages between the members of a replicated cache. Members compare two-level hash trees from the top down, and
+// then exchange the entries that differ.
 import * as form from '../../../core/contracts/binary-format.ts'
 import type { HybridTimestamp } from '../../../protocols/clocks/hybrid-clock.ts'
 import type { Entry } from './entry.ts'
@@ -6,7 +8,7 @@ import { fanOut } from '../../../protocols/convergent/hash-tree.ts'
 export type ReplicaMessage =
   /** The upper nodes of the sender's hash tree. */
   | { readonly kind: 'tops'; readonly hashes: readonly bigint[] }
-  /** The leaves below one of them. */
+  /** The leaves below one of those nodes. */
   | { readonly kind: 'leaves'; readonly top: number; readonly hashes: readonly bigint[] }
   /** All keys of a leaf, each with the hash of its versions. */
   | { readonly kind: 'keys'; readonly leaf: number; readonly keys: ReadonlyMap<string, bigint> }
@@ -17,30 +19,30 @@ export interface Entries {
   readonly entries: ReadonlyMap<string, Entry>
   /** The sender asks for the receiver's entries of these keys. */
   readonly wanted: readonly string[]
-  /** Over 0: the receiver answers with it, whether it has the entries or not. */
+  /** If above 0, a request number. The receiver returns it in `answers`, whether or not it has the entries. */
   readonly asks: number
   readonly answers: number
 }
 
 export interface ReplicaFrame {
-  /** The sender's time; 0n: it has none yet. */
+  /** The sender's time, or 0n if it has none yet. */
   readonly now: HybridTimestamp
-  /** All that was written up to then is gone. */
+  /** Everything written up to this time is gone. */
   readonly floor: HybridTimestamp
   readonly message: ReplicaMessage
 }
 
 const { checked, list, map, record, text, uint } = form
-const wide = form.bigUint(64)
+const uint64 = form.bigUint(64)
 const hashes: form.Format<readonly bigint[]> = {
   write: (writer, all) => all.forEach((hash) => writer.bigUint(hash)),
-  read: (reader) => Array.from({ length: fanOut }, () => wide.read(reader)),
+  read: (reader) => Array.from({ length: fanOut }, () => uint64.read(reader)),
 }
 const placeBelow = (end: number) => checked(uint, (index) => index < end, 'names a place outside of the tree')
-const version = record({ writer: text, stamp: wide, text: form.optional(text) })
+const version = record({ writer: text, stamp: uint64, text: form.optional(text) })
 const entry = checked(
   record({
-    seen: map(wide),
+    seen: map(uint64),
     versions: checked(list(version), ({ length }) => length > 0, 'has an entry without a version'),
   }),
   ({ seen, versions }) => versions.every(({ writer, stamp }) => (seen.get(writer) ?? 0n) >= stamp),
@@ -48,12 +50,12 @@ const entry = checked(
 ) as form.Format<Entry>
 
 const frameFormat: form.Format<ReplicaFrame> = record({
-  now: wide,
-  floor: wide,
+  now: uint64,
+  floor: uint64,
   message: form.union('kind', {
     tops: record({ hashes }),
     leaves: record({ top: placeBelow(fanOut), hashes }),
-    keys: record({ leaf: placeBelow(fanOut * fanOut), keys: map(wide) }),
+    keys: record({ leaf: placeBelow(fanOut * fanOut), keys: map(uint64) }),
     entries: record({ asks: uint, answers: uint, wanted: list(text), entries: map(entry) }),
   }),
 })
@@ -62,7 +64,7 @@ export function encodeReplicaFrame(frame: ReplicaFrame): Uint8Array {
   return form.encode(frameFormat, frame)
 }
 
-/** Throws `corrupt`. */
+/** Throws `corrupt` for a malformed frame. */
 export function decodeReplicaFrame(bytes: Uint8Array): ReplicaFrame {
   return form.decode(frameFormat, bytes, 'a message of a replicated cache')
 }

@@ -1,3 +1,7 @@
+// One member's replica of a replicated cache, without I/O. All members hold the same window of time: the writes after
+// the "floor". The TTL raises the floor, and so does a member that is full. The highest floor applies to all. So
+// nothing that was evicted, deleted or overwritten returns from a member that was away, however long. And below the
+// floor, neither tombstones nor parts of vector clocks are needed.
 import { Heap } from '../../../core/base/heap.ts'
 import type { HybridTimestamp } from '../../../protocols/clocks/hybrid-clock.ts'
 import { holds } from '../../../protocols/clocks/dotted-versions.ts'
@@ -8,14 +12,14 @@ import type { Entries, ReplicaFrame, ReplicaMessage } from './replica-message.ts
 
 export interface ReplicaOptions {
   readonly clock: GroupClock
-  /** Never used before: a member that starts anew has another. */
+  /** A unique id. A member that restarts gets a new one. */
   readonly writer: string
-  /** Of concurrent versions only the newest stays; otherwise all do, until a write that knows them. */
+  /** If true, only the newest of concurrent versions stays. Otherwise all do, until a write supersedes them. */
   readonly keepsNewestOnly: boolean
   readonly ttlMs: number
   readonly maxEntries: number
   readonly maxBytes: number
-  /** Told of each time that versions met here which did not know of each other. */
+  /** Called whenever concurrent versions of a key meet in this replica. */
   readonly decided?: (decision: Decision) => void
 }
 
@@ -25,7 +29,7 @@ export interface Decision {
   readonly lost: readonly Version[]
 }
 
-/** An entry and what follows from it. Each change makes a new one. */
+/** An entry with the values derived from it. Each change creates a new object. */
 export interface Held {
   readonly key: string
   readonly entry: Entry
@@ -33,7 +37,7 @@ export interface Held {
   readonly hash: bigint
   readonly bytes: number
   readonly untilMs: number
-  /** What readers get, once one has asked. */
+  /** The resolved value, cached at the first read. */
   view?: { readonly value: unknown }
 }
 
@@ -41,14 +45,10 @@ interface Age extends Pick<Version, 'writer' | 'stamp'> {
   readonly key: string
 }
 
-/** Bytes of entries, about, after which a message ends and another begins. */
+/** A message ends, and another begins, after about this many bytes of entries. */
 const messageBytesFull = 256 * 1024
 const versionBytes = 100
 
-/**
- * One member's copy of the cache, without I/O. All members hold the same window of time: what was written after the **floor**. Time moves the floor (`ttlMs`), and so does a member that is full. The highest one counts for all.
- * So nothing that was evicted, deleted or overwritten comes back from a member that was away, however long; and neither tombstones nor parts of clocks are needed below it.
- */
 export class Replica {
   readonly #options: ReplicaOptions
   readonly #held = new Map<string, Held>()
@@ -72,7 +72,7 @@ export class Replica {
     return this.#bytes
   }
 
-  /** Versions that had to make room, and those whose time was over. */
+  /** How many versions have been evicted, and how many have expired. */
   get left(): { readonly evicted: number; readonly expired: number } {
     return { evicted: this.#evicted, expired: this.#expired }
   }
@@ -90,27 +90,27 @@ export class Replica {
     return this.#held.keys()
   }
 
-  /** A write that takes the place of all that is known here. */
+  /** Writes a version that supersedes all that this replica knows of the key. */
   write(key: string, text: string | undefined): void {
     const { clock, writer } = this.#options
     const stamp = clock.tick()
-    this.#tidy()
+    this.#raiseFloor()
     const before = this.#held.get(key)?.entry
     const known = before === undefined ? undefined : forget(before, this.#floor)
     this.#put(key, overwrite(known, { writer, stamp, text }))
-    this.#tidy()
+    this.#raiseFloor()
   }
 
   frame(message: ReplicaMessage): ReplicaFrame {
     return { now: this.#options.clock.shown(), floor: this.#floor, message }
   }
 
-  /** Begins a comparison with another member, which ends with both having what either had. */
+  /** The message that begins a sync with another member. Afterwards both have everything that either had. */
   compare(): ReplicaMessage {
     return { kind: 'tops', hashes: this.#tree.tops() }
   }
 
-  /** These entries, as far as they are here, in messages of bearable size. */
+  /** Packs those of these entries that the replica has into messages of limited size. */
   entriesOf(
     keys: Iterable<string>,
     { wanted = [], asks = 0, answers = 0 }: Partial<Entries> = {},
@@ -132,15 +132,15 @@ export class Replica {
     return [...messages, { kind: 'entries', entries, wanted, asks, answers }]
   }
 
-  /** Returns what is to be sent back. */
+  /** Returns the messages to send back. */
   receive({ now, floor, message }: ReplicaFrame): ReplicaMessage[] {
     this.#options.clock.hear(now)
     if (floor > this.#floor) this.#floor = floor
-    this.#tidy()
+    this.#raiseFloor()
     switch (message.kind) {
       case 'tops': {
         const differing = unequal(this.#tree.tops(), message.hashes)
-        // Be it only a sign of life.
+        // Reply anyway, as a sign of life.
         if (differing.length === 0) return this.entriesOf([])
         return differing.map((top) => ({ kind: 'leaves', top, hashes: this.#tree.leavesBelow(top) }))
       }
@@ -149,10 +149,10 @@ export class Replica {
         return unequal(mine, message.hashes).map((at) => this.#keysOf(message.top * mine.length + at))
       }
       case 'keys':
-        return this.#settle(message.leaf, message.keys)
+        return this.#exchangeLeaf(message.leaf, message.keys)
       case 'entries': {
-        for (const [key, entry] of message.entries) this.#take(key, entry)
-        this.#tidy()
+        for (const [key, entry] of message.entries) this.#merge(key, entry)
+        this.#raiseFloor()
         const { wanted, asks } = message
         return wanted.length === 0 && asks === 0 ? [] : this.entriesOf(wanted, { answers: asks })
       }
@@ -165,14 +165,14 @@ export class Replica {
     return { kind: 'keys', leaf, keys }
   }
 
-  /** Gives what the other has not, or has otherwise, and asks for it the other way round. */
-  #settle(leaf: number, theirs: ReadonlyMap<string, bigint>): ReplicaMessage[] {
+  /** Sends the entries that the other member lacks or has differently, and asks for its versions in return. */
+  #exchangeLeaf(leaf: number, theirs: ReadonlyMap<string, bigint>): ReplicaMessage[] {
     const differs = (key: string): boolean => this.#held.get(key)?.hash !== theirs.get(key)
     const given = [...(this.#leaves.get(leaf) ?? [])].filter(differs)
     return this.entriesOf(given, { wanted: [...theirs.keys()].filter(differs) })
   }
 
-  #take(key: string, given: Entry): void {
+  #merge(key: string, given: Entry): void {
     const theirs = forget(given, this.#floor)
     if (theirs === undefined) return
     const mine = this.#held.get(key)?.entry
@@ -181,12 +181,12 @@ export class Replica {
       return
     }
     const { seen, versions } = join(mine, theirs)
-    const isDecision = versions.length > 1 && versions.some((version) => !holds(mine, version))
+    const isConflict = versions.length > 1 && versions.some((version) => !holds(mine, version))
     const [newest, ...others] = versions
     const lost = this.#options.keepsNewestOnly ? others : []
     const kept: Entry['versions'] = this.#options.keepsNewestOnly ? [newest] : versions
     this.#put(key, { seen, versions: kept })
-    if (isDecision) this.#options.decided?.({ key, kept, lost })
+    if (isConflict) this.#options.decided?.({ key, kept, lost })
   }
 
   #put(key: string, entry: Entry): void {
@@ -209,7 +209,7 @@ export class Replica {
     if (siblings === undefined) this.#leaves.set(leaf, new Set([key]))
     else siblings.add(key)
     for (const version of entry.versions)
-      if (before === undefined || !holds(before.entry, version)) this.#age(key, version)
+      if (before === undefined || !holds(before.entry, version)) this.#trackAge(key, version)
   }
 
   #remove(held: Held): void {
@@ -223,8 +223,8 @@ export class Replica {
     this.#tree.toggle(leaf, hash)
   }
 
-  /** Raises the floor to where time and bounds have it, and drops what is below. */
-  #tidy(): void {
+  /** Raises the floor as the TTL and the size limits require, and drops everything below it. */
+  #raiseFloor(): void {
     const { clock, ttlMs, maxEntries, maxBytes } = this.#options
     const expired = clock.ago(ttlMs)
     if (expired > this.#floor) this.#floor = expired
@@ -244,8 +244,8 @@ export class Replica {
     }
   }
 
-  /** Those of versions that were overwritten stay in the heap until they are too many. */
-  #age(key: string, { writer, stamp }: Version): void {
+  /** Adds a version to the eviction heap. Overwritten versions stay there until they are too many. */
+  #trackAge(key: string, { writer, stamp }: Version): void {
     this.#oldest.push({ key, writer, stamp })
     if (this.#oldest.size < 4 * this.#held.size + 1_000) return
     this.#oldest.clear()

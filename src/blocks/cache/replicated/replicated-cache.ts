@@ -153,18 +153,18 @@ export class ReplicatedCache<V, Read = V> {
   readonly #seal: DatagramSeal
   readonly #closing = new AbortController()
   readonly #changed = new Set<string>()
-  readonly #asked = new Map<number, () => void>()
+  readonly #awaitedAnswers = new Map<number, () => void>()
   readonly #catchUps = new Map<Connection, CatchUp>()
   readonly #maxBytes: number
   readonly #hasTls: boolean
-  #asks = 0
+  #requestCount = 0
   #conflicts = 0
   #lost = 0
   #timer: Timer | undefined
   #check: Timer | undefined
   #isStarted = false
   #address = ''
-  /** The membership has ended. */
+  /** True once the membership has ended. */
   #isAlone = false
   #closed: Promise<void> | undefined
 
@@ -172,12 +172,9 @@ export class ReplicatedCache<V, Read = V> {
   constructor({ world, members }: ReplicatedCacheDependencies, options: ReplicatedCacheOptions<V>) {
     assertKnownOptions(options, optionNames)
     const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
+    const expected = "'last-writer', 'siblings' or a function that merges two values"
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
-      throw invalidArgument(
-        'resolve',
-        resolve,
-        "'last-writer', 'siblings' or a function that merges two values",
-      )
+      throw invalidArgument('resolve', resolve, expected)
     this.#world = world
     this.#members = members
     this.#options = options
@@ -192,7 +189,7 @@ export class ReplicatedCache<V, Read = V> {
       ttlMs: durationArgument('ttl', options.ttl ?? 3_600_000, 1_000),
       maxEntries: wholeNumber('maxEntries', options.maxEntries ?? 100_000, 1, 2 ** 24),
       maxBytes: this.#maxBytes,
-      decided: (decision) => this.#decided(decision),
+      decided: (decision) => this.#reportConflict(decision),
     })
     const peerKeys =
       secret !== undefined && world.network.supportsPeerKeys === true ? peerKeysOf(this.#tag, secret) : []
@@ -217,14 +214,9 @@ export class ReplicatedCache<V, Read = V> {
     this.#address = advertise ?? address
     const loading = this.#load(this.#world.clock.monotonicMs() + maxCatchUpMs.open)
     void this.#followMembers()
-    if (!(await loading))
-      this.#world.logger.log(
-        'warn',
-        'a replicated cache opened before it had received the entries of every member; it catches up in the background',
-        {
-          name,
-        },
-      )
+    const warning =
+      'a replicated cache opened before it had received the entries of every member; it catches up in the background'
+    if (!(await loading)) this.#world.logger.log('warn', warning, { name })
     this.#compareLater()
     this.#checkLater()
   }
@@ -232,9 +224,8 @@ export class ReplicatedCache<V, Read = V> {
   /** The cache's counters in this process. */
   get stats(): ReplicatedCacheStats {
     const { size, bytes, left } = this.#replica
-    const conflicts = this.#conflicts
-    const lost = this.#lost
-    return { entries: size, bytes, members: this.#links.dialled.length, conflicts, lost, ...left }
+    const members = this.#links.dialled.length
+    return { entries: size, bytes, members, conflicts: this.#conflicts, lost: this.#lost, ...left }
   }
 
   /** Returns a copy of this member's value, which is never older than one it returned before. */
@@ -280,11 +271,11 @@ export class ReplicatedCache<V, Read = V> {
     this.#assertOpen()
     checkKey(key)
     if (signal?.aborted === true) throw abortedError(signal)
-    const asks = ++this.#asks
+    const asks = ++this.#requestCount
     const before = this.#replica.get(key)
     const answered = createDeferred<void>()
     let missing = 0
-    this.#asked.set(asks, () => {
+    this.#awaitedAnswers.set(asks, () => {
       if (--missing <= 0) answered.resolve()
     })
     try {
@@ -292,10 +283,10 @@ export class ReplicatedCache<V, Read = V> {
         missing = this.#links.broadcast(this.#encode(message))
       if (missing > 0) await untilAborted(settledWithin(this.#world, answered.promise, timeoutMs), signal)
     } finally {
-      this.#asked.delete(asks)
+      this.#awaitedAnswers.delete(asks)
     }
-    // Some had more than others.
-    if (this.#replica.get(key) !== before) this.#spread(key)
+    // Some members were behind, so send them the result.
+    if (this.#replica.get(key) !== before) this.#broadcastSoon(key)
     return this.get(key)
   }
 
@@ -315,7 +306,7 @@ export class ReplicatedCache<V, Read = V> {
     this.#closing.abort()
     this.#timer?.cancel()
     this.#check?.cancel()
-    // The address is withdrawn afterwards, because members hang up when they hear of that.
+    // The address is withdrawn afterwards, because members hang up when they learn of that.
     await this.#handOver()
     try {
       if (this.#members.self.tags[this.#tag] === this.#address)
@@ -343,10 +334,10 @@ export class ReplicatedCache<V, Read = V> {
     }
   }
 
-  /** False if this replica may lack entries. One member sends the bulk, and the others what that one lacks. */
+  /** Returns false if this replica may lack entries. One member sends the bulk, and the others what that one lacks. */
   async #load(deadlineMs: number): Promise<boolean> {
     const known = peersOf(this.#members, this.#tag).size
-    await this.#meet()
+    await this.#connectMembers()
     const [first] = this.#links.dialled
     const loaded = new Set<Connection>()
     const loadFrom = async (connection: Connection): Promise<void> => {
@@ -364,8 +355,8 @@ export class ReplicatedCache<V, Read = V> {
       world: this.#world,
       maxBytes: this.#maxBytes,
       deadlineMs,
-      nextAsk: () => ++this.#asks,
-      // Batches are bounded, and a dropped ping would end the catch-up.
+      nextAsk: () => ++this.#requestCount,
+      // Bypass `post`: batches are bounded anyway, and a dropped ping would end the catch-up.
       send: (messages) => messages.forEach((message) => connection.send(this.#encode(message))),
     })
     this.#catchUps.set(connection, catchUp)
@@ -380,11 +371,11 @@ export class ReplicatedCache<V, Read = V> {
     this.#assertOpen()
     checkKey(key)
     this.#replica.write(key, text)
-    this.#spread(key)
+    this.#broadcastSoon(key)
   }
 
-  /** Together with all that changes in this turn of the loop. */
-  #spread(key: string): void {
+  /** Broadcasts the key's entry, together with all others that change in this turn of the event loop. */
+  #broadcastSoon(key: string): void {
     if (this.#changed.size === 0) this.#world.timers.immediate(() => this.#flush())
     this.#changed.add(key)
   }
@@ -402,12 +393,10 @@ export class ReplicatedCache<V, Read = V> {
       const received = decodeReplicaFrame(bytes)
       const replies = this.#replica.receive(received)
       this.#send(this.#catchUps.get(from)?.received(received.message, replies) ?? replies, from)
-      if (received.message.kind === 'entries') this.#asked.get(received.message.answers)?.()
+      if (received.message.kind === 'entries') this.#awaitedAnswers.get(received.message.answers)?.()
     } catch (error) {
-      const reason = asAlthingError(error).message
-      this.#world.logger.log('warn', 'ignored a malformed message from a member of a replicated cache', {
-        reason,
-      })
+      const message = 'ignored a malformed message from a member of a replicated cache'
+      this.#world.logger.log('warn', message, { reason: asAlthingError(error).message })
     }
   }
 
@@ -420,40 +409,37 @@ export class ReplicatedCache<V, Read = V> {
   }
 
   async #followMembers(): Promise<void> {
-    for await (const _ of this.#members.changes({ signal: this.#closing.signal })) this.#meetAgain()
+    for await (const _ of this.#members.changes({ signal: this.#closing.signal })) this.#reconnect()
     this.#isAlone = true
     if (!this.#closing.signal.aborted) await this.#links.keep(new Map())
   }
 
-  /** Tells the members where this one is, and connects with those that have the cache too. */
-  async #meet(): Promise<void> {
+  /** Announces this member's address, and connects to the members that have the cache too. */
+  async #connectMembers(): Promise<void> {
     if (this.#isAlone || this.#closing.signal.aborted) return
     announce(this.#members, this.#tag, this.#address, this.#hasTls)
     await this.#links.keep(peersOf(this.#members, this.#tag))
   }
 
-  #meetAgain(): void {
-    this.#meet().catch((error: unknown) => {
-      const reason = asAlthingError(error).message
-      this.#world.logger.log(
-        'warn',
-        'could not advertise the address of a replicated cache; other members may not reach this one',
-        { reason },
-      )
+  #reconnect(): void {
+    this.#connectMembers().catch((error: unknown) => {
+      const message =
+        'could not advertise the address of a replicated cache; other members may not reach this one'
+      this.#world.logger.log('warn', message, { reason: asAlthingError(error).message })
     })
   }
 
   #checkLater(): void {
     this.#check = this.#world.timers.after(checkMs, () => {
-      this.#links.check(() => this.#encode(ping(++this.#asks)))
-      this.#meetAgain()
+      this.#links.check(() => this.#encode(ping(++this.#requestCount)))
+      this.#reconnect()
       this.#checkLater()
     })
   }
 
   #compareLater(): void {
     this.#timer = this.#world.timers.after(this.#compareMs, () => {
-      this.#meetAgain()
+      this.#reconnect()
       this.#links.sendToNext(() => this.#encode(this.#replica.compare()))
       this.#compareLater()
     })
@@ -467,23 +453,17 @@ export class ReplicatedCache<V, Read = V> {
     return resolve === 'siblings' ? values : values.reduce((newer, older) => resolve(newer, older))
   }
 
-  #decided({ key, kept, lost }: Decision): void {
+  #reportConflict({ key, kept, lost }: Decision): void {
     this.#conflicts += 1
     this.#lost += lost.length
     const { onConflict } = this.#options
     if (onConflict === undefined) return
     const valuesOf = (versions: readonly Version[]): (V | undefined)[] =>
       versions.map((version) => valueOf(version) as V | undefined)
+    const message = 'the onConflict listener of a replicated cache threw; the conflict is still resolved'
     callListener(
       () => onConflict({ key, kept: valuesOf(kept), lost: valuesOf(lost) }),
-      (error) =>
-        logUserError(
-          this.#world,
-          'error',
-          'the onConflict listener of a replicated cache threw; the conflict is still resolved',
-          error,
-          { key },
-        ),
+      (error) => logUserError(this.#world, 'error', message, error, { key }),
     )
   }
 
@@ -498,12 +478,8 @@ function valueOf(version: Version | undefined): unknown {
 
 function checkKey(key: string): void {
   const { keyBytesMax } = replicatedCacheLimits
-  if (
-    typeof key !== 'string' ||
-    key === '' ||
-    /\p{Surrogate}/u.test(key) ||
-    Buffer.byteLength(key) > keyBytesMax
-  )
+  const isWellFormed = typeof key === 'string' && key !== '' && !/\p{Surrogate}/u.test(key)
+  if (!isWellFormed || Buffer.byteLength(key) > keyBytesMax)
     throw invalidArgument('key', key, `a string of 1 to ${keyBytesMax} bytes`)
 }
 
@@ -512,10 +488,7 @@ function jsonOf(value: unknown): string {
   if (text === '') throw invalidArgument('value', value, 'a JSON value')
   const bytes = Buffer.byteLength(text)
   const { valueBytesMax } = replicatedCacheLimits
-  if (bytes > valueBytesMax)
-    throw refusal(
-      'too-large',
-      `the value has ${bytes} bytes as JSON, but at most ${valueBytesMax} are allowed`,
-    )
-  return text
+  if (bytes <= valueBytesMax) return text
+  const message = `the value has ${bytes} bytes as JSON, but at most ${valueBytesMax} are allowed`
+  throw refusal('too-large', message)
 }

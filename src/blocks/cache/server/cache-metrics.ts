@@ -1,3 +1,4 @@
+// The Prometheus metrics of caches.
 import { seconds, byName, type Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { CacheOverview } from '../cache-overview.ts'

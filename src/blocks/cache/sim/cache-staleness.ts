@@ -1,22 +1,22 @@
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 
-/** What a reader was told. Each value of a key has a number; the source counts them. */
+/** One read in the simulation. The values of a key are numbered in the order of their writes to the source. */
 export interface CacheRead {
   readonly reader: string
   readonly key: string
-  /** When it asked. */
+  /** When the read began. */
   readonly atMs: number
   readonly number: number
 }
 
-/** From then on the cache had been told that all values of a key before this one are outdated. */
+/** From `atMs` on, the cache knew that all earlier values of the key were outdated. */
 export interface CacheInvalidation {
   readonly key: string
   readonly atMs: number
   readonly number: number
 }
 
-/** A value that was replaced or deleted is served no longer than the stated time. */
+/** Checks that a replaced or deleted value is served for no longer than `boundMs`. */
 export function checkCacheStaleness(
   reads: readonly CacheRead[],
   invalidations: readonly CacheInvalidation[],

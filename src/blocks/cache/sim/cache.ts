@@ -10,8 +10,8 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 const name = 'numbers'
 const tag = 'all'
 const maxStaleMs = 1_000
-const patient = { waitTimeout: '10m', ttl: '1s' } as const
-/** Clocks run fast and slow, and the answer takes a moment. */
+const longWaitOptions = { waitTimeout: '10m', ttl: '1s' } as const
+/** Allows for clocks that run fast or slow, and for the time that an answer takes. */
 const allowedMs = maxStaleMs * 1.1 + 50
 
 interface RunningLoad {
@@ -19,30 +19,30 @@ interface RunningLoad {
   readonly token: number
 }
 
-/** A dead loader is replaced after the ttl. */
+/** A dead loader is replaced after the TTL. */
 function cachesOf(user: User): CacheService {
   return new CacheService({ ...user, ttl: user.configuration.ttlMs })
 }
 
-/** Users read through a cache from one source, and change it: through the cache, or beside it with a deletion afterwards. */
+/** The simulation of caches: users read one source through a cache, and change it by `set` or by invalidating. */
 export class CacheWorkload extends Workload<RunningLoad> {
   readonly leavesNothingUnder = ['entries', 'loads', 'tags', 'reports'].map(
     (kind) => `/althing/caches/${kind}/`,
   )
   readonly counts = { loads: 0, alone: 0, failed: 0, saved: 0, deleted: 0 }
-  /** The source: it survives all who use it. */
+  /** The source of the values, which outlives all users. */
   readonly #source = new Map<string, number>()
-  /** When each value was written to the source: the place in the order of all. */
-  readonly #places = new Map<number, number>([[0, 0]])
+  /** The position of each value in the order of all writes to the source. */
+  readonly #positions = new Map<number, number>([[0, 0]])
   readonly #reads: CacheRead[] = []
   readonly #invalidations: CacheInvalidation[] = []
   #number = 0
 
-  /** Loads, and never gets done. */
+  /** Starts a load that never ends. */
   async take(user: User): Promise<void> {
     await new Promise<void>((resolve) => {
       const cache = cachesOf(user).open<number>(name, {
-        ...patient,
+        ...longWaitOptions,
         load: () => {
           resolve()
           return new Promise<never>(() => {})
@@ -53,7 +53,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
   }
 
   override async takeOver(user: User): Promise<void> {
-    const cache = cachesOf(user).open<number>(name, { ...patient, load: () => 1 })
+    const cache = cachesOf(user).open<number>(name, { ...longWaitOptions, load: () => 1 })
     await insisted(user, () => cache.get('succession'))
   }
 
@@ -94,7 +94,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
     return { ...this.counts, reads: this.#reads.length, invalidated: this.#invalidations.length }
   }
 
-  /** Of the claim that stands when this load begins. */
+  /** The token of the claim that is current when this load begins. */
   protected standingToken({ key }: RunningLoad): number | undefined {
     return this.stage.log.model.range({ key: new CacheKeys(name).load(key) }).kvs[0]?.createRevision
   }
@@ -103,7 +103,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
     const atMs = user.nowMs()
     const number = await tried(user, () => cache.get(key), ['internal'])
     if (number === undefined) return
-    this.#reads.push({ reader: user.name, key, atMs, number: this.#places.get(number) ?? 0 })
+    this.#reads.push({ reader: user.name, key, atMs, number: this.#positions.get(number) ?? 0 })
     this.rounds++
   }
 
@@ -118,12 +118,12 @@ export class CacheWorkload extends Workload<RunningLoad> {
       await insisted(user, async () => void (await (isTagged ? cache.invalidateTag(tag) : cache.delete(key))))
       this.counts.deleted++
     }
-    this.#invalidations.push({ key, number: this.#places.get(number) ?? 0, atMs: user.nowMs() })
+    this.#invalidations.push({ key, number: this.#positions.get(number) ?? 0, atMs: user.nowMs() })
   }
 
   #write(key: string, number: number): void {
     this.#source.set(key, number)
-    this.#places.set(number, this.#places.size)
+    this.#positions.set(number, this.#positions.size)
   }
 
   async #load(user: User, key: string, { token, keep }: LoadContext): Promise<number> {
@@ -144,7 +144,7 @@ export class CacheWorkload extends Workload<RunningLoad> {
     }
   }
 
-  /** Others may still load under a claim that has ended; under one that stands nobody else may begin. */
+  /** Others may still be loading under an expired claim. Under the current one, nobody else may begin. */
   #begun(user: User, key: string, token: number): RunningLoad {
     const standing = this.standingToken({ key, token })
     for (const [other, by] of this.present)

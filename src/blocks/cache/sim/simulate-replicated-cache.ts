@@ -1,3 +1,9 @@
+// Simulates members of a replicated cache that write the same few keys under seeded faults, which then heal. It
+// checks:
+// - No read at a member goes back in time.
+// - In the end, all members agree.
+// - Each missing write was superseded, lost a reported conflict, is below the floor (the oldest time that the cache
+//   keeps), or died with its member before any other had it.
 import type { Entry, Version } from '../replicated/entry.ts'
 import { hasSeen } from '../../../protocols/clocks/dotted-versions.ts'
 import { GroupClock } from '../replicated/group-clock.ts'
@@ -13,7 +19,7 @@ export type CacheFault = (typeof cacheFaults)[number]
 
 export interface CacheRunReport extends MachineReport {
   readonly writes: number
-  /** Those that the cache still reached back to in the end. */
+  /** How many writes were above the floor in the end, and so were checked. */
   readonly judged: number
   readonly conflicts: number
   readonly crashes: number
@@ -23,12 +29,12 @@ interface Write extends Pick<Version, 'writer' | 'stamp'> {
   readonly key: string
 }
 
-/** One life of a member. */
-interface Life {
+/** A member from one start to its crash. */
+interface Incarnation {
   readonly id: number
   readonly writer: string
   readonly replica: Replica
-  /** What its last read of each key gave. */
+  /** The timestamp of its last read of each key. */
   readonly read: Map<string, HybridTimestamp>
 }
 
@@ -36,10 +42,6 @@ const calm = { delayMsMin: 0.2, delayMsMax: 3, lossShare: 0, doubleShare: 0 }
 const compareMs = 1_000
 const healMs = 60_000
 
-/**
- * Members that write the same few keys under faults from one seed; then all is well again. Judged: no read goes back in time at a member; in the end all members agree; and each write that is not there any more was
- * overwritten by one that knew it, lost a conflict that was reported, is older than the cache reaches, or died with its member before anybody heard of it.
- */
 export function simulateReplicatedCache(options: MachineRun<CacheFault>): CacheRunReport {
   const { seed, seconds = 60 } = options
   const random = new SeededRandom(seed)
@@ -68,9 +70,9 @@ class CacheRun {
   judged = 0
   readonly #random: SeededRandom
   readonly #faults: readonly CacheFault[]
-  readonly #lives: Life[] = []
-  /** The write that took the place of another, by the name of the latter: one that knew it, or that won a conflict. */
-  readonly #settled = new Map<string, Write>()
+  readonly #members: Incarnation[] = []
+  /** For each replaced write, by name: the write that superseded it, or won a conflict against it. */
+  readonly #successors = new Map<string, Write>()
   readonly #keys: readonly string[]
   readonly #shared: {
     readonly keepsNewestOnly: boolean
@@ -89,7 +91,7 @@ class CacheRun {
       ttlMs: random.pick([5_000, 20_000, 3_600_000, 3_600_000]),
       maxBytes: 1e6,
     }
-    for (let id = 0; id < nodes; id++) this.#lives.push(this.#born(id))
+    for (let id = 0; id < nodes; id++) this.#members.push(this.#startMember(id))
   }
 
   judge(faultsMs: number): string | undefined {
@@ -101,7 +103,7 @@ class CacheRun {
     return this.#violation ?? this.#disagreement() ?? this.#vanished()
   }
 
-  #born(id: number): Life {
+  #startMember(id: number): Incarnation {
     const random = this.#random
     const { network } = this
     const hasWrongClock = this.#faults.includes('clock')
@@ -120,7 +122,7 @@ class CacheRun {
       decided: ({ key, kept: [winner], lost }) => {
         this.conflicts += 1
         for (const version of lost)
-          this.#settled.set(nameOf({ ...version, key }), { ...(winner as Version), key })
+          this.#successors.set(nameOf({ ...version, key }), { ...(winner as Version), key })
       },
     })
     return { id, writer, replica, read: new Map() }
@@ -136,76 +138,77 @@ class CacheRun {
       double: () => network.change({ doubleShare: random.pick([0, 0.3]) }),
       partition: () => {
         const last = random.integer(0, 2)
-        network.part(new Map(this.#lives.map(({ id }) => [id, random.integer(0, last)])))
+        network.part(new Map(this.#members.map(({ id }) => [id, random.integer(0, last)])))
       },
       clock: () => {},
     }
     for (const fault of this.#faults) network.repeat(random, untilMs, 4_000, actions[fault])
     network.repeat(random, untilMs, random.pick([5, 50, 400]), () => this.#use())
-    for (const { id } of this.#lives)
+    for (const { id } of this.#members)
       for (let atMs = random.between(0, compareMs); atMs < untilMs + healMs; atMs += compareMs)
         network.after(atMs, () => this.#compare(id))
   }
 
   #crash(): void {
-    const id = this.#random.integer(0, this.#lives.length - 1)
+    const id = this.#random.integer(0, this.#members.length - 1)
     this.crashes += 1
-    this.#lives[id] = this.#born(id)
+    this.#members[id] = this.#startMember(id)
   }
 
   #use(): void {
-    const life = this.#random.pick(this.#lives)
+    const member = this.#random.pick(this.#members)
     const key = this.#random.pick(this.#keys)
-    this.#look(life, key)
+    this.#checkRead(member, key)
     if (this.#random.chance(0.4)) return
-    const before = life.replica.get(key)?.entry.versions ?? []
-    life.replica.write(key, this.#random.chance(0.15) ? undefined : `${this.writes.length}`)
-    const written = life.replica.get(key)?.entry.versions[0]
+    const before = member.replica.get(key)?.entry.versions ?? []
+    member.replica.write(key, this.#random.chance(0.15) ? undefined : `${this.writes.length}`)
+    const written = member.replica.get(key)?.entry.versions[0]
     if (written === undefined) {
-      this.#violation ??= `${key} is not there after a write at ${life.id}`
+      this.#violation ??= `${key} is not there after a write at ${member.id}`
       return
     }
     const write = { key, writer: written.writer, stamp: written.stamp }
     this.writes.push(write)
-    for (const version of before) this.#settled.set(nameOf({ ...version, key }), write)
-    for (const { id } of this.#lives) if (id !== life.id) this.#send(life, id, life.replica.entriesOf([key]))
-    this.#look(life, key)
+    for (const version of before) this.#successors.set(nameOf({ ...version, key }), write)
+    for (const { id } of this.#members)
+      if (id !== member.id) this.#send(member, id, member.replica.entriesOf([key]))
+    this.#checkRead(member, key)
   }
 
-  #look({ id, replica, read }: Life, key: string): void {
+  #checkRead({ id, replica, read }: Incarnation, key: string): void {
     const before = read.get(key) ?? 0n
     const now = replica.get(key)?.entry.versions[0].stamp ?? 0n
     read.set(key, now)
-    // It may be gone, as all that is older than the cache reaches.
+    // A version may vanish once it is below the floor.
     if (now < before && !(now === 0n && this.#isPast(replica, before)))
       this.#violation ??= `${key} went back from ${before} to ${now} at ${id}, ${this.network.nowMs} ms`
   }
 
   #isPast(replica: Replica, stamp: HybridTimestamp): boolean {
-    // Writes nothing and hears nothing, but raises the floor to the present time.
+    // An empty message, which only makes the replica raise its floor to the present time.
     replica.receive({ now: 0n, floor: 0n, message: { kind: 'keys', leaf: 0, keys: new Map() } })
     return stamp <= replica.floor
   }
 
   #compare(id: number): void {
-    const life = this.#lives[id] as Life
-    const to = this.#random.integer(0, this.#lives.length - 1)
-    if (to !== id) this.#send(life, to, [life.replica.compare()])
+    const member = this.#members[id] as Incarnation
+    const to = this.#random.integer(0, this.#members.length - 1)
+    if (to !== id) this.#send(member, to, [member.replica.compare()])
   }
 
-  #send({ id, replica }: Life, to: number, messages: readonly ReplicaMessage[]): void {
+  #send({ id, replica }: Incarnation, to: number, messages: readonly ReplicaMessage[]): void {
     for (const message of messages)
       this.network.send({ from: id, to, message: encodeReplicaFrame(replica.frame(message)) }, message.kind)
   }
 
   #deliver({ from, to, message }: Packet<Uint8Array>): void {
-    const life = this.#lives[to] as Life
-    this.#send(life, from, life.replica.receive(decodeReplicaFrame(message)))
+    const member = this.#members[to] as Incarnation
+    this.#send(member, from, member.replica.receive(decodeReplicaFrame(message)))
   }
 
   #disagreement(): string | undefined {
     for (const key of this.#keys) {
-      const states = this.#lives.map(({ replica }) =>
+      const states = this.#members.map(({ replica }) =>
         (replica.get(key)?.entry.versions ?? []).map((version) => nameOf({ ...version, key })).join(),
       )
       if (new Set(states).size > 1) return `the members do not agree on ${key}: ${states.join(' | ')}`
@@ -213,10 +216,10 @@ class CacheRun {
     return undefined
   }
 
-  /** Each write is there or settled, and not both. */
+  /** Checks that each write is either present or replaced, but not both. */
   #vanished(): string | undefined {
     const floor = this.#floor()
-    const isRunning = new Set(this.#lives.map(({ writer }) => writer))
+    const isRunning = new Set(this.#members.map(({ writer }) => writer))
     const isKnown = (write: Write): boolean =>
       isRunning.has(write.writer) || this.#entriesOf(write.key).some((entry) => hasSeen(entry, write))
     for (const write of this.writes) {
@@ -226,7 +229,7 @@ class CacheRun {
       const isThere = this.#entriesOf(write.key).some((entry) =>
         entry.versions.some((version) => nameOf({ ...version, key: write.key }) === name),
       )
-      const successor = this.#settled.get(name)
+      const successor = this.#successors.get(name)
       if (isThere && successor !== undefined && isKnown(successor))
         return `the write ${name} reappeared, after ${nameOf(successor)} had replaced it`
       if (!isThere && successor === undefined && isKnown(write))
@@ -236,12 +239,12 @@ class CacheRun {
   }
 
   #entriesOf(key: string): Entry[] {
-    return this.#lives.flatMap(({ replica }) => replica.get(key)?.entry ?? [])
+    return this.#members.flatMap(({ replica }) => replica.get(key)?.entry ?? [])
   }
 
-  /** After which each member has everything. */
+  /** The highest floor. Every member must have all later writes. */
   #floor(): HybridTimestamp {
-    const floors = this.#lives.map(({ replica }) => {
+    const floors = this.#members.map(({ replica }) => {
       this.#isPast(replica, 0n)
       return replica.floor
     })
