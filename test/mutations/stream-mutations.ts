@@ -89,7 +89,7 @@ export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-savepoint-leaves-events-on-the-way',
     file: 'blocks/streams/jobs/savepoints.ts',
-    find: 'now === before && isAtRest(view)',
+    find: 'now === before && isQuiescent(view)',
     replace: 'instancesOf(job.stages).every((id) => view.checkpointOf(id) !== undefined)',
     source: 'a snapshot must include the channels, or wait until they are empty (Chandy and Lamport)',
     ...wrongResults,

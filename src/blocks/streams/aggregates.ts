@@ -43,7 +43,7 @@ export const aggregates = {
     assertKnownOptions(options, ['withTies', 'id'])
     if (options.id !== undefined) checkFunction('id', options.id)
     const measure = checked(score)
-    const rank = (best: Ranked<Data>[], one: Ranked<Data>) => ranked(best, one, count, options)
+    const rank = (best: Ranked<Data>[], candidate: Ranked<Data>) => ranked(best, candidate, count, options)
     return {
       initial: () => [],
       add: (best, data) => rank(best, [measure(data), data]),
@@ -53,28 +53,29 @@ export const aggregates = {
   },
 }
 
-/** Not enumerable: an aggregate that is spread from this one may have an `add` that its `merge` does not fit. */
+/** Sets `combine`, not enumerably: an aggregate spread from this one may have an `add` that does not fit `merge`. */
 function combining<Data, Total, Result = Total>(
   aggregate: Aggregate<Data, Total, Result>,
 ): Aggregate<Data, Total, Result> {
   return Object.defineProperty(aggregate, 'combine', { value: true })
 }
 
+/** Inserts an event into the sorted list of the best. */
 function ranked<Data>(
   best: Ranked<Data>[],
-  one: Ranked<Data>,
+  candidate: Ranked<Data>,
   count: number,
   { withTies, id }: TopOptions<Data>,
 ): Ranked<Data>[] {
-  const [score, data] = one
+  const [score, data] = candidate
   if (score < (best[count - 1]?.[0] ?? score)) return best
   const isBefore = ([otherScore, other]: Ranked<Data>): boolean =>
     score === otherScore ? exactJson(data, 'quiet') < exactJson(other, 'quiet') : score > otherScore
   const at = firstWhere(best.length, (i) => isBefore(best[i] as Ranked<Data>))
-  const same = id === undefined ? -1 : best.findIndex(([, other]) => id(other) === id(data))
-  if (same >= 0 && same < at) return best
-  if (same >= 0) best.splice(same, 1)
-  best.splice(at, 0, one)
+  const duplicateAt = id === undefined ? -1 : best.findIndex(([, other]) => id(other) === id(data))
+  if (duplicateAt >= 0 && duplicateAt < at) return best
+  if (duplicateAt >= 0) best.splice(duplicateAt, 1)
+  best.splice(at, 0, candidate)
   while (best.length > count && !(withTies === true && best.at(-1)?.[0] === best[count - 1]?.[0])) best.pop()
   return best
 }
@@ -88,7 +89,7 @@ function folding<Data>(of: Measure<Data>, first: number, fold: typeof merges.sum
   })
 }
 
-/** One NaN would spoil a total for good. */
+/** Rejects values that are not finite, since one NaN would spoil a total for good. */
 function checked<Data>(of: Measure<Data>): Measure<Data> {
   if (typeof of !== 'function') throw invalidArgument('of', of, 'a function that returns a number')
   return (data) => {

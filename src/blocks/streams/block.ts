@@ -1,3 +1,4 @@
+// Registers stream jobs with `open()`, access control, the command line, the metrics and the simulator.
 import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
 import { streamInventory } from './stream-inventory.ts'

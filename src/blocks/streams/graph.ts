@@ -1,47 +1,47 @@
-// What the calls of a pipeline are written down as.
+// The dataflow graph that a user's pipeline builds: sources, stateless steps, stateful operators and sinks.
 import type { World } from '../../core/contracts/world.ts'
 import type { Operator, OperatorParts } from './operators/operator.ts'
 import type { Emit, StreamEvent } from './stream-event.ts'
 import type { SourceSettings } from './stream-options.ts'
 import type { Aggregate } from './stream-types.ts'
 
-/** A step without state. */
+/** A stateless step, such as `map`. It wraps the function that receives its output. */
 export type Step = (next: Emit, context: StepContext) => Emit
 
-/** Waits for a batch of the user's calls. If the process gives the batch up, the signal fires and it rejects. */
+/** Waits for a batch of the user's calls. If the process abandons the batch, the signal fires and this rejects. */
 export type AwaitCalls = (calls: (signal: AbortSignal) => Promise<unknown>) => Promise<void>
 
 export interface StepContext {
   readonly world: World
-  /** A function has thrown at the event. Throws unless the job goes on without it. */
+  /** Reports that a function has thrown at the event. Throws unless the job goes on without that event. */
   reject(event: StreamEvent, error: unknown): void
   readonly awaitCalls: AwaitCalls
-  /** A step that gathers events registers itself. Earlier steps come first. */
+  /** The steps that buffer events, earliest first. Each adds itself here. */
   readonly waiting: WaitingStep[]
 }
 
 export interface WaitingStep {
-  /** A source reads at most so many messages at once. */
+  /** The most messages that a source may read at once. */
   readonly maxBatch: number
-  /** Passes on all that it has gathered. */
+  /** Processes all buffered events, and passes them on. */
   drain(): Promise<void>
 }
 
 export interface SourceNode {
-  /** A handle of `althing.topics`. */
+  /** A handle from `althing.topics`. */
   readonly topic: { readonly name: string }
   readonly settings: SourceSettings
 }
 
-/** The way of events from where they come from, through steps without state. */
+/** The route of events from a source or an operator, through stateless steps. */
 export interface Path {
   readonly origin: SourceNode | { readonly operator: OperatorNode; readonly port: 'results' | 'late' }
   readonly steps: readonly Step[]
-  /** The events still have the keys of their messages, so each is in the right partition. */
+  /** True if the events still have the keys of their messages, so that each is in the right partition. */
   readonly isPartitioned: boolean
 }
 
-/** What an operator's state means. It must be the same wherever that state is used. */
+/** Determines what an operator's state means. It must be the same wherever that state is used. */
 export interface OperatorShape {
   readonly kind: 'window' | 'session' | 'aggregate' | 'distinct' | 'process' | 'join' | 'lookup'
   readonly sizeMs?: number
@@ -50,7 +50,7 @@ export interface OperatorShape {
   readonly withinMs?: number
   readonly latenessMs?: number
   readonly outer?: 'left' | 'right' | 'full'
-  /** Sliding windows keep a total for each slice of time, and not for each window. */
+  /** True if sliding windows keep a total for each slice of time (a pane), instead of one for each window. */
   readonly hasPanes?: true
 }
 
@@ -59,7 +59,7 @@ export interface OperatorNode {
   readonly shape: OperatorShape
   /** `side` is 1 for the other stream of a join or lookup. A union gives one side several inputs. */
   readonly inputs: readonly (Path & { readonly side: number })[]
-  /** Senders may add up the events of each key and pane. */
+  /** If set, the sending stage may pre-aggregate the events of each key and pane. */
   readonly combining?: Combining | undefined
   /** The aggregate of a sliding window, if it can merge panes. */
   readonly mergeable?: Aggregate<unknown, unknown, unknown> | undefined
@@ -76,13 +76,13 @@ export interface SinkNode {
   readonly topic: { readonly name: string }
 }
 
-/** Operators come after those that they read from. */
+/** Each operator comes after those that it reads from. */
 export interface Graph {
   readonly operators: OperatorNode[]
   readonly sinks: SinkNode[]
 }
 
-/** An error is laid at the event that the failing step was given. */
+/** Connects steps into one function. An error is blamed on the event that the failing step received. */
 export function chained(steps: readonly Step[], last: Emit, context: StepContext): Emit {
   const guarded =
     (emit: Emit): Emit =>

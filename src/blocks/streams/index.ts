@@ -1,4 +1,4 @@
-/** Stream processing: windows, joins and state over topics, with results exactly once. Programs get the service as `althing.streams`. */
+/** Stream processing: windows, joins and state over topics, with exactly-once results. Use `althing.streams`. */
 export { aggregates } from './aggregates.ts'
 export type { Flow, KeyedStream, Results, Stream } from './stream.ts'
 export type { StreamJob } from './stream-job.ts'

@@ -1,34 +1,34 @@
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { EventInfo } from './stream-types.ts'
 
-/** A message of a user's topic. */
+/** The position of a message in a user's topic. */
 export interface MessagePlace {
   readonly topic: string
   readonly partition: number
   readonly offset: number
 }
 
-/** What flows through a job. Make each with its fields in this order, so that all have one shape. */
+/** An event that flows through a stream job. Create each with its fields in this order, so that all share a shape. */
 export interface StreamEvent extends EventInfo {
   readonly data: unknown
   /**
-   * Its time, or the watermark of its partition where it entered the job if that was later. Lateness and order follow from this, and so not from the speed of reading. It is 0
-   * for a preloaded row.
+   * The event's time, or its partition's watermark when it entered the job if that was later. Lateness and order
+   * follow from this, and so not from the speed of reading. It is 0 for a preloaded row.
    */
   readonly clockMs: number
-  /** The message that it came from, or the key of the window or timer that made it. */
+  /** The message that the event came from, or the key of the window or timer that made it. */
   readonly origin: MessagePlace | string
 }
 
 export interface KeyedEvent extends StreamEvent {
   readonly key: string
-  /** The data is the total of so many events, which the sender has added up. */
+  /** If set, `data` is the total of this many events, which the sender has pre-aggregated. */
   readonly count?: number
 }
 
 export type Emit = (event: StreamEvent) => void
 
-/** The watermark of an input that has ended. Times and durations are below a quarter of it, so every window ends before. */
+/** The watermark of an input that has ended. Times and durations are below a quarter of it, so windows end first. */
 export const endOfTime = 2 ** 50
 export const maxTimeMs = 2 ** 48
 
@@ -39,46 +39,35 @@ export function withData({ key, timeMs, clockMs, origin }: StreamEvent, data: un
   return { key, data, timeMs, clockMs, origin }
 }
 
-/** What a window or timer puts out. */
+/** An event that a window or timer emits. */
 export function madeAt(key: string, timeMs: number, data: unknown, clockMs = timeMs): KeyedEvent {
   return { key, data, timeMs, clockMs, origin: key }
 }
 
-/** Throws `invalid-argument`. */
 export function checkedTimeMs(field: string, time: number | Date | string): number {
   const timeMs: unknown =
     typeof time === 'string' ? isoTimeMs(time) : typeof time === 'object' ? time?.getTime?.() : time
   if (typeof timeMs === 'number' && timeMs >= 0 && timeMs < maxTimeMs) return Math.floor(timeMs)
-  throw invalidArgument(
-    field,
-    time,
-    "a Date, milliseconds since 1970, or a time with its zone, such as '2026-01-31T12:00:00Z'",
-  )
+  const expected = "a Date, milliseconds since 1970, or a time with its zone, such as '2026-01-31T12:00:00Z'"
+  throw invalidArgument(field, time, expected)
 }
 
-/** What JSON makes of a Date. Without a zone, each machine would read another time. */
+/** Parses a `Date` as JSON writes it. It needs a zone, or each machine would read another time. */
 function isoTimeMs(text: string): number | undefined {
   return isoTime.test(text) ? Date.parse(text) : undefined
 }
 
-/** Throws `invalid-argument`. */
 export function checkedKey(field: string, key: unknown): string {
   if (typeof key === 'number' && Number.isFinite(key)) return String(key)
-  if (
-    typeof key === 'string' &&
-    key.length <= maxKeyChars &&
-    (key as string & { isWellFormed(): boolean }).isWellFormed()
-  )
-    return key
+  const isShortText = typeof key === 'string' && key.length <= maxKeyChars
+  if (isShortText && (key as string & { isWellFormed(): boolean }).isWellFormed()) return key
   throw invalidArgument(field, key, `a number, or well-formed text of at most ${maxKeyChars} characters`)
 }
 
-/** A promise would pass for data, or for "yes". */
+/** Refuses a promise from a synchronous step, since it would pass for data, or for true. */
 export function atOnce<T>(step: string, result: T): T {
   if (!(result instanceof Promise)) return result
   result.catch(() => {})
-  throw refusal(
-    'invalid-argument',
-    `the function of ${step} must not be async; use mapAsync() or process() for async work`,
-  )
+  const message = `the function of ${step} must not be async; use mapAsync() or process() for async work`
+  throw refusal('invalid-argument', message)
 }

@@ -1,3 +1,4 @@
+// The keys that stream jobs use and how long each kind lasts, for backup, migration and `doctor`.
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 

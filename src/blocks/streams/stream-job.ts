@@ -63,14 +63,10 @@ export class StreamJob implements AsyncDisposable {
       signal?.removeEventListener('abort', leave)
       ended.abort()
     })
+    const stopped =
+      'a stream job has stopped in this process because of an error; fix the cause and start it again'
     this.done.catch((error: unknown) =>
-      logUserError(
-        parts.world,
-        'error',
-        'a stream job has stopped in this process because of an error; fix the cause and start it again',
-        error,
-        { job: this.name },
-      ),
+      logUserError(parts.world, 'error', stopped, error, { job: this.name }),
     )
     if (signal?.aborted === true) leave()
     signal?.addEventListener('abort', leave)

@@ -1,3 +1,4 @@
+// The operator's view of stream jobs. Each operation becomes a CLI command and an HTTP route.
 import { suggestingName } from '../../core/block/unknown-name.ts'
 import { z } from 'zod'
 import { isAlthingError } from '../../core/contracts/errors.ts'

@@ -1,4 +1,4 @@
-// Checks of what users pass. Each function throws `invalid-argument`.
+// Validates the options of stream jobs and their sources. Each function throws `invalid-argument`.
 import type { Duration } from '../../core/base/duration.ts'
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -12,7 +12,7 @@ import { checkBoolean } from '../topics/topic-options.ts'
 import { maxTimeMs } from './stream-event.ts'
 import type { JobOptions, SourceOptions } from './stream-types.ts'
 
-/** All their checkpoints fit one transaction of the store. */
+/** Limited, so that the checkpoints of all instances fit in one transaction of the store. */
 export const maxInstances = 100
 
 /** Names become parts of keys, topics and paths. */

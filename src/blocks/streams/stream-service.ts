@@ -50,7 +50,7 @@ export interface SkipOptions extends CallOptions {
 const savepointTimeoutMs = 60_000
 const eventId = /^(@\d{1,16}\/.{0,1024}|[^@].{0,254}\/\d{1,6}\/\d{1,16})$/s
 
-// Most programs run no job, and need not load the code of one.
+// Most applications run no stream job, and need not load the code for one.
 const loadOverview = () => lateModule(() => import('./jobs/job-overview.ts'))
 const loadSavepoints = () => lateModule(() => import('./jobs/savepoints.ts'))
 
@@ -98,7 +98,7 @@ export class StreamService extends Service {
   list(options: CallOptions = {}): Listing<JobSummary, JobSummary[]> {
     return listing(
       async () =>
-        await this.#with(options, async (call) => (await loadOverview()).listJobs(this.#parts, call)),
+        await this.#withCall(options, async (call) => (await loadOverview()).listJobs(this.#parts, call)),
     )
   }
 
@@ -108,7 +108,7 @@ export class StreamService extends Service {
    */
   async describe(name: string, options: CallOptions = {}): Promise<JobDescription> {
     checkStreamName('name', name)
-    return await this.#with(options, async (call) =>
+    return await this.#withCall(options, async (call) =>
       (await loadOverview()).describeJob(this.#parts, name, call),
     )
   }
@@ -133,7 +133,7 @@ export class StreamService extends Service {
   ): Promise<State | undefined> {
     if (typeof slices !== 'boolean') throw invalidArgument('slices', slices, 'true or false')
     const query = { job: checkStreamName('name', name), operator, key: checkedKey('key', key), slices }
-    return await this.#with(options, async (call) => {
+    return await this.#withCall(options, async (call) => {
       const { queryState } = await lateModule(() => import('./jobs/query-state.ts'))
       return (await queryState(this.#parts, query, call)) as State | undefined
     })
@@ -147,13 +147,10 @@ export class StreamService extends Service {
     checkStreamName('name', name)
     options = callOptions(options, ['event', ...callNames])
     const { event, ...rest } = options
+    const expected = "the id of a bad event, such as 'payments/0/17' for offset 17 of partition 0"
     if (event !== undefined && !(typeof event === 'string' && eventId.test(event)))
-      throw invalidArgument(
-        'event',
-        event,
-        "the id of a bad event, such as 'payments/0/17' for offset 17 of partition 0",
-      )
-    return await this.#with(rest, async (call) =>
+      throw invalidArgument('event', event, expected)
+    return await this.#withCall(rest, async (call) =>
       (await loadOverview()).skipEvent(this.#parts, name, event, call),
     )
   }
@@ -186,7 +183,9 @@ export class StreamService extends Service {
   savepoints(options: CallOptions = {}): Listing<SavepointDescription, SavepointDescription[]> {
     return listing(
       async () =>
-        await this.#with(options, async (call) => (await loadSavepoints()).listSavepoints(this.#parts, call)),
+        await this.#withCall(options, async (call) =>
+          (await loadSavepoints()).listSavepoints(this.#parts, call),
+        ),
     )
   }
 
@@ -195,7 +194,7 @@ export class StreamService extends Service {
    */
   async removeSavepoint(savepoint: string, options: CallOptions = {}): Promise<void> {
     checkStreamName('savepoint', savepoint)
-    await this.#with(options, async (call) =>
+    await this.#withCall(options, async (call) =>
       (await loadSavepoints()).removeSavepoint(this.#parts, savepoint, call),
     )
   }
@@ -203,7 +202,7 @@ export class StreamService extends Service {
   /** Deletes a job's state, offsets and internal topics. Throws `conflict` while any process runs it. */
   async remove(name: string, options: CallOptions = {}): Promise<void> {
     checkStreamName('name', name)
-    await this.#with(options, async (call) => (await loadOverview()).removeJob(this.#parts, name, call))
+    await this.#withCall(options, async (call) => (await loadOverview()).removeJob(this.#parts, name, call))
   }
 
   get #parts(): JobParts {
@@ -221,7 +220,7 @@ export class StreamService extends Service {
     }
   }
 
-  #with<T>(options: CallOptions, work: (call: CallOptions) => Promise<T>): Promise<T> {
+  #withCall<T>(options: CallOptions, work: (call: CallOptions) => Promise<T>): Promise<T> {
     options = callOptions(options, callNames)
     return this.whileOpen(options.signal, (signal) => work({ ...options, signal }))
   }

@@ -35,10 +35,7 @@ export class Flow {
    * instead.
    */
   from<Data>(topic: Topic<Data>, options: SourceOptions<Data> = {}): Stream<Data> {
-    const origin = {
-      topic,
-      settings: sourceSettings(options as SourceOptions<unknown>),
-    }
+    const origin = { topic, settings: sourceSettings(options as SourceOptions<unknown>) }
     return new Stream(this.#graph, [{ origin, steps: [], isPartitioned: true }])
   }
 }
@@ -72,7 +69,7 @@ export class Stream<Data> {
   ): Stream<Out> {
     checkFunction('mapAsync', change)
     const step = asyncMap(change as AsyncChange, options)
-    // An operator may change a result in place while that waits for its call.
+    // Copy each result, since its operator may change it in place while it waits for its call.
     const copy: Step = (next) => (event) => next(withData(event, copyOf(event.data)))
     const paths = this.paths.map((path) => ({
       ...path,
@@ -312,12 +309,9 @@ export class KeyedStream<Data> extends Stream<Data> {
 
 function checkAggregate(aggregate: Pick<Aggregate<never, never>, never>): void {
   const { initial, add } = (aggregate ?? {}) as Record<string, unknown>
-  if (typeof initial !== 'function' || typeof add !== 'function')
-    throw invalidArgument(
-      'aggregate',
-      aggregate,
-      'an object with the functions initial and add, such as aggregates.count()',
-    )
+  if (typeof initial === 'function' && typeof add === 'function') return
+  const expected = 'an object with the functions initial and add, such as aggregates.count()'
+  throw invalidArgument('aggregate', aggregate, expected)
 }
 
 function ttlMsOf({ ttl }: StateOptions): number | undefined {

@@ -1,3 +1,4 @@
+// Lists, describes and removes stream jobs, from their records in the store. An instance is one partition of a stage.
 import { sum } from '../../../core/base/sum.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
@@ -15,7 +16,7 @@ import { clearUnsavedCopies } from './savepoints.ts'
 import { slowestPartitions } from './slowest-partition.ts'
 import { totalsOf } from './stage-totals.ts'
 
-/** An instance commits whenever it has taken events: without a commit for so long, its last rate is over. */
+/** An instance commits whenever it has had events. After this long without a commit, its rate counts as 0. */
 const staleMs = 10_000
 const maxSkips = 100
 
@@ -37,30 +38,26 @@ export async function listJobs({ store }: JobParts, call: CallOptions): Promise<
 
 export async function describeJob(parts: JobParts, name: string, call: CallOptions): Promise<JobDescription> {
   const view = await JobView.read(parts.store, name, call)
-  return await describeView({
-    view,
-    log: await parts.topics.catalog.log(),
-    wallMs: parts.world.clock.wallMs(),
-    call,
-  })
+  const log = await parts.topics.catalog.log()
+  return await describeView({ view, log, wallMs: parts.world.clock.wallMs(), call })
 }
 
-interface Seen {
+interface JobSnapshot {
   readonly view: JobView
-  /** Without it, lags are 0. */
+  /** Without a log, all lags are reported as 0. */
   readonly log?: Log
   readonly wallMs: number
   readonly call: CallOptions
 }
 
-export async function describeView(seen: Seen): Promise<JobDescription> {
-  const { view } = seen
+export async function describeView(snapshot: JobSnapshot): Promise<JobDescription> {
+  const { view } = snapshot
   const { stages, checkpoints } = view.job
   const ids = instancesOf(stages)
   const slowest = slowestPartitions(view)
   const described = stages.map(async (stage): Promise<StageDescription> => {
     const instances = await Promise.all(
-      ids.filter((id) => id.stage === stage).map((id) => describeInstance(seen, id)),
+      ids.filter((id) => id.stage === stage).map((id) => describeInstance(snapshot, id)),
     )
     return {
       name: stage.name,
@@ -76,7 +73,7 @@ export async function describeView(seen: Seen): Promise<JobDescription> {
   return { ...summaryOf(view), checkpoints, stages: await Promise.all(described) }
 }
 
-/** Resolves with the id of the event. The list keeps the newest entries. */
+/** Marks a bad event to be skipped, and resolves with its id. Only the newest `maxSkips` are kept. */
 export async function skipEvent(
   { store }: JobParts,
   name: string,
@@ -95,7 +92,7 @@ export async function skipEvent(
   }
 }
 
-/** Its record goes last, so that a removal that was cut short can be repeated. */
+/** The job's record is deleted last, so that an interrupted removal can be repeated. */
 export async function removeJob(parts: JobParts, name: string, call: CallOptions): Promise<void> {
   const { store, topics } = parts
   const view = await JobView.read(store, name, call)
@@ -106,11 +103,7 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
       `the stream job '${name}' is running in ${summaryOf(view).members.join('; ')}: close it there first`,
     )
   const shelves = shelvesOf(parts, job)
-  const stop = {
-    op: 'put',
-    key: keys.job,
-    value: Buffer.from(JSON.stringify({ ...job, isStopped: true })),
-  } as const
+  const stop = putJson(keys.job, { ...job, isStopped: true })
   await store.txn({ compare: [writtenAt(keys.job, view.revisionOf(keys.job))], then: [stop] }, call)
   const log = await topics.catalog.log()
   const existing = new Set((await log.topics(call)).map((topic) => topic.name))
@@ -133,7 +126,7 @@ function programAt(view: JobView, key: string): string | undefined {
   return view.record<{ readonly program: string }>(key)?.program
 }
 
-/** A sender goes on as soon as there is room, so a backlog that holds it up stays near the limit, and not at it. */
+/** A sender resumes as soon as there is room, so a backlog that holds it up stays near the limit, not at it. */
 function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressure'] {
   const isJammed = (to: StageRecord, input: number): boolean =>
     instancesOf([to]).some((id) => view.backlogs(id, input).some((bytes) => 4 * bytes >= 3 * maxBacklogBytes))
@@ -144,14 +137,14 @@ function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressu
 }
 
 async function describeInstance(
-  { view, log, wallMs, call }: Seen,
+  { view, log, wallMs, call }: JobSnapshot,
   id: InstanceId,
 ): Promise<InstanceDescription> {
   const { stage, partition } = id
-  const { figures, inputs = [], watermarkMs = 0, runs = [] } = view.checkpointOf(id) ?? {}
+  const { figures: metrics, inputs = [], watermarkMs = 0, runs = [] } = view.checkpointOf(id) ?? {}
   const owner = programAt(view, view.keys.owner(id))
-  const lately =
-    owner !== undefined && figures !== undefined && wallMs - figures.atMs < staleMs ? figures : undefined
+  const recent =
+    owner !== undefined && metrics !== undefined && wallMs - metrics.atMs < staleMs ? metrics : undefined
   const lags = stage.inputs.map(async (from, i) => {
     if (!('topic' in from) || log === undefined) return 0
     const { start, highWatermark } = await log.state({ topic: from.topic, partition }, call)
@@ -161,17 +154,17 @@ async function describeInstance(
   return {
     partition,
     owner,
-    eventsIn: figures?.eventsIn ?? 0,
-    eventsOut: figures?.eventsOut ?? 0,
-    eventsLate: figures?.eventsLate ?? 0,
-    eventsBad: figures?.eventsBad ?? 0,
-    eventsDropped: figures?.eventsDropped ?? 0,
-    eventsPerSecond: lately?.eventsPerSecond ?? 0,
-    busy: lately?.busy ?? 0,
+    eventsIn: metrics?.eventsIn ?? 0,
+    eventsOut: metrics?.eventsOut ?? 0,
+    eventsLate: metrics?.eventsLate ?? 0,
+    eventsBad: metrics?.eventsBad ?? 0,
+    eventsDropped: metrics?.eventsDropped ?? 0,
+    eventsPerSecond: recent?.eventsPerSecond ?? 0,
+    busy: recent?.busy ?? 0,
     watermarkMs: watermarkMs === 0 || watermarkMs === endOfTime ? undefined : watermarkMs,
     lag: sum(await Promise.all(lags)),
     backlogBytes: sum(stage.inputs.flatMap((_, i) => view.backlogs(id, i))),
     stateBytes: sum(runs.map(({ bytes }) => bytes)),
-    committedAtMs: figures?.atMs,
+    committedAtMs: metrics?.atMs,
   }
 }

@@ -11,7 +11,7 @@ import { type InstanceId, instancesOf, type JobRecord } from './job-records.ts'
 export interface JobParts extends LeaseParts {
   readonly topics: TopicInternals
   readonly program: string
-  /** Of the service. */
+  /** Fires when the service closes. */
   readonly closing: AbortSignal
   /** The custom sliding-window aggregates of jobs that this process has run, keyed by `JOB/STAGE`. */
   readonly paneAggregates: Map<string, AnyAggregate>
@@ -19,7 +19,7 @@ export interface JobParts extends LeaseParts {
   readonly openDisk: ((folder: string) => Disk) | undefined
 }
 
-/** Of an instance of a job, or of a savepoint: each has an id of its own. */
+/** The storage of one instance's state, in a job or a savepoint. Each job and savepoint has an id of its own. */
 export function shelfOf(
   { store, world, openDisk }: JobParts,
   { id, checkpoints, stages }: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
@@ -33,7 +33,7 @@ export function shelfOf(
     : new FolderShelf(openDisk(folder), name)
 }
 
-/** Throws where this process may not open their folder, so call it before you change anything. */
+/** Throws if this process may not open their folder, so call it before you change anything. */
 export function shelvesOf(parts: JobParts, place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>): Shelf[] {
   return instancesOf(place.stages).map((id) => shelfOf(parts, place, id))
 }

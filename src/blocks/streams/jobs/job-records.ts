@@ -1,15 +1,13 @@
-/**
- * What a job keeps in the store, as JSON under `/althing/streams/jobs/NAME/`. Its processes follow all of it.
- *
- *     job                 its stages; every commit compares it, so a change of it fences all instances
- *     members/ID          a process that runs it, on that one's lease
- *     owners/INSTANCE     on the lease of the member that runs the instance; its revision is the fencing token
- *     checkpoints/INSTANCE
- *     pause               while a savepoint is taken
- *     copies/ID           state that was copied for a savepoint, until the savepoint is stored
- *     failure
- *     skips               the ids of the bad events that an operator has told the job to skip
- */
+// A stream job's records, as JSON under `/althing/streams/jobs/NAME/`. Each of its processes watches them all.
+//
+//     job                   its stages. Every commit compares it, so a change fences all instances
+//     members/ID            a process that runs the job, on that process's lease
+//     owners/INSTANCE       on the lease of the member that runs the instance; its revision is the fencing token
+//     checkpoints/INSTANCE  the instance's last checkpoint
+//     pause                 present while a savepoint is taken
+//     copies/ID             marks state that was copied for a savepoint, until the savepoint is stored
+//     failure               the last failure
+//     skips                 the ids of the bad events that an operator has told the job to skip
 import { type ByteString, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
@@ -23,12 +21,12 @@ import type { JobSummary } from '../stream-types.ts'
 
 export const jobsPrefix = '/althing/streams/jobs/'
 
-/** An operator with the steps behind it, or a source with those behind it. It runs as one instance for each partition. */
+/** A source or an operator, with the stateless steps after it. It runs as one instance for each partition. */
 export interface StageRecord {
   readonly name: string
   readonly shape: OperatorShape | { readonly kind: 'source' }
   readonly partitions: number
-  /** A topic of the user, or the stage that sends events through the topic {@link shuffleTopic}. */
+  /** Each is a topic of the user, or the stage that sends events through the topic {@link shuffleTopic}. */
   readonly inputs: readonly ({ readonly topic: string } | { readonly stage: string })[]
   readonly sinks: readonly string[]
   /** Absent in the first format: see `migrations/job-format.ts`. */
@@ -36,25 +34,25 @@ export interface StageRecord {
 }
 
 export interface JobRecord {
-  /** Tells it from an earlier job of its name. */
+  /** Distinguishes the job from an earlier one of the same name. */
   readonly id: string
   readonly checkpoints: string
   readonly stages: readonly StageRecord[]
-  /** Of a batch run: where each partition of each topic ends. */
+  /** For a batch run: the offset at which each partition of each topic ends. */
   readonly ends?: readonly (readonly [topic: string, offsets: readonly number[]])[]
-  /** That its instances begin from. */
+  /** The savepoint from which the job's instances start. */
   readonly savepoint?: string
   readonly isStopped?: true
-  /** It has always committed through the log's own transactions. */
+  /** True if the job has always committed through the log's own transactions. */
   readonly isTransactional?: true
 }
 
 export interface InputCheckpoint {
   readonly offset: number
   readonly anchor?: Anchor | undefined
-  /** One for a topic of the user; otherwise one for each instance that sends. */
+  /** One watermark for a topic of the user. Otherwise, one for each sending instance. */
   readonly watermarksMs: readonly number[]
-  /** From each instance that sends. */
+  /** The bytes received from each sending instance. */
   readonly receivedBytes: readonly number[]
   /** For each watermark, the rest of its `Progress`. */
   readonly progressMs?: readonly (readonly [readMs: number, aheadMs: number, quietMs: number])[] | undefined
@@ -65,7 +63,7 @@ export interface InputCheckpoint {
   readonly loadUntil?: number | undefined
 }
 
-/** All that an instance needs to go on. It is committed together with what the instance has published. */
+/** Everything that an instance needs to resume. It is committed together with the instance's output. */
 export interface Checkpoint {
   /** The number of the last Kafka transaction that it covers. */
   readonly transaction?: number | undefined
@@ -75,17 +73,18 @@ export interface Checkpoint {
   /** See `InstanceTime`. The first format has neither. */
   readonly firedAheadMs?: number | undefined
   readonly firstFormatUntilMs?: number | undefined
-  /** Events that wait in the state for their turn. */
+  /** How many events wait in the state for their turn. */
   readonly held?: number | undefined
   /** No window, timer or held event is due before this event time. Absent if unknown. */
   readonly nextDueMs?: number | undefined
   /** See `KeyedState`. */
   readonly frontier: string
   readonly runs: readonly RunInfo[]
-  /** By the topic between the stages, for each of its partitions. */
+  /** The bytes sent to each partition of each topic between stages. */
   readonly sentBytes: Readonly<Record<string, readonly number[]>>
+  /** The field keeps this name in the store. */
   readonly figures: InstanceMetrics
-  /** Takes its place if the log has committed this number: see `commits.ts`. */
+  /** Replaces this checkpoint if the log has committed this number. See `commits.ts`. */
   readonly prepared?: { readonly number: number; readonly checkpoint: Checkpoint }
 }
 
@@ -109,7 +108,7 @@ export function instanceName({ stage, partition }: InstanceId): string {
   return `${stage.name}/${partition}`
 }
 
-/** Nodes read records that others wrote, so their size is checked. */
+/** Nodes read records that others wrote, so the number of instances is checked first. */
 export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
   const count = stages.reduce((sum, { partitions }) => sum + Math.max(1, partitions), 0)
   if (!(count <= maxInstances))
@@ -161,12 +160,14 @@ export function shuffleTopic(name: string, { id }: JobRecord, stage: StageRecord
   return `stream.${name}.${id}.${stage.name}.${input}`
 }
 
-const parsed = new WeakMap<KeyValue, unknown>()
-
-/** A job's keys at one revision. */
+/** A job's records at one revision. */
 export class JobView {
   readonly keys: JobKeys
   readonly kvs: ReadonlyMap<ByteString, KeyValue>
+  /** Results of `source-alignment.ts` and `time-demand.ts`, computed once for each view. */
+  slowestMs: number | undefined
+  neededFromMs: number | undefined
+  readonly #parsed: WeakMap<KeyValue, unknown>
 
   static async read(store: Store, name: string, call: CallOptions): Promise<JobView> {
     const keys = new JobKeys(name)
@@ -174,19 +175,21 @@ export class JobView {
     return new JobView(keys, new Map(kvs.map((kv) => [kv.key, kv])))
   }
 
-  constructor(keys: JobKeys, kvs: ReadonlyMap<ByteString, KeyValue>) {
+  /** With `previous`, unchanged records are not parsed again. */
+  constructor(keys: JobKeys, kvs: ReadonlyMap<ByteString, KeyValue>, previous?: JobView) {
+    this.#parsed = previous === undefined ? new WeakMap() : previous.#parsed
     this.keys = keys
     this.kvs = kvs
   }
 
-  /** Throws `not-found`. */
+  /** Throws `not-found` if the job does not exist. */
   get job(): JobRecord {
     const job = this.record<JobRecord>(this.keys.job)
     if (job === undefined) throw refusal('not-found', `there is no stream job '${this.keys.name}'`)
     return job
   }
 
-  /** The oldest first. */
+  /** The processes that run the job, oldest first. */
   get members(): KeyValue[] {
     return byCreation([...this.kvs.values()].filter(({ key }) => key.startsWith(this.keys.members)))
   }
@@ -211,7 +214,7 @@ export class JobView {
     return this.record(this.keys.checkpoint(instance))
   }
 
-  /** Bytes that each sender of an input has sent to the instance, and that it has not taken. */
+  /** For each sender of an input, the bytes that it has sent to the instance and that are not read yet. */
   backlogs(to: InstanceId, input: number): number[] {
     const from = to.stage.inputs[input]
     const { job } = this
@@ -222,14 +225,14 @@ export class JobView {
     const received = this.checkpointOf(to)?.inputs[input]?.receivedBytes
     return instancesOf(senders).map((sender, i) => {
       const sent = this.checkpointOf(sender)?.sentBytes[topic]?.[to.partition] ?? 0
-      // At least once, more may arrive than was committed as sent.
+      // With at-least-once delivery, more may arrive than was committed as sent.
       return Math.max(0, sent - (received?.[i] ?? 0))
     })
   }
 
   record<Record>(key: ByteString): Record | undefined {
     const kv = this.kvs.get(key)
-    if (kv !== undefined && !parsed.has(kv)) parsed.set(kv, recordIn(kv))
-    return kv === undefined ? undefined : (parsed.get(kv) as Record)
+    if (kv !== undefined && !this.#parsed.has(kv)) this.#parsed.set(kv, recordIn(kv))
+    return kv === undefined ? undefined : (this.#parsed.get(kv) as Record)
   }
 }

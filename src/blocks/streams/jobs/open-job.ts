@@ -1,3 +1,4 @@
+// Creates a stream job in the store, or checks that the stored one matches this process's pipeline.
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -20,7 +21,7 @@ export type OpenedJob = Pick<MemberParts, 'log' | 'keys' | 'settings' | 'stages'
   readonly jobId: string
 }
 
-/** Makes the job and its topics, or checks that it is the one that exists. Rejects with `conflict`, `invalid-argument`, `missing-guarantee` or `not-found`. */
+/** Also creates the job's topics. Rejects with `conflict`, `invalid-argument`, `missing-guarantee` or `not-found`. */
 export async function openJob(
   parts: JobParts,
   name: string,
@@ -38,11 +39,8 @@ export async function openJob(
   const found = new Map<object, FoundTopic>()
   for (const [topic, target] of targets)
     found.set(topic, { ...target, settings: await topics.catalog.find(target.name, target.wanted, call) })
-  const stages = planStages(
-    graph,
-    ({ topic }) => found.get(topic)?.settings.partitions ?? 0,
-    settings.partitions,
-  )
+  const partitionsOf = ({ topic }: { topic: object }) => found.get(topic)?.settings.partitions ?? 0
+  const stages = planStages(graph, partitionsOf, settings.partitions)
   const publishes = deadLetters.length > 0 || stages.some(({ outlets }) => outlets.length > 0)
   if (publishes && log.capabilities.transactions === 'none' && !settings.mayRepeat)
     throw refusal(
@@ -54,13 +52,8 @@ export async function openJob(
   if (!view.kvs.has(view.keys.job)) {
     const { savepoint } = settings
     if (savepoint !== undefined) await checkFits(parts, savepoint, wanted.stages, call)
-    const ends = settings.isBatch
-      ? await endsOf(
-          log,
-          sources.map((topic) => found.get(topic) as FoundTopic),
-          call,
-        )
-      : undefined
+    const sourceTopics = sources.map((topic) => found.get(topic) as FoundTopic)
+    const ends = settings.isBatch ? await endsOf(log, sourceTopics, call) : undefined
     const isTransactional = (log.native !== undefined && !settings.mayRepeat) || undefined
     const record: JobRecord = { id: randomId(world, 6), ...wanted, ends, savepoint, isTransactional }
     await store.txn({ compare: [isAbsent(view.keys.job)], then: [putJson(view.keys.job, record)] }, call)
@@ -92,7 +85,7 @@ export async function revisionToJoin(
   }
 }
 
-/** Tells readers of the state how panes become windows. */
+/** Stores the names of the built-in merges, so that readers of the state can turn panes into windows. */
 async function publishMerges(parts: JobParts, view: JobView, graph: Graph, call: CallOptions): Promise<void> {
   const { job, keys } = view
   const names: [stage: string, merge: MergeName | undefined][] = []
@@ -113,10 +106,7 @@ async function publishMerges(parts: JobParts, view: JobView, graph: Graph, call:
 }
 
 /** The topics between the stages of a job. */
-export function shufflesOf({
-  job,
-  keys,
-}: JobView): { readonly topic: string; readonly partitions: number }[] {
+export function shufflesOf({ job, keys }: JobView): { topic: string; partitions: number }[] {
   return job.stages.flatMap((stage) =>
     stage.inputs.flatMap((from, i) =>
       'stage' in from
@@ -144,17 +134,13 @@ function endsOf(
 function checkSame({ job, keys }: JobView, stages: readonly StageRecord[], settings: JobSettings): void {
   const textOf = (all: readonly StageRecord[], name: string): string =>
     JSON.stringify({ ...all.find((stage) => stage.name === name), format: undefined })
-  const other = [...job.stages, ...stages].find(
+  const changedStage = [...job.stages, ...stages].find(
     ({ name }) => textOf(job.stages, name) !== textOf(stages, name),
   )
-  const difference =
-    other !== undefined
-      ? `a different stage '${other.name}'`
-      : job.checkpoints !== settings.checkpoints
-        ? `checkpoints in '${job.checkpoints}'`
-        : (job.ends !== undefined) !== settings.isBatch
-          ? "a different 'until' option"
-          : undefined
+  let difference: string | undefined
+  if (changedStage !== undefined) difference = `a different stage '${changedStage.name}'`
+  else if (job.checkpoints !== settings.checkpoints) difference = `checkpoints in '${job.checkpoints}'`
+  else if ((job.ends !== undefined) !== settings.isBatch) difference = "a different 'until' option"
   if (job.isStopped === true)
     throw refusal(
       'conflict',

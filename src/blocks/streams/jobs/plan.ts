@@ -1,3 +1,6 @@
+// Cuts a stream job's graph into stages: one for each stateful operator, and one for each source that needs its own.
+// Events pass from one stage to the next through a topic, partitioned by their keys. An operator reads a user's topic
+// directly if that is already partitioned as it needs.
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Combining, Graph, OperatorNode, Path, SourceNode, Step } from '../graph.ts'
 import { maxInstances } from '../stream-options.ts'
@@ -7,7 +10,7 @@ import type { StageRecord } from './job-records.ts'
 export interface Stage {
   readonly record: StageRecord & { readonly sinks: string[] }
   readonly operator: OperatorNode | undefined
-  /** `undefined`: an earlier stage sends the events. */
+  /** An entry is `undefined` if an earlier stage sends the events. */
   readonly inputs: readonly ({ readonly source: SourceNode; readonly steps: readonly Step[] } | undefined)[]
   readonly outlets: Outlet[]
 }
@@ -23,10 +26,7 @@ export interface Outlet {
 
 const format = 2 as const
 
-/**
- * Cuts the graph into stages, each after those that it reads from. Events pass from one to the next through a topic, by their keys. An operator reads a user's topic by itself
- * where that is partitioned as it needs. Throws `invalid-argument`.
- */
+/** Returns each stage after those that it reads from. Throws `invalid-argument`. */
 export function planStages(
   graph: Graph,
   partitionsOf: (source: SourceNode) => number,
@@ -40,11 +40,8 @@ export function planStages(
     return stages.get(origin) as Stage
   }
   const connect = (path: Path, to: Outlet['to']): void => {
-    stageOf(path).outlets.push({
-      port: 'port' in path.origin ? path.origin.port : 'results',
-      steps: path.steps,
-      to,
-    })
+    const port = 'port' in path.origin ? path.origin.port : 'results'
+    stageOf(path).outlets.push({ port, steps: path.steps, to })
   }
   for (const operator of graph.operators) {
     const sources = operator.inputs.map(({ origin, isPartitioned }) =>
@@ -60,15 +57,9 @@ export function planStages(
       const topic = inputs[i]?.source.topic.name
       return topic === undefined ? { stage: stageOf(path).record.name } : { topic }
     })
-    const record = {
-      name: operator.name,
-      shape: operator.shape,
-      partitions: count,
-      inputs: from,
-      sinks: [],
-      format,
-    }
-    // A total could not be passed on as the late events that it stands for.
+    const { name, shape } = operator
+    const record = { name, shape, partitions: count, inputs: from, sinks: [], format }
+    // A pre-aggregated total could not be passed on as the late events that it stands for.
     const usesLate = pathsOf(graph).some(
       ({ origin }) => 'port' in origin && origin.operator === operator && origin.port === 'late',
     )
@@ -84,7 +75,7 @@ export function planStages(
   return checked([...stages.values()])
 }
 
-/** A stage keeps the layout that its state has, even if a new stage would get another. */
+/** A stage keeps the layout of its stored state, even if a new stage would get another. */
 export function adoptLayout(wanted: readonly StageRecord[], existing: readonly StageRecord[]): void {
   for (const stage of wanted) {
     const before = existing.find(({ name }) => name === stage.name)?.shape
@@ -110,14 +101,8 @@ function sourceStage(source: SourceNode, partitions: number, earlier: readonly S
       'invalid-argument',
       `from() is called twice for '${topic}'; call it once, and use that stream twice`,
     )
-  const record = {
-    name,
-    shape: { kind: 'source' } as const,
-    partitions,
-    inputs: [{ topic }],
-    sinks: [],
-    format,
-  }
+  const shape = { kind: 'source' } as const
+  const record = { name, shape, partitions, inputs: [{ topic }], sinks: [], format }
   return { record, operator: undefined, inputs: [{ source, steps: [] }], outlets: [] }
 }
 
@@ -129,8 +114,6 @@ function checked(stages: Stage[]): Stage[] {
       'the pipeline does nothing: it needs an operator with state, or to() to write its results to a topic',
     )
   if (count <= maxInstances) return stages
-  throw refusal(
-    'invalid-argument',
-    `the job's stages have ${count} partitions in total, but the limit is ${maxInstances}`,
-  )
+  const message = `the job's stages have ${count} partitions in total, but the limit is ${maxInstances}`
+  throw refusal('invalid-argument', message)
 }

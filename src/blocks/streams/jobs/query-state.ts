@@ -17,7 +17,7 @@ import type { WindowResult } from '../stream-types.ts'
 import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 
-/** The newest and the oldest open windows of a key that are looked for. */
+/** At most this many of a key's newest open windows are returned, and as many of its oldest. */
 const maxWindows = 2_000
 const maxAttempts = 5
 
@@ -28,7 +28,7 @@ interface StateQuery {
   readonly slices: boolean
 }
 
-/** What an operator has for a key, as of its last checkpoint. It reads the shelf, so no process of the job has to answer. */
+/** Reads an operator's state for a key, as of its last checkpoint, from storage. The job need not be running. */
 export async function queryState(
   parts: JobParts,
   { job: name, operator, key, slices }: StateQuery,
@@ -36,29 +36,20 @@ export async function queryState(
 ): Promise<unknown> {
   for (let attempt = 1; ; attempt++) {
     const view = await JobView.read(parts.store, name, call)
-    const known = view.job.stages.filter(({ shape }) => shape.kind !== 'source' && shape.kind !== 'join')
-    const stage = known.find((each) => each.name === operator)
-    if (stage === undefined)
-      throw invalidArgument(
-        'operator',
-        operator,
-        `one whose state can be read: ${known.map((each) => each.name).join(', ')}`,
-      )
+    const readable = view.job.stages.filter(({ shape }) => shape.kind !== 'source' && shape.kind !== 'join')
+    const stage = readable.find((each) => each.name === operator)
+    const expected = `one whose state can be read: ${readable.map((each) => each.name).join(', ')}`
+    if (stage === undefined) throw invalidArgument('operator', operator, expected)
     const id = { stage, partition: partitionOfKey(keyToBytes(key), stage.partitions) }
     const checkpoint = view.checkpointOf(id) ?? { runs: [], frontier: timedKey(0, ''), latestMs: 0 }
     try {
       return await withShelf(shelfOf(parts, view.job, id), async (shelf) => {
         const state = new KeyedState(await RunStack.open(shelf, checkpoint.runs, 0), checkpoint.frontier, 0)
-        return await valueOf(
-          state,
-          stage,
-          checkpoint,
-          key,
-          slices ? undefined : mergingOf(parts, view, stage),
-        )
+        const merging = slices ? undefined : mergingOf(parts, view, stage)
+        return await valueOf(state, stage, checkpoint, key, merging)
       })
     } catch (error) {
-      // A merge has replaced the runs meanwhile.
+      // A merge may have replaced the state's files meanwhile.
       if (!isAlthingError(error, 'not-found') || attempt === maxAttempts) throw error
     }
   }
@@ -73,8 +64,8 @@ function mergingOf(
   const stored = kvs.get(keys.merges)
   const builtIn = new Map(stored && recordIn<[string, MergeName | null][]>(stored)).get(name)
   if (builtIn) return { merge: merges[builtIn] } as Merging
-  const own = paneAggregates.get(`${keys.name}/${name}`)
-  if (own !== undefined) return own
+  const custom = paneAggregates.get(`${keys.name}/${name}`)
+  if (custom !== undefined) return custom
   throw refusal(
     'invalid-argument',
     `only a process that runs the job '${keys.name}' can merge the windows of '${name}'; ask there, or set slices to get a total for each slice of time`,
@@ -93,7 +84,7 @@ async function valueOf(
     const { sizeMs = 1, everyMs = 1 } = shape
     const lastMs = latestMs - (latestMs % everyMs) + sizeMs - 1
     const firstMs = slidingOf(shape).firstEndMs(state.passedMs) - 1
-    // From both ends, because one event with a wrong time may be far ahead of the rest.
+    // Search from both ends, because one event with a wrong time may be far ahead of the rest.
     const times = Array.from({ length: maxWindows }, (_, i) => [lastMs - i * everyMs, firstMs + i * everyMs])
     const isOpen = (timeMs: number): boolean =>
       timeMs >= 0 && timeMs <= lastMs && !state.hasFired(timeMs, key)
@@ -128,10 +119,5 @@ async function valueOf(
   }
   if (shape.kind !== 'session') return value
   const sessions = ((value ?? []) as Session[]).filter(([, , , phase]) => phase !== 'fired')
-  return sessions.map(([startMs, endMs, total]) => ({
-    key,
-    startMs,
-    endMs,
-    value: total,
-  }))
+  return sessions.map(([startMs, endMs, total]) => ({ key, startMs, endMs, value: total }))
 }

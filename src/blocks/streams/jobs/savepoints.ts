@@ -1,4 +1,5 @@
-// A savepoint is the checkpoints of all instances of a job at a moment when nothing is on its way between them, with a copy of their state.
+// Takes, lists and removes savepoints of stream jobs. A savepoint holds the checkpoints of all instances of a job, at
+// a moment when no event is in transit between them, and a copy of their state.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -39,13 +40,13 @@ export interface SavepointRequest {
   readonly job: string
   readonly name: string
   readonly stop: boolean
-  /** For the job to come to rest. */
+  /** How long to wait until no event is in transit. */
   readonly timeoutMs: number
 }
 
 const prefix = '/althing/streams/savepoints/'
 const pauseTtlMs = 10_000
-const lookEveryMs = 100
+const pollEveryMs = 100
 
 /** The job's sources pause meanwhile. The pause is on a lease, so it ends with this process. */
 export async function takeSavepoint(
@@ -61,7 +62,7 @@ export async function takeSavepoint(
       `'${request.job}' is a batch run, which has no savepoints; only continuously running stream jobs do`,
     )
   const hasShuffles = job.stages.some(({ inputs }) => inputs.some((from) => 'stage' in from))
-  // Repeated events are taken without having been counted as sent, so nobody can tell when none is on its way.
+  // Repeated events are received without having been counted as sent, so the counts cannot show an empty channel.
   const isExact = async () =>
     job.isTransactional ?? (await parts.topics.catalog.log()).capabilities.transactions === 'markers'
   if (hasShuffles && !(await isExact()))
@@ -69,7 +70,7 @@ export async function takeSavepoint(
       'missing-guarantee',
       `'${request.job}' delivers at least once, so it has no savepoints; they need exactly-once delivery`,
     )
-  // A process that may not open the state must not pause the job.
+  // Throws if this process may not open the state. It must then not pause the job.
   shelvesOf(parts, job)
   const lease = await keeper.keep(pauseTtlMs, { signal })
   try {
@@ -81,7 +82,7 @@ export async function takeSavepoint(
         `there is a savepoint '${request.name}' already, or another one is being taken`,
       )
     const endMs = world.clock.monotonicMs() + request.timeoutMs
-    for (let before = ''; world.clock.monotonicMs() < endMs; await pause(world, lookEveryMs, signal, true)) {
+    for (let before = ''; world.clock.monotonicMs() < endMs; await pause(world, pollEveryMs, signal, true)) {
       if (signal.aborted) throw abortedError(signal)
       const view = await JobView.read(store, request.job, { signal })
       if (view.revisionOf(keys.pause) !== paused.revision)
@@ -93,7 +94,8 @@ export async function takeSavepoint(
       const now = instancesOf(job.stages)
         .map((id) => view.revisionOf(keys.checkpoint(id)))
         .join()
-      const saved = now === before && isAtRest(view) ? await trySave(parts, request, view, signal) : undefined
+      const saved =
+        now === before && isQuiescent(view) ? await trySave(parts, request, view, signal) : undefined
       if (saved !== undefined) return described(saved)
       before = now
     }
@@ -122,11 +124,11 @@ export async function removeSavepoint(parts: JobParts, name: string, call: CallO
     throw refusal('conflict', message, { job: jobName })
   }
   for (const shelf of shelves) await shelf.clear()
-  // Last, so that a removal that was cut short can be repeated.
+  // The record goes last, so that an interrupted removal can be repeated.
   await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
 }
 
-/** Of savepoints that were cut short. The caller has paused or stopped the job, so none of them can be stored any more. */
+/** Deletes the copies of interrupted savepoints. The caller has paused or stopped the job, so none can finish. */
 export async function clearUnsavedCopies(parts: JobParts, { kvs, keys, job }: JobView): Promise<void> {
   for (const key of kvs.keys()) {
     if (!key.startsWith(keys.copies)) continue
@@ -135,7 +137,8 @@ export async function clearUnsavedCopies(parts: JobParts, { kvs, keys, job }: Jo
   }
 }
 
-/** Stages may be new, and old ones may be gone. One with an old name takes over its state, so it must mean the same by it. Rejects with `conflict` or `not-found`. */
+// Checks that a job can start from a savepoint. Stages may be added or removed, but one with an old name takes over
+// that state, and so must have the same shape. Rejects with `conflict` or `not-found`.
 export async function checkFits(
   parts: JobParts,
   name: string,
@@ -158,7 +161,7 @@ export async function checkFits(
   }
 }
 
-/** `undefined`: its stage is new. */
+/** Returns `undefined` if the instance's stage is new. */
 export async function savedInstance(
   parts: JobParts,
   name: string,
@@ -169,7 +172,7 @@ export async function savedInstance(
   return checkpoint === undefined ? undefined : { savepoint, checkpoint }
 }
 
-function isAtRest(view: JobView): boolean {
+function isQuiescent(view: JobView): boolean {
   return instancesOf(view.job.stages).every((id) => {
     const checkpoint = view.checkpointOf(id)
     if (checkpoint?.prepared !== undefined) return false
@@ -178,7 +181,7 @@ function isAtRest(view: JobView): boolean {
   })
 }
 
-/** `undefined`: an instance has committed meanwhile. */
+/** Returns `undefined` if an instance has committed meanwhile. */
 async function trySave(
   parts: JobParts,
   { job: jobName, name, stop }: SavepointRequest,
@@ -189,10 +192,10 @@ async function trySave(
   const { job, keys } = view
   const place = { id: randomId(world, 6), checkpoints: job.checkpoints, stages: job.stages }
   const instances: [string, Checkpoint][] = []
-  const note = keys.copies + place.id
+  const copyMarkKey = keys.copies + place.id
   // Once the pause has ended or the job is being removed, another process may clear the copies.
-  const isOwn = [keys.pause, keys.job].map((key) => writtenAt(key, view.revisionOf(key)))
-  if (!(await store.txn({ compare: isOwn, then: [putJson(note, {})] }, { signal })).succeeded)
+  const stillPaused = [keys.pause, keys.job].map((key) => writtenAt(key, view.revisionOf(key)))
+  if (!(await store.txn({ compare: stillPaused, then: [putJson(copyMarkKey, {})] }, { signal })).succeeded)
     return undefined
   try {
     for (const id of instancesOf(job.stages)) {
@@ -203,16 +206,13 @@ async function trySave(
           for (const run of checkpoint.runs) runs.push(await copyRun(from, run, to, run.name))
         }),
       )
-      const inputs = checkpoint.inputs.map((input) => ({
-        ...input,
-        receivedBytes: [],
-        progressMs: undefined,
-      }))
+      const reset = { receivedBytes: [], progressMs: undefined }
+      const inputs = checkpoint.inputs.map((input) => ({ ...input, ...reset }))
       instances.push([instanceName(id), { ...checkpoint, inputs, runs, sentBytes: {} }])
     }
   } catch (error) {
     await clearCopies(parts, place)
-    // A merge has replaced a run, unless the checkpoint that names it is still the newest.
+    // A missing file was replaced by a merge, unless the checkpoint that names it is still the newest.
     const isReplaced =
       isAlthingError(error, 'not-found') && !(await store.txn({ compare: unchanged(view) })).succeeded
     if (isReplaced) return undefined
@@ -222,10 +222,10 @@ async function trySave(
   const record = { ...place, name, job: jobName, atMs: Math.floor(world.clock.wallMs()), bytes, instances }
   const then = [
     putJson(prefix + name, record),
-    deleteKey(note),
+    deleteKey(copyMarkKey),
     ...(stop ? [putJson(keys.job, { ...job, isStopped: true })] : []),
   ]
-  const compare = [isAbsent(prefix + name), ...isOwn, ...(stop ? unchanged(view) : [])]
+  const compare = [isAbsent(prefix + name), ...stillPaused, ...(stop ? unchanged(view) : [])]
   if ((await store.txn({ compare, then }, { signal })).succeeded) return record
   await clearCopies(parts, place)
   return undefined

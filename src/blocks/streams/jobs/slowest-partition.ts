@@ -8,7 +8,8 @@ interface SourcePartition {
   readonly watermarkMs: number
 }
 
-/** By the name of each stage. A stage's watermark is at most the lowest of all partitions that feed it, directly or through earlier stages. */
+// Finds, by stage name, the source partition that holds back each stage's watermark. That watermark is at most the
+// lowest of all partitions that feed the stage, directly or through earlier stages.
 export function slowestPartitions(view: JobView): Map<string, SlowestPartition | undefined> {
   const feeding = new Map<string, readonly SourcePartition[]>()
   for (const stage of view.job.stages) {

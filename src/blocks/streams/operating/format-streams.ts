@@ -1,3 +1,4 @@
+// Formats stream jobs and savepoints for the command line.
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { formatTable } from '../../../core/base/format-table.ts'
 import { formatTime } from '../../../core/base/format-time.ts'
@@ -22,34 +23,16 @@ export function formatJob({ name, status, members, checkpoints, failure, stages 
   const head = [
     `${name}: ${status}; checkpoints in ${checkpoints}`,
     ...members.map((member) => `runs in ${member}`),
-    ...(failure === undefined
-      ? []
-      : [`${failure.instance} failed at ${formatTime(failure.atMs)}: ${failure.message}`]),
-    ...(failure?.event === undefined
-      ? []
-      : [
-          failure.isSkipped === true
-            ? 'the job will skip this event when it runs again'
-            : `to continue without this event: althing streams skip ${name}`,
-        ]),
   ]
-  const table = formatTable([
-    [
-      'STAGE',
-      'KIND',
-      'READS',
-      'PUBLISHES TO',
-      'EVENTS/S',
-      'IN',
-      'OUT',
-      'LATE',
-      'BAD',
-      'LAG',
-      'STATE',
-      'WATERMARK',
-    ],
-    ...stages.map(rowOf),
-  ])
+  if (failure !== undefined)
+    head.push(`${failure.instance} failed at ${formatTime(failure.atMs)}: ${failure.message}`)
+  if (failure?.event !== undefined) {
+    const howToSkip = `to continue without this event: althing streams skip ${name}`
+    head.push(failure.isSkipped === true ? 'the job will skip this event when it runs again' : howToSkip)
+  }
+  const metricColumns = ['EVENTS/S', 'IN', 'OUT', 'LATE', 'BAD', 'LAG', 'STATE', 'WATERMARK']
+  const columns = ['STAGE', 'KIND', 'READS', 'PUBLISHES TO', ...metricColumns]
+  const table = formatTable([columns, ...stages.map(rowOf)])
   return [textLines(head), table, textLines(stages.flatMap(notesOf))].filter(Boolean).join('\n')
 }
 

@@ -3,16 +3,12 @@ import type { OperationContext } from '../../../core/block/operation.ts'
 import { TopicService } from '../../topics/topic-service.ts'
 import { streamRequirements, StreamService } from '../stream-service.ts'
 
-/** One call of an operator, on services of its own, which have the caller's rights. */
+/** Runs one command or API call on services of its own, which have the caller's permissions. */
 export async function serveStreams<T>(
-  {
-    store,
-    world,
-    openLog,
-    openDisk = refuseFolder,
-  }: Pick<OperationContext, 'store' | 'world' | 'openLog' | 'openDisk'>,
+  context: Pick<OperationContext, 'store' | 'world' | 'openLog' | 'openDisk'>,
   work: (streams: StreamService) => Promise<T>,
 ): Promise<T> {
+  const { store, world, openLog, openDisk = refuseFolder } = context
   const shared = { store, world, accept: streamRequirements.needs }
   const topics = new TopicService({ ...shared, openLog })
   const streams = new StreamService({ ...shared, topics, openDisk })
@@ -24,7 +20,7 @@ export async function serveStreams<T>(
   }
 }
 
-/** Anyone who may write a job's record chooses its folder. Without this, the service would look for it on the node's own disk. */
+/** Anyone who may write a job's record chooses its folder, so a node must not open that on its own disk. */
 function refuseFolder(folder: string): never {
   const advice = 'use `althing streams` on a machine that has the folder'
   throw refusal(

@@ -1,6 +1,6 @@
 import { types } from 'node:util'
 
-/** State for people to read. A value that JSON lacks becomes an object with one field that names its kind, such as `{ "$set": [1, 2] }`. */
+/** Stream state as readable JSON. A value that JSON lacks is tagged with its kind, such as `{ "$set": [1, 2] }`. */
 export function stateJson(value: unknown): unknown {
   if (value === undefined || value === null) return null
   if (typeof value === 'bigint') return { $bigint: String(value) }

@@ -1,3 +1,5 @@
+// The `mapAsync` step of a stream job. It buffers a batch of events, calls the user's function on several at once,
+// and emits the results in order. No call is in flight at a checkpoint.
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -18,12 +20,12 @@ interface Calls {
   readonly timeoutMs: number | undefined
 }
 
-/** A batch is at most so many rounds of calls: enough that a slow call costs little, and few enough that commits keep coming. */
+/** The most rounds of calls in a batch: enough that a slow call costs little, but few enough to commit often. */
 const maxRounds = 16
 /** Slow calls get fewer rounds, because a shutdown or rebalance waits for the whole batch. */
 const targetBatchMs = 4_000
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` if an option is invalid. */
 export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
   assertKnownOptions(options, ['concurrency', 'timeout'])
   const { concurrency = 16, timeout } = options
@@ -39,7 +41,6 @@ export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
   }
 }
 
-/** Gathers the events of a batch. No call is in flight at a checkpoint. */
 class AsyncMap implements WaitingStep {
   maxBatch: number
   readonly events: StreamEvent[] = []
@@ -54,18 +55,21 @@ class AsyncMap implements WaitingStep {
     this.#context = context
   }
 
-  /** Rejects with an outage that a call has met: the instance then goes back to its checkpoint. */
+  /** Rejects if a call has met an outage. The instance then restarts from its checkpoint. */
   async drain(): Promise<void> {
     while (this.events.length > 0) {
       const events = this.events.splice(0, maxRounds * this.#calls.concurrency)
       const outcomes: Outcome[] = []
-      const left = events.entries()
+      const remaining = events.entries()
       const startMs = this.#context.world.clock.monotonicMs()
-      const work = async (givenUp: AbortSignal): Promise<void> => {
-        for (const [i, event] of left) if (!givenUp.aborted) outcomes[i] = await this.#call(event, givenUp)
+      const work = async (abandoned: AbortSignal): Promise<void> => {
+        for (const [i, event] of remaining)
+          if (!abandoned.aborted) outcomes[i] = await this.#call(event, abandoned)
       }
       const length = Math.min(this.#calls.concurrency, events.length)
-      await this.#context.awaitCalls((givenUp) => Promise.all(Array.from({ length }, () => work(givenUp))))
+      await this.#context.awaitCalls((abandoned) =>
+        Promise.all(Array.from({ length }, () => work(abandoned))),
+      )
       this.#resize(events.length, this.#context.world.clock.monotonicMs() - startMs)
       for (const [i, event] of events.entries()) {
         const outcome = outcomes[i] as Outcome
@@ -82,7 +86,7 @@ class AsyncMap implements WaitingStep {
     this.maxBatch = concurrency * Math.max(1, Math.min(maxRounds, Math.floor(targetBatchMs / roundMs)))
   }
 
-  async #call({ data, key, timeMs }: StreamEvent, givenUp: AbortSignal): Promise<Outcome> {
+  async #call({ data, key, timeMs }: StreamEvent, abandoned: AbortSignal): Promise<Outcome> {
     const { change, timeoutMs } = this.#calls
     const stop = new AbortController()
     const ended = createDeferred<Outcome>()
@@ -91,8 +95,8 @@ class AsyncMap implements WaitingStep {
       ended.resolve({ error })
       stop.abort(error)
     }
-    const giveUp = (): void => stop.abort(givenUp.reason)
-    givenUp.addEventListener('abort', giveUp)
+    const giveUp = (): void => stop.abort(abandoned.reason)
+    abandoned.addEventListener('abort', giveUp)
     const timer =
       timeoutMs === undefined ? undefined : this.#context.world.timers.after(timeoutMs, expire, true)
     new Promise((resolve) => resolve(change(data, { key, timeMs, signal: stop.signal }))).then(
@@ -101,7 +105,7 @@ class AsyncMap implements WaitingStep {
     )
     const outcome = await ended.promise
     timer?.cancel()
-    givenUp.removeEventListener('abort', giveUp)
+    abandoned.removeEventListener('abort', giveUp)
     return outcome
   }
 }

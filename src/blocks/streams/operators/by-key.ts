@@ -1,4 +1,5 @@
-// Operators whose state is one value for each key. They take their events in the order of time.
+// The stream operators whose state is one value for each key: `aggregate`, `distinct` and `process`. They take their
+// events in time order.
 import { distinctEndsMs } from '../migrations/operator-state.ts'
 import { type Cell, type KeyedState, valueAt } from '../state/keyed-state.ts'
 import { plain } from '../state/state-keys.ts'
@@ -27,7 +28,7 @@ export function runningAggregate(
   }
 }
 
-/** A key keeps when each event that it let pass stops to hide others, for as long as such another can come. */
+/** For each event that it passes, a key stores when that stops hiding others, for as long as duplicates can come. */
 export function distinct({ state, emit, late }: OperatorParts, withinMs: number): Operator {
   return {
     ...inOrder(state),
@@ -45,12 +46,13 @@ export function distinct({ state, emit, late }: OperatorParts, withinMs: number)
   }
 }
 
+/** The `process` operator, which runs the user's handlers. */
 export function ownOperator<Data, State, Out>(
   { state, emit, time }: OperatorParts,
   processor: Processor<Data, State, Out>,
   ttlMs: number | undefined,
 ): Operator {
-  /** `earliestMs`: a timer before it would never be reached. */
+  /** Calls a handler. Timers are moved up to `earliestMs`, since an earlier one would never fire. */
   const call = (
     event: KeyedEvent,
     cell: Cell,
@@ -71,7 +73,7 @@ export function ownOperator<Data, State, Out>(
         if (atMs <= latestMs) state.mark(atMs, key)
       },
     }
-    // A function that throws may have changed the state in place, and memory must not differ from the checkpoint.
+    // Mark the state as changed first: a handler may change it in place and then throw.
     if (context.state !== undefined) state.set(cell, cell.value, cell.expiresMs)
     const keep = (): void => {
       if (context.state !== undefined || cell.value !== undefined)
@@ -92,7 +94,7 @@ export function ownOperator<Data, State, Out>(
       processor.onTimer === undefined
         ? undefined
         : ({ timeMs, key }, own) => {
-            // A batch run must end, although each timer sets the next.
+            // A batch run must end, even if each timer sets the next.
             const latestMs = time.watermarkMs === endOfTime ? time.latestMs : endOfTime
             return call(madeAt(key, timeMs, undefined), own, [timeMs + 1, latestMs], (context) =>
               processor.onTimer?.(context),

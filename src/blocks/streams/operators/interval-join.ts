@@ -1,9 +1,12 @@
+// Joins two streams' events of the same key that are at most `withinMs` apart (an event's "reach"). Events of both
+// sides wait in slices of time. Each slice is a timed entry of the state, dropped when no partner can come any more.
+// A slice is wider than a reach, so an event meets two at most. It is late once its reach has passed.
 import { FirstFormatSlices } from '../migrations/operator-state.ts'
 import type { Cell, DueEntry } from '../state/keyed-state.ts'
 import { atOnce, type KeyedEvent, madeAt } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
-/** The clock defaults to the time. Only an outer side has `isSettled`. */
+/** A stored event. Its clock defaults to its time. On an outer side, `isSettled` is true once it has a result. */
 type Waiting = [timeMs: number, data: unknown, clockMs?: number, isSettled?: boolean]
 type Slice = readonly [left: Waiting[], right: Waiting[]]
 
@@ -13,16 +16,12 @@ type Combine = (left: never, right: never) => unknown
 const sliceMark = 's'
 const timerMark = 't'
 
-/**
- * Events of both sides wait in slices of time, each a timed entry that goes when no partner can come any more. A slice is wider than the reach of an event, which so meets two
- * at most. An event is late once its reach has passed, and until then it finds all its partners.
- */
 export class IntervalJoin implements Operator {
   protected readonly parts: OperatorParts
   protected readonly withinMs: number
   readonly #combine: Combine
   readonly #widthMs: number
-  /** For each side: its events give a result without a partner too. */
+  /** For each side, whether its events also give a result without a partner. */
   readonly #isOuter: readonly boolean[]
   readonly #mark: string
   readonly #older: FirstFormatSlices
@@ -39,10 +38,8 @@ export class IntervalJoin implements Operator {
   }
 
   needs({ key, timeMs, clockMs }: KeyedEvent, cells: (Cell | undefined)[]): void {
-    const {
-      withinMs,
-      parts: { state },
-    } = this
+    const { withinMs } = this
+    const { state } = this.parts
     if (timeMs + withinMs < clockMs) return
     const name = this.#mark + key
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
@@ -58,23 +55,21 @@ export class IntervalJoin implements Operator {
     const { key, data, timeMs, clockMs } = event
     if (timeMs + withinMs < clockMs) return late(event)
     let at = first
-    let home = first
+    let ownSliceAt = first
     let isMatched = false
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
-      if (slice === this.sliceOf(timeMs)) home = at
-      if (this.#meet(event, side, cells[at++])) isMatched = true
-      if (this.#older.has(slice)) this.#meet(event, side, cells[at++])
+      if (slice === this.sliceOf(timeMs)) ownSliceAt = at
+      if (this.#joinWith(event, side, cells[at++])) isMatched = true
+      if (this.#older.has(slice)) this.#joinWith(event, side, cells[at++])
     }
-    const cell = cells[home] as Cell
+    const cell = cells[ownSliceAt] as Cell
     const isOuter = this.#isOuter[side] === true
-    const waiting: Waiting = isOuter
-      ? [timeMs, data, clockMs, isMatched]
-      : clockMs === timeMs
-        ? [timeMs, data]
-        : [timeMs, data, clockMs]
+    let waiting: Waiting
+    if (isOuter) waiting = [timeMs, data, clockMs, isMatched]
+    else waiting = clockMs === timeMs ? [timeMs, data] : [timeMs, data, clockMs]
     const slice = cell.value as Slice | undefined
     slice?.[side]?.push(waiting)
-    // Most slices have one event, and an array that grows takes room for seventeen.
+    // Create the array with its element: most slices have one event, and a growing array takes room for seventeen.
     state.set(cell, slice ?? (side === 0 ? [[waiting], []] : [[], [waiting]]))
     if (isOuter && !isMatched) state.mark(timeMs + withinMs, timerMark + key)
   }
@@ -83,7 +78,7 @@ export class IntervalJoin implements Operator {
     return Math.floor(Math.max(0, timeMs) / this.#widthMs)
   }
 
-  /** The time of its entry. */
+  /** The time of a slice's entry in the state. */
   protected endOf(slice: number): number {
     return (slice + 1) * this.#widthMs - 1 + 2 * this.withinMs
   }
@@ -96,8 +91,8 @@ export class IntervalJoin implements Operator {
     )
   }
 
-  /** Returns whether a partner came before the event's reach had passed. */
-  #meet(event: KeyedEvent, side: number, cell: Cell | undefined): boolean {
+  /** Emits the event's pairs in a slice. Returns whether a partner came before the event's reach had passed. */
+  #joinWith(event: KeyedEvent, side: number, cell: Cell | undefined): boolean {
     if (cell?.value === undefined) return false
     const { withinMs } = this
     const { state, emit } = this.parts
@@ -119,7 +114,7 @@ export class IntervalJoin implements Operator {
   }
 }
 
-/** An event without a partner has a timer at the end of its reach. */
+/** An event without a partner sets a timer at the end of its reach, which emits it alone. */
 export class OuterJoin extends IntervalJoin {
   isPassive(key: string): boolean {
     return key.startsWith(sliceMark)

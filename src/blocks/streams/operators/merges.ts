@@ -1,4 +1,5 @@
-// Any process may read a job's state, also without the job's code. So the job stores the names of the built-in merges that it uses.
+// The merge functions of the built-in aggregates. Any process may read a stream job's state without the job's code,
+// so the job stores the names of those that it uses.
 import type { AnyAggregate } from './totals.ts'
 
 type Pair = readonly [number, number]

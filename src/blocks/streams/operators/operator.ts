@@ -1,3 +1,5 @@
+// The contract between a stream job's runtime (`StageWork`) and its stateful operators. A cell is one entry of the
+// state. A timed entry belongs to an event time, and fires when the watermark passes that.
 import type { OperatorShape } from '../graph.ts'
 import type { Cell, DueEntry, KeyedState } from '../state/keyed-state.ts'
 import type { Emit, KeyedEvent } from '../stream-event.ts'
@@ -8,42 +10,42 @@ export interface OperatorParts {
   readonly emit: Emit
   /** Takes an event that came too late for the operator. */
   readonly late: (event: KeyedEvent) => void
-  /** If the work throws, the event is bad, and other events are not affected. */
+  /** Runs `work`. If it throws, the event counts as bad, and other events are not affected. */
   readonly guarded: (event: KeyedEvent, work: () => void) => void
   readonly time: InstanceTime
 }
 
 export interface InstanceTime {
   readonly watermarkMs: number
-  /** The latest time of an event that the instance has had. */
+  /** The latest time of any event that the instance has received. */
   readonly latestMs: number
-  /** Timed entries before this may have fired ahead of the watermark, while the sources were silent. */
+  /** Timed entries before this time may have fired ahead of the watermark, while the sources were silent. */
   readonly firedAheadMs: number
-  /** Events up to this time may be in the state in the first format. */
+  /** Events up to this time may be stored in the format of release 0.1. */
   readonly firstFormatUntilMs: number
 }
 
-/** One instance of an operator with state. It names the entries that events need, so that the state of a whole batch is fetched in one go. */
+/** One instance of an operator. It declares the cells that events need, so a whole batch's state is fetched at once. */
 export interface Operator {
-  /** The result depends on when the event is taken. So it waits until all events and timers with an earlier clock are done. */
+  /** True if the event's result depends on order. It then waits for all events and timers with an earlier clock. */
   holds?(event: KeyedEvent, side: number): boolean
-  /** Held events wait only for the other side, and always. */
+  /** True for a lookup: held events always wait for the other side, and only for that. */
   readonly waitsForTable?: boolean
-  /** It calls asynchronous functions of the user, which may meet an outage. */
+  /** True if the operator calls asynchronous functions of the user, which may meet an outage. */
   readonly isAsync?: boolean
-  /** Adds the cells that it wants of the state. */
+  /** Appends the cells that the event needs. */
   needs(event: KeyedEvent, cells: (Cell | undefined)[]): void
-  /** The cells that it needs begin at `at`. */
+  /** Processes an event. The cells from `needs` begin at `at`. */
   take(
     event: KeyedEvent,
     side: number,
     cells: readonly (Cell | undefined)[],
     at: number,
   ): void | Promise<void>
-  /** The time of a timed entry has passed. The entry goes afterwards. Without this, timed entries just go. */
+  /** Called when a timed entry's time has passed. The entry is dropped afterwards, with or without this method. */
   fire?(entry: DueEntry, own: Cell): void | Promise<void>
-  /** Wants `own` of the state, if `fire` looks at it. */
+  /** Requests the cell that `fire` gets as `own`, if it needs one. */
   ownCell?(entry: DueEntry): Cell | undefined
-  /** The entry is only to go with the watermark, and does not fire. */
+  /** True if the entry only expires with the watermark, and does not fire. */
   isPassive?(key: string): boolean
 }

@@ -1,3 +1,6 @@
+// Sliding windows with many steps. An event is added to one pane (a slice of time), and a window is merged from its
+// panes when it fires (Li and others, "No pane, no gain", 2005). An event sets the timer of its first open window,
+// and each window sets that of the next.
 import { firstWhere } from '../../../core/base/first-where.ts'
 import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
@@ -7,23 +10,19 @@ import type { Operator, OperatorParts } from './operator.ts'
 import { added, type AnyAggregate, emitWindow, merged, type Merging } from './totals.ts'
 import { slidingOf } from './windows.ts'
 
-/** The end of the key's last window that has fired, and its panes in order. */
+/** One key's state: the end of its last window that has fired, and its panes in order. */
 export type Panes = [firedMs: number, startsMs: number[], totals: unknown[]]
 
-/**
- * Sliding windows with many steps. An event is added to one pane, and a window is merged from its panes when it fires (Li and others, "No pane, no gain", 2005). An event sets
- * the timer of its first open window, and each window that of the next.
- */
 export function paneWindows({ state, shape, emit, late }: OperatorParts, aggregate: AnyAggregate): Operator {
   const { sizeMs, everyMs, latenessMs, paneMs, firstEndMs, lastEndMs } = slidingOf(shape)
-  const from = (startsMs: readonly number[], timeMs: number): number =>
+  const firstPaneFrom = (startsMs: readonly number[], timeMs: number): number =>
     firstWhere(startsMs.length, (i) => (startsMs[i] as number) >= timeMs)
   const keep = (cell: Cell, panes: Panes): void =>
     state.set(cell, panes, lastEndMs(panes[1].at(-1) ?? 0) + latenessMs)
   const emitOne = (key: string, [, startsMs, totals]: Panes, endMs: number, updatedMs?: number): void => {
     let value: unknown
     const startMs = endMs - sizeMs
-    for (let i = from(startsMs, startMs); (startsMs[i] ?? endMs) < endMs; i++)
+    for (let i = firstPaneFrom(startsMs, startMs); (startsMs[i] ?? endMs) < endMs; i++)
       value = merged(aggregate, value, copyOf(totals[i]))
     if (value !== undefined) emitWindow(emit, aggregate, { key, startMs, endMs, value }, updatedMs)
   }
@@ -38,18 +37,15 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       const panes = (cell.value ?? [0, [], []]) as Panes
       const [, startsMs, totals] = panes
       const startMs = timeMs - (timeMs % paneMs)
-      const i = from(startsMs, startMs)
+      const i = firstPaneFrom(startsMs, startMs)
       if (startsMs[i] === startMs) totals[i] = added(aggregate, totals[i], event)
       else {
         totals.splice(i, 0, added(aggregate, undefined, event))
         startsMs.splice(i, 0, startMs)
       }
       keep(cell, panes)
-      for (
-        let endMs = firstEndMs(Math.max(timeMs, clockMs - latenessMs));
-        endMs <= lastMs;
-        endMs += everyMs
-      ) {
+      const firstOpenMs = firstEndMs(Math.max(timeMs, clockMs - latenessMs))
+      for (let endMs = firstOpenMs; endMs <= lastMs; endMs += everyMs) {
         if (!state.hasFired(endMs - 1, key)) return state.mark(endMs - 1, key)
         emitOne(key, panes, endMs, clockMs)
       }
@@ -60,13 +56,13 @@ export function paneWindows({ state, shape, emit, late }: OperatorParts, aggrega
       if (panes === undefined) return
       const [firedMs, startsMs, totals] = panes
       const endMs = timeMs + 1
-      const over = from(startsMs, Math.min(timeMs, state.passedMs) - latenessMs - sizeMs)
-      startsMs.splice(0, over)
-      totals.splice(0, over)
+      const expiredCount = firstPaneFrom(startsMs, Math.min(timeMs, state.passedMs) - latenessMs - sizeMs)
+      startsMs.splice(0, expiredCount)
+      totals.splice(0, expiredCount)
       panes[0] = Math.max(firedMs, endMs)
       keep(own, panes)
       const nextMs = endMs + everyMs
-      if ((startsMs[from(startsMs, nextMs - sizeMs)] ?? nextMs) < nextMs) state.mark(nextMs - 1, key)
+      if ((startsMs[firstPaneFrom(startsMs, nextMs - sizeMs)] ?? nextMs) < nextMs) state.mark(nextMs - 1, key)
       emitOne(key, panes, endMs, endMs <= firedMs ? timeMs : undefined)
     },
   }
@@ -82,27 +78,21 @@ export function windowsOfPanes(
   const { sizeMs, everyMs, firstEndMs, lastEndMs } = slidingOf(shape)
   const oldest: number[] = []
   const newest: number[] = []
-  for (const startMs of startsMs)
-    for (
-      let ms = firstEndMs(Math.max(startMs, oldest.at(-1) ?? afterMs));
-      ms <= lastEndMs(startMs) && oldest.length < max;
-      ms += everyMs
-    )
-      oldest.push(ms)
+  for (const startMs of startsMs) {
+    const fromMs = firstEndMs(Math.max(startMs, oldest.at(-1) ?? afterMs))
+    for (let ms = fromMs; ms <= lastEndMs(startMs) && oldest.length < max; ms += everyMs) oldest.push(ms)
+  }
   for (const startMs of startsMs.toReversed()) {
     const floorMs = Math.max(startMs, oldest.at(-1) ?? afterMs)
-    for (
-      let ms = Math.min(lastEndMs(startMs), (newest.at(-1) ?? Infinity) - everyMs);
-      ms > floorMs && newest.length < max;
-      ms -= everyMs
-    )
-      newest.push(ms)
+    const fromMs = Math.min(lastEndMs(startMs), (newest.at(-1) ?? Infinity) - everyMs)
+    for (let ms = fromMs; ms > floorMs && newest.length < max; ms -= everyMs) newest.push(ms)
   }
   const join = (a: unknown, b: unknown): unknown =>
     a === undefined || b === undefined
       ? copyOf(a === undefined ? b : a)
       : merged(aggregate, copyOf(a), copyOf(b))
-  // A queue of two stacks merges each pane twice, however many windows hold it. `older[i]` totals the panes from i to `split`.
+  // A queue of two stacks merges each pane twice, however many windows hold it.
+  // `older[i]` is the total of the panes from `i` to `split`.
   const older: unknown[] = []
   let newer: unknown
   let first = 0

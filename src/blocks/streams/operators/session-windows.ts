@@ -4,10 +4,11 @@ import type { KeyedEvent } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 import { added, type AnyAggregate, emitWindow, merged } from './totals.ts'
 
-/** `'fired'`: its result is out. `'changed'`: a result of a part of it is out. */
+/** `'fired'` means that the session's result was emitted, and `'changed'` that a part of it had one. */
 export type Session = [startMs: number, endMs: number, total: unknown, phase?: 'fired' | 'changed']
 
-/** The sessions of a key are one entry. Each that has not fired has a timer at or before its last millisecond, which is set again when the session has grown. */
+// Session windows. All sessions of a key are one entry of the state. Each that has not fired has a timer at or before
+// its last millisecond, which is set again if the session has grown.
 export class SessionWindows implements Operator {
   readonly #parts: OperatorParts
   readonly #aggregate: AnyAggregate
@@ -35,26 +36,28 @@ export class SessionWindows implements Operator {
     const cell = cells[at] as Cell
     const all = (cell.value ?? []) as Session[]
     const toMs = timeMs + this.#gapMs
-    const met = all.filter((each) => each[0] < toMs && timeMs < each[1] && !this.#isOver(each, clockMs))
-    const [first] = met
+    const overlapping = all.filter(
+      (each) => each[0] < toMs && timeMs < each[1] && !this.#isClosed(each, clockMs),
+    )
+    const [first] = overlapping
     if (first === undefined && toMs + this.#latenessMs <= clockMs) return late(event)
     let before: unknown
-    for (const each of met) before = merged(this.#aggregate, before, each[2])
+    for (const each of overlapping) before = merged(this.#aggregate, before, each[2])
     const startMs = Math.min(first?.[0] ?? timeMs, timeMs)
-    const endMs = Math.max(met.at(-1)?.[1] ?? toMs, toMs)
+    const endMs = Math.max(overlapping.at(-1)?.[1] ?? toMs, toMs)
     const total = added(this.#aggregate, before, event)
-    if (first !== undefined && met.length === 1 && first[3] !== 'fired') {
+    if (first !== undefined && overlapping.length === 1 && first[3] !== 'fired') {
       first[0] = startMs
       first[1] = endMs
       first[2] = total
       return state.set(cell, all)
     }
     const session: Session = [startMs, endMs, total]
-    const sessions = all.filter((each) => !met.includes(each))
+    const sessions = all.filter((each) => !overlapping.includes(each))
     sessions.splice(sessions.findLastIndex(([fromMs]) => fromMs <= startMs) + 1, 0, session)
     if (state.hasFired(endMs - 1, key))
       return this.#emit(key, cell, sessions, session, [state.passedMs, clockMs])
-    if (met.some((each) => each[3] !== undefined)) session[3] = 'changed'
+    if (overlapping.some((each) => each[3] !== undefined)) session[3] = 'changed'
     state.set(cell, sessions)
     state.mark(endMs - 1, key)
   }
@@ -73,11 +76,11 @@ export class SessionWindows implements Operator {
     this.#emit(key, own, sessions, due, [passedMs, due[3] === 'changed' ? timeMs : undefined])
   }
 
-  #isOver(session: Session, clockMs: number): boolean {
+  #isClosed(session: Session, clockMs: number): boolean {
     return session[3] === 'fired' && session[1] + this.#latenessMs <= clockMs
   }
 
-  /** And forgets the sessions that no event from `passedMs` on can change. */
+  /** Emits a session's result, and forgets the sessions that no event from `passedMs` on can change. */
   #emit(
     key: string,
     cell: Cell,
@@ -87,7 +90,7 @@ export class SessionWindows implements Operator {
   ): void {
     const { state, emit } = this.#parts
     due[3] = 'fired'
-    const kept = all.filter((session) => !this.#isOver(session, passedMs))
+    const kept = all.filter((session) => !this.#isClosed(session, passedMs))
     const isWaiting = kept.some((session) => session[3] !== 'fired')
     const lastMs = kept.reduce((max, [, endMs]) => Math.max(max, endMs), 0)
     if (kept.length === 0) state.set(cell, undefined)

@@ -4,14 +4,15 @@ import { plain } from '../state/state-keys.ts'
 import { atOnce, type KeyedEvent, withData } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
-/** A row from its time on. Events with an earlier clock do not see it, and all see it if its clock is 0. The clock defaults to the time. */
+/** One version of a row. Only events with at least its clock (by default, its time) see it, so all see clock 0. */
 export type Version = readonly [timeMs: number, row: unknown, clockMs?: number]
 
-/** Replaced versions that a key keeps for events that are out of order. An event that needs an older one is late. */
+/** How many replaced versions a key keeps for events that are out of order. An event that needs more is late. */
 const maxHistory = 8
 const deletedKeptMs = 86_400_000
 
-/** An event waits until the table's watermark has passed its clock: then the table has every version that the event may see. */
+// The `lookup` operator, which joins events (side 0) with a table (side 1). An event waits until the table's
+// watermark has passed its clock. The table then has every version that the event may see.
 export function tableJoin(
   { state, emit, late }: OperatorParts,
   combine: (data: never, row: never) => unknown,
@@ -26,10 +27,10 @@ export function tableJoin(
   }
   const enrich = (event: KeyedEvent, { value }: Cell): void => {
     const { timeMs, clockMs } = event
-    const seen = ((value ?? []) as Version[]).filter((each) => clockOf(each) <= Math.max(timeMs, clockMs))
-    const at = seen.findLastIndex((each) => each[0] <= timeMs || clockOf(each) === 0)
-    if (seen.length - 1 - at > maxHistory) return late(event)
-    emit(withData(event, atOnce('lookup', combine(event.data as never, seen[at]?.[1] as never))))
+    const visible = ((value ?? []) as Version[]).filter((each) => clockOf(each) <= Math.max(timeMs, clockMs))
+    const at = visible.findLastIndex((each) => each[0] <= timeMs || clockOf(each) === 0)
+    if (visible.length - 1 - at > maxHistory) return late(event)
+    emit(withData(event, atOnce('lookup', combine(event.data as never, visible[at]?.[1] as never))))
   }
   return {
     holds: (_, side) => side === 0,

@@ -1,4 +1,4 @@
-// Calls of a user's aggregate.
+// Calls the functions of a user's aggregate, and checks what they return.
 import { copyOf } from '../state/value-codec.ts'
 import { atOnce, type Emit, type KeyedEvent, madeAt } from '../stream-event.ts'
 import type { Aggregate, WindowResult } from '../stream-types.ts'
@@ -7,9 +7,9 @@ export type AnyAggregate = Aggregate<unknown, unknown, unknown>
 
 export type Merging = Pick<AnyAggregate, 'merge'>
 
-/** Throws where `add` returns nothing, which would start the total anew with each event. */
+/** Throws if `add` returns nothing, which would restart the total with each event. */
 export function added(aggregate: AnyAggregate, total: unknown, event: KeyedEvent): unknown {
-  // A sender's total may go into several windows.
+  // The event is a sender's pre-aggregated total. Copy it, since it may go into several windows.
   if (event.count !== undefined) return merged(aggregate, total, copyOf(event.data))
   const next = aggregate.add(total === undefined ? aggregate.initial() : total, event.data, event)
   if (next === undefined || next instanceof Promise)
@@ -28,7 +28,7 @@ export function resultOf(aggregate: AnyAggregate, total: unknown): unknown {
   return aggregate.result === undefined ? total : atOnce('result', aggregate.result(total))
 }
 
-/** `updatedMs`: the clock at which the result replaces an earlier one. */
+/** `updatedMs` is set if the result replaces an earlier one, and is the clock at which it does. */
 export function emitWindow(
   emit: Emit,
   aggregate: AnyAggregate,

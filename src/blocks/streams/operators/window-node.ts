@@ -9,9 +9,9 @@ import { SessionWindows } from './session-windows.ts'
 import type { AnyAggregate } from './totals.ts'
 import { slidingOf, slidingWindows } from './windows.ts'
 
-/** Without `merge`, an event is added to each of its windows: to so many at most. */
+/** Without `merge`, an event is added to each of its windows. This limits their number. */
 const maxOverlap = 1_000
-/** Above this, panes cost less than a total for each window. */
+/** With more overlapping windows than this, a total for each pane costs less than one for each window. */
 const panesAbove = 8
 
 /** Chooses the operator for a shape of windows. Throws `invalid-argument`. */
@@ -32,13 +32,9 @@ export function windowNode(
   }
   const sizeMs = spanMs('size', given.size)
   const everyMs = spanMs('every', given.every ?? sizeMs)
-  if (!canMerge && sizeMs > maxOverlap * everyMs)
-    throw invalidArgument(
-      'every',
-      given.every,
-      `at least 1/${maxOverlap} of the size, unless the aggregate has merge`,
-    )
-  // A process without the job's code can read windows from panes only if it knows their merge.
+  const expected = `at least 1/${maxOverlap} of the size, unless the aggregate has merge`
+  if (!canMerge && sizeMs > maxOverlap * everyMs) throw invalidArgument('every', given.every, expected)
+  // A process without the job's code can read windows from panes only if their merge is built in.
   const mayUsePanes =
     mergeNameOf(aggregate) !== undefined || aggregate.combine === true || sizeMs > maxOverlap * everyMs
   const panes = mayUsePanes && sizeMs > panesAbove * everyMs ? ({ hasPanes: true } as const) : {}

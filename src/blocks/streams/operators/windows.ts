@@ -1,3 +1,5 @@
+// Tumbling and sliding windows, with one total for each window. An open window is a timed entry of the state at its
+// last millisecond. If it can still change after it has fired, its total moves to a plain entry that expires.
 import type { OperatorShape } from '../graph.ts'
 import type { Cell } from '../state/keyed-state.ts'
 import { plain } from '../state/state-keys.ts'
@@ -8,9 +10,9 @@ export interface Sliding {
   readonly sizeMs: number
   readonly everyMs: number
   readonly latenessMs: number
-  /** No window begins or ends within a pane. */
+  /** The length of a pane: a slice of time within which no window begins or ends. */
   readonly paneMs: number
-  /** Of the earliest and the latest window that hold the time. Between two windows that do not touch, the first is after the last. */
+  /** The ends of the earliest and latest window that hold the time. In a gap between windows, first is after last. */
   firstEndMs(this: void, timeMs: number): number
   lastEndMs(this: void, timeMs: number): number
 }
@@ -27,7 +29,6 @@ export function slidingOf({ sizeMs = 1, everyMs = 1, latenessMs = 0 }: OperatorS
   }
 }
 
-/** An open window is a timed entry at its last millisecond. If it can change after it has fired, its total moves to a plain entry that expires. */
 export function slidingWindows(
   { state, shape, emit, late, time }: OperatorParts,
   aggregate: AnyAggregate,

@@ -2,10 +2,11 @@ import { Heap } from '../../../core/base/heap.ts'
 import type { Due, DueEntry } from '../state/keyed-state.ts'
 import { isBefore, type Position } from '../state/state-keys.ts'
 
-/** Timed entries in the order in which they fire: those that a scan has found, and those that are added meanwhile. */
+/** A stream operator's timers and windows in firing order: those that a scan has found, and those added meanwhile. */
 export class Agenda {
-  /** It knows all entries before this. */
+  /** The agenda has all entries before this position. */
   readonly until: Position
+  /** The state appends newly set entries here. */
   readonly news: DueEntry[] = []
   readonly #found: readonly DueEntry[]
   readonly #added = new Heap<DueEntry>(isBefore)
@@ -17,7 +18,7 @@ export class Agenda {
     this.until = until
   }
 
-  /** The next entry before the position. */
+  /** Takes the next entry before the position. */
   next(before: Position): DueEntry | undefined {
     if (this.news.length > 0)
       for (const entry of this.news.splice(0)) if (isBefore(entry, this.until)) this.#added.push(entry)

@@ -5,29 +5,29 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import type { AwaitCalls } from '../graph.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 
-/** A batch that ends within this time is still committed. */
+/** After a stop, a batch that ends within this time is still committed. */
 const lastCallsMs = 5_000
 
-/** No time limit applies. Only after `stopping` is a batch given up, and the next owner repeats it. */
+/** Waits for batches of `mapAsync` calls, without a time limit. After `stopping`, the next owner repeats the batch. */
 export function callsAwaiter(parts: JobParts, job: string, stopping: AbortSignal): AwaitCalls {
   return async (calls) => {
-    const givenUp = sharedAbortController()
+    const abandoned = sharedAbortController()
     let timer: Timer | undefined
     const giveUpSoon = (): void => {
-      timer = parts.world.timers.after(lastCallsMs, () => givenUp.abort(stopping.reason), true)
+      timer = parts.world.timers.after(lastCallsMs, () => abandoned.abort(stopping.reason), true)
     }
     if (stopping.aborted) giveUpSoon()
     stopping.addEventListener('abort', giveUpSoon)
-    const unname = nameWhenSlow(parts, () => ({
+    const withdrawReport = nameWhenSlow(parts, () => ({
       subject: `stream job ${job}`,
       message: `the stream job '${job}' is still waiting for its mapAsync function`,
       advice: 'check what the function calls, and restart the process or give mapAsync a timeout',
       command: commandLine('streams show', job),
     }))
     try {
-      await untilAborted(calls(givenUp.signal), givenUp.signal)
+      await untilAborted(calls(abandoned.signal), abandoned.signal)
     } finally {
-      unname()
+      withdrawReport()
       timer?.cancel()
       stopping.removeEventListener('abort', giveUpSoon)
     }

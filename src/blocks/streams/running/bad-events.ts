@@ -8,7 +8,7 @@ import { type Emit, type StreamEvent, withData } from '../stream-event.ts'
 import type { JobSettings } from '../stream-options.ts'
 import type { BadEvent, DeadLetter } from '../stream-types.ts'
 
-/** A user's function has thrown. It would do so again, so the job ends, whatever the error says of itself. */
+/** A user's function has thrown. It would do so again, so the job ends even if the error claims to be retryable. */
 export class UserFailure extends Error {
   readonly event: BadEvent | undefined
 
@@ -31,12 +31,12 @@ const maxErrorChars = 2_000
 const maxDataBytes = 500_000
 const logEveryMs = 10_000
 
-/** The events that an instance does not process: it counts them, logs one of each kind from time to time, and does with bad ones what the job has chosen. */
+/** Counts and logs the late and bad events of a stream job's instance, and applies the job's `onError` to bad ones. */
 export class LostEvents {
   late = 0
   bad = 0
   dropped = 0
-  /** Set where the job has a dead-letter topic. */
+  /** Set if the job has a dead-letter topic. */
   deadLetter: Emit | undefined
   readonly #parts: LossParts
   readonly #logAtMs = { late: 0, bad: 0 }
@@ -45,16 +45,14 @@ export class LostEvents {
     this.#parts = parts
   }
 
-  /** Nobody uses the operator's late events. */
+  /** Drops a late event, because the pipeline does not use the operator's `late` stream. */
   dropLate(event: StreamEvent, count: number): void {
     this.dropped += count
     if (!this.#mayLog('late')) return
     const fields = { ...this.#subject(event), behindMs: event.clockMs - event.timeMs }
-    this.#parts.world.logger.log(
-      'warn',
-      'a stream job drops late events; raise maxDelay or allowedLateness to wait longer for them',
-      fields,
-    )
+    const message =
+      'a stream job drops late events; raise maxDelay or allowedLateness to wait longer for them'
+    this.#parts.world.logger.log('warn', message, fields)
   }
 
   /** Throws `UserFailure`, unless the job goes on without the event. */
@@ -117,7 +115,7 @@ function shown(data: unknown): unknown {
     const text = exactJson(stateJson(data))
     return Buffer.byteLength(text) > maxDataBytes ? undefined : JSON.parse(text)
   } catch {
-    // It refers to itself, or is a function.
+    // The data has a cycle, or is a function.
     return undefined
   }
 }

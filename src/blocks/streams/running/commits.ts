@@ -1,14 +1,12 @@
-/**
- * How an instance commits its results together with its checkpoint. A built-in log does both in one transaction. Kafka's transactions do not cover the store, so there are
- * three steps, and Kafka decides:
- *
- *     store   the checkpoint gets a `prepared` successor, with a number
- *     Kafka   one transaction appends the results, and stores that number as the offset of the instance's group
- *     store   the successor becomes the checkpoint
- *
- * The next owner of an instance that has a prepared checkpoint fences the writer, and asks Kafka for the number. So a transaction that timed out loses nothing: its events are
- * read again.
- */
+// Commits the results of a stream job's instance together with its checkpoint. A built-in log does both in one
+// transaction. Kafka's transactions do not cover the store, so there are three steps, and Kafka decides:
+//
+// 1. In the store, the checkpoint gets a `prepared` successor, with a number.
+// 2. In Kafka, one transaction appends the results, and stores that number as the offset of the instance's group.
+// 3. In the store, the successor becomes the checkpoint.
+//
+// If the next owner finds a prepared checkpoint, it fences the writer, and asks Kafka for the number. So a
+// transaction that timed out loses nothing: its events are read again.
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import { diverged } from '../../../core/block/pairing.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -31,7 +29,7 @@ export interface CommitParts extends Pick<JobParts, 'store' | 'world' | 'topics'
   readonly job: JobRecord
   readonly id: InstanceId
   readonly settings: Pick<JobSettings, 'mayRepeat'>
-  /** The revisions of its owner key and of the job's record. */
+  /** The revisions of the instance's owner key and of the job's record. */
   readonly token: number
   readonly jobRevision: number
   readonly lease: { readonly id: number }
@@ -40,13 +38,13 @@ export interface CommitParts extends Pick<JobParts, 'store' | 'world' | 'topics'
 /** Kafka forgets an offset after a week by default. */
 const renewEveryMs = 3_600_000
 
-/** The commits of one tenure. After a failure it is thrown away. Rejects with `stale-token` when the instance has another owner. */
+/** The commits of one owner. Discard it after a failure. It rejects with `stale-token` once there is another owner. */
 export class Commits {
   readonly #parts: CommitParts
   readonly #native: NativeTransactions | undefined
   #saved: Checkpoint
   #writer: NativeWriter | undefined
-  /** Of the last transaction. */
+  /** The number of the last Kafka transaction. */
   #number = 0
   #renewAtMs = 0
 
@@ -58,7 +56,7 @@ export class Commits {
     this.#native = job.isTransactional === true || !settings.mayRepeat ? log.native : undefined
   }
 
-  /** The checkpoint to begin at. Comes first, before state that it does not name is swept away. */
+  /** Returns the checkpoint to resume from. Call it before deleting the state files that no checkpoint names. */
   async recover(): Promise<Checkpoint> {
     const { prepared, ...before } = this.#saved
     if (prepared === undefined) return before
@@ -87,14 +85,14 @@ export class Commits {
   ): Promise<void> {
     const { log, topics } = this.#parts
     if (this.isAtomic) {
-      if ((await topics.commit({ appends, ...this.#saving(checkpoint, operations) })) === undefined)
+      if ((await topics.commit({ appends, ...this.#checkpointTxn(checkpoint, operations) })) === undefined)
         throw notOwner()
       return
     }
     const batches = appends.flatMap(({ records, ...to }) =>
       [...inBatches(records)].map((batch) => ({ ...to, records: batch })),
     )
-    // Without transactions, a crash before the checkpoint repeats them.
+    // Without transactions, a crash before the checkpoint repeats these appends.
     if (this.#native === undefined)
       for (const { records, ...to } of batches) await log.append(to, { records })
     else if (batches.length > 0) await this.#inTransaction(this.#native, batches, checkpoint)
@@ -113,7 +111,7 @@ export class Commits {
 
   async #inTransaction(native: NativeTransactions, batches: Changes['appends'], checkpoint: Checkpoint) {
     const { world, log, keys, settings } = this.#parts
-    // Opened before the store confirms the ownership: a former owner that opens a writer later gets no further.
+    // Open the writer before the store confirms the ownership, so that a former owner can get no further.
     const writer = this.#writer ?? (await this.#open(native))
     if (this.#number > (this.#saved.transaction ?? Infinity) && !settings.mayRepeat)
       throw diverged(
@@ -121,7 +119,7 @@ export class Commits {
       )
     const decide = (appends: Changes['appends'], number: number): Promise<void> =>
       writer.commit(appends, number, { timeoutMs: log.shared?.appendTimeoutMs }).catch(asFenced)
-    // With a fresh number in Kafka, "none" cannot mean "not committed". A former owner may do this too: it is the number that it has read.
+    // Renew the number, so that a missing one never means "not committed". It is harmless for a former owner too.
     if (world.clock.monotonicMs() >= this.#renewAtMs) await decide([], this.#number)
     const number = this.#number + 1
     await this.#save({ ...this.#saved, prepared: { number, checkpoint } })
@@ -130,7 +128,7 @@ export class Commits {
     this.#renewAtMs = world.clock.monotonicMs() + renewEveryMs
   }
 
-  /** Fences earlier writers, and ends their transaction. The offset must belong to some partition: it is that of the first input. */
+  /** Fences earlier writers, and ends their transaction. The offset needs a partition: the first input's. */
   async #open(native: NativeTransactions): Promise<NativeWriter> {
     const { keys, job, id, world } = this.#parts
     const { stage, partition } = id
@@ -144,11 +142,11 @@ export class Commits {
   }
 
   async #save(checkpoint: Checkpoint): Promise<void> {
-    if (!(await this.#parts.store.txn(this.#saving(checkpoint))).succeeded) throw notOwner()
+    if (!(await this.#parts.store.txn(this.#checkpointTxn(checkpoint))).succeeded) throw notOwner()
     this.#saved = checkpoint
   }
 
-  #saving(checkpoint: Checkpoint, operations: Changes['then'] = []): Omit<Changes, 'appends'> {
+  #checkpointTxn(checkpoint: Checkpoint, operations: Changes['then'] = []): Omit<Changes, 'appends'> {
     const { keys, id, token, jobRevision, lease } = this.#parts
     return {
       // PostgreSQL renumbers its leases when a failover may have lost the messages that this instance has read.
@@ -163,13 +161,11 @@ export class Commits {
 }
 
 function notOwner(): Error {
-  return refusal(
-    'stale-token',
-    'another process has taken over this stream job instance, or the job has changed',
-  )
+  const message = 'another process has taken over this stream job instance, or the job has changed'
+  return refusal('stale-token', message)
 }
 
-/** The broker has forgotten the producer or its sequence. A new writer goes on. */
+/** A `conflict` means that the broker has forgotten the producer or its sequence. A new writer can continue. */
 function asFenced(error: unknown): never {
   throw isAlthingError(error, 'conflict') ? refusal('stale-token', error.message) : error
 }

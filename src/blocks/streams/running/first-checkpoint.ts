@@ -18,26 +18,25 @@ export interface Beginning extends JobParts {
   readonly token: number
 }
 
-/** Where an instance begins that has never committed: where the job's savepoint has it, with a copy of that state, or with nothing. */
+/** The checkpoint of an instance that has never committed: a copy of its part of the job's savepoint, or else empty. */
 export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
   const { job, stage, id, shelf, token, log } = parts
   const saved = job.savepoint === undefined ? undefined : await savedInstance(parts, job.savepoint, id)
   const inputs = await Promise.all(
     id.stage.inputs.map(async (from, i): Promise<InputCheckpoint> => {
       if ('stage' in from) {
-        const zeros = Array<number>(job.stages.find(({ name }) => name === from.stage)?.partitions ?? 0).fill(
-          0,
-        )
+        const senders = job.stages.find(({ name }) => name === from.stage)?.partitions ?? 0
+        const zeros = Array<number>(senders).fill(0)
         return { offset: 0, watermarksMs: zeros, receivedBytes: zeros }
       }
-      const of = { topic: from.topic, partition: id.partition }
+      const source = { topic: from.topic, partition: id.partition }
       const { from: position = 'start', preload = false } = stage.inputs[i]?.source.settings ?? {}
       return (
         saved?.checkpoint.inputs[i] ?? {
-          offset: await offsetOf(log, of, position, {}),
+          offset: await offsetOf(log, source, position, {}),
           watermarksMs: [0],
           receivedBytes: [],
-          loadUntil: preload ? await offsetOf(log, of, 'end', {}) : undefined,
+          loadUntil: preload ? await offsetOf(log, source, 'end', {}) : undefined,
         }
       )
     }),
@@ -50,12 +49,6 @@ export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
     })
   const empty = { watermarkMs: 0, latestMs: 0, frontier: timedKey(0, ''), firstFormatUntilMs: -1 }
   const metrics = { eventsIn: 0, eventsOut: 0, eventsLate: 0, eventsPerSecond: 0, busy: 0, atMs: 0 }
-  return {
-    ...(saved?.checkpoint ?? empty),
-    inputs,
-    runs,
-    sentBytes: {},
-    figures: metrics,
-    transaction: undefined,
-  }
+  const base = saved?.checkpoint ?? empty
+  return { ...base, inputs, runs, sentBytes: {}, figures: metrics, transaction: undefined }
 }

@@ -1,16 +1,19 @@
+// The events that a stream operator holds back until all earlier ones have come. They are sorted by clock (see
+// `StreamEvent`), and then by source message. A checkpoint moves them from memory to the state, in chunks that are
+// loaded again when they are due.
 import { firstWhere } from '../../../core/base/first-where.ts'
 import type { KeyedState } from '../state/keyed-state.ts'
 import { held as heldSpace } from '../state/state-keys.ts'
 import { packValue, unpackValue } from '../state/value-codec.ts'
 import type { KeyedEvent } from '../stream-event.ts'
 
-/** `arrival` orders those that come from one message. */
+/** `arrival` orders the events that come from one message. */
 interface Held {
   readonly event: KeyedEvent
   readonly arrival: number
 }
 
-/** Events in order, under the key of their first. That one stands here without its key and data. */
+/** An index entry for a stored chunk of events. `event` is its first, without key and data. */
 interface Chunk extends Held {
   readonly count: number
 }
@@ -20,7 +23,6 @@ const chunkEvents = 500
 const maxChunkBytes = 1024 * 1024
 const chunksAtOnce = 8
 
-/** Events that wait for their turn, in the order of their clocks and then of their messages. A checkpoint moves them from memory to the state, and they come back when they are due. */
 export class HeldEvents {
   readonly #state: KeyedState
   #inMemory: Held[] = []
@@ -39,12 +41,12 @@ export class HeldEvents {
     return this.#chunks.reduce((sum, { count }) => sum + count, this.#inMemory.length)
   }
 
-  /** Infinity without events. */
+  /** The earliest clock, or `Infinity` if no event is held. */
   get earliestMs(): number {
     return Math.min(this.#earliestMs, this.#chunks[0]?.event.clockMs ?? Number.POSITIVE_INFINITY)
   }
 
-  /** Before any other call, if the checkpoint has held events. */
+  /** If the checkpoint has held events, call this before anything else. */
   async restore(): Promise<void> {
     const { value } = await this.#state.cell(heldSpace, indexKey)
     ;[this.#arrivals, this.#chunks] = value as [number, Chunk[]]
@@ -54,7 +56,7 @@ export class HeldEvents {
     this.#push({ event, arrival: this.#arrivals++ })
   }
 
-  /** The next events with clocks before `untilMs`. They stay until `drop`. */
+  /** Returns the next events with clocks before `untilMs`. They stay held until `drop`. */
   async next(untilMs: number, max: number): Promise<KeyedEvent[]> {
     this.#sort()
     const last = this.#inMemory[max - 1]
@@ -74,7 +76,7 @@ export class HeldEvents {
     this.#earliestMs = this.#inMemory[0]?.event.clockMs ?? Number.POSITIVE_INFINITY
   }
 
-  /** Before a checkpoint. */
+  /** Moves all events to the state. Call it before a checkpoint. */
   save(): void {
     this.#sort()
     const all = this.#inMemory
@@ -83,11 +85,8 @@ export class HeldEvents {
     if (!this.#hasIndexChanged) return
     this.#hasIndexChanged = false
     this.#chunks.sort(order)
-    this.#state.replace(
-      heldSpace,
-      indexKey,
-      this.#chunks.length === 0 ? undefined : [this.#arrivals, this.#chunks],
-    )
+    const index = this.#chunks.length === 0 ? undefined : [this.#arrivals, this.#chunks]
+    this.#state.replace(heldSpace, indexKey, index)
   }
 
   #push(held: Held): void {
@@ -103,7 +102,10 @@ export class HeldEvents {
   }
 
   #store(all: readonly Held[]): void {
-    const stored = all.map(({ event, arrival }) => ({ event: bare(event, event.key, event.data), arrival }))
+    const stored = all.map(({ event, arrival }) => ({
+      event: forStorage(event, event.key, event.data),
+      arrival,
+    }))
     const bytes = Buffer.from(packValue(stored))
     if (bytes.length > maxChunkBytes && all.length > 1) {
       this.#store(all.slice(0, all.length >> 1))
@@ -111,7 +113,7 @@ export class HeldEvents {
     }
     const [{ event, arrival }] = all as [Held]
     this.#state.replace(heldSpace, keyOf(arrival), bytes)
-    this.#chunks.push({ event: bare(event, '', undefined), arrival, count: all.length })
+    this.#chunks.push({ event: forStorage(event, '', undefined), arrival, count: all.length })
     this.#hasIndexChanged = true
   }
 
@@ -133,8 +135,12 @@ function keyOf(arrival: number): string {
   return arrival.toString(36)
 }
 
-/** The origin of an event may be its whole message. */
-function bare({ timeMs, clockMs, origin: from, count }: KeyedEvent, key: string, data: unknown): KeyedEvent {
+/** Copies an event with only the position of its origin, which may be a whole message. */
+function forStorage(
+  { timeMs, clockMs, origin: from, count }: KeyedEvent,
+  key: string,
+  data: unknown,
+): KeyedEvent {
   const origin =
     typeof from === 'string' ? from : { topic: from.topic, partition: from.partition, offset: from.offset }
   return count === undefined
@@ -155,5 +161,6 @@ function originOrder(a: KeyedEvent['origin'], b: KeyedEvent['origin']): number {
 }
 
 function textOrder(a: string, b: string): number {
-  return a === b ? 0 : a < b ? -1 : 1
+  if (a === b) return 0
+  return a < b ? -1 : 1
 }

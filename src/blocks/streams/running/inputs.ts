@@ -1,3 +1,4 @@
+// The inputs of a stream job's instance. `SourceInput` reads a user's topic, and `ShuffleInput` an earlier stage.
 import type { StoreParts } from '../../../core/block/store-parts.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
 import { diverged } from '../../../core/block/pairing.ts'
@@ -14,32 +15,32 @@ export interface InputParts extends StoreParts {
   readonly of: Partition
   readonly saved: InputCheckpoint
   readonly mayRepeat: boolean
-  /** There may be something to take, or its progress has changed. */
+  /** Called when there may be events to take, or the progress has changed. */
   onChange(this: void): void
 }
 
 /** One partition that an instance reads. */
 export interface Input {
-  /** It reads a topic of the user, and stops for a savepoint. */
+  /** True if it reads a topic of the user, and so pauses for a savepoint. */
   readonly isSource: boolean
   readonly isReady: boolean
-  /** Of the events that are still to be taken: one for a topic of the user, and otherwise one for each instance that sends. */
+  /** The progress of the events still to come: one entry for a user's topic, or else one for each sending instance. */
   readonly progress: readonly Progress[]
-  /** Some events, or none. Fails with what the reader or a user's function has failed of. */
+  /** Returns the next events, if any. Throws the error of the reader, or of a user's function. */
   take(): Promise<readonly StreamEvent[]> | readonly StreamEvent[]
-  /** From time to time, between batches. */
+  /** Periodic upkeep, called between batches. */
   tend(): Promise<void>
   checkpoint(): InputCheckpoint
-  /** The last checkpoint is committed. */
+  /** Called once the last checkpoint is committed. */
   committed(saved: InputCheckpoint): void
   stop(): void
 }
 
-/** Small reads: their events are garbage before the collector has to move them. */
-const sharing = 128
+/** Reads are sized as if this many partitions shared them, so that their events die before the collector moves them. */
+const readShare = 128
 const trimEveryMs = 10_000
 
-/** A partition of the topic that an earlier stage sends its events through. */
+/** A partition of the internal topic through which an earlier stage sends its events. */
 export class ShuffleInput implements Input {
   readonly isSource = false
   readonly progress: Progress[]
@@ -69,14 +70,14 @@ export class ShuffleInput implements Input {
   take(): readonly StreamEvent[] {
     const { data } = this.#reader.take()
     const { sender, progress, events } = readShuffled(data)
-    // A sender that has gone back to its checkpoint repeats what it has said, if the log has no transactions.
+    // Without transactions, a sender that restarted from its checkpoint repeats its earlier progress.
     const { watermarkMs } = this.progress[sender] as Progress
     this.progress[sender] = progress.watermarkMs < watermarkMs ? progressAt(watermarkMs) : progress
     this.#receivedBytes[sender] = (this.#receivedBytes[sender] as number) + data.byteLength
     return events
   }
 
-  /** Nobody needs what a checkpoint covers. */
+  /** Trims the topic, since nobody needs the records that a checkpoint covers. */
   async tend(): Promise<void> {
     const { world, log, of } = this.#parts
     if (!this.#reader.isChecked) return
@@ -133,7 +134,7 @@ export function readerOf<Data>(
         )
       world.logger.log('warn', `${problem}; resuming at the first newer message`, { ...of, offset })
     },
-    partitions: sharing,
+    partitions: readShare,
     unreadable: 'fail',
   })
 }

@@ -1,3 +1,6 @@
+// Runs one partition of a stream job's stage, while this process owns it. The loop takes events from its inputs, lets
+// `StageWork` process them, and periodically commits the output together with a checkpoint. After any failure the
+// object is discarded, and the next owner resumes from the last checkpoint.
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { Log } from '../../../core/contracts/log.ts'
@@ -37,9 +40,9 @@ export interface InstanceParts extends JobParts {
   readonly saved: Checkpoint
   readonly runs: RunStack
   readonly awaitCalls: AwaitCalls
-  /** The newest that this process has. */
+  /** The newest view of the job's records that this process has. */
   view(): JobView
-  /** It is to go on in this process. */
+  /** True while the instance should keep running in this process. */
   isWanted(): boolean
 }
 
@@ -49,10 +52,6 @@ const yieldEveryMs = 20
 const minColdBatch = 4_000
 const metricsWindowMs = 2_000
 
-/**
- * One tenure of one partition of a stage. It takes events, and from time to time commits in one transaction what it has put out and its checkpoint. After any failure it is
- * thrown away, and the next tenure begins at the last checkpoint.
- */
 export class Instance {
   readonly #parts: InstanceParts
   readonly #inputs: readonly Input[]
@@ -61,18 +60,18 @@ export class Instance {
   readonly #work: StageWork
   readonly #lostEvents: LostEvents
   readonly #joint: JointProgress
-  /** All its events come from one partition of a user's topic. */
+  /** True if all events come from one partition of a user's topic, and so arrive in order. */
   readonly #isSorted: boolean
   #progress: Progress
   #changed = createDeferred<void>()
-  /** The first commit fixes where it begins. */
+  /** Initially true, because the first commit fixes the starting offsets. */
   #hasUncommitted = true
   #commitAtMs = 0
-  /** Until then, events that have their turn go before a commit, which would only store them. */
+  /** Until this time, held events that are due go before a commit, which would only store them. */
   #releaseUntilMs = 0
   /** When each input last gave events. */
   readonly #takenAtMs: number[] = []
-  /** Grows while state comes from runs, where a larger batch needs fewer reads for each key. */
+  /** Grows while state must be read from storage, where a larger batch needs fewer reads for each key. */
   #batchSize = 0
   #tendAtMs = 0
   #yieldAtMs = 0
@@ -84,24 +83,12 @@ export class Instance {
     this.#parts = parts
     this.#state = new KeyedState(runs, saved.frontier, settings.memoryBytes)
     const { sentBytes } = saved
+    const { outlets } = stage
+    const { isOrdered } = settings
     const lostEvents = (this.#lostEvents = new LostEvents(parts))
-    const outputs = new Outputs({
-      ...parts,
-      ...id,
-      outlets: stage.outlets,
-      topics: parts.found,
-      sentBytes,
-      lostEvents,
-    })
+    const outputs = new Outputs({ ...parts, ...id, outlets, topics: parts.found, sentBytes, lostEvents })
     this.#outputs = outputs
-    this.#work = new StageWork({
-      stage,
-      state: this.#state,
-      outputs,
-      lostEvents,
-      saved,
-      isOrdered: settings.isOrdered,
-    })
+    this.#work = new StageWork({ stage, state: this.#state, outputs, lostEvents, saved, isOrdered })
     this.#joint = new JointProgress(saved.watermarkMs)
     this.#progress = progressAt(saved.watermarkMs)
     this.#isSorted = hasOneSource(parts.view().job, id.stage)
@@ -110,12 +97,12 @@ export class Instance {
     this.#since = { atMs: this.#nowMs, eventsIn: 0, idleMs: 0 }
   }
 
-  /** Something that it may be waiting for has changed. */
+  /** Ends a wait, because something that the loop may be waiting for has changed. */
   wake(): void {
     this.#changed.resolve()
   }
 
-  /** Resolves, after a last commit, when it is not wanted any more. Rejects with `stale-token` when it has another owner. */
+  /** Resolves after a last commit once the instance is not wanted. Rejects with `stale-token` if it was taken over. */
   async run(): Promise<void> {
     try {
       if ((this.#parts.saved.held ?? 0) > 0) await this.#work.held.restore()
@@ -146,7 +133,7 @@ export class Instance {
     const isFull = this.#outputs.isFull || (this.#state.isFull && !isReleasing)
     if (this.#outputs.isHeld && !(this.#hasUncommitted && isCommitDue)) return await this.#wait()
     if (this.#hasUncommitted && (isCommitDue || isFull)) return await this.#fireAndCommit()
-    // What is due fires before more comes in: otherwise the state would grow without end.
+    // Due windows and timers fire before more events are read. Otherwise the state would grow without end.
     const mustFire = work.isBehind && !this.#hasUncommitted
     const input = mustFire ? undefined : this.#nextInput(isPaused)
     if (work.canRelease) {
@@ -162,10 +149,8 @@ export class Instance {
   }
 
   async #take(input: Input): Promise<void> {
-    const {
-      stage: { operator },
-      settings,
-    } = this.#parts
+    const { settings } = this.#parts
+    const { operator } = this.#parts.stage
     const state = this.#state
     const i = this.#inputs.indexOf(input)
     this.#hasUncommitted = true
@@ -175,7 +160,7 @@ export class Instance {
     await this.#outputs.settle(operator === undefined ? lowest(input.progress, 'watermarkMs') : 0)
     this.#takenAtMs[i] = this.#nowMs
     this.#releaseUntilMs = this.#nowMs + settings.commitEveryMs
-    // A join may give many results for each event, and cannot commit within a batch.
+    // A join keeps small batches: it may give many results for each event, and cannot commit within a batch.
     const isCold =
       10 * (state.reads - reads) > Math.max(minColdBatch, events.length) && operator?.shape.kind !== 'join'
     this.#batchSize = isCold
@@ -183,7 +168,7 @@ export class Instance {
       : this.#batchSize >> 1
   }
 
-  /** It waits only for messages that are in the topic already. */
+  /** Takes a batch of events. It waits only for messages that are already in the topic. */
   async #gather(input: Input): Promise<readonly StreamEvent[]> {
     const batches = [await input.take()]
     const untilMs = this.#nowMs + 4 * this.#parts.settings.commitEveryMs
@@ -210,7 +195,8 @@ export class Instance {
     this.#progress = progress
   }
 
-  /** The one that is furthest behind in time: the events of another would only wait in the state. So it waits a moment for one that is being fed. */
+  // Picks the input that is furthest behind in event time, since events of another would only wait in the state. So
+  // it also waits a moment for a slower input that has recently had events.
   #nextInput(isPaused: boolean): Input | undefined {
     const { view, id } = this.#parts
     const ready = this.#inputs.filter(
@@ -218,12 +204,12 @@ export class Instance {
     )
     const [next] = ready.sort((a, b) => lowest(a.progress, 'watermarkMs') - lowest(b.progress, 'watermarkMs'))
     if (next === undefined) return undefined
-    const lateMs = this.#nowMs - 2 * this.#parts.settings.commitEveryMs
-    const isComing = (other: Input, i: number): boolean =>
+    const recentMs = this.#nowMs - 2 * this.#parts.settings.commitEveryMs
+    const isExpectedSoon = (other: Input, i: number): boolean =>
       !other.isReady &&
-      (this.#takenAtMs[i] ?? 0) > lateMs &&
+      (this.#takenAtMs[i] ?? 0) > recentMs &&
       lowest(other.progress, 'readMs') < lowest(next.progress, 'watermarkMs')
-    return this.#inputs.some(isComing) ? undefined : next
+    return this.#inputs.some(isExpectedSoon) ? undefined : next
   }
 
   async #wait(untilMs = this.#hasUncommitted ? this.#commitAtMs : Number.POSITIVE_INFINITY): Promise<void> {
@@ -285,7 +271,7 @@ export class Instance {
     })
   }
 
-  /** Lightly loaded sources that commit every few seconds do so on one tick, and share their packets and syncs. */
+  /** Lightly loaded sources that commit every few seconds do so on a common tick, to share packets and syncs. */
   #planCommit(tookMs: number): void {
     const { world, settings } = this.#parts
     const everyMs = settings.commitEveryMs
@@ -294,7 +280,7 @@ export class Instance {
       everyMs <= maxSharedCommitMs &&
       this.#inputs.every(({ isSource }) => isSource)
     this.#commitAtMs = this.#nowMs + (isShared ? untilTickMs(world.clock, everyMs) : everyMs)
-    // Nobody hears of a source's silence before the next commit.
+    // Nobody would learn of a source's silence before the next commit anyway.
     if (isShared) this.#tendAtMs = this.#commitAtMs
   }
 
@@ -327,12 +313,8 @@ export class Instance {
     const { partition } = id
     const { job, keys } = view()
     const saved = checkpoint.inputs[i] as Checkpoint['inputs'][number]
-    const parts = {
-      ...this.#parts,
-      saved,
-      onChange: () => this.wake(),
-      mayRepeat: this.#parts.settings.mayRepeat,
-    }
+    const { mayRepeat } = this.#parts.settings
+    const parts = { ...this.#parts, saved, onChange: () => this.wake(), mayRepeat }
     const direct = stage.inputs[i]
     if (direct === undefined)
       return new ShuffleInput({

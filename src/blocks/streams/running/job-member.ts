@@ -1,3 +1,7 @@
+// One process's membership in a stream job, for the life of one lease. There is no coordinator. The job's instances
+// (one for each partition of each stage) are dealt out to the members in the order of their joining. Each member
+// gives up those that are not its own, and claims its own once they are free. State is in shared storage, so it need
+// not move.
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
@@ -40,24 +44,20 @@ export interface MemberParts extends JobParts {
   readonly found: ReadonlyMap<object, FoundTopic>
   readonly jobRevision: number
   readonly lease: KeptLease
-  /** The process is to leave the job. */
+  /** Fires when the process should leave the job. */
   readonly leaving: AbortSignal
 }
 
-/**
- * One process in a job, for the life of one lease. There is no coordinator: instances are dealt out to the members in the order of their joining, each member gives up those
- * that are not its own, and claims the others when they are free. State lies on a shelf, so an instance moves without it.
- */
 export class JobMember {
   readonly #parts: MemberParts
   readonly #key: string
   readonly #ended = new AbortController()
-  readonly #over: LinkedSignal
-  /** Fires when slow calls may no longer hold this member back. */
+  readonly #membership: LinkedSignal
+  /** Fires when slow `mapAsync` calls may no longer delay this member. */
   readonly #stopping: LinkedSignal
   readonly #running = new Set<Instance>()
   #view: JobView
-  /** Its place among the members, and how many they are. */
+  /** This member's position among the members, and their number. */
   #rank = { at: -1, of: 1 }
   #changed = createDeferred<void>()
 
@@ -65,23 +65,26 @@ export class JobMember {
     this.#parts = parts
     this.#key = parts.keys.members + randomId(parts.world)
     this.#view = new JobView(parts.keys, new Map())
-    this.#over = new LinkedSignal([this.#ended.signal, parts.leaving, parts.lease.lost])
+    this.#membership = new LinkedSignal([this.#ended.signal, parts.leaving, parts.lease.lost])
     this.#stopping = new LinkedSignal([this.#ended.signal, parts.closing, parts.lease.lost])
-    this.#over.signal.addEventListener('abort', () => this.#wake())
+    this.#membership.signal.addEventListener('abort', () => this.#wake())
   }
 
-  /** Resolves when it has left, or when the job has finished or was stopped. Rejects with `lost`, and with what has failed. Either way the lease is given up. */
+  /** Resolves once it has left, or the job has ended. Rejects with `lost` or a failure. Always releases the lease. */
   async run(): Promise<void> {
     const { store, world, keys, lease, program, stages, leaving } = this.#parts
-    const { signal } = this.#over
+    const { signal } = this.#membership
     try {
       const then = [putJson(this.#key, { program, althing: version }, lease.id), deleteKey(keys.failure)]
       await throughOutages(world, signal, () => store.txn({ then }, { signal }))
-      const onState = ({ kvs }: Pick<JobView, 'kvs'>): void => this.#see(new JobView(keys, kvs))
+      const onState = ({ kvs }: Pick<JobView, 'kvs'>): void =>
+        this.#onView(new JobView(keys, kvs, this.#view))
       followRange({ store, world, range: keys.all, signal, onState }).catch((error: unknown) =>
         this.#ended.abort(error),
       )
-      await Promise.all(instancesOf(stages.map(({ record }) => record)).map((id, i) => this.#tend(id, i)))
+      await Promise.all(
+        instancesOf(stages.map(({ record }) => record)).map((id, i) => this.#runWhileAssigned(id, i)),
+      )
     } catch (error) {
       this.#ended.abort(error)
     }
@@ -90,7 +93,7 @@ export class JobMember {
     if (!leaving.aborted && signal.reason !== 'over') throw signal.reason
   }
 
-  #see(view: JobView): void {
+  #onView(view: JobView): void {
     const { keys, jobRevision } = this.#parts
     const { members } = view
     const at = members.findIndex(({ key }) => key === this.#key)
@@ -114,40 +117,35 @@ export class JobMember {
     for (const instance of this.#running) instance.wake()
   }
 
-  /** Runs the instance whenever it is this member's. Never rejects. */
-  async #tend(id: InstanceId, number: number): Promise<void> {
+  /** Runs the instance whenever it is assigned to this member. Never rejects. */
+  async #runWhileAssigned(id: InstanceId, index: number): Promise<void> {
     const { store, world, keys, lease } = this.#parts
-    const { signal } = this.#over
+    const { signal } = this.#membership
     const key = keys.owner(id)
-    const isWanted = (): boolean => !signal.aborted && number % this.#rank.of === this.#rank.at
+    const isWanted = (): boolean => !signal.aborted && index % this.#rank.of === this.#rank.at
     const backoff = new Backoff(world.random, outagePauses)
     while (!signal.aborted) {
       const changed = this.#changed.promise
       const owner = this.#view.kvs.get(key)
       const unchanged = writtenAt(key, owner?.modRevision ?? 0)
-      const isOwn = owner?.lease === lease.id
+      const isOwnedHere = owner?.lease === lease.id
       try {
-        if (isWanted() && (owner === undefined || isOwn)) await this.#claim(id, unchanged, isWanted)
-        else if (isOwn) await store.txn({ compare: [unchanged], then: [deleteKey(key)] }, { signal })
+        if (isWanted() && (owner === undefined || isOwnedHere)) await this.#claim(id, unchanged, isWanted)
+        else if (isOwnedHere) await store.txn({ compare: [unchanged], then: [deleteKey(key)] }, { signal })
         backoff.reset()
         await changed
       } catch (error) {
         if (signal.aborted) return
-        if (!mayPass(error)) return await this.#fail(id, error)
+        if (!isTransient(error)) return await this.#fail(id, error)
         const fields = { job: keys.name, instance: instanceName(id) }
-        logUserError(
-          world,
-          'warn',
-          'a stream job instance failed; restarting from its checkpoint',
-          error,
-          fields,
-        )
+        const message = 'a stream job instance failed; restarting from its checkpoint'
+        logUserError(world, 'warn', message, error, fields)
         await pause(world, backoff.nextMs(), signal, true)
       }
     }
   }
 
-  /** Each claim has a new token, which fences the commits of this member's earlier tenure too. */
+  /** Claims and runs an instance. Each claim has a new token, which also fences this member's earlier commits. */
   async #claim(
     id: InstanceId,
     unchanged: ReturnType<typeof writtenAt>,
@@ -161,7 +159,11 @@ export class JobMember {
         { op: 'range', key: keys.checkpoint(id) } as const,
       ],
     }
-    const { succeeded, revision: token, replies } = await store.txn(claim, { signal: this.#over.signal })
+    const {
+      succeeded,
+      revision: token,
+      replies,
+    } = await store.txn(claim, { signal: this.#membership.signal })
     if (!succeeded) return
     const kv = replies[1]?.op === 'range' ? replies[1].kvs[0] : undefined
     const { job } = this.#view
@@ -173,13 +175,13 @@ export class JobMember {
       const commits = new Commits(parts, last)
       const saved = await commits.recover()
       const runs = await RunStack.open(shelf, saved.runs, token).catch((error: unknown) =>
-        this.#ifOwner(id, token, error),
+        this.#rethrow(id, token, error),
       )
       if (stage.operator !== undefined) await runs.sweep()
       const instance = new Instance({ ...parts, saved, commits, runs, view: () => this.#view, isWanted })
       this.#running.add(instance)
       try {
-        await instance.run().catch((error: unknown) => this.#ifOwner(id, token, error))
+        await instance.run().catch((error: unknown) => this.#rethrow(id, token, error))
       } finally {
         this.#running.delete(instance)
         await commits.close()
@@ -188,10 +190,10 @@ export class JobMember {
     })
   }
 
-  /** A later owner removes runs and trims topics that this one may still be reading: that is no damage. */
-  async #ifOwner(id: InstanceId, token: number, error: unknown): Promise<never> {
+  /** Rethrows an error, as `stale-token` after a takeover: the new owner deletes files that this one was reading. */
+  async #rethrow(id: InstanceId, token: number, error: unknown): Promise<never> {
     const { store, keys } = this.#parts
-    if (mayPass(error) || this.#over.signal.aborted) throw error
+    if (isTransient(error) || this.#membership.signal.aborted) throw error
     const { succeeded } = await store.txn({ compare: [writtenAt(keys.owner(id), token)] })
     throw succeeded
       ? error
@@ -204,26 +206,18 @@ export class JobMember {
     const cause = error instanceof UserFailure ? error.cause : error
     const message = errorText(error)
     const event = error instanceof UserFailure ? error.event : undefined
-    const failure = {
-      instance,
-      message: message.slice(0, 3_000),
-      atMs: Math.floor(world.clock.wallMs()),
-      event,
-    }
+    const atMs = Math.floor(world.clock.wallMs())
+    const failure = { instance, message: message.slice(0, 3_000), atMs, event }
     await store
       .txn({ compare: [isPresent(keys.job)], then: [putJson(keys.failure, failure)] })
       .catch(() => {})
     const text = `the stream job '${keys.name}' has failed in ${instance}: ${message}`
-    this.#ended.abort(
-      new AlthingError('failed', text, {
-        cause,
-        details: { job: keys.name, instance, ...(event && { event }) },
-      }),
-    )
+    const details = { job: keys.name, instance, ...(event && { event }) }
+    this.#ended.abort(new AlthingError('failed', text, { cause, details }))
   }
 }
 
-function mayPass(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   const codes = ['stale-token', 'lease-not-found', 'future-revision'] as const
   return isOutage(error) || codes.some((code) => isAlthingError(error, code))
 }

@@ -29,21 +29,21 @@ export interface OutputParts {
   view(): JobView
 }
 
-/** An instance waits while one of the next stage has not taken so much of what it has sent. */
+/** An instance waits while an instance of the next stage has this many of its bytes unread. */
 export const maxBacklogBytes = 8 * 1024 * 1024
 const commitBytes = 4 * 1024 * 1024
 const maxGatheredBytes = 256 * 1024 * 1024
 
-/** What an instance has put out since its last commit. Each event is encoded at once, because its data may be changed afterwards. */
+/** An instance's output since its last commit. Each event is encoded at once, since its data may be changed later. */
 export class Outputs {
   readonly results: Emit
-  /** Absent where nobody uses them. */
+  /** Absent if the pipeline does not use the late events. */
   readonly late: Emit | undefined
-  /** Events that it was given as results. */
+  /** How many results have been emitted. */
   count = 0
   readonly #parts: OutputParts
   readonly #shuffles = new Map<ShuffleWriter, Extract<Outlet['to'], { input: number }>>()
-  /** By topic, and by partition. */
+  /** The records for the user's topics, by topic and partition. */
   readonly #sinks = new Map<string, NewRecord[][]>()
   readonly #waiting: WaitingStep[] = []
   /** Results whose topic has an asynchronous schema. */
@@ -62,12 +62,12 @@ export class Outputs {
     if (typeof onError === 'object') parts.lostEvents.deadLetter = this.#sink(onError.deadLetter, true)
   }
 
-  /** Of the messages that a source reads at once. */
+  /** The most messages that a source may read at once. */
   get maxBatch(): number {
     return Math.min(...this.#waiting.map(({ maxBatch }) => maxBatch))
   }
 
-  /** Waits for the asynchronous steps of what it was given. No later event has a clock before `watermarkMs`. */
+  /** Waits for the asynchronous steps of all emitted events. No later event has a clock before `watermarkMs`. */
   async settle(watermarkMs: number): Promise<void> {
     for (const step of this.#waiting) await step.drain()
     while (this.#checking.length > 0)
@@ -80,7 +80,7 @@ export class Outputs {
     return this.#bytes >= commitBytes
   }
 
-  /** Back-pressure. */
+  /** True under backpressure: an instance of the next stage is too far behind. */
   get isHeld(): boolean {
     const { partition: sender } = this.#parts
     const view = this.#parts.view()
@@ -125,7 +125,7 @@ export class Outputs {
     const add = (outgoing: Outgoing): void => {
       const partition = format.partitionOf(outgoing, settings) ?? this.#parts.partition % settings.partitions
       partitions[partition]?.push(outgoing.record)
-      this.#gathered(outgoing.bytes)
+      this.#countBytes(outgoing.bytes)
     }
     const refused = (error: unknown): never => {
       throw isLastResort ? new UserFailure(error) : error
@@ -134,7 +134,7 @@ export class Outputs {
       const encoded = format.encode({ key: event.key, data: event.data })
       if (!(encoded instanceof Promise)) return add(encoded)
       const outgoing = encoded.catch(refused)
-      // `settle` reports it.
+      // `settle` reports the error.
       outgoing.catch(() => {})
       this.#checking.push({ event, outgoing, add })
     }
@@ -146,10 +146,10 @@ export class Outputs {
     const sentBytes = this.#parts.sentBytes[topic] ?? Array<number>(to.stage.partitions).fill(0)
     const writer = new ShuffleWriter(topic, this.#parts.partition, sentBytes, to.combining)
     this.#shuffles.set(writer, to)
-    return (event) => this.#gathered(writer.add(event as KeyedEvent))
+    return (event) => this.#countBytes(writer.add(event as KeyedEvent))
   }
 
-  #gathered(bytes: number): void {
+  #countBytes(bytes: number): void {
     this.#bytes += bytes
     if (this.#bytes > maxGatheredBytes)
       throw new UserFailure(

@@ -1,14 +1,15 @@
-// How far event time has come in one partition that an instance reads, and in all of them together.
+// Tracks event time in the inputs of a stream job's instance, and combines it into one watermark. An event's clock is
+// its time, or the watermark at its source if that was later.
 
-/** What a source partition, or an instance of an earlier stage, says of the events that it has not sent yet. */
+/** The promises of a source partition, or of an earlier stage's instance, about the events that it has yet to send. */
 export interface Progress {
-  /** None has an earlier clock, unless it comes from an idle partition. It never goes back. */
+  /** No event has an earlier clock, unless it comes from an idle partition. This never decreases. */
   readonly watermarkMs: number
-  /** None that is in a topic already has an earlier clock. The end of time when all is read. */
+  /** No event that is already in a topic has an earlier clock. It is the end of time once everything is read. */
   readonly readMs: number
-  /** While the sources are silent, windows and timers before this fire ahead of the watermark. No event is late by it. */
+  /** While the sources are silent, windows and timers before this fire early. It makes no event late. */
   readonly aheadMs: number
-  /** It is idle, and had nothing to read at this time of the wall clock. 0: it is not idle. */
+  /** If the input is idle, the wall-clock time at which it had nothing to read. Otherwise 0. */
   readonly quietMs: number
 }
 
@@ -34,10 +35,9 @@ export function lowest(all: readonly Progress[], field: keyof Progress): number 
 const proposeEveryMs = 250
 const maxProposals = 64
 
-/**
- * The watermark of an instance is the lowest of its inputs that are not idle. But a producer that comes back fills several partitions at once, and one of them is read first.
- * So an idle input is passed over only when it has confirmed that it was still empty after the others had come that far.
- */
+// An instance's watermark is the lowest of its inputs that are not idle. But a producer that returns fills several
+// partitions at once, and one of them is read first. So an idle input is skipped only once it has confirmed that it
+// was still empty after the others had come that far. Until then, the higher watermark is a proposal.
 export class JointProgress {
   #watermarkMs: number
   #proposals: { readonly watermarkMs: number; readonly atMs: number }[] = []
@@ -69,12 +69,10 @@ export class JointProgress {
     }
   }
 
-  /** While events flow, idle inputs do not make windows fire ahead: they are passed over a moment later. */
+  /** While events flow, idle inputs do not make windows fire early, since they are skipped a moment later. */
   #idleAheadMs(active: readonly Progress[], idle: readonly Progress[]): number {
-    return lowest(
-      idle,
-      active.every(({ aheadMs, watermarkMs }) => aheadMs > watermarkMs) ? 'aheadMs' : 'watermarkMs',
-    )
+    const areAllAhead = active.every(({ aheadMs, watermarkMs }) => aheadMs > watermarkMs)
+    return lowest(idle, areAllAhead ? 'aheadMs' : 'watermarkMs')
   }
 
   #propose(watermarkMs: number, atMs: number): void {

@@ -1,9 +1,7 @@
-/**
- * How events pass from one stage to the next: many in one record of a topic, with the sender's progress behind them.
- *
- *     record   127, the sender's partition, its progress, all keys as one text, the data as one sequence, then the rest of each event
- *     event    length of the key, change of time, flags, then what the flags name: clock, count, origin, change of offset, data
- */
+// The binary format in which events pass from one stage of a stream job to the next. A topic's record holds many.
+//
+//     record   127, the sender's partition, its progress, all keys as one text, the data as one sequence, the events
+//     event    key length, time delta, flags, then what the flags name: clock, count, origin, offset delta, data
 import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { readFirstFormat } from '../migrations/shuffle-records.ts'
@@ -13,7 +11,7 @@ import type { Progress } from './progress.ts'
 
 export interface Shuffled {
   readonly sender: number
-  /** Holds after its events. */
+  /** The sender's progress after these events. */
   readonly progress: Progress
   readonly events: readonly KeyedEvent[]
 }
@@ -23,7 +21,7 @@ const maxEventBytes = 900_000
 const hasClock = 1
 const hasCount = 2
 const hasNewPlace = 4
-const isMade = 8
+const isFromOperator = 8
 const hasOwnData = 16
 const nowhere: MessagePlace = { topic: '', partition: -1, offset: 0 }
 
@@ -36,12 +34,12 @@ export class RecordWriter {
   #timeMs = 0
   #place = nowhere
 
-  /** At most. */
+  /** An upper bound of the record's size. */
   get bytes(): number {
     return 3 * this.#keyChars + this.#rest.length + this.#data.length
   }
 
-  /** Throws, and stays as it was, for data that cannot be sent. */
+  /** Throws for data that cannot be sent, and leaves the record unchanged. */
   add({ key, data, timeMs, clockMs, origin, count }: KeyedEvent): void {
     const inSequence = this.#packer.pack(data, maxEventBytes)
     const packed = inSequence ?? packValue(data)
@@ -58,16 +56,16 @@ export class RecordWriter {
     this.#keys.push(key)
     this.#keyChars += key.length
     rest.uint(key.length)
-    writeChange(rest, timeMs - this.#timeMs)
+    writeDelta(rest, timeMs - this.#timeMs)
     this.#timeMs = timeMs
     rest.byte(
       (clockMs === timeMs ? 0 : hasClock) |
         (count === undefined ? 0 : hasCount) |
         (isElsewhere ? hasNewPlace : 0) |
-        (place === undefined ? isMade : 0) |
+        (place === undefined ? isFromOperator : 0) |
         (inSequence === undefined ? hasOwnData : 0),
     )
-    if (clockMs !== timeMs) writeChange(rest, clockMs - timeMs)
+    if (clockMs !== timeMs) writeDelta(rest, clockMs - timeMs)
     if (count !== undefined) rest.uint(count)
     if (place === undefined) rest.text(origin as string)
     else {
@@ -75,7 +73,7 @@ export class RecordWriter {
         rest.text(place.topic)
         rest.uint(place.partition)
       }
-      writeChange(rest, place.offset - last.offset)
+      writeDelta(rest, place.offset - last.offset)
       this.#place = place
     }
     if (inSequence === undefined) rest.bytes(packed)
@@ -95,7 +93,7 @@ export function progressRecord(sender: number, progress: Progress): Uint8Array {
   return headOf(sender, progress, 0).finish()
 }
 
-/** Throws `corrupt`. */
+/** Throws `corrupt` for a malformed record. */
 export function readShuffled(bytes: Uint8Array): Shuffled {
   const reader = new BinaryReader(bytes, 'a record sent between two stages of a stream job')
   const first = reader.uint()
@@ -130,13 +128,13 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
   let { topic, partition, offset } = nowhere
   while (!reader.isAtEnd) {
     const key = keys.slice(keyAt, (keyAt += reader.uint()))
-    timeMs += readChange(reader)
+    timeMs += readDelta(reader)
     const flags = reader.byte()
-    const clockMs = flags & hasClock ? timeMs + readChange(reader) : timeMs
+    const clockMs = flags & hasClock ? timeMs + readDelta(reader) : timeMs
     const count = flags & hasCount ? reader.uint() : undefined
     if (flags & hasNewPlace) [topic, partition] = [reader.text(), reader.uint()]
     const origin =
-      flags & isMade ? reader.text() : { topic, partition, offset: (offset += readChange(reader)) }
+      flags & isFromOperator ? reader.text() : { topic, partition, offset: (offset += readDelta(reader)) }
     const data = flags & hasOwnData ? unpackValue(reader.bytes()) : sequence[dataAt++]
     events.push(
       count === undefined
@@ -148,11 +146,11 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
   return events
 }
 
-function writeChange(writer: BinaryWriter, change: number): void {
-  writer.uint(change < 0 ? -2 * change - 1 : 2 * change)
+function writeDelta(writer: BinaryWriter, delta: number): void {
+  writer.uint(delta < 0 ? -2 * delta - 1 : 2 * delta)
 }
 
-function readChange(reader: BinaryReader): number {
+function readDelta(reader: BinaryReader): number {
   const code = reader.uint()
   return code % 2 === 0 ? code / 2 : -(code + 1) / 2
 }

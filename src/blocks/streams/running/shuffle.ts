@@ -11,24 +11,24 @@ import { progressRecord, RecordWriter } from './shuffle-format.ts'
 type PaneTotal = { -readonly [Field in keyof KeyedEvent]-?: KeyedEvent[Field] }
 
 const recordBytes = 64 * 1024
-/** What a total is taken to weigh until it is written. */
+/** The estimated size of a pre-aggregated total, until it is written. */
 const totalBytes = 32
 
-/** Gathers what one instance sends to the partitions of one topic. */
+/** Buffers the events that one instance sends to the next stage, partitioned by key. It may pre-aggregate them. */
 export class ShuffleWriter {
   readonly topic: string
-  /** For each partition, since the job began. */
+  /** The bytes sent to each partition since the job began. */
   readonly sentBytes: number[]
   /** No event that is added from now on has an earlier clock. */
   watermarkMs = 0
   readonly #sender: number
   readonly #combining: Combining | undefined
-  /** By the start of their pane, and by key. */
+  /** The pre-aggregated totals, by the start of their pane (a slice of time) and by key. */
   readonly #totals = new Map<number, Map<string, PaneTotal>>()
   readonly #open: (RecordWriter | undefined)[] = []
   #records: NewRecord[][]
-  /** At the last `take`. */
-  #told = progressAt(0)
+  /** The progress at the last `take`. */
+  #sentProgress = progressAt(0)
 
   constructor(topic: string, sender: number, sentBytes: readonly number[], combining?: Combining) {
     this.topic = topic
@@ -44,7 +44,7 @@ export class ShuffleWriter {
     const { paneMs, aggregate } = this.#combining
     const { key, timeMs, clockMs, origin } = event
     const startMs = Math.floor(timeMs / paneMs) * paneMs
-    // One of its windows may have closed, which the receiver decides.
+    // One of the event's windows may have closed, which only the receiver can decide.
     if (clockMs >= startMs + paneMs) return this.#write(event)
     let totals = this.#totals.get(startMs)
     if (totals === undefined) this.#totals.set(startMs, (totals = new Map()))
@@ -61,14 +61,14 @@ export class ShuffleWriter {
     return 0
   }
 
-  /** What has gathered, followed by the progress in every partition that has not been told it. */
+  /** Returns the buffered records, and sends any new progress to every partition. */
   take(progress: Progress): Changes['appends'] {
     for (const totals of this.#totals.values()) for (const total of totals.values()) this.#write(total)
     this.#totals.clear()
-    const isNews = !isSameProgress(progress, this.#told)
-    this.#told = progress
+    const hasProgressed = !isSameProgress(progress, this.#sentProgress)
+    this.#sentProgress = progress
     for (const [partition, records] of this.#records.entries())
-      if (isNews || records.length > 0 || this.#open[partition] !== undefined)
+      if (hasProgressed || records.length > 0 || this.#open[partition] !== undefined)
         this.#endRecord(partition, progress)
     const appends = this.#records.map((records, partition) => ({ topic: this.topic, partition, records }))
     this.#records = this.sentBytes.map(() => [])
@@ -83,7 +83,7 @@ export class ShuffleWriter {
     writer.add(event)
     const { bytes } = writer
     // Totals that wait here may be behind the newest watermark.
-    const watermarkMs = this.#combining === undefined ? this.watermarkMs : this.#told.watermarkMs
+    const watermarkMs = this.#combining === undefined ? this.watermarkMs : this.#sentProgress.watermarkMs
     if (bytes >= recordBytes) this.#endRecord(partition, progressAt(watermarkMs))
     return bytes - before
   }

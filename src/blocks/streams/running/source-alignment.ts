@@ -1,19 +1,15 @@
 import { type InstanceId, instancesOf, type JobView } from '../jobs/job-records.ts'
 
-/** While an instance holds more events than this, only the partitions that are furthest behind are read. */
+/** While an instance holds back more events than this, only the partitions that are furthest behind are read. */
 const maxHeld = 100_000
 
-const slowest = new WeakMap<JobView, number>()
-
-/**
- * Whether an input that reads a user's topic is to wait: its events would only be held until the others have come as far. This goes by checkpoints alone, so the slowest
- * partition never waits.
- */
+// Whether a source partition of a stream job should pause, because its events would only be held until the others
+// catch up. This goes by checkpoints alone, so the slowest partition never waits.
 export function isAheadOfOthers(view: JobView, id: InstanceId, input: number): boolean {
-  if (!slowest.has(view)) slowest.set(view, slowestMs(view))
+  view.slowestMs ??= slowestMs(view)
   const { watermarksMs: [watermarkMs = 0] = [], progressMs: [[readMs = 0] = []] = [] } =
     view.checkpointOf(id)?.inputs[input] ?? {}
-  return Math.min(watermarkMs, readMs) > (slowest.get(view) as number)
+  return Math.min(watermarkMs, readMs) > view.slowestMs
 }
 
 function slowestMs(view: JobView): number {

@@ -21,36 +21,33 @@ export interface SourceParts extends InputParts {
   readonly steps: readonly Step[]
   readonly lostEvents: LostEvents
   readonly awaitCalls: AwaitCalls
-  /** Of the steps that come after its own. */
+  /** The batch limit of the steps that come after this input's own. */
   maxBatch(): number
   /** See `isTimeNeeded`. */
   isTimeNeeded(wallMs: number): boolean
-  /** Of a batch run. */
+  /** For a batch run: the offset at which to stop. */
   readonly end: number | undefined
-  /** Where an operator relies on it: the number of partitions that the messages are spread over by their keys. */
+  /** If an operator relies on the topic being partitioned by key: the number of partitions. */
   readonly keyedOver: number | undefined
 }
 
 const batchSize = 1_000
-/** Each advance of time costs a commit in every stage. A partition that has been idle for a while advances rarely, unless the job waits for it. */
+/** Each advance of time costs a commit in every stage. So a long idle partition advances rarely, unless needed. */
 const dormant = { afterMs: 5_000, everyMs: 30_000 }
 
-/** Stands for the data of a message that cannot be decoded. */
+/** Replaces the data of a message that cannot be decoded. */
 class Undecoded {
   readonly bytes: Uint8Array | undefined
   readonly error: AlthingError
 
   constructor(bytes: Uint8Array | undefined, cause: unknown) {
     this.bytes = bytes
-    this.error = new AlthingError(
-      'corrupt',
-      `a message in a stream job's source topic cannot be read: ${errorText(cause)}`,
-      { cause },
-    )
+    const message = `a message in a stream job's source topic cannot be read: ${errorText(cause)}`
+    this.error = new AlthingError('corrupt', message, { cause })
   }
 }
 
-/** A partition of a user's topic. */
+/** Reads one partition of a user's topic for a stream job: it gives messages their event times, and runs the steps. */
 export class SourceInput implements Input {
   readonly isSource = true
   readonly #parts: SourceParts
@@ -59,14 +56,14 @@ export class SourceInput implements Input {
   readonly #emit: Emit
   readonly #waiting: WaitingStep[] = []
   #taken: StreamEvent[] = []
-  #heardMs: number
+  #lastMessageMs: number
   #advanceAtMs = 0
 
   constructor(parts: SourceParts) {
     const { saved, settings, end, world, format, lostEvents, onChange } = parts
     this.#parts = parts
     this.#time = new SourceTime(settings, saved)
-    this.#heardMs = world.clock.monotonicMs()
+    this.#lastMessageMs = world.clock.monotonicMs()
     const reject = (event: StreamEvent, error: unknown): void => lostEvents.reject(event, error)
     this.#emit = chained(parts.steps, (event) => this.#taken.push(event), {
       world,
@@ -85,14 +82,8 @@ export class SourceInput implements Input {
       }
     }
     const store = { store: parts.store, world, log: parts.log, of: parts.of, mayRepeat: parts.mayRepeat }
-    this.#reader = readerOf({
-      ...store,
-      saved,
-      format: { decode },
-      until: end,
-      onChange,
-      onCaughtUp: onChange,
-    })
+    const options = { saved, format: { decode }, until: end, onChange, onCaughtUp: onChange }
+    this.#reader = readerOf({ ...store, ...options })
   }
 
   get isReady(): boolean {
@@ -114,21 +105,21 @@ export class SourceInput implements Input {
       Math.min(batchSize, this.#parts.maxBatch(), ...this.#waiting.map(({ maxBatch }) => maxBatch)),
     )
     this.#checkPartition(messages[0] as TopicMessage<unknown>)
-    this.#heardMs = this.#parts.world.clock.monotonicMs()
+    this.#lastMessageMs = this.#parts.world.clock.monotonicMs()
     this.#taken = []
     for (const message of messages) this.#enter(message)
     for (const step of this.#waiting) await step.drain()
     return this.#taken
   }
 
-  /** Silence counts only if the log confirms it: a reader is silent in an outage too. */
+  /** Advances time in a silent partition. The log must confirm the silence, since an outage looks the same. */
   async tend(): Promise<void> {
     const { world, log, of, end } = this.#parts
     const nowMs = world.clock.monotonicMs()
-    const silentMs = nowMs - this.#heardMs
-    if (end !== undefined || silentMs < this.#time.patienceMs) return
+    const silentMs = nowMs - this.#lastMessageMs
+    if (end !== undefined || silentMs < this.#time.silenceTimeoutMs) return
     const wallMs = Math.floor(world.clock.wallMs())
-    const isDormant = silentMs >= this.#time.patienceMs + dormant.afterMs && nowMs < this.#advanceAtMs
+    const isDormant = silentMs >= this.#time.silenceTimeoutMs + dormant.afterMs && nowMs < this.#advanceAtMs
     if (isDormant && !this.#parts.isTimeNeeded(wallMs)) return
     this.#advanceAtMs = nowMs + untilTickMs(world.clock, dormant.everyMs)
     const state = await log.state(of).catch(() => undefined)
@@ -180,12 +171,8 @@ export class SourceInput implements Input {
 
   #checkPartition({ key, topic, partition }: TopicMessage<unknown>): void {
     const { keyedOver } = this.#parts
-    if (
-      keyedOver === undefined ||
-      key === undefined ||
-      partitionOfKey(keyToBytes(key), keyedOver) === partition
-    )
-      return
+    if (keyedOver === undefined || key === undefined) return
+    if (partitionOfKey(keyToBytes(key), keyedOver) === partition) return
     const problem = `'${topic}' is not partitioned by the keys of its messages; give keyBy a function`
     throw refusal('invalid-argument', problem)
   }

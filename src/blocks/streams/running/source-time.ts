@@ -1,21 +1,22 @@
 import type { InputCheckpoint } from '../jobs/job-records.ts'
 import type { SourceSettings } from '../stream-options.ts'
 
-/** An event that is further ahead of its message than this, and than `maxAhead`, has a wrong time. */
+/** An event time that is further ahead of its message's storage time than this, and than `maxAhead`, is wrong. */
 const plausibleAheadMs = 3_600_000
-/** When all events have had wrong times for so long, the watermark follows the times of the messages. */
+/** Once all events have had wrong times for this long, the watermark follows the messages' storage times. */
 const allWrongMs = 60_000
-/** For a topic to show a message that was published to it. */
+/** How long a topic may take to show a message that was published to it. */
 const settleMs = 1_000
 const silentMs = 2_000
 
-/** Event time in one partition of a user's topic. With times of their own, its events alone move the watermark, so the same events are late in every run. */
+// The watermark of one partition of a stream job's source. If events have times of their own, only they move it, so
+// the same events are late in every run.
 export class SourceTime {
   watermarkMs: number
   /** See `Progress`. */
   aheadMs = 0
   quietMs = 0
-  /** When the first message was stored of those with wrong times that came last. */
+  /** When the current run of messages with wrong times began, by storage time. */
   wrongSinceMs: number | undefined
   /** The time of the last event, if the watermark has not followed it because it was in the future. */
   futureMs: number | undefined
@@ -28,8 +29,8 @@ export class SourceTime {
     this.futureMs = saved.futureMs
   }
 
-  /** After so long without a message, `silence` has something to do. */
-  get patienceMs(): number {
+  /** After this long without a message, `silence` has something to do. */
+  get silenceTimeoutMs(): number {
     const { idleMs = Number.POSITIVE_INFINITY } = this.#settings
     return this.futureMs === undefined ? idleMs : Math.min(idleMs, silentMs)
   }
@@ -46,13 +47,13 @@ export class SourceTime {
       this.watermarkMs = Math.max(this.watermarkMs, trustedMs - maxDelayMs)
   }
 
-  /** The log has confirmed, after `wallMs`, that all is read. */
+  /** Call it once the log has confirmed, after `wallMs`, that everything is read. */
   silence(forMs: number, wallMs: number): void {
     const { idleMs, maxDelayMs, time } = this.#settings
     this.aheadMs = Math.max(0, (this.futureMs ?? 0) - maxDelayMs)
     if (idleMs === undefined || forMs < idleMs) return
     const clockMs = wallMs - idleMs - maxDelayMs
-    // Later messages are stored later, but their own times may be any.
+    // Later messages get later storage times, but their own event times could be anything.
     if (time === undefined) this.watermarkMs = Math.max(this.watermarkMs, clockMs)
     else {
       this.aheadMs = Math.max(this.aheadMs, clockMs)

@@ -1,3 +1,6 @@
+// Drives the operator of one instance of a stream job in event time. It hands events to the operator, holds back
+// those whose order matters, and fires the state's timed entries (windows and timers) between them. While the sources
+// are silent, entries may also fire "ahead" of the watermark.
 import { isOutage } from '../../topics/outages.ts'
 import type { Checkpoint } from '../jobs/job-records.ts'
 import type { Stage } from '../jobs/plan.ts'
@@ -18,7 +21,7 @@ export interface WorkParts {
   readonly outputs: Outputs
   readonly lostEvents: LostEvents
   readonly saved: Checkpoint
-  /** Events wait for the watermark, also when all is read. */
+  /** If true, held events wait for the watermark even when everything is read. */
   readonly isOrdered: boolean
 }
 
@@ -26,7 +29,6 @@ const firedAtOnce = 20_000
 const releasedAtOnce = 1_000
 const start: Position = { timeMs: 0, key: '' }
 
-/** Event time in one instance. It hands events to the operator, holds back those whose order matters, and fires timed entries between them. */
 export class StageWork implements InstanceTime {
   latestMs: number
   firedAheadMs: number
@@ -36,11 +38,11 @@ export class StageWork implements InstanceTime {
   readonly #parts: WorkParts
   readonly #operator: Operator | undefined
   #progress: Progress
-  /** Held events with an earlier clock have their turn. */
+  /** Held events with an earlier clock are due. */
   #releaseMs = 0
   /** No timed entry before this is left to fire ahead of the watermark. */
   #aheadFrom = start
-  /** The time of the first timed entry. `changed`: an event or timer has run since the last checkpoint. */
+  /** The time of the first timed entry. `changed` means that an event or timer has run since the last checkpoint. */
   #firstTimed: number | 'changed' | 'unknown' = 'changed'
 
   constructor(parts: WorkParts) {
@@ -66,36 +68,30 @@ export class StageWork implements InstanceTime {
         this.#reject(event, error)
       }
     }
-    this.#operator = stage.operator?.create({
-      state,
-      shape,
-      emit: outputs.results,
-      late,
-      guarded,
-      time: this,
-    })
+    const emit = outputs.results
+    this.#operator = stage.operator?.create({ state, shape, emit, late, guarded, time: this })
   }
 
   get watermarkMs(): number {
     return this.#progress.watermarkMs
   }
 
-  /** A held event has its turn. */
+  /** True if a held event is due. */
   get canRelease(): boolean {
     return this.held.earliestMs < this.#releaseMs
   }
 
-  /** Something may be left to release or to fire. */
+  /** True if something may be left to release or to fire. */
   get isBehind(): boolean {
     return this.canRelease || this.#parts.state.passedMs < this.watermarkMs || this.#mayFireAhead
   }
 
-  /** What later stages may rely on. */
+  /** The progress that later stages may rely on. */
   get progress(): Progress {
     return this.isBehind ? progressAt(this.#parts.state.passedMs) : this.#progress
   }
 
-  /** `tableMs`: how far the other side has come. `isSorted`: events arrive in their order, so none needs to wait for another of the same clock. */
+  /** `tableMs` is the progress of a lookup's table. With `isSorted`, no event waits for another of the same clock. */
   advance(progress: Progress, tableMs: number, isSorted: boolean): void {
     const { aheadMs, readMs } = progress
     this.#progress = progress
@@ -108,7 +104,7 @@ export class StageWork implements InstanceTime {
     state.forgetPassed()
   }
 
-  /** `isDirect`: the events come straight from the user's functions. */
+  /** Takes new events. `isDirect` means that they come straight from the user's functions, and were never encoded. */
   async accept(events: readonly StreamEvent[], side: number, isDirect: boolean): Promise<void> {
     const operator = this.#operator
     const { watermarkMs } = this
@@ -120,7 +116,7 @@ export class StageWork implements InstanceTime {
     const mustBeStorable = isDirect && operator.waitsForTable !== true
     const taken: KeyedEvent[] = []
     for (const given of events as readonly KeyedEvent[]) {
-      // Behind the watermark only after its partition was idle, or where a new stage sends to one from a savepoint.
+      // A clock is behind the watermark only after an idle partition, or if a new stage feeds one from a savepoint.
       const event = given.clockMs < watermarkMs ? { ...given, clockMs: watermarkMs } : given
       this.eventsIn += event.count ?? 1
       if (event.timeMs > this.latestMs) this.latestMs = event.timeMs
@@ -131,7 +127,7 @@ export class StageWork implements InstanceTime {
     }
     if (taken.length > 0) await this.#take(operator, taken, side)
     if (events.length < releasedAtOnce || taken.length === events.length) return
-    // They are released in small parts, but their state is best fetched at once.
+    // Held events are released in small batches, but their state is best fetched at once.
     for (const event of events as readonly KeyedEvent[])
       if (event.clockMs >= watermarkMs) operator.needs(event, [])
     await this.#parts.state.load()
@@ -148,7 +144,7 @@ export class StageWork implements InstanceTime {
     )
   }
 
-  /** Does the next part of what it is behind with. */
+  /** Does the next part of the releasing or firing that is overdue. */
   async catchUp(): Promise<void> {
     if (this.canRelease) return await this.release()
     const { state } = this.#parts
@@ -182,7 +178,7 @@ export class StageWork implements InstanceTime {
     return aheadMs > watermarkMs && this.#operator?.fire !== undefined && this.#aheadFrom.timeMs < aheadMs
   }
 
-  /** Returns how many it has taken: all, unless the agenda has more to fire before the next than it can at once. */
+  /** Returns how many events were processed: all, unless too many entries had to fire before the next one. */
   async #take(
     operator: Operator,
     events: readonly KeyedEvent[],
@@ -230,7 +226,7 @@ export class StageWork implements InstanceTime {
     state.added = undefined
   }
 
-  /** Resolves with whether all before the time has fired. A chain of timers could go on for long, so it stops after a number of them. */
+  /** Resolves with whether everything before the time has fired. It stops early in a long chain of timers. */
   async #fireBefore(agenda: Agenda, timeMs: number): Promise<boolean> {
     const { state } = this.#parts
     const wanted = { timeMs, key: '' }
@@ -245,7 +241,7 @@ export class StageWork implements InstanceTime {
     return until === wanted
   }
 
-  /** Entries that fire here are deleted one by one, because the watermark stays: events may still come for their times. */
+  /** Entries that fire early are deleted one by one, since events may still come for their times. */
   async #fireAhead(): Promise<void> {
     const { aheadMs } = this.#progress
     this.firedAheadMs = Math.max(this.firedAheadMs, aheadMs)
@@ -265,7 +261,7 @@ export class StageWork implements InstanceTime {
     const { timeMs, key } = entry
     this.#firstTimed = 'changed'
     if (this.#operator?.isPassive?.(key) === true) return
-    // An event may have changed it since the scan.
+    // An event may have changed the entry since the scan.
     const cached = state.cached(timeMs, key)?.value
     if (cached !== undefined) entry.value = cached
     if (isAhead) state.replace(timeMs, key, undefined)
@@ -287,7 +283,7 @@ export class StageWork implements InstanceTime {
     return operator?.isPassive?.(entry.key) === true ? undefined : operator?.ownCell?.(entry)
   }
 
-  /** An outage that the user's function has met may pass, and is not the fault of the event. */
+  /** An outage that the user's function has met is not the event's fault, so the instance restarts instead. */
   #reject(event: KeyedEvent, error: unknown): void {
     if (this.#operator?.isAsync === true && isOutage(error)) throw error
     this.#parts.lostEvents.reject(event, error)

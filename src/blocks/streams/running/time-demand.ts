@@ -1,11 +1,8 @@
 import { instancesOf, type JobView } from '../jobs/job-records.ts'
 
-const neededFrom = new WeakMap<JobView, number>()
-
-/** Whether a window, timer or held event of the job waits for silent sources to advance their time. */
+/** Whether a window, timer or held event of a stream job is waiting for silent sources to advance their time. */
 export function isTimeNeeded(view: JobView, wallMs: number): boolean {
-  if (!neededFrom.has(view)) neededFrom.set(view, neededFromMs(view))
-  return wallMs >= (neededFrom.get(view) as number)
+  return wallMs >= (view.neededFromMs ??= neededFromMs(view))
 }
 
 function neededFromMs(view: JobView): number {

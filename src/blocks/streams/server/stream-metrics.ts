@@ -1,3 +1,4 @@
+// The Prometheus metrics of stream jobs, and the finding that reports a failed one.
 import { seconds } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { describeView } from '../jobs/job-overview.ts'

@@ -1,4 +1,4 @@
-// A stream job with every kind of operator, and random events for it. `invariants/stream-results.ts` says what it must give.
+// The simulation's stream job, with every kind of operator, and random events for it. See `stream-results.ts`.
 import type { Random } from '../../../core/contracts/world.ts'
 import type { Topic } from '../../topics/topic.ts'
 import type { TopicService } from '../../topics/topic-service.ts'
@@ -23,7 +23,7 @@ export interface ClickTopics {
 
 export interface ClickJobShape {
   readonly branches: readonly Branch[]
-  /** The stages that can read a topic by themselves do so. */
+  /** If true, the stages that can read a topic directly do so. */
   readonly readsDirectly: boolean
 }
 
@@ -39,7 +39,7 @@ export function clickTopics(service: TopicService): ClickTopics {
   }
 }
 
-/** Holds clicks back, and lets them go in the order of their ids at the end of each period. Those of guests stay for good, so that old state outweighs new. */
+/** Emits each period's clicks, sorted by id. Guests' clicks stay for good, so that old state outweighs new. */
 const sorter: Processor<Click, readonly Click[], string> = {
   onEvent(click, context) {
     if (context.isLate) return context.emit(`unsorted ${click.id}`)
@@ -61,7 +61,7 @@ export function clickJob(topics: ClickTopics, { branches, readsDirectly }: Click
   const timed = { time: ({ timeMs }: Dated) => timeMs, maxDelay: spansMs.delay }
   const isReal = ({ timeMs }: Dated): boolean => timeMs < closingMs
   const ownKey = readsDirectly ? undefined : (_: unknown, { key }: { key: string | undefined }) => key ?? ''
-  const as =
+  const formatAs =
     (name: string) =>
     ({ key, startMs, endMs, value }: WindowResult<number>) =>
       `${name} ${key} ${startMs} ${endMs} ${value}`
@@ -74,14 +74,14 @@ export function clickJob(topics: ClickTopics, { branches, readsDirectly }: Click
     const byPage = fresh.keyBy(({ page }) => page)
     if (branches.includes('windows')) {
       const counts = byUser.window('counts', { size: spansMs.tumbling }, aggregates.count())
-      counts.map(as('count')).to(results)
+      counts.map(formatAs('count')).to(results)
       const sum = aggregates.sum(({ value }: WindowResult<number>) => value)
       const sliding = { size: spansMs.sliding, every: spansMs.step }
       const byInitial = counts.keyBy(({ key }) => key.charAt(0))
-      byInitial.window('trend', sliding, sum).map(as('trend')).to(results)
+      byInitial.window('trend', sliding, sum).map(formatAs('trend')).to(results)
     }
     if (branches.includes('sessions'))
-      byUser.window('visits', { gap: spansMs.gap }, aggregates.count()).map(as('visit')).to(results)
+      byUser.window('visits', { gap: spansMs.gap }, aggregates.count()).map(formatAs('visit')).to(results)
     if (branches.includes('join')) {
       const within = { within: spansMs.join }
       const pairs = byPage.join('near', prices.keyBy(ownKey), within, (a, b) => `near ${a.id} ${b.id}`)
@@ -96,7 +96,8 @@ export function clickJob(topics: ClickTopics, { branches, readsDirectly }: Click
   }
 }
 
-/** Some clicks and a change of a price, out of order, and some of them late or twice. Times are multiples of 10 ms, so that they often meet the edges of windows. */
+// Publishes some clicks and a price change: out of order, and some of them late or twice. Times are multiples of 10
+// ms, so that they often meet the edges of windows.
 export async function publishClicks(
   topics: ClickTopics,
   random: Pick<Random, 'integer'>,

@@ -1,4 +1,4 @@
-// What the job of `recipe-simulation/click-job.ts` must give, computed naively from all its events. It shares no code with `src/blocks/streams`.
+// The results that the job in `click-job.ts` must give, computed naively. It shares no code with the stream runtime.
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 export interface Dated {
@@ -16,7 +16,7 @@ export interface Price extends Dated {
   readonly isWithdrawn: boolean
 }
 
-/** What the topics hold; the inputs by partition. */
+/** The contents of the topics. The inputs are listed by partition. */
 export interface JobHistory {
   readonly clicks: readonly (readonly Click[])[]
   readonly prices: readonly (readonly Price[])[]
@@ -39,10 +39,10 @@ export const spansMs = {
 /** Events from this time on only move the watermarks. */
 export const closingMs = 1e9
 
-/** With the time from which it counts. */
+/** An event with the time from which it counts. */
 type Arrived<Event> = Event & { readonly fromMs: number; readonly isLate: boolean }
 
-/** The streamed results equal those of the batch computation: each is there, and as often. */
+/** Checks that the streamed results equal those of the batch computation, including how often each occurs. */
 export function checkStreamResults(
   history: JobHistory,
   branches: readonly Branch[],
@@ -115,7 +115,7 @@ function pairs(clicks: readonly Click[], price: Arrived<Price>): string[] {
     .map(({ id }) => `near ${id} ${price.id}`)
 }
 
-/** Of the changes that have come by the time of the click, the newest counts; of equally new ones, the later in its partition. */
+/** The newest change that has arrived by the click's time counts. Among equals, the later in its partition wins. */
 function priceAt(prices: readonly Arrived<Price>[], click: Click): string | undefined {
   const earlier = prices.filter(({ page, fromMs }) => page === click.page && fromMs <= click.timeMs)
   const last = earlier.sort((a, b) => a.timeMs - b.timeMs).at(-1)

@@ -23,12 +23,12 @@ import {
   type WorkloadStage,
 } from '../../../testing/recipe-simulation/workload.ts'
 
-/** The second goes on from a savepoint of the first. */
+/** The second job continues from a savepoint of the first. */
 const jobs = ['first', 'second'] as const
 const savepoint = 'upgrade'
 const folder = 'checkpoints'
 const statePrefix = '/althing/streams/state/'
-/** The call that makes a topic is told when the disk has no room for it. */
+/** Creating a topic fails if the disk has no room for it. */
 const noRoom = ['disk-failed']
 
 interface Program {
@@ -41,18 +41,19 @@ interface Program {
 
 function drawPlan({ random: randomOf, configuration }: WorkloadStage) {
   const random = randomOf('streams')
-  const surely = random.pick(allBranches)
+  const requiredBranch = random.pick(allBranches)
   return {
-    branches: allBranches.filter((branch) => branch === surely || random.chance(0.3)),
+    branches: allBranches.filter((branch) => branch === requiredBranch || random.chance(0.3)),
     readsDirectly: random.chance(0.6),
     partitions: random.pick([1, 2, 2, 3]),
-    // Only there do all users have the same disk.
+    // Only on the local engine do all users share a disk.
     hasFiles: configuration.engine === 'local' && random.chance(0.5),
     upgradeAtMs: random.chance(0.4) ? random.integer(1_000, configuration.seconds * 700) : undefined,
   }
 }
 
-/** Every user publishes clicks and prices, and joins and leaves one job. In some runs the job is stopped at a savepoint, and another goes on from there. */
+// The simulation of streams. Every user publishes clicks and prices, and joins and leaves one job. In some runs the
+// job is stopped at a savepoint, and another continues from there.
 class StreamWorkload extends Workload {
   readonly leavesNothingUnder = jobs.flatMap((name) => [new JobKeys(name).members, new JobKeys(name).pause])
   readonly counts = { memberships: 0, expulsions: 0, upgrades: 0, events: 0, lateEvents: 0, results: 0 }
@@ -79,7 +80,7 @@ class StreamWorkload extends Workload {
     await program.close()
   }
 
-  /** Closes all windows, and judges what the job has given and left. */
+  /** Closes all windows, and checks the job's results and the state that it has left. */
   async take(user: User): Promise<void> {
     const program = this.#program(user)
     const { topics, streams } = program
@@ -160,13 +161,13 @@ class StreamWorkload extends Workload {
     return job
   }
 
-  /** A program of its own, for a while. */
+  /** Joins the job for a while, with services of its own. */
   async #beMember(user: User): Promise<void> {
     const program = this.#program(user)
     const taken = (): number =>
       this.#checkpoints.reduce((sum, each) => sum + (each?.figures.eventsIn ?? 0), 0)
     const before = taken()
-    // `conflict`: the job was stopped just now.
+    // `conflict` means that the job was stopped just now.
     const job = await tried(user, () => this.#join(program), ['conflict', ...noRoom])
     const stayMs = Math.min(user.random.exponential(5_000), 8_000)
     if (job !== undefined) await settledWithin(user.world, job.done, stayMs)
@@ -174,7 +175,7 @@ class StreamWorkload extends Workload {
     if (taken() > before) this.rounds++
   }
 
-  /** Ends the lease of a member now and then. It still has a last commit to make, while the others take its instances. */
+  /** Revokes a member's lease now and then. That member still tries a last commit while others take its instances. */
   async #expel(user: User): Promise<void> {
     while (!user.isStopping()) {
       await pause(user.world, 250)
@@ -197,7 +198,7 @@ class StreamWorkload extends Workload {
     }
   }
 
-  /** Once the last merges are committed, the shelves hold the runs that the checkpoints name, and no others. */
+  /** Once the last merges are committed, storage must hold exactly the files that the checkpoints name. */
   async #checkState(user: User): Promise<void> {
     let problem = ''
     const isTidy = async (): Promise<boolean> => {

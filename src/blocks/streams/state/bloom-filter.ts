@@ -1,15 +1,16 @@
-/** With so many probes, about one absent key in five hundred is said to be there. */
+// The Bloom filter in the footer of each file of stream state. It saves reads of keys that the file lacks.
+/** With these settings, about one absent key in five hundred matches. */
 const bitsPerKey = 14
 const probes = 6
 
-/** Part of the format of runs: it must never change. */
+/** FNV-1a. It is part of the file format, and must never change. */
 export function hashOfKey(key: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
   return mixed(hash)
 }
 
-/** The same, of a key in UTF-8. `undefined`: it is not ASCII. */
+/** The same hash for a key in UTF-8. Returns `undefined` if the key is not ASCII. */
 export function hashOfAscii(bytes: Uint8Array, from: number, to: number): number | undefined {
   let hash = 0x811c9dc5 | 0
   for (let i = from; i < to; i++) {

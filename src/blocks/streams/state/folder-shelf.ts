@@ -1,9 +1,9 @@
 import type { Disk, DiskFile } from '../../../core/contracts/world.ts'
 import type { Shelf } from './shelf.ts'
 
-const ending = '.run'
+const extension = '.run'
 
-/** Each run is a file. */
+/** Stores a stream instance's state in a folder, with a file for each sorted run. */
 export class FolderShelf implements Shelf {
   readonly #disk: Disk
   readonly #folder: string
@@ -30,17 +30,17 @@ export class FolderShelf implements Shelf {
 
   async list(): Promise<string[]> {
     const names = await this.#disk.list(this.#folder)
-    return names.filter((name) => name.endsWith(ending)).map((name) => name.slice(0, -ending.length))
+    return names.filter((name) => name.endsWith(extension)).map((name) => name.slice(0, -extension.length))
   }
 
   async remove(run: string): Promise<void> {
     await this.#release(run)
-    await this.#disk.remove(`${this.#folder}/${run}${ending}`)
+    await this.#disk.remove(`${this.#folder}/${run}${extension}`)
   }
 
   async clear(): Promise<void> {
     for (const run of await this.list()) await this.remove(run)
-    // Something that is not ours may lie in it.
+    // The folder may hold files that are not ours.
     await this.#disk.remove(this.#folder).catch(() => {})
   }
 
@@ -56,7 +56,7 @@ export class FolderShelf implements Shelf {
   }
 
   #fileOf(run: string, create: boolean): Promise<DiskFile> {
-    const file = this.#files.get(run) ?? this.#disk.open(`${this.#folder}/${run}${ending}`, { create })
+    const file = this.#files.get(run) ?? this.#disk.open(`${this.#folder}/${run}${extension}`, { create })
     this.#files.set(run, file)
     return file
   }

@@ -1,3 +1,6 @@
+// The state of one instance of a stream job: a cache in memory, over sorted runs in storage (`RunStack`). A
+// checkpoint writes the changed entries as a new run. An entry is either "timed", and fires when the watermark passes
+// its time, or belongs to its key alone (see `state-keys.ts`).
 import { firstWhere } from '../../../core/base/first-where.ts'
 import { hashOfKey } from './bloom-filter.ts'
 import type { Run } from './run.ts'
@@ -19,12 +22,12 @@ import { unpackValue } from './value-codec.ts'
 export interface Cell {
   readonly key: string
   bucket: Bucket
-  /** `undefined`: none. */
+  /** `undefined` if the entry does not exist. */
   value: unknown
-  /** In event time; 0: never. */
+  /** In event time. 0 means never. */
   expiresMs: number
   isDirty: boolean
-  /** When it was last read or written. */
+  /** The entry's stored size when it was last read or written. */
   bytes: number
 }
 
@@ -33,7 +36,7 @@ interface Bucket {
   readonly timeMs: number
   readonly cells: Map<string, Cell>
   dirty: Cell[]
-  /** Its keys in order, if it has no others since. */
+  /** The keys in order. It is reset when a key is added. */
   sorted: string[] | undefined
   bytes: number
 }
@@ -44,11 +47,11 @@ export interface DueEntry extends Position {
 
 export interface Due {
   readonly entries: readonly DueEntry[]
-  /** There is no other entry before this. */
+  /** `entries` is complete up to this position. */
   readonly until: Position
 }
 
-/** A cell, its key and its place in a map. Values take about three times their stored size. */
+/** The memory of a cell, its key and its place in a map. Values take about three times their stored size. */
 const cellBytes = 160
 const bucketBytes = 300
 const valueFactor = 3
@@ -57,22 +60,21 @@ export function valueAt(cell: Cell, timeMs: number): unknown {
   return isExpired(cell.expiresMs, timeMs) ? undefined : cell.value
 }
 
-/** The state of one instance: what it has used lately in memory, and all of it in runs. A checkpoint writes the changed cells as a new run. */
 export class KeyedState implements Expiry {
   readonly #runs: RunStack
   readonly #memoryBytes: number
-  /** Cells move to the young generation when they are used, and the old one is forgotten as a whole. */
+  /** Cells move to the young generation when they are used. The old one is forgotten as a whole. */
   #young = new Map<number, Bucket>()
   #old = new Map<number, Bucket>()
   #youngBytes = 0
-  /** Every timed entry from this time on is in the young generation, so no run is asked for it. */
+  /** Every timed entry from this time on is in the young generation, so no run need be read for it. */
   #completeFromMs: number
-  #unknown: Cell[] = []
-  /** Timed entries before it have fired, and count as gone. */
+  #unloaded: Cell[] = []
+  /** Timed entries before this position have fired, and count as gone. */
   passed: Position
-  /** While it is set, it gets each timed entry that is given a value. */
+  /** While this is set, it collects each timed entry that is given a value. */
   added: DueEntry[] | undefined
-  /** Entries that were read from runs. */
+  /** How many entries were read from runs. */
   reads = 0
 
   constructor(runs: RunStack, frontier: string, memoryBytes: number) {
@@ -91,12 +93,12 @@ export class KeyedState implements Expiry {
     return this.passed.timeMs
   }
 
-  /** It can forget cells only at a checkpoint. */
+  /** True if a checkpoint is needed, since cells can be forgotten only then. */
   get isFull(): boolean {
     return 2 * this.#youngBytes > this.#memoryBytes
   }
 
-  /** So many cells may be asked for at once. */
+  /** How many cells may be requested at once. */
   get maxBatch(): number {
     return Math.floor(this.#memoryBytes / 4 / cellBytes)
   }
@@ -106,30 +108,30 @@ export class KeyedState implements Expiry {
     return timeMs === passed.timeMs ? key < passed.key : timeMs < passed.timeMs
   }
 
-  /** `timeMs` may be `plain` or `held`. The cell is valid from the next `load` until the next checkpoint. */
+  /** Requests a cell, valid from the next `load` until the next checkpoint. `timeMs` may be `plain` or `held`. */
   want(timeMs: number, key: string): Cell {
     const bucket = this.#bucketOf(timeMs)
     return bucket.cells.get(key) ?? this.#admit(bucket, key, timeMs < this.#completeFromMs)
   }
 
-  /** As `want`, for an entry that is only read. `undefined`: there is none. */
+  /** Like `want`, for an entry that is only read. Returns `undefined` if it is known to be absent. */
   probe(timeMs: number, key: string): Cell | undefined {
     return timeMs < this.#completeFromMs ? this.want(timeMs, key) : this.cached(timeMs, key)
   }
 
-  /** Its cell, if that has been asked for since the last checkpoint or is still at hand. */
+  /** The entry's cell, if it is in the young generation. */
   cached(timeMs: number, key: string): Cell | undefined {
     return this.#young.get(timeMs)?.cells.get(key)
   }
 
   get isLoaded(): boolean {
-    return this.#unknown.length === 0
+    return this.#unloaded.length === 0
   }
 
-  /** Fetches all that was wanted, in one go. */
+  /** Fetches all requested cells at once. */
   async load(): Promise<void> {
-    const cells = this.#unknown
-    this.#unknown = []
+    const cells = this.#unloaded
+    this.#unloaded = []
     if (this.#runs.all.length === 0) return
     let timeMs = Number.NaN
     let prefix = ''
@@ -152,7 +154,7 @@ export class KeyedState implements Expiry {
     return cell
   }
 
-  /** Also after a change in place. */
+  /** Call it also after changing a value in place. */
   set(cell: Cell, value: unknown, expiresMs = 0): void {
     const { bucket } = cell
     if (this.added !== undefined && cell.value === undefined && bucket.timeMs >= 0)
@@ -164,18 +166,18 @@ export class KeyedState implements Expiry {
     bucket.dirty.push(cell)
   }
 
-  /** A timed entry without content: a timer. */
+  /** Sets a timer, which is a timed entry without content. */
   mark(timeMs: number, key: string): void {
     if (this.cached(timeMs, key)?.value === undefined) this.replace(timeMs, key, true)
   }
 
-  /** Without reading it first. */
+  /** Sets an entry without reading it first. */
   replace(timeMs: number, key: string, value: unknown): void {
     const bucket = this.#bucketOf(timeMs)
     this.set(bucket.cells.get(key) ?? this.#admit(bucket, key, false), value)
   }
 
-  /** The timed entries from `from` to before `untilMs`, in order: at most `max`. */
+  /** At most `max` timed entries from `from` to before `untilMs`, in order. */
   async due(untilMs: number, max: number, from = this.passed): Promise<Due> {
     this.forgetPassed()
     const stored = await this.#storedDue(from, untilMs, max)
@@ -193,7 +195,7 @@ export class KeyedState implements Expiry {
     }
   }
 
-  /** Writes the changes as a run. They count once a checkpoint names the runs. */
+  /** Writes the changes as a run. They take effect once a checkpoint names that run. */
   async forCheckpoint(isAtomic = false): Promise<CheckpointRuns> {
     this.forgetPassed()
     const changed = [...this.#young.values()].filter(({ dirty }) => dirty.length > 0)
@@ -208,7 +210,7 @@ export class KeyedState implements Expiry {
     return await this.#runs.forCheckpoint(this, isAtomic)
   }
 
-  /** Without those that have a young cell. */
+  /** Leaves out the entries that have a cell in the young generation. */
   async #storedDue(from: Position, untilMs: number, max: number): Promise<Due> {
     const entries: DueEntry[] = []
     const first = timedKey(from.timeMs, from.key)
@@ -251,7 +253,7 @@ export class KeyedState implements Expiry {
     const writer = this.#runs.writer(buckets.reduce((sum, { dirty }) => sum + dirty.length, 0))
     for (const bucket of buckets) {
       const prefix = prefixOf(bucket.timeMs)
-      // Texts sort by themselves in half the time that a function takes.
+      // The default sort of strings takes half the time of a comparison function.
       const keys = bucket.dirty.map(({ key }) => key).sort()
       bucket.dirty = []
       for (const key of keys) {
@@ -278,7 +280,7 @@ export class KeyedState implements Expiry {
     let cell = this.#old.get(bucket.timeMs)?.cells.get(key)
     if (cell === undefined) {
       cell = { key, bucket, value: undefined, expiresMs: 0, isDirty: false, bytes: 0 }
-      if (mayBeStored) this.#unknown.push(cell)
+      if (mayBeStored) this.#unloaded.push(cell)
     } else cell.bucket = bucket
     bucket.cells.set(key, cell)
     bucket.sorted = undefined
@@ -303,7 +305,7 @@ function timedEndOf({ firstKey, lastKey }: Run): number {
   return isTimed(lastKey) ? timeOf(lastKey) + 1 : Number.POSITIVE_INFINITY
 }
 
-/** Times first, then `held`, then `plain`. */
+/** Orders buckets as they are stored: times first, then `held`, then `plain`. */
 function storedOrder({ timeMs: a }: Bucket, { timeMs: b }: Bucket): number {
   return a < 0 === b < 0 ? a - b : b - a
 }

@@ -1,10 +1,8 @@
-/**
- * A run is a sorted list of entries that never changes.
- *
- *     run      blocks, then the footer: first key and position of each block, and a Bloom filter; with a checksum
- *     block    entries, checksum (4)
- *     entry    bytes of the key (2), of the value (4; 0: the key was deleted), expiry (6; 0: never), key, value
- */
+// The format of a run: an immutable, sorted file of a stream job's state, like an SSTable. Sizes are in bytes.
+//
+//     run      blocks, then the footer: first key and position of each block, and a Bloom filter; with a checksum
+//     block    entries, checksum (4)
+//     entry    size of the key (2), of the value (4; 0: the key was deleted), expiry (6; 0: never), key, value
 import { crc32 } from 'node:zlib'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { hashOfAscii, hashOfKey } from './bloom-filter.ts'
@@ -12,7 +10,7 @@ import { hashOfAscii, hashOfKey } from './bloom-filter.ts'
 export const entryHeadBytes = 12
 export const checksumBytes = 4
 
-/** What a checkpoint says of a run. */
+/** A checkpoint's reference to a run. */
 export interface RunInfo {
   readonly name: string
   readonly entries: number
@@ -23,13 +21,13 @@ export interface RunInfo {
 
 export interface Footer {
   readonly firstKeys: readonly string[]
-  /** One more than there are blocks. */
+  /** The start of each block, and then the end of the last. */
   readonly positions: readonly number[]
   readonly lastKey: string
   readonly filter: Uint8Array
 }
 
-/** A copy. */
+/** Returns a copy of the bytes, followed by their checksum. */
 export function withChecksum(bytes: Uint8Array): Buffer {
   const checked = Buffer.allocUnsafe(bytes.byteLength + checksumBytes)
   checked.set(bytes)
@@ -43,13 +41,11 @@ export function checkedPart(bytes: Uint8Array, from: number, to: number, run: st
   const end = to - checksumBytes
   if (to <= whole.length && end >= from && whole.readUInt32LE(end) === crc32(whole.subarray(from, end)))
     return whole.subarray(from, end)
-  throw new AlthingError(
-    'corrupt',
-    `the state file ${run} has a checksum mismatch; start a new job from a savepoint`,
-  )
+  const message = `the state file ${run} has a checksum mismatch; start a new job from a savepoint`
+  throw new AlthingError('corrupt', message)
 }
 
-/** Little endian, without the checks of `Buffer`'s own: the block has passed its checksum. */
+/** Reads 16 bits, little endian. It skips `Buffer`'s bounds checks, since the block has passed its checksum. */
 function twoBytes(block: Uint8Array, at: number): number {
   return (block[at] as number) | ((block[at + 1] as number) << 8)
 }
@@ -65,7 +61,7 @@ export class BlockReader {
     this.#block = block
   }
 
-  /** Goes to the next entry, the first at the first call. */
+  /** Moves to the next entry, or at the first call to the first. Returns false at the end. */
   next(): boolean {
     const block = this.#block
     this.#at = this.#end
@@ -75,15 +71,15 @@ export class BlockReader {
     return true
   }
 
-  /** Goes on to the entry with this key. */
+  /** Moves forward to the entry with this key. */
   seek(text: string): boolean {
     const block = this.#block
-    // One character for each byte.
+    // Convert the key to one character for each UTF-8 byte.
     const key = /^[\0-\x7f]*$/.test(text) ? text : Buffer.from(text).toString('latin1')
     while (this.next()) {
       const keyAt = this.#at + entryHeadBytes
       if (this.#valueAt - keyAt !== key.length) continue
-      // Neighbours differ at the end.
+      // Compare from the end, where neighbouring keys differ.
       let i = key.length - 1
       while (i >= 0 && block[keyAt + i] === key.charCodeAt(i)) i--
       if (i < 0) return true
@@ -91,7 +87,7 @@ export class BlockReader {
     return false
   }
 
-  /** In the order of the keys as texts. */
+  /** Compares the current keys in the order of JavaScript strings. */
   compare(other: BlockReader): number {
     const mine = this.#block
     const theirs = other.#block
@@ -100,7 +96,7 @@ export class BlockReader {
     for (; i < this.#valueAt && j < other.#valueAt; i++, j++) {
       const a = mine[i] as number
       const b = theirs[j] as number
-      // Only from U+E000 on does UTF-8 sort otherwise than UTF-16.
+      // UTF-8 sorts differently from UTF-16 only from U+E000 on.
       if (a !== b) return a < 0xee || b < 0xee ? a - b : this.key < other.key ? -1 : 1
     }
     return this.#valueAt - i - (other.#valueAt - j)

@@ -1,17 +1,17 @@
+// Scans several runs (sorted files of a stream job's state) as one, by merging a cursor for each.
 import type { Run } from './run.ts'
 import { BlockReader } from './run-format.ts'
 
 const maxBlocksAtOnce = 32
 
-/** The place of a scan in one run. */
 class Cursor {
   entry = new BlockReader(Buffer.alloc(0))
   readonly run: Run
-  /** The newest run has 0. */
+  /** 0 for the newest run. */
   readonly age: number
   #blocks: Buffer[] = []
   #nextBlock: number
-  /** A scan for what is due mostly ends in its first block. */
+  /** Starts small, since a scan for due timers mostly ends in its first block. */
   #blocksAtOnce = 1
 
   constructor(run: Run, age: number, from: string) {
@@ -20,7 +20,7 @@ class Cursor {
     this.#nextBlock = Math.max(0, run.blockOf(from))
   }
 
-  /** `false`: it must be filled. */
+  /** Moves to the next buffered entry. Returns false if `fill` is needed. */
   advance(): boolean {
     while (!this.entry.next()) {
       const block = this.#blocks.shift()
@@ -30,7 +30,7 @@ class Cursor {
     return true
   }
 
-  /** Reads on to the next entry, or the first at or after `from`. `false`: the run has ended. */
+  /** Reads on to the next entry, or the first at or after `from`. Returns false at the end of the run. */
   async fill(from?: string): Promise<boolean> {
     for (;;) {
       this.#blocks = await this.run.blocks(this.#nextBlock, this.#blocksAtOnce)
@@ -42,10 +42,10 @@ class Cursor {
   }
 }
 
-/** `false` ends the scan; it waits for a promise. The entry is valid until the function returns. */
+/** Returning false ends the scan. A promise is awaited. The entry is valid until the function returns. */
 export type Visit = (entry: BlockReader) => boolean | Promise<boolean>
 
-/** Visits the newest entry of each key from `from` on, in order. `runs`: the newest first. `isFinal`: no later scan of them begins before `from`. */
+/** Visits each key's newest entry from `from` on. Pass the newest run first. `isFinal`: no later scan starts lower. */
 export async function scanRuns(
   runs: readonly Run[],
   from: string,
@@ -58,8 +58,8 @@ export async function scanRuns(
   for (const { run, entry } of cursors)
     if (isFinal && entry.key > run.scannedFrom) run.scannedFrom = entry.key
   for (let lowest = cursors[0]; lowest !== undefined; lowest = cursors[0]) {
-    const goesOn = visit(lowest.entry)
-    if (goesOn !== true && !(await goesOn)) return
+    const shouldContinue = visit(lowest.entry)
+    if (shouldContinue !== true && !(await shouldContinue)) return
     for (let older = cursors[1]; older?.entry.compare(lowest.entry) === 0; older = cursors[1])
       if (older.advance() || (await older.fill())) sink(cursors, 1)
       else cursors.splice(1, 1)

@@ -1,3 +1,6 @@
+// The state of one instance of a stream job, as a log-structured merge tree (O'Neil and others, 1996): a stack of
+// immutable sorted runs, newest first. A run that a checkpoint names is kept until a later one is committed without
+// it.
 import type { Operation } from '../../../core/contracts/store.ts'
 import { Run, type Wanted } from './run.ts'
 import type { BlockReader, RunInfo } from './run-format.ts'
@@ -5,11 +8,11 @@ import { scanRuns } from './run-scan.ts'
 import { RunWriter } from './run-writer.ts'
 import type { Shelf } from './shelf.ts'
 
-/** What may be dropped. */
+/** Says which entries a merge may drop. */
 export interface Expiry {
-  /** Timed keys below this one. */
+  /** Timed keys below this one may be dropped. */
   readonly frontier: string
-  /** Entries that expire by then. */
+  /** Entries that expire by this time may be dropped. */
   readonly passedMs: number
 }
 
@@ -22,26 +25,22 @@ export interface CheckpointRuns {
 }
 
 const minMerged = 4
-/** With more runs than this the instance waits for its merges. */
+/** With more runs than this, the instance waits for its merges. */
 const maxRuns = 32
 
-/**
- * The runs that together hold the state of an instance, the newest first: a log-structured merge tree (O'Neil and others, 1996) on a shelf. A run that a checkpoint names stays
- * until a later checkpoint is committed that does not.
- */
 export class RunStack {
   readonly #shelf: Shelf
-  /** Of the instance's tenure: it begins the names of its runs. */
+  /** The owner's fencing token. The names of its runs begin with it. */
   readonly #token: number
   readonly #runs: Run[]
   readonly #merging = new Map<readonly Run[], Promise<void>>()
-  /** Named by the last committed checkpoint, or written since, and not needed any more. */
+  /** Runs that are no longer needed, and can be removed after the next checkpoint. */
   #obsolete: Run[] = []
   #written = 0
   #failure: { readonly error: unknown } | undefined
   #isClosed = false
 
-  /** With token 0 it only reads. */
+  /** Pass the token 0 if you only read. */
   static async open(shelf: Shelf, infos: readonly RunInfo[], token: number): Promise<RunStack> {
     return new RunStack(shelf, await Promise.all(infos.map((info) => Run.open(shelf, info))), token)
   }
@@ -56,7 +55,7 @@ export class RunStack {
     return [...this.#runs]
   }
 
-  /** Removes what earlier owners wrote and never committed, or did not get to remove. */
+  /** Removes the runs that earlier owners never committed, or failed to remove. */
   async sweep(): Promise<void> {
     const needed = new Set(this.#runs.map(({ info }) => info.name))
     for (const name of await this.#shelf.list())
@@ -80,13 +79,13 @@ export class RunStack {
     if (run !== undefined) this.#runs.unshift(run)
   }
 
-  /** `isAtomic`: checkpoints are single transactions, which can carry `operations`. Rejects with the failure of a merge. */
+  /** With `isAtomic`, a checkpoint is one transaction that can carry `operations`. Rejects if a merge has failed. */
   async forCheckpoint({ frontier }: Expiry, isAtomic = false): Promise<CheckpointRuns> {
     while (this.#runs.length > maxRuns && this.#merging.size > 0) await Promise.race(this.#merging.values())
     if (this.#failure !== undefined) throw this.#failure.error
-    const isMerged = new Set([...this.#merging.keys()].flat())
+    const beingMerged = new Set([...this.#merging.keys()].flat())
     for (const run of this.all)
-      if (run.lastKey < frontier && !isMerged.has(run)) this.#replace([run], undefined)
+      if (run.lastKey < frontier && !beingMerged.has(run)) this.#replace([run], undefined)
     const obsolete = this.#obsolete.map(({ info }) => info.name)
     this.#obsolete = []
     const { operations = [], left = obsolete } =
@@ -97,17 +96,14 @@ export class RunStack {
     return { runs: this.#runs.map(({ info }) => info), operations, committed }
   }
 
-  /** Begins to merge the newest runs, when they are together as large as the next older one. `done` is called when that has ended in either way. */
+  /** Starts to merge the newest runs once they are together as large as the next. Calls `done` however that ends. */
   mergeWhenDue(expiry: Expiry, done: () => void): void {
-    const isMerged = new Set([...this.#merging.keys()].flat())
+    const beingMerged = new Set([...this.#merging.keys()].flat())
     const chosen: Run[] = []
     let bytes = 0
     for (const run of this.#runs) {
-      if (
-        isMerged.has(run) ||
-        (chosen.length > 0 && run.info.bytes > 1.25 * bytes && this.#runs.length < maxRuns)
-      )
-        break
+      const isTooLarge = chosen.length > 0 && run.info.bytes > 1.25 * bytes && this.#runs.length < maxRuns
+      if (beingMerged.has(run) || isTooLarge) break
       chosen.push(run)
       bytes += run.info.bytes
     }
@@ -128,7 +124,7 @@ export class RunStack {
   }
 
   async #merge(runs: readonly Run[], { frontier, passedMs }: Expiry): Promise<void> {
-    // Above older runs, a deleted or expired entry must stay: it hides theirs.
+    // Unless the oldest run is merged too, a deleted or expired entry must stay to hide the older ones.
     const isBottom = runs.at(-1) === this.#runs.at(-1)
     const writer = this.writer(runs.reduce((sum, { info }) => sum + info.entries, 0))
     await scanRuns(runs, frontier, (entry) => {
@@ -139,11 +135,8 @@ export class RunStack {
   }
 
   #replace(runs: readonly Run[], merged: Run | undefined): void {
-    this.#runs.splice(
-      this.#runs.indexOf(runs[0] as Run),
-      runs.length,
-      ...(merged === undefined ? [] : [merged]),
-    )
+    const at = this.#runs.indexOf(runs[0] as Run)
+    this.#runs.splice(at, runs.length, ...(merged === undefined ? [] : [merged]))
     this.#obsolete.push(...runs)
   }
 }
@@ -152,7 +145,7 @@ export function isExpired(expiresMs: number, timeMs: number): boolean {
   return expiresMs !== 0 && expiresMs <= timeMs
 }
 
-/** Piece by piece, as a shelf in the store needs it. */
+/** Copies a run entry by entry, since storage in the store needs it in pieces. */
 export async function copyRun(from: Shelf, info: RunInfo, to: Shelf, name: string): Promise<RunInfo> {
   const writer = new RunWriter(to, name, info.entries)
   await scanRuns([await Run.open(from, info)], '', (entry) => {

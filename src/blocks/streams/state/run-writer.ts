@@ -6,13 +6,13 @@ import { maxPieceBytes, type Shelf } from './shelf.ts'
 import { keyOf } from './state-keys.ts'
 import { packValue } from './value-codec.ts'
 
-/** What one look-up reads. */
+/** The size of a block, which is what one lookup reads. */
 const blockBytes = 8 * 1024
 const maxValueBytes = 8 * 1024 * 1024
 const maxExpiresMs = 2 ** 48 - 1
 const maxGatheredBytes = 1024 * 1024
 
-/** Writes a run. Keys come in order; after each the caller awaits `write` if it `isFull`. */
+/** Writes a run, a sorted file of stream state. Add keys in order, and await `write` whenever `isFull` is true. */
 export class RunWriter {
   readonly #shelf: Shelf
   readonly #name: string
@@ -20,7 +20,7 @@ export class RunWriter {
   readonly #positions = [0]
   readonly #filter: Uint8Array
   #lastKey = ''
-  /** In the block. */
+  /** The position of the last entry in the current block. */
   #lastAt = 0
   #entries = 0
   #block = Buffer.allocUnsafe(2 * blockBytes)
@@ -39,7 +39,7 @@ export class RunWriter {
     return this.#bytes - this.#writtenBytes >= maxGatheredBytes
   }
 
-  /** Without a value the key is deleted. Returns the bytes of the entry. */
+  /** An `undefined` value deletes the key. Returns the entry's size. */
   add(key: string, value: unknown, expiresMs: number): number {
     const packed = value === undefined ? undefined : packValue(value)
     const valueBytes = packed?.byteLength ?? 0
@@ -72,7 +72,7 @@ export class RunWriter {
     await this.#shelf.write(this.#name, position, pieces)
   }
 
-  /** The run is durable when this resolves, or with the next checkpoint (see `Shelf`). Without entries there is none. */
+  /** The run is durable when this resolves, or with the next checkpoint. Returns `undefined` if it has no entries. */
   async finish(): Promise<Run | undefined> {
     if (this.#entries === 0) return undefined
     this.#endBlock()
@@ -97,11 +97,8 @@ export class RunWriter {
   }
 
   #keyAt(at: number): string {
-    return this.#block.toString(
-      'utf8',
-      at + entryHeadBytes,
-      at + entryHeadBytes + this.#block.readUInt16LE(at),
-    )
+    const keyAt = at + entryHeadBytes
+    return this.#block.toString('utf8', keyAt, keyAt + this.#block.readUInt16LE(at))
   }
 
   #added(hash: number, bytes: number): void {

@@ -11,16 +11,16 @@ export interface Wanted {
 }
 
 const maxReadBytes = 512 * 1024
-/** Blocks that are wanted and no further apart are read in one go, with those between them. */
+/** Wanted blocks that are at most this far apart are read together, with those between them. */
 const maxGapBlocks = 6
 const readsAtOnce = 8
 
-/** One run, of which only the footer is in memory. Methods reject with `corrupt`, and as the shelf does. */
+/** Reads a run: an immutable, sorted file of stream state. Only its footer is in memory. Damage gives `corrupt`. */
 export class Run {
   readonly info: RunInfo
   readonly #shelf: Shelf
   readonly #footer: Footer
-  /** No key below this one will be scanned any more, or is there. */
+  /** Scans can skip all keys below this one, which are absent or have been passed. */
   scannedFrom: string
 
   static async open(shelf: Shelf, info: RunInfo): Promise<Run> {
@@ -44,7 +44,7 @@ export class Run {
     return this.#footer.lastKey
   }
 
-  /** Calls `found` for those that it has, and resolves with the others. */
+  /** Calls `found` for each key that the run has, and resolves with the others. */
   async find<Item extends Wanted>(
     wanted: readonly Item[],
     found: (item: Item, entry: BlockReader) => void,
@@ -75,13 +75,13 @@ export class Run {
     return absent
   }
 
-  /** The block that would hold the key; -1 before the first. */
+  /** The block that would hold the key, or -1 if it sorts before the first. */
   blockOf(key: string): number {
     const { firstKeys } = this.#footer
     return firstWhere(firstKeys.length, (i) => (firstKeys[i] as string) > key) - 1
   }
 
-  /** At most `count` blocks from `first` on; none past the end. */
+  /** Reads at most `count` blocks from `first` on. */
   async blocks(first: number, count: number): Promise<Buffer[]> {
     const end = Math.min(first + count, this.#footer.firstKeys.length)
     if (end <= first) return []

@@ -1,11 +1,12 @@
-// The state of an instance has timed entries, and others. Timed ones sort by their time and before all others, so the watermark passes them from the front.
+// The keys of a stream instance's state. A timed entry, such as a window or timer, belongs to an event time. Timed
+// keys sort by that time and before all others, so the watermark passes them from the front.
 const timeDigits = 10
 
-/** In place of a time: the entry of a key, and one with events that wait for their turn. */
+/** These replace the time for a key's own entry, and for a chunk of events that are held back. */
 export const plain = -1
 export const held = -2
 
-/** Of an entry, or between two. */
+/** The position of an entry, or between two entries. */
 export interface Position {
   readonly timeMs: number
   readonly key: string
@@ -20,7 +21,7 @@ export function after({ timeMs, key }: Position): Position {
   return { timeMs, key: `${key}\0` }
 }
 
-/** What the stored keys of a time begin with. */
+/** The prefix of the stored keys of a time. */
 export function prefixOf(timeMs: number): string {
   if (timeMs < 0) return timeMs === plain ? 'k' : 'h'
   return `@${timeMs.toString(36).padStart(timeDigits, '0')}`

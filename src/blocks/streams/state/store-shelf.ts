@@ -6,10 +6,10 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 import { maxPieceBytes, type Shelf } from './shelf.ts'
 
 const piecesPerTxn = 100
-/** These bound a checkpoint's transaction. A run this small is written in one call. */
+/** Small runs are written in the checkpoint's own transaction. These limits bound its size. */
 const smallRuns = { maxBytes: 16 * 1024, maxUnwritten: 4, max: 32 }
 
-/** Each piece is a key: `PREFIX/RUN/POSITION`. */
+/** Stores a stream instance's state in the store. Each piece of a sorted run is a key: `PREFIX/RUN/POSITION`. */
 export class StoreShelf implements Shelf {
   readonly #store: Store
   readonly #prefix: string
@@ -43,16 +43,14 @@ export class StoreShelf implements Shelf {
 
   async read(run: string, position: number, length: number): Promise<Uint8Array> {
     const small = this.#small.get(run)
-    // A copy, because decoded values may be views that the user changes.
+    // Return a copy, because decoded values may be views that the user changes.
     if (small !== undefined) return Buffer.from(small.subarray(position, position + length))
     const range = { key: this.#keyOf(run, position), end: this.#keyOf(run, position + length) }
     const { kvs } = await readWholeRange(this.#store, range, {})
     const bytes = Buffer.concat(kvs.map(({ value }) => value))
     if (bytes.length === length) return bytes
-    throw refusal(
-      'not-found',
-      `the stream job's checkpoint data at ${this.#prefix}${run} is missing from the store`,
-    )
+    const message = `the stream job's checkpoint data at ${this.#prefix}${run} is missing from the store`
+    throw refusal('not-found', message)
   }
 
   list(): Promise<string[]> {

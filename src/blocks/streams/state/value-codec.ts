@@ -3,21 +3,20 @@ import { deserialize, serialize } from 'node:v8'
 import { Packr, Unpackr } from 'msgpackr'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 
-// Records tell objects from maps. The other types come back as they went, which JSON would not do: that would show only after a crash.
+// Encodes a stream job's state, and its events between stages, as MessagePack. With these options, objects, maps and
+// other types come back as they were. JSON would change them, which would show only after a crash.
 const options = { useRecords: true, moreTypes: true, copyBuffers: true, useBigIntExtension: true }
 const packr = new Packr({ ...options, writeFunction: refuseFunction } as typeof options)
 const unpackr = new Unpackr(options)
 
-/**
- * Names of fields can be users' text. MessagePack's library renames `__proto__` and tries to call `toJSON`, so such values take V8's slower form. It begins with a byte that
- * MessagePack never uses.
- */
+// Field names can be users' text, but the library renames `__proto__` and tries to call `toJSON`. Such values take
+// V8's slower format, after this byte, which MessagePack never uses.
 const clonedMark = 0xc1
 const protoName = Buffer.from('__proto__')
 
 class FunctionRefused extends TypeError {}
 
-/** For state, and for events between stages. The bytes may be a view of a larger buffer. */
+/** The result may be a view of a larger buffer. */
 export function packValue(value: unknown): Uint8Array {
   try {
     const packed = packr.pack(value)
@@ -28,20 +27,15 @@ export function packValue(value: unknown): Uint8Array {
   return Buffer.concat([Buffer.of(clonedMark), serialize(value)])
 }
 
-/** Throws `corrupt`. */
 export function unpackValue(bytes: Uint8Array): unknown {
   try {
     return bytes[0] === clonedMark ? deserialize(Buffer.from(bytes.subarray(1))) : unpackr.unpack(bytes)
   } catch (cause) {
-    throw new AlthingError(
-      'corrupt',
-      'a stored event or state value of a stream job is damaged, and cannot be decoded',
-      { cause },
-    )
+    throw damaged('a stored event or state value of a stream job', cause)
   }
 }
 
-/** As it would come back from the state. */
+/** A copy of the value, as it would come back from the state. */
 export function copyOf<Value>(value: Value): Value {
   return typeof value === 'object' && value !== null ? (unpackValue(packValue(value)) as Value) : value
 }
@@ -50,7 +44,7 @@ const storedKinds: ReadonlySet<unknown> = new Set(
   [Map, Set, Uint8Array, Buffer].map(({ prototype }) => prototype),
 )
 
-/** It has no function and no instance of a user's class, which the state would not give back. */
+/** True if the value has no function and no instance of a user's class, which the state would not give back. */
 export function isStorable(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || value === null)
     return typeof value !== 'function' && typeof value !== 'symbol'
@@ -61,7 +55,7 @@ export function isStorable(value: unknown, depth = 0): boolean {
   return true
 }
 
-/** Packs values that are read one after the other, so that the names of their fields are written once. */
+/** Packs values that are read one after another, so that the names of their fields are written once. */
 export class SequencePacker {
   #packr: Packr | undefined = new Packr({
     ...options,
@@ -69,40 +63,39 @@ export class SequencePacker {
     writeFunction: refuseFunction,
   } as typeof options)
 
-  /** `undefined`: it needs {@link packValue}, as do all later values. */
+  /** Returns `undefined` if this value needs {@link packValue}. All later ones then need it too. */
   pack(value: unknown, maxBytes: number): Uint8Array | undefined {
     try {
       const packed = this.#packr?.pack(value)
       if (packed === undefined || (packed.length <= maxBytes && !hasProtoName(packed))) return packed
     } catch {
-      // `packValue` tells why, if it fails too.
+      // `packValue` reports the reason, if it fails too.
     }
     this.#packr = undefined
     return undefined
   }
 }
 
-/** Throws `corrupt`. */
 export function unpackSequence(bytes: Uint8Array): unknown[] {
   try {
     return bytes.length === 0 ? [] : new Unpackr({ ...options, sequential: true }).unpackMultiple(bytes)
   } catch (cause) {
-    throw new AlthingError(
-      'corrupt',
-      'a batch of events between two stages of a stream job is damaged, and cannot be decoded',
-      { cause },
-    )
+    throw damaged('a batch of events between two stages of a stream job', cause)
   }
 }
 
-/** A call into Node.js costs more than a look at a short value. */
+/** Short values are scanned here first, since a call into Node.js costs more. */
 function hasProtoName(packed: Buffer): boolean {
   if (packed.length > 200) return packed.includes(protoName)
-  // Every second byte is enough to meet one of two underscores in a row.
+  // Checking every second byte finds one of any two underscores in a row.
   for (let i = 1; i < packed.length; i += 2)
     if (packed[i] === 0x5f && (packed[i - 1] === 0x5f || packed[i + 1] === 0x5f))
       return packed.includes(protoName)
   return false
+}
+
+function damaged(what: string, cause: unknown): AlthingError {
+  return new AlthingError('corrupt', `${what} is damaged, and cannot be decoded`, { cause })
 }
 
 function refuseFunction(): never {
