@@ -1,3 +1,4 @@
+// The keys that actors use and how long each kind lasts, for backup, migration and `doctor`.
 import { markMigrated } from '../../core/block/pairing.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'

@@ -1,4 +1,4 @@
-// What the store holds of one kind, under /althing/actors/NAME/. The actors' own parts lie under the kind's prefix.
+// The keys of one actor type ("kind"), under /althing/actors/NAME/. State fields ("parts") are under the type's prefix.
 //
 //     kind                     the settings that all processes share
 //     parts                    the state's first fields
@@ -66,31 +66,31 @@ export interface PartsRecord {
 }
 
 export interface SchemaRecord {
-  /** The highest that any host has had, and at least 2 once there are redo logs. Above 1, hosts read each actor's version. */
+  /** The highest version that any host has had; at least 2 once redo logs exist. Above 1, hosts read each actor's. */
   readonly version: number
   /** Every field that any host has had. */
   readonly parts: readonly string[]
 }
 
-/** A host gets a new id and a new secret with each lease. */
+/** A host's entry in the directory. A host gets a new id and a new secret with each lease. */
 export interface HostRecord extends ProcessRecord {
-  /** For callers without peer keys. Usually the same as `tlsAddress`. */
+  /** The address for callers without peer keys (pre-shared TLS keys). Usually the same as `tlsAddress`. */
   readonly address: string
-  /** Where it accepts its peer key. Absent where the runtime has no peer keys. */
+  /** The address for callers with peer keys. Absent if the runtime has none. */
   readonly tlsAddress?: string | undefined
   /** Callers prove that they have read it. A cluster shows it only to those who may write this record. */
   readonly secret: string
-  /** Callers without peer keys encrypt their frames, which may leave the machine. */
+  /** True if callers without peer keys must encrypt their frames, because these may leave the machine. */
   readonly isSealed: boolean
   /** Always written: hosts of the previous release monitor only those that have it. */
   readonly acceptsMonitors?: true
-  /** Its `Network.stackId`. Absent with `advertise` or a fixed port, which a successor may be about to bind. */
+  /** The host's `Network.stackId`. Absent with `advertise` or a fixed port, which a successor may soon bind. */
   readonly stackId?: string | undefined
   /** Includes the built-in methods. During a deploy, they differ between hosts. */
   readonly methods: readonly string[]
   readonly version?: number | undefined
   readonly stated?: StatedOptions | undefined
-  /** It takes no partitions, and only finishes its running methods. */
+  /** True once the host takes no more partitions, and only finishes its running methods. */
   readonly isLeaving?: boolean | undefined
 }
 
@@ -107,7 +107,7 @@ export interface HostMetricsRecord {
 }
 
 export interface CrashRecord {
-  /** Includes the owner that has written it, which deletes it unless it dies. */
+  /** Counts the owner that wrote the record too. That owner deletes the record unless it dies. */
   readonly crashes: number
   /** The key of the tell or timer that is running alone. */
   readonly alone?: string | undefined
@@ -117,23 +117,23 @@ export interface MailRecord {
   readonly id: string
   readonly method: string
   readonly input?: unknown
-  /** The user's key, which calls share. */
+  /** The user's idempotency key. Calls and tells share these keys. */
   readonly key?: string | undefined
   /** The sender. A failing tell delays only later ones with the same sender and receiver. */
   readonly from?: string
-  /** It replays a timer. */
+  /** True if the tell replays a timer's dead letter. */
   readonly isTimer?: boolean
   /** Always written: without it, a host of the previous release may not retry a tell that throws. */
   readonly isRetried?: true | undefined
-  /** The option of a sender outside any actor. Its host may not have it. */
+  /** The `attempts` option of a sender outside any actor. The receiver's host may not have set it. */
   readonly attempts?: number | undefined
   readonly traceparent?: string
-  /** The tells in a row that have carried this trace, this one included. */
+  /** How many tells in a row have carried this trace, including this one. */
   readonly hops?: number
 }
 
 export interface EffectRecord {
-  /** The sender. */
+  /** The id of the sending actor. */
   readonly id: string
   readonly type: 'send' | 'job' | 'workflow' | 'publish'
   readonly target: string
@@ -142,15 +142,15 @@ export interface EffectRecord {
   readonly settings?: object
   /** The time of the call, if a `delay` counts from there. */
   readonly atMs?: number | undefined
-  /** For owned work. */
+  /** The method that gets the ending of the job or workflow. */
   readonly onEnd?: { readonly method: string } | undefined
   readonly traceparent?: string | undefined
 }
 
-/** Keys that wait to be delivered, in order. */
+/** A family of keys that wait to be delivered in order: tells, due timers or effects. */
 export type Tray = 'mail' | 'due' | 'outbox'
 
-/** The keys that begin with their partition, and move with it. */
+/** The families of keys that begin with their partition, and move with it between homes. */
 export const families = [
   ...(['mail', 'due', 'outbox', 'data', 'ids', 'timers', 'dead', 'told', 'receipts/late'] as const),
   ...(['late', 'recent', 'kept', 'relay', 'heard'] as const),
@@ -169,7 +169,7 @@ export class ActorKeys {
   readonly live: string
   readonly hosts: string
   readonly owners: string
-  readonly figures: string
+  readonly metrics: string
   readonly gates: string
   readonly receipts: string
   readonly results: string
@@ -194,7 +194,7 @@ export class ActorKeys {
     this.live = `${root}live/`
     this.hosts = `${root}live/hosts/`
     this.owners = owners
-    this.figures = `${root}figures/`
+    this.metrics = `${root}figures/`
     this.gates = `${root}gates/`
     this.receipts = `${root}receipts/`
     this.results = `${root}results/`
@@ -225,10 +225,10 @@ export class ActorKeys {
   }
 
   reach(host: string): string {
-    return `${this.figures}${host}/homes`
+    return `${this.metrics}${host}/homes`
   }
 
-  /** Where a partition of a spread type stores a key that it writes, so that all of them move with it. */
+  /** Maps a written key to its place in a spread type's home, so that it moves with the writing partition. */
   inHome(partition: number, key: string): string {
     if (key.startsWith(this.results)) return this.of('kept', partition, key.slice(this.results.length))
     if (!key.startsWith(this.mail)) return key

@@ -1,5 +1,5 @@
 import { isDate } from '../../core/base/any-realm.ts'
-import { type WorkPort, workPorts } from '../../core/block/owned-work.ts'
+import { type WorkPort, workPortOf } from '../../core/block/owned-work.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import type { OptionConflict, Statement } from '../../core/block/stated-options.ts'
@@ -32,38 +32,23 @@ const maxParts = 32
 const maxPartitions = 1_024
 const maxDepth = 200
 const optionNames = [
-  ...[
-    'state',
-    'methods',
-    'schemas',
-    'wake',
-    'sleep',
-    'prefix',
-    'partitions',
-    'watched',
-    'keepKeysFor',
-    'attempts',
-    'backoff',
-  ],
-  ...['timeout', 'readOnly', 'targets', 'version', 'migrate', 'copyValues'],
+  ...['state', 'methods', 'schemas', 'wake', 'sleep', 'prefix', 'partitions', 'watched', 'keepKeysFor'],
+  ...['attempts', 'backoff', 'timeout', 'readOnly', 'targets', 'version', 'migrate', 'copyValues'],
 ]
 const targetVerbs = { job: 'add', workflow: 'start', publish: 'publish' } as const
 
-/** The definition behind each handle that `open` has returned. */
-export const kindsOfHandles = new WeakMap<object, ActorKind>()
-
-/** The checked definition of the actors of one name. */
+/** The validated definition of an actor type. A "part" is a field of its state. */
 export class ActorKind {
   readonly name: string
   readonly keys: ActorKeys
   readonly prefix: string
-  /** `undefined`: the number that the store has, or the default. */
+  /** `undefined` means the number that the store has recorded, or else the default. */
   readonly partitions: number | undefined
   readonly watched: readonly string[]
-  /** Methods get {@link initialState} instead. */
+  /** The initial state. Methods get {@link initialState} instead, which has its own copies of dates. */
   readonly defaults: AnyState
   readonly dates = new StateDates()
-  /** Each part, with the start of its keys. */
+  /** The key prefix of each state field. */
   readonly parts: ReadonlyMap<string, string>
   readonly methods: ReadonlyMap<string, AnyMethod>
   readonly wake: AnyOptions['wake']
@@ -73,11 +58,11 @@ export class ActorKind {
   readonly version: number
   readonly migrate: AnyOptions['migrate']
   readonly copiesValues: boolean
-  /** Of the targets that are Althing's own workflows and queues. */
+  /** The ports of those targets that are Althing's own workflows and queues, and so can report endings. */
   readonly ports: readonly WorkPort[]
-  /** Between the options of the hosts. */
+  /** The options on which the hosts disagree. */
   conflicts: readonly OptionConflict[] = []
-  /** Includes those of the hosts. */
+  /** This definition's options, merged with those that the hosts have set. */
   #options: StatedOptions
   readonly #hasDates: boolean
   readonly #targets: readonly ActorTarget[]
@@ -114,7 +99,7 @@ export class ActorKind {
     if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
     this.copiesValues = copyValues
     this.#targets = checkedTargets(options.targets)
-    this.ports = this.#targets.flatMap((target) => workPorts.get(target) ?? [])
+    this.ports = this.#targets.flatMap((target) => workPortOf(target) ?? [])
   }
 
   /** `Infinity` unless a definition sets `timeout`. */
@@ -143,7 +128,7 @@ export class ActorKind {
     return new RetryPolicy(this.#options)
   }
 
-  /** Takes over the options that the hosts have set. They are given oldest first. */
+  /** Adopts the options that the hosts have set. Pass the hosts oldest first. */
   follow(hosts: readonly Statement<StatedOptions>[]): void {
     this.#options = mergedOptions([...hosts, { program: '', options: this.stated }]).options
     this.conflicts = mergedOptions(hosts).conflicts
@@ -155,7 +140,7 @@ export class ActorKind {
     return Object.freeze(Object.fromEntries(fields))
   }
 
-  /** Throws `invalid-argument` unless `targets` has it. */
+  /** Returns the queue, workflow or topic. Throws `invalid-argument` unless the `targets` option lists it. */
   target(type: keyof typeof targetVerbs, name: string): ActorTarget {
     const target = this.#targets.find((each) => each.name === name && targetVerbs[type] in each)
     if (target !== undefined) return target
@@ -172,24 +157,19 @@ export class ActorKind {
     const target = this.target(kind, name)
     const port = this.portOf(kind, name)
     if (port !== undefined) return port
-    throw invalidArgument(
-      'targets',
-      target.name,
-      'the result of workflows.open or queues.open, if you set onEnd',
-    )
+    const expected = 'the result of workflows.open or queues.open, if you set onEnd'
+    throw invalidArgument('targets', target.name, expected)
   }
 
-  /**
-   * For the sender of a tell or timer. Throws `invalid-argument`, or returns a promise if the schema does. The input is
-   * stored as it was given, since the host applies the schema to it again.
-   */
+  // Checks a tell's or timer's input at its sender. Throws `invalid-argument`, or returns a promise if the schema
+  // does. The input is stored as it was given, since the host applies the schema to it again.
   checkInput(method: string, input: unknown): Promise<unknown> | undefined {
     this.assertMethod(method)
     const schema = this.#schemas.get(method)
     return schema && (withValidInput(schema, input, () => undefined) as Promise<unknown> | undefined)
   }
 
-  /** A method cannot wait for an asynchronous schema, so only the receiver's host applies that. */
+  /** Like `checkInput`, within a method. That cannot wait, so an asynchronous schema applies only at the receiver. */
   assertInput(method: string, input: unknown): void {
     this.checkInput(method, input)?.catch(() => {})
   }
@@ -215,7 +195,7 @@ function checkedMethods(
   return methods
 }
 
-/** It stays synchronous if the schema is. No retry would help a refused input. */
+/** Validates `input` and passes it to `use`, synchronously if the schema allows. Invalid input is not retried. */
 function withValidInput(schema: StandardSchema, input: unknown, use: (valid: unknown) => unknown): unknown {
   const accepted = (result: SchemaResult<unknown>): unknown => {
     try {
@@ -228,25 +208,14 @@ function withValidInput(schema: StandardSchema, input: unknown, use: (valid: unk
   return 'then' in result ? result.then(accepted).then(use) : use(accepted(result))
 }
 
-/**
- * Freezes a value and all that it holds, so that nothing changes the state behind the store's back. Throws `invalid-argument` for a value that would come back
- * from the store as something else.
- */
+// Freezes a value deeply, so that the state cannot change without being stored. Throws `invalid-argument` for a value
+// that would come back from the store as something else.
 export function frozenJson<T>(field: string, value: T, depth = 0): T {
   if (typeof value !== 'object') {
-    const isJson =
-      typeof value === 'number'
-        ? Number.isFinite(value)
-        : typeof value === 'string' ||
-          typeof value === 'boolean' ||
-          typeof value === 'bigint' ||
-          value === undefined
-    if (isJson) return value
-    throw invalidArgument(
-      `a value in ${field}`,
-      typeof value === 'number' ? value : `a ${typeof value}`,
-      'JSON',
-    )
+    if (typeof value === 'function' || typeof value === 'symbol')
+      throw invalidArgument(`a value in ${field}`, `a ${typeof value}`, 'JSON')
+    if (typeof value !== 'number' || Number.isFinite(value)) return value
+    throw invalidArgument(`a value in ${field}`, value, 'JSON')
   }
   if (value === null || Object.isFrozen(value)) return value
   if (depth > maxDepth)

@@ -1,3 +1,5 @@
+// Lists actor types and actors straight from the store, without a host. A type's data may be spread over several
+// stores, its "homes".
 import { byteStringFromText, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { readKeys } from '../../core/block/key-operations.ts'
@@ -21,43 +23,41 @@ import type { ActorPageOptions } from './actor-types.ts'
 import { homeOf, homesIn, type HomesRecord, mainHome } from './homes/home-map.ts'
 import { type HomeAccess, Locator } from './homes/locator.ts'
 
-/** Where an actor type keeps its data. */
+/** Where an actor type keeps its data. `parts` are the state's fields, including those of earlier versions. */
 export interface Layout extends KindRecord {
   readonly keys: ActorKeys
-  /** Includes the fields of earlier versions. */
   readonly parts: readonly string[]
   readonly homes: HomesRecord | undefined
 }
 
-/** `undefined` if the type has never been used. */
+/** Returns `undefined` if the type has never been used. */
 export async function findLayout(
   store: Store,
   name: string,
   call?: CallOptions,
 ): Promise<Layout | undefined> {
   const keys = new ActorKeys(name)
-  const [kind, homes, ...lists] = await readKeys(
-    store,
-    [keys.kind, keys.homes, keys.parts, keys.schema],
-    call,
-  )
+  const wanted = [keys.kind, keys.homes, keys.parts, keys.schema]
+  const [kind, homes, ...partLists] = await readKeys(store, wanted, call)
   const { partitions, prefix } = (kind && objectFromBytes<KindRecord>(kind.value)) ?? {}
   if (partitions === undefined || prefix === undefined) return undefined
-  const parts = new Set(lists.flatMap((kv) => (kv && objectFromBytes<PartsRecord>(kv.value)?.parts) ?? []))
+  const parts = new Set(
+    partLists.flatMap((kv) => (kv && objectFromBytes<PartsRecord>(kv.value)?.parts) ?? []),
+  )
   return { keys, partitions, prefix, parts: [...parts], homes: homesIn(homes) }
 }
 
-/** Rejects with `not-found`. */
+/** Like `findLayout`, but rejects with `not-found`. */
 export async function readLayout(store: Store, name: string, call?: CallOptions): Promise<Layout> {
   const layout = await findLayout(store, name, call)
   if (layout !== undefined) return layout
-  // A role for one type may not list the others.
+  // The names are only for a suggestion, and a role for one type may not be allowed to list them.
   const names = await storedNames(store, actorsPrefix, call ?? {}).catch(ifError('permission-denied', []))
   const message = `no process has called or hosted an actor type named '${name}'${didYouMean(name, names)}`
   throw refusal('not-found', message, { name })
 }
 
-/** Reads from an actor type's homes, and starts again if a partition has moved meanwhile. Rejects with `not-found`. */
+/** Runs `read` on a type's homes, and repeats it if a partition has moved meanwhile. Rejects with `not-found`. */
 export async function withLayout<T>(
   access: HomeAccess,
   name: string,
@@ -89,7 +89,7 @@ export async function listActors(
   return page.map(([id]) => id)
 }
 
-/** Across all types, in the order of ids, so exact matches come first. */
+/** Searches all types. The results are sorted by id, so exact matches come first. */
 export async function findActors(
   access: HomeAccess,
   page: { readonly prefix: string; readonly limit: number },
@@ -118,14 +118,14 @@ export function checkedPage({ prefix = '', after = '', limit = 100 }: ActorPageO
   return { prefix, after, limit: wholeNumber('limit', limit, 1, 1_000) }
 }
 
-/** The names under `root` that have this prefix and follow `after`. Its start may be past its end. */
+/** The keys under `root` that have this prefix and sort after `after`. The span's start may be past its end. */
 export function spanAfter(root: string, prefix: string, after: string): KeySpan {
   const { key, end } = prefixRange(root + byteStringFromText(prefix))
   const next = `${root}${byteStringFromText(after)}\0`
   return { key: next > key ? next : key, end }
 }
 
-/** The first distinct names under several key prefixes in each home, with their values. A name begins with its actor's id. */
+/** Merges the first names under several key prefixes in each home into a page. A name begins with an actor's id. */
 export async function mergedPage(
   access: HomeAccess,
   name: string,
@@ -144,12 +144,8 @@ export async function mergedPage(
         const isHere = (key: string): boolean =>
           homeOf(layout.homes, partitionOf(textOfKey(key).split('\t')[0] as string, layout.partitions)) ===
           home
-        return await pageIn(
-          await locator.open(home),
-          rootsOf(layout, home),
-          { prefix, after, limit, keysOnly, isHere },
-          call,
-        )
+        const request = { prefix, after, limit, keysOnly, isHere }
+        return await pageIn(await locator.open(home), rootsOf(layout, home), request, call)
       }),
     )
   const pages = await withLayout(access, name, call, read, known)
@@ -158,7 +154,7 @@ export async function mergedPage(
 
 interface PageRequest extends Required<Pick<ActorPageOptions, 'prefix' | 'after' | 'limit'>> {
   readonly keysOnly: boolean
-  /** False for the copies that a move has in a home. */
+  /** False for a key of a partition that this home does not serve, such as a copy made by a move. */
   readonly isHere: (name: string) => boolean
 }
 
@@ -173,16 +169,16 @@ async function pageIn(
     .filter(({ range }) => range.key < range.end)
   let page: Page = []
   while (spans.length > 0) {
-    const some = spans.splice(0, Math.min(32, limitsOf(store.capabilities).txnOperationsMax))
-    const { replies } = await store.txn({ then: some.map(({ range }) => ({ op: 'range', ...range })) }, call)
+    const batch = spans.splice(0, Math.min(32, limitsOf(store.capabilities).txnOperationsMax))
+    const { replies } = await store.txn({ then: batch.map(({ range }) => ({ op: 'range', ...range })) }, call)
     const found = new Map(page)
-    for (const [index, { root, range }] of some.entries()) {
+    for (const [index, { root, range }] of batch.entries()) {
       const reply = replies[index]
-      const isWhole =
+      const isComplete =
         reply?.op === 'range' &&
         (!reply.more || reply.kvs.filter(({ key }) => isHere(key.slice(root.length))).length === limit)
       let left = limit
-      for await (const { key, value } of isWhole ? reply.kvs : keysIn(store, range, call)) {
+      for await (const { key, value } of isComplete ? reply.kvs : keysIn(store, range, call)) {
         if (!isHere(key.slice(root.length))) continue
         found.set(key.slice(root.length), value)
         if (--left === 0) break

@@ -1,3 +1,4 @@
+// The operator's view of actors. Each operation becomes a CLI command and an HTTP route.
 import { z } from 'zod'
 import { formatTable } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'

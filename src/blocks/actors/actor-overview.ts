@@ -1,6 +1,8 @@
+// Reads each actor type's hosts and backlog from the store, for `overview()`, the console and the metrics.
 import { prefixRange } from '../../core/base/bytes.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { sum } from '../../core/base/sum.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
@@ -15,7 +17,7 @@ import { type HomeAccess, Locator } from './homes/locator.ts'
 
 type Backlog = Pick<ActorKindOverview, 'tells' | 'effects' | 'deadLetters'>
 
-/** A home that is down must not hide the others. */
+/** How long to wait for one home (a store of a spread type). A home that is down must not hide the others. */
 const homeTimeoutMs = 3_000
 
 /** Every actor type by name, in key order. */
@@ -31,16 +33,14 @@ export async function readLayouts(store: Store, call: CallOptions = {}): Promise
 export async function readOverview(access: HomeAccess, call: CallOptions): Promise<ActorKindOverview[]> {
   const layouts = [...(await readLayouts(access.store, call))]
   const kinds: ActorKindOverview[] = []
-  while (layouts.length > 0)
-    kinds.push(
-      ...(await Promise.all(
-        layouts.splice(0, 16).map(([name, layout]) => readKind(access, name, layout, call)),
-      )),
-    )
+  while (layouts.length > 0) {
+    const reads = layouts.splice(0, 16).map(([name, layout]) => readKind(access, name, layout, call))
+    kinds.push(...(await Promise.all(reads)))
+  }
   return kinds.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Rejects with `not-found`. */
+/** Rejects with `not-found` if the type has never been used. */
 export async function readKnownKind(
   access: HomeAccess,
   name: string,
@@ -59,11 +59,11 @@ async function readKind(
   const { keys, partitions, prefix } = layout
   const [live, metrics, homes] = await Promise.all([
     readWholeRange(store, prefixRange(keys.live), call),
-    readWholeRange(store, prefixRange(keys.figures), call),
+    readWholeRange(store, prefixRange(keys.metrics), call),
     layout.homes && Promise.all(layout.homes.names.map((home) => readHome(access, layout, home, call))),
   ])
   const backlogs = homes ?? [await readBacklog(store, layout, mainHome, call)]
-  const total = (field: keyof Backlog): number => backlogs.reduce((sum, each) => sum + each[field], 0)
+  const total = (field: keyof Backlog): number => sum(backlogs.map((backlog) => backlog[field]))
   const view = viewOf(keys, partitions, live.kvs)
   const awake = new Map(
     metrics.kvs.map(({ key, value }) => [key, objectFromBytes<HostMetricsRecord>(value)?.awake]),
@@ -73,14 +73,14 @@ async function readKind(
     program,
     address: tlsAddress ?? address,
     partitions: view.owners.filter((owner) => owner?.host.id === id).length,
-    awake: awake.get(keys.figures + id) ?? 0,
+    awake: awake.get(keys.metrics + id) ?? 0,
   }))
   return {
     name,
     prefix,
     partitions,
     unowned: view.owners.filter((owner) => owner === undefined).length,
-    awake: hosts.reduce((sum, host) => sum + host.awake, 0),
+    awake: sum(hosts.map((host) => host.awake)),
     tells: total('tells'),
     effects: total('effects'),
     deadLetters: total('deadLetters'),
@@ -104,12 +104,8 @@ async function readHome(
   try {
     const opening = new Locator(access, layout.keys, layout.homes).open(name)
     const reading = opening.then((store) => readBacklog(store, layout, name, { timeoutMs }))
-    return {
-      name,
-      partitions,
-      incoming,
-      ...(await untilAborted(reading, limit.signal, ({ reason }) => reason)),
-    }
+    const backlog = await untilAborted(reading, limit.signal, ({ reason }) => reason)
+    return { name, partitions, incoming, ...backlog }
   } catch (error) {
     if (call.signal?.aborted === true) throw error
     return { name, partitions, incoming, tells: 0, effects: 0, deadLetters: 0, error: errorText(error) }
@@ -120,15 +116,12 @@ async function readHome(
 
 async function readBacklog(store: Store, layout: Layout, home: string, call: CallOptions): Promise<Backlog> {
   const { keys } = layout
-  const under = async (prefix: string) =>
+  const countUnder = async (prefix: string) =>
     (await store.range({ ...prefixRange(prefix), countOnly: true }, call)).count
   const count = async (family: Family): Promise<number> => {
     const copies = copiesIn(layout, home).map((partition) => keys.of(family, partition))
-    const counts = await Promise.all([`${keys.root}${family}/`, ...copies].map(under))
-    return Math.max(
-      0,
-      counts.reduce((rest, copied) => rest - copied),
-    )
+    const [all = 0, ...copied] = await Promise.all([`${keys.root}${family}/`, ...copies].map(countUnder))
+    return Math.max(0, all - sum(copied))
   }
   const [relay, mail, effects, deadLetters] = await Promise.all([
     count('relay'),
@@ -139,7 +132,7 @@ async function readBacklog(store: Store, layout: Layout, home: string, call: Cal
   return { tells: relay + mail, effects, deadLetters }
 }
 
-/** The moving partitions that a home stores but does not serve. */
+/** The moving partitions of which a home holds a copy that it does not serve. */
 function copiesIn({ homes }: Layout, home: string): number[] {
   const move = homes?.move
   if (move === undefined || (move.from !== home && move.to !== home)) return []

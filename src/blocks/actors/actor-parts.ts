@@ -1,79 +1,92 @@
+// The types, limits and names that actors' callers and hosts share. A tell is a one-way call that is stored first.
 import type { OpenHome } from '../../core/block/operation.ts'
 import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { beginOperation, type Operation } from '../../core/contracts/tracing.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import type { ActorKind } from './actor-kind.ts'
+import { type CallGraph } from './calling/call-cycles.ts'
+import { type SentTells } from './calling/sent-tells.ts'
+import { type Suspects } from './delivery/crash-guard.ts'
 
-/** What callers and hosts of one kind are made of. */
+/** The dependencies of one actor type's callers and hosts. */
 export interface ActorParts extends LeaseParts {
   readonly openHome?: OpenHome | undefined
   readonly program: string
   readonly kind: ActorKind
+  readonly client: ClientState
   readonly topics?: (() => TopicService) | undefined
-  /** The host has returned during a shutdown. It serves calls, but starts no tells or timers. */
+  /** True for a host that has restarted during a shutdown. It serves calls, but starts no tells or timers. */
   readonly isStandIn?: boolean
 }
 
-/** A call or a tell on its way through a host. It gets exactly one of the four answers. */
+/** State that all actor types on one store client share. The fields are set when their code loads. */
+export interface ClientState {
+  callGraph?: CallGraph
+  suspects?: Suspects
+  /** By actor type. */
+  sentTells?: Map<string, SentTells>
+}
+
+/** A call or a tell on its way through a host. It gets exactly one of `succeed`, `fail`, `refuse` and `again`. */
 export interface Request {
-  /** A caller in this process still waits, and gets what the method throws with its stack. */
+  /** True while a caller in this process waits. That caller gets the method's own error, with its stack. */
   readonly isAwaitedHere?: boolean
-  /** Its answer can be lost on the way. */
+  /** True for a call from another process, whose answer can be lost on the way. */
   readonly isRemote?: boolean
   /** Names the calling process. A tell has none. */
   readonly caller?: string | undefined
   readonly id: string
   readonly method: string
   readonly input: unknown
-  /** The user's key. */
+  /** The user's idempotency key. */
   readonly key: string | undefined
-  /** The caller's own `keepKeysFor`, which its host may not have. */
+  /** The caller's own `keepKeysFor`, which the host's definition may lack. */
   readonly keepMs?: number | undefined
-  /** An earlier attempt may have had its effect. */
+  /** True for a resend whose earlier attempt may have taken effect. */
   readonly isRepeat: boolean
-  /** Monotonic. The method does not start after it. */
+  /** On the monotonic clock. The method does not start after this time. */
   readonly deadlineMs: number
   /** For a tell: its key in the store, which is deleted with the method's changes. */
   readonly mailKey?: string
-  /** For a tell or timer: the request that records this failure, and runs next. Without one, it is retried. */
+  /** For a tell or timer: returns a request that records this failure and runs next. Without one, it is retried. */
   readonly afterFailure?: ((error: unknown) => Request | undefined) | undefined
-  /** For a tell with a key: the request that only consumes it, because a call has done its work. */
+  /** For a keyed tell: returns a request that only deletes the tell, because a call has done its work. */
   readonly asRepeat?: (() => Request) | undefined
   /** For a timer: called when it has to wait for another method of its actor, or for a slow `wake`. */
   readonly waits?: (() => void) | undefined
   /** For a tell: how many tells in a row have carried its trace. */
   readonly hops?: number | undefined
-  /** Its span, if the caller is traced. */
+  /** The call's span, if the caller is traced. */
   readonly operation?: Operation | undefined
-  /** Tells a local call that it has joined or left the scheduler's queue. */
+  /** Notifies a local call that it has joined or left the scheduler's queue. */
   waitIn?(scheduler: { readonly isPaused: boolean } | undefined): void
-  /** Names the call among all calls of all processes. */
+  /** An id that is unique among the calls of all processes. */
   serial(): string
   /** Starts the method, in the caller's trace if there is one. */
   around(work: () => unknown): unknown
-  /** `json` is the result as JSON, if the host has made that already. */
+  /** `json` is the serialized result, if the host already has it. */
   succeed(result: unknown, json: string | undefined): void
   /** The method threw. */
   fail(error: unknown): void
   /** The method did not run, or its changes were not stored. */
   refuse(error: unknown): void
-  /** The actor is not here any more, or not yet. */
+  /** The actor is not on this host, or not yet. The sender should try again. */
   again(mayBeStored: boolean): void
 }
 
 export const actorLimits = {
-  /** A repeat must arrive while the receipt of the first attempt exists. */
+  /** The longest call that can rely on its receipt: a resend must arrive while that receipt exists. */
   maxTimeoutMs: 60_000,
-  /** A host hangs up on a caller that was silent for so long, so no request is older than this. */
+  /** A host hangs up on a caller that was silent for this long, so no request is older than this. */
   maxSilenceMs: 10_000,
   receiptMs: 75_000,
   /** How long an actor waits for a cancelled method that ignores its signal. */
   unwindMs: 5_000,
-  /** Unanswered calls of one caller, and of one host. */
+  /** The most unanswered calls of one caller, and of one host. */
   callsMax: 100_000,
-  /** Calls that wait for one actor. */
+  /** The most calls that wait for one actor. */
   maxMailbox: 10_000,
-  /** The keys that one call writes. */
+  /** The most keys that one call writes. */
   keysMax: 20_000,
   maxUnstoredBytes: 64 * 1024 * 1024,
 } as const
@@ -95,7 +108,7 @@ export function shownMethod(method: string): string {
   return method.replace('\b', '')
 }
 
-/** Like `traceOperation`, but the work's promise keeps a single handler, so that `CallGraph` can see who awaits it. */
+/** Like `traceOperation`, but the work's promise gets only one handler, so that `CallGraph` sees who awaits it. */
 export function traceInChain(span: Parameters<typeof beginOperation>[0], work: () => unknown): unknown {
   const operation = beginOperation(span)
   if (operation === undefined) return work()
@@ -106,7 +119,7 @@ export function traceInChain(span: Parameters<typeof beginOperation>[0], work: (
   }
   const failed = (error: unknown): never => {
     operation.end('failed', error)
-    // As there, the span counts as a handler of the rejection.
+    // As in `traceOperation`, the span counts as a handler of the rejection.
     chained?.catch(() => {})
     throw error
   }
@@ -119,5 +132,5 @@ export function traceInChain(span: Parameters<typeof beginOperation>[0], work: (
   }
 }
 
-/** Begins the generated key of a call that may outlast its receipt. */
+/** The prefix of the key that is generated for a call which may outlast its receipt. */
 export const longCallMark = `\b${'0'.repeat(32)}.`

@@ -1,6 +1,6 @@
 import { withAnySignal } from '../../core/base/any-signal.ts'
-import type { WorkPort } from '../../core/block/owned-work.ts'
-import { addStarter, type Urgency } from '../../core/block/pending-starts.ts'
+import type { Urgency, WorkPort } from '../../core/block/owned-work.ts'
+import { addStarter } from '../../core/block/pending-starts.ts'
 import { assertKnownOptions, callNames, callOptions, replaces } from '../../core/contracts/known-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import { closedOr, keepingAlive, settledWithin } from '../../core/contracts/waiting.ts'
@@ -19,8 +19,8 @@ import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { NamedSchemas } from '../../core/schemas/standard-schema.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import type { EffectRecord } from './actor-keys.ts'
-import { ActorKind, type AnyOptions, kindsOfHandles } from './actor-kind.ts'
-import { type ActorParts, builtIn, traceInChain } from './actor-parts.ts'
+import { ActorKind, type AnyOptions } from './actor-kind.ts'
+import { type ActorParts, builtIn, traceInChain, type ClientState } from './actor-parts.ts'
 import type {
   ActorCallOptions,
   ActorDestroyOptions,
@@ -50,6 +50,14 @@ export const actorRequirements: Requirements = {
   needs: ['linearizable', 'fencing', 'lease-survives-failover', 'watch-resume'],
 }
 
+/** Keyed by the store that the user passes in, because several services may be created on the same one. */
+const clientStates = new WeakMap<Store, ClientState>()
+
+export function clientStateOf(store: Store): ClientState {
+  if (!clientStates.has(store)) clientStates.set(store, {})
+  return clientStates.get(store) as ClientState
+}
+
 /** Options for creating the service without `open()`. */
 export interface ActorServiceOptions extends ServiceOptions {
   /** The name under which operators see this process. */
@@ -65,22 +73,21 @@ export interface ActorServiceOptions extends ServiceOptions {
  * unloaded when idle.
  */
 export class ActorService extends Service {
-  readonly #program: string
-  readonly #topics: ActorServiceOptions['topics']
-  readonly #openHome: ActorServiceOptions['openHome']
+  readonly #parts: Omit<ActorParts, 'kind'>
 
   constructor(options: ActorServiceOptions) {
     super('actors', actorRequirements, options)
-    this.#program = options.program ?? 'unnamed'
-    this.#topics = options.topics
-    const { openHome } = options
-    this.#openHome =
+    const { store, world, keeper } = this
+    const { program = 'unnamed', topics, openHome } = options
+    const client = clientStateOf(store)
+    const openCheckedHome =
       openHome &&
-      (async (name) => {
+      (async (name: string) => {
         const home = await openHome(name)
         assertGuarantees(home, actorRequirements, options)
         return home
       })
+    this.#parts = { store, world, keeper, program, topics, client, openHome: openCheckedHome }
     traceMethods('actors', OpenActors)
   }
 
@@ -125,38 +132,24 @@ export class ActorService extends Service {
   open(name: string, options: object): object {
     this.assertOpen()
     const kind = new ActorKind(name, options as AnyOptions)
-    const { store, world, keeper } = this
-    const actors = new OpenActors(
-      {
-        store,
-        world,
-        keeper,
-        program: this.#program,
-        topics: this.#topics,
-        openHome: this.#openHome,
-        kind,
-      },
-      this.held,
-    )
-    kindsOfHandles.set(actors, kind)
+    const actors = new OpenActors({ ...this.#parts, kind }, this.held)
     this.held.set(actors, () => actors.close())
     return actors
   }
 
   /** Lists every actor type that has been used, with its hosts, sorted by name. */
   overview(options: CallOptions = {}): Listing<ActorKindOverview, ActorKindOverview[]> {
-    const { store, world } = this
     return listing(async () => {
       const call = callOptions(options, callNames)
       return await this.whileOpen(call.signal, async (signal) => {
         const { readOverview } = await lateModule(() => import('./actor-overview.ts'))
-        return await readOverview({ store, world, openHome: this.#openHome }, { ...call, signal })
+        return await readOverview(this.#parts, { ...call, signal })
       })
     })
   }
 }
 
-/** Most programs have no actors, so the code behind this loads at the first call. */
+/** The `Actors` handle of one type. Most applications have no actors, so the code behind it loads on first use. */
 class OpenActors {
   readonly name: string
   readonly #parts: ActorParts
@@ -175,11 +168,12 @@ class OpenActors {
     this.#parts = parts
     this.#handles = handles
     this.#removeStarters = parts.kind.ports.map((port) =>
-      addStarter(port, (...asked) => this.#deliverStarts(port, ...asked)),
+      addStarter(port, (...request) => this.#deliverStarts(port, ...request)),
     )
   }
 
-  /** A span costs more than a whole call. So a call is an operation only in the course of another one, and this is no method for `traceMethods`. */
+  // A span costs more than a whole call, so a call is traced only within another operation. This is a field, so that
+  // `traceMethods` does not wrap it.
   readonly call = (
     id: string,
     method: string,
@@ -191,6 +185,11 @@ class OpenActors {
     return traceInChain({ name: 'althing.actors.call', subject: this.name, attributes }, () =>
       this.#call(id, method, input, options),
     ) as Promise<unknown>
+  }
+
+  /** For `self.send`, which takes a handle. */
+  get definition(): ActorKind {
+    return this.#parts.kind
   }
 
   async tell(id: string, method: string, input?: unknown, options?: ActorTellOptions): Promise<void> {
@@ -266,7 +265,7 @@ class OpenActors {
     assertResident(this.#parts.world, 'hosting actors')
     if (!replaces(options)) return await this.#startHost(options, false)
     const { settingsOf } = await lateModule(() => import('./hosting/host.ts'))
-    // A call that is refused must leave the old host running.
+    // Validate first: invalid options must leave the old host running.
     settingsOf(options)
     this.#assertOpen()
     for (let old; (old = this.#hostOfType()) !== undefined; )
@@ -300,7 +299,7 @@ class OpenActors {
     return await starting
   }
 
-  /** For `althing.drain()`: hands the actors over. Calls go on. */
+  /** For `althing.drain()`: hands the hosted actors over to other hosts. This process can still call them. */
   async [drainWithin](budget: ShutdownBudget): Promise<void> {
     const host = await this.#host?.catch(() => undefined)
     await host?.drain(budget, () => this.#startHost({ ...this.#hostOptions, signal: undefined }, true))
@@ -334,13 +333,14 @@ class OpenActors {
     return await (this.#caller ?? (await this.#load())).call(id, method, input, options, true)
   }
 
+  /** Delivers actors' pending starts of one job or workflow, for a caller that wants to stop that work. */
   async #deliverStarts(
     { kind, name }: WorkPort,
     id: string,
     call: CallOptions,
     urgency: Urgency,
   ): Promise<void> {
-    // A method that stops work can run before the store has the previous method's start.
+    // A method that stops work can run before the previous method's start of that work is stored.
     const flushed = this.#caller?.local?.silo?.writer.flushed()
     if (flushed !== undefined)
       await settledWithin(this.#parts.world, flushed, call.timeoutMs ?? this.#parts.kind.callMs)
@@ -395,11 +395,12 @@ class OpenActors {
   }
 }
 
-/** The caller may change its input while the code loads. */
+/** Copies the input, which the caller may change while the code loads. */
 function asGiven(input: unknown): unknown {
   return isPlainJson(input) ? snapshot(input, Infinity) : input
 }
 
+/** A listing whose next page begins after the last id of the previous one. */
 function byId<Item extends string | ActorDeadLetter>(
   options: ActorPageOptions,
   read: (page: ActorPageOptions) => Promise<Item[]>,

@@ -1,3 +1,4 @@
+// Registers actors with `open()`, access control, the command line, the console and the simulator.
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { actorInventory } from './actor-inventory.ts'

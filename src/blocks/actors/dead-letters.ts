@@ -1,4 +1,5 @@
-// A dead letter is two keys: a short summary to list, and the original record, which may fill a whole value.
+// Actors' dead letters: tells, timers and effects whose attempts have all failed. Each is stored under two keys, a
+// short summary for listing and the original record, which may fill a whole value.
 import { errorText } from '../../core/base/error-text.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { grouped } from '../../core/base/grouped.ts'
@@ -16,7 +17,7 @@ import { type HomeAccess, Locator } from './homes/locator.ts'
 import { storedError } from '../../core/retries/stored-error.ts'
 
 interface Summary extends Omit<ActorDeadLetter, 'id'> {
-  /** A replay puts the record back there. */
+  /** The family of keys that the record came from. A replay puts it back there. */
   readonly tray: Tray
 }
 
@@ -25,7 +26,7 @@ export interface Failure extends Pick<Summary, 'actor' | 'type' | 'target' | 'at
   readonly error: unknown
 }
 
-/** The keys and values of a new dead letter. `order` is the end of its key in its tray. */
+/** The keys and values of a new dead letter. `order` is the last segment of its original key. */
 export function deadLetterEntries(
   { kind, world }: Pick<ActorParts, 'kind' | 'world'>,
   partition: number,
@@ -65,7 +66,7 @@ export async function listDeadLetters(
   })
 }
 
-/** Rejects with `not-found`. Of two concurrent calls, only one succeeds. */
+/** Replays or drops a dead letter. Rejects with `not-found`. Of two concurrent calls, only one succeeds. */
 export async function resolveDeadLetter(
   access: HomeAccess,
   name: string,
@@ -80,7 +81,7 @@ export async function resolveDeadLetter(
   throw refusal('not-found', `the actor type '${name}' has no dead letter '${id}'`, { name, id })
 }
 
-/** False if the letter is gone. */
+/** Returns false if the letter is gone. */
 async function resolve(
   { partitions, locator }: { readonly partitions: number; readonly locator: Locator },
   [actor, order]: readonly [string, string],
@@ -89,21 +90,19 @@ async function resolve(
 ): Promise<boolean> {
   const { keys } = locator
   const partition = partitionOf(actor, partitions)
-  const both = [
+  const letterKeys = [
     keys.of('dead', partition, `${actor}\t${order}`),
     keys.data(partition, actor, `dead\t${order}`),
   ]
-  const found = await locator.txn(partition, { then: both.map((key) => ({ op: 'range', key })) }, call)
+  const found = await locator.txn(partition, { then: letterKeys.map((key) => ({ op: 'range', key })) }, call)
   const [summary] = kvsOf(found)
   const [record] = kvsOf(found, 1)
   if (summary === undefined || record === undefined) return false
-  const then = both.map(deleteKey)
-  if (action === 'replay')
-    then.push({
-      op: 'put',
-      key: keys.of(recordIn<Summary>(summary).tray, partition, order),
-      value: record.value,
-    })
+  const then = letterKeys.map(deleteKey)
+  if (action === 'replay') {
+    const key = keys.of(recordIn<Summary>(summary).tray, partition, order)
+    then.push({ op: 'put', key, value: record.value })
+  }
   const compare = [{ target: 'value', key: summary.key, op: '=', value: summary.value }] as const
   return (await locator.txn(partition, { compare, then }, call)).succeeded
 }
@@ -115,7 +114,7 @@ interface Selection extends Pick<ActorPageOptions, 'prefix'> {
   readonly dryRun: boolean | undefined
 }
 
-/** Takes each actor's letters in order. One that fails again keeps its id, so it is not replayed twice. */
+/** Replays or drops each actor's letters in order. One that fails again keeps its id, so it is not taken twice. */
 export async function resolveDeadLetters(
   access: HomeAccess,
   { name, prefix, contains = '', limit, dryRun }: Selection,

@@ -1,3 +1,4 @@
+// The directory of an actor type: its live hosts, and the owner of each partition. Every caller and host watches it.
 import { prefixRange, textFromByteString } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { insist } from '../../core/block/insist.ts'
@@ -19,7 +20,7 @@ export interface Owner {
   readonly token: number
 }
 
-/** Who hosts what, at one revision. It may be behind: hosts check the token, and the store checks the hosts. */
+/** The directory at one revision. It may be stale: hosts check the token, and the store checks the hosts. */
 export interface View {
   /** The oldest first. */
   readonly hosts: readonly LiveHost[]
@@ -31,7 +32,7 @@ export interface View {
   readonly pins?: ReadonlyMap<number, string>
   /** Actors whose method is still running at a former owner of their partition, by id. */
   readonly finishing?: ReadonlyMap<string, Owner>
-  /** Present once the type is spread. */
+  /** Present once the type is spread over several stores. */
   readonly homes?: HomesRecord | undefined
   readonly ownerKeys?: readonly (KeyValue | undefined)[]
   readonly hasMover?: boolean
@@ -42,7 +43,7 @@ export interface View {
 
 const defaultPartitions = 64
 
-/** Tells of each view until the signal fires. Rejects with `conflict` when the kind exists with other settings. */
+/** Reports each view until the signal fires. Rejects with `conflict` if the type exists with other settings. */
 export async function followViews(
   parts: ActorParts,
   signal: AbortSignal,
@@ -50,13 +51,14 @@ export async function followViews(
 ): Promise<void> {
   const { store, world, kind } = parts
   const partitions = await insist(world, signal, () => settlePartitions(parts, { signal }))
+  const parsed = new WeakMap<KeyValue, unknown>()
   await followRange({
     store,
     world,
     range: prefixRange(kind.keys.live),
     signal,
     onState({ kvs, revision }) {
-      const view = viewOf(kind.keys, partitions, [...kvs.values()])
+      const view = viewOf(kind.keys, partitions, [...kvs.values()], parsed)
       if (view.hosts.some(({ secret }) => secret === ''))
         throw refusal(
           'permission-denied',
@@ -68,7 +70,17 @@ export async function followViews(
   })
 }
 
-export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyValue[]): View {
+/** `parsed` caches records between calls, since a view is rebuilt at each change although few keys differ. */
+export function viewOf(
+  keys: ActorKeys,
+  partitions: number,
+  kvs: readonly KeyValue[],
+  parsed = new WeakMap<KeyValue, unknown>(),
+): View {
+  const parsedOnce = <T>(kv: KeyValue, parse: () => T): T => {
+    if (!parsed.has(kv)) parsed.set(kv, parse())
+    return parsed.get(kv) as T
+  }
   const hosts = new Map<string | undefined, LiveHost>()
   for (const kv of byCreation(kvs.filter(({ key }) => key.startsWith(keys.hosts)))) {
     const host = parsedOnce(kv, () => hostOf(kv.key.slice(keys.hosts.length), kv))
@@ -77,8 +89,9 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
   const byKey = new Map(kvs.map((kv) => [kv.key, kv]))
   const ownerKeys = Array.from({ length: partitions }, (_, partition) => byKey.get(keys.owner(partition)))
   const owners = ownerKeys.map((kv) => {
-    const host = kv && hosts.get(ownerIn(kv)?.host)
-    return kv && host && { host, token: tokenOf(kv) }
+    const record = kv && parsedOnce(kv, () => objectFromBytes<OwnerRecord>(kv.value))
+    const host = kv && hosts.get(record?.host)
+    return kv && host && { host, token: tokenOf(kv, record) }
   })
   const pins = new Map<number, string>()
   const finishing = new Map<string, Owner>()
@@ -104,9 +117,9 @@ export function hasMethod({ methods }: HostRecord, method: string): boolean {
   return methods.includes(method)
 }
 
-/** The revision at which an owner key was claimed. */
-export function tokenOf(kv: KeyValue): number {
-  return kv.lease === 0 ? (ownerIn(kv)?.token ?? kv.modRevision) : kv.createRevision
+/** The fencing token of an owner key: the revision at which it was claimed. */
+export function tokenOf(kv: KeyValue, record = objectFromBytes<OwnerRecord>(kv.value)): number {
+  return kv.lease === 0 ? (record?.token ?? kv.modRevision) : kv.createRevision
 }
 
 function hostOf(id: string, { value, lease }: KeyValue): LiveHost | undefined {
@@ -114,18 +127,6 @@ function hostOf(id: string, { value, lease }: KeyValue): LiveHost | undefined {
   const { address, secret, program = '', isSealed = true, methods = [] } = record
   if (typeof address !== 'string' || typeof secret !== 'string') return undefined
   return { ...record, id, lease, address, secret, program, isSealed, methods }
-}
-
-function ownerIn(kv: KeyValue): Partial<OwnerRecord> | undefined {
-  return parsedOnce(kv, () => objectFromBytes<OwnerRecord>(kv.value))
-}
-
-/** Every process rebuilds its view at each change, although few keys differ. */
-const parsed = new WeakMap<KeyValue, unknown>()
-
-function parsedOnce<T>(kv: KeyValue, parse: () => T): T {
-  if (!parsed.has(kv)) parsed.set(kv, parse())
-  return parsed.get(kv) as T
 }
 
 /** Registers the actor type at its first use, and returns its number of partitions. */

@@ -1,4 +1,5 @@
-// How a connection to a host starts. The host's secret travels only through the store, and TLS proves it in both directions.
+// The handshake between a caller and an actor host. The host's secret travels only through the store, and serves as
+// the TLS pre-shared key ("peer key"), which proves it in both directions.
 //
 //     caller  hello:   version, its name
 //     host    welcome: version

@@ -1,4 +1,4 @@
-/** Actors: durable objects that are called by id, with one active copy each. Programs get the service as `althing.actors`. */
+/** Actors: durable objects that are called by id, each active in one process at a time. Use `althing.actors`. */
 export type { Ending } from '../../core/block/owned-work.ts'
 export { actorRequirements, ActorService, type ActorServiceOptions } from './actor-service.ts'
 export type * from './actor-types.ts'

@@ -6,6 +6,7 @@ import { reject } from '../../core/retries/retry-errors.ts'
 import { ActorKeys } from './actor-keys.ts'
 import { ActorKind } from './actor-kind.ts'
 import { type ActorParts, builtIn } from './actor-parts.ts'
+import { clientStateOf } from './actor-service.ts'
 import { type Counter, hostScripted, idsOf, openCounters, spawnHost } from './actors.test-support.ts'
 import { SentTells } from './calling/sent-tells.ts'
 
@@ -115,7 +116,7 @@ test('a process that has told very many actors finds its unhandled tells in the 
     const counters = openCounters(app, { partitions: 1 })
     await counters.tell('ada', 'add', 1)
     const kind = new ActorKind('counters', { state: {}, methods: {} })
-    const sent = SentTells.of({ ...app, kind } as unknown as ActorParts)
+    const sent = SentTells.of({ ...app, kind, client: clientStateOf(app.store) } as unknown as ActorParts)
     for (const id of idsOf(10_000)) sent.add(id, new ActorKeys('counters').of('mail', 0, sent.nextOrder()), 1)
     let isHandled = false
     const handled = sent.untilHandled('ada', new AbortController().signal).then(() => (isHandled = true))

@@ -6,21 +6,22 @@ import { refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { decideRetry, firstFailureHint, type RetryDecision } from '../../core/retries/retry-policy.ts'
 import { actorDefaults, defaultBackoff, type StatedOptions } from './stated-options.ts'
 
-/** A method that was too slow will probably be too slow again, and each run may cost money. */
+/** The most attempts that time out. A slow method will probably be slow again, and each run may cost money. */
 const maxTimeouts = 3
 
-/** What the earlier failures of a tell, timer or effect have left. */
+/** The state that earlier failures of a tell, timer or effect have left. */
 export interface Failures {
   readonly attempts?: number | undefined
   readonly refusedSinceMs?: number | undefined
 }
 
 export interface Verdict extends RetryDecision, Pick<Failures, 'refusedSinceMs'> {
-  /** It waits for a resilience policy. */
+  /** True if a resilience policy refused the attempt, and the retry waits for that policy. */
   readonly isRefused: boolean
   readonly hint?: string
 }
 
+/** Decides whether and when an actor's failed tell, timer or effect is retried. */
 export class RetryPolicy {
   readonly #attempts: number
   readonly #backoff: BackoffRange
@@ -30,7 +31,7 @@ export class RetryPolicy {
     this.#backoff = backoff
   }
 
-  /** Decides on a failure. Without `delayMs`, it was the last attempt. A tell's sender may have set fewer attempts. */
+  /** A verdict without `delayMs` means that this was the last attempt. A tell's sender may have set `maxAttempts`. */
   after(
     world: World,
     { attempts: earlier = 0, refusedSinceMs }: Failures,

@@ -1,4 +1,4 @@
-// The handshake for peers without peer keys: Bun and Deno.
+// The handshake between a caller and an actor host on runtimes without pre-shared TLS keys: Bun and Deno.
 //
 //     host    challenge: 16 random bytes
 //     caller  hello:     version, 16 random bytes, proof, its name
@@ -27,9 +27,11 @@ export function greetWithSecret(
       if (!isProof(frame, derive(secret, 'welcome', nonces))) return 'refused'
       return { key: isSealed ? derive(secret, 'key', nonces) : undefined }
     }
-    const own = random.bytes(nonceBytes)
-    nonces = Buffer.concat([frame, own])
-    connection.send(Buffer.concat([Uint8Array.of(version), own, derive(secret, 'hello', nonces, name), name]))
+    const callerNonce = random.bytes(nonceBytes)
+    nonces = Buffer.concat([frame, callerNonce])
+    connection.send(
+      Buffer.concat([Uint8Array.of(version), callerNonce, derive(secret, 'hello', nonces, name), name]),
+    )
     return 'pending'
   }
 }
@@ -44,11 +46,8 @@ export function receiveWithSecret(
   return (hello) => {
     const nonces = Buffer.concat([challenge, hello.subarray(1, proofAt)])
     const name = hello.subarray(nameAt)
-    if (
-      hello[0] !== version ||
-      !isProof(hello.subarray(proofAt, nameAt), derive(secret, 'hello', nonces, name))
-    )
-      return undefined
+    const proof = hello.subarray(proofAt, nameAt)
+    if (hello[0] !== version || !isProof(proof, derive(secret, 'hello', nonces, name))) return undefined
     const key = isSealed ? derive(secret, 'key', nonces) : undefined
     return { name, key, welcome: derive(secret, 'welcome', nonces) }
   }

@@ -2,14 +2,13 @@ import { isDate } from '../../core/base/any-realm.ts'
 
 type State = Readonly<Record<string, unknown>>
 
-/**
- * A frozen `Date` can still be changed. So a change that was not passed to `set` is undone before the next method.
- */
+// Guards the dates in actors' state. A frozen `Date` can still be changed, so this undoes any change that was not
+// passed to `set` before the next method runs.
 export class StateDates {
-  /** The stored time of each date, by the field's value. A type without dates has none, and pays nothing. */
+  /** The stored time of each date, keyed by the user's field value. A type without dates never creates this. */
   #times: WeakMap<object, Map<Date, number>> | undefined
 
-  /** Takes a field's frozen value. Parts that have no date are not copied. */
+  /** Copies the dates in a field's frozen value, and tracks the copies. Parts without a date are not copied. */
   own<T>(value: T, stored?: ReadonlyMap<Date, number>): T {
     const times = new Map<Date, number>()
     const copy = withDates(value, (date) => {
@@ -21,7 +20,7 @@ export class StateDates {
     return copy
   }
 
-  /** Takes a value that a method sets. Its parts keep their identity, unless it was set before with other times. */
+  /** Tracks a value that a method sets. It is copied only if it was set before with other times. */
   keep<T>(value: T): T {
     const known = this.#times?.get(value as object)
     if (known !== undefined) return hasChanged(known) ? this.own(value) : value
@@ -54,11 +53,8 @@ function withDates<T>(value: T, replace: (date: Date) => Date): T {
   if (typeof value !== 'object' || value === null) return value
   if (isDate(value)) return replace(value) as T
   const isPlain = isRecord(value)
-  const parts = isPlain
-    ? Object.entries(value)
-    : Symbol.iterator in value
-      ? [...(value as Iterable<unknown>)]
-      : []
+  const items = Symbol.iterator in value ? (value as Iterable<unknown>) : []
+  const parts = isPlain ? Object.entries(value) : [...items]
   const copies = parts.map((part) => withDates(part, replace))
   if (copies.every((copy, index) => Object.is(copy, parts[index]))) return value
   const entries = copies as [string, unknown][]
@@ -72,7 +68,7 @@ function refuseChange(): never {
   throw new TypeError("a Map or Set in an actor's state is frozen; change a copy, and pass it to self.set()")
 }
 
-/** `Object.freeze` does not stop these. */
+/** Replacements for the methods of `Map` and `Set` that `Object.freeze` does not stop. */
 export const frozenMethods = Object.fromEntries(
   ['set', 'add', 'delete', 'clear'].map((name) => [name, { value: refuseChange }]),
 )

@@ -1,4 +1,5 @@
-// An option that one host of a type sets holds for all its processes, for as long as that host runs.
+// The options of an actor type that its processes share. An option that one host sets ("states") applies to all of
+// them, for as long as that host runs.
 import type { BackoffRange } from '../../core/base/backoff.ts'
 import {
   type MergedOptions,
@@ -20,15 +21,15 @@ export interface StatedOptions {
   readonly backoff?: BackoffRange | undefined
 }
 
-/** They apply where no process states a value. */
+/** The values that apply where no process states one. */
 export const actorDefaults = { attempts: 10, backoff: '1s', keepKeysFor: '1d', callMs: 15_000 } as const
 export const defaultBackoff = { minMs: durationArgument('backoff', actorDefaults.backoff), maxMs: 300_000 }
 export const defaultKeepKeysMs = durationArgument('keepKeysFor', actorDefaults.keepKeysFor)
 
-/** While hosts disagree, nothing is stopped or repeated that one of them would not stop or repeat. */
+/** While hosts disagree, the safer value wins: nothing is stopped or repeated unless all of them would do so. */
 const safer: SaferValues<StatedOptions> = { timeout: Math.max, keepKeysFor: Math.max, attempts: Math.min }
 
-/** Throws `invalid-argument`. */
+/** Validates the options. Throws `invalid-argument`. */
 export function statedOptions(
   options: Pick<ActorsOptions<object, unknown, never>, keyof StatedOptions>,
 ): StatedOptions {
@@ -51,7 +52,7 @@ export function statedOptions(
   }
 }
 
-/** `statements` are given oldest first. */
+/** Pass `statements` oldest first. */
 export function mergedOptions(statements: readonly Statement<StatedOptions>[]): MergedOptions<StatedOptions> {
   return mergeStated(statements, safer)
 }

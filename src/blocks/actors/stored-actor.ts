@@ -1,3 +1,4 @@
+// Inspects and destroys one actor for operators. It uses only the store, so it works while all hosts are down.
 import { kvsOf, putJson, recordIn } from '../../core/block/key-operations.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
@@ -22,7 +23,7 @@ export type StoredActor = Described<typeof storedActor>
 
 export const maxTellsRead = 1_000
 
-/** Asks no host, so it wakes nothing and works while all hosts are down. Rejects with `not-found` for an unknown kind. */
+/** Reads an actor without waking it. Rejects with `not-found` for an unknown type. */
 export async function readActor(
   access: HomeAccess,
   name: string,
@@ -44,26 +45,17 @@ async function readFrom(
 ): Promise<StoredActor> {
   const { keys, partitions, prefix, parts: names } = layout
   const partition = partitionOf(id, partitions)
-  const [
-    live,
-    mail,
-    {
-      kvs: [timers],
-    },
-    collections,
-  ] = await Promise.all([
+  const [live, mail, timerReply, collections] = await Promise.all([
     readWholeRange(directory, prefixRange(keys.live), call),
     store.range({ ...prefixRange(keys.of('mail', partition)), limit: maxTellsRead, skipCount: true }, call),
     store.range({ key: keys.of('timers', partition, id) }, call),
     readCollections(store, keys.data(partition, id), call),
   ])
+  const [timers] = timerReply.kvs
   const view = viewOf(keys, partitions, live.kvs)
   const owner = view.finishing?.get(id) ?? view.owners[partition]
-  const parts = names.map((part) => ({
-    name: part,
-    key: `${prefix}${part}/${id}`,
-  }))
-  // A call changes its parts together, so they are read together.
+  const parts = names.map((part) => ({ name: part, key: `${prefix}${part}/${id}` }))
+  // A call changes its fields together, so they are read together.
   const then = parts.map(({ key }) => ({ op: 'range', key: byteStringFromText(key) }) as const)
   const { replies } = await store.txn({ then }, call)
   const stored = await Promise.all(
@@ -89,7 +81,7 @@ async function readFrom(
   }
 }
 
-/** The first hundred, found by jumping from name to name. */
+/** Lists the actor's first hundred lists and maps, by jumping from name to name. */
 async function readCollections(
   store: Store,
   root: string,
@@ -117,6 +109,8 @@ interface ActorPage {
   readonly limit: number
 }
 
+type CollectionPage = ActorPage & { collection: string; type?: 'list' | 'map'; after?: string }
+
 /** A page of the actor's data whose keys start with `text`. The keys are returned without it. */
 async function readData(
   access: HomeAccess,
@@ -143,22 +137,12 @@ async function readData(
 /** A list's keys are the positions of its items, which `keepLast` does not change. */
 export async function readEntries(
   access: HomeAccess,
-  {
-    collection,
-    type,
-    after,
-    ...page
-  }: ActorPage & { collection: string; type?: 'list' | 'map'; after?: string },
+  { collection, type, after, ...page }: CollectionPage,
   call: CallOptions,
 ): Promise<{ entries: { key: string; json: string }[]; next?: string }> {
   for (const each of type === undefined ? ['list', 'map'] : [type]) {
-    const { kvs, more } = await readData(
-      access,
-      page,
-      `${each}\t${checkedName('collection', collection)}\t`,
-      { after },
-      call,
-    )
+    const prefix = `${each}\t${checkedName('collection', collection)}\t`
+    const { kvs, more } = await readData(access, page, prefix, { after }, call)
     const entries = kvs.map(({ key, value }) => ({
       key: each === 'list' ? String(Number.parseInt(key, 36)) : key,
       json: shownJson(value),
@@ -176,7 +160,7 @@ function shownJson(value: Uint8Array): string {
 export async function readWork(access: HomeAccess, page: ActorPage, call: CallOptions) {
   const { kvs } = await readData(access, page, workEntries, { order: 'descending' }, call)
   const listed = kvs.map(recordIn<WorkEntry>).map(async ({ heard, ...work }) => {
-    // An actor does not hear that its work runs again. A role without that work's permission sees the last ending.
+    // The actor is not notified when its work runs again, so check. Without permission, show the last ending.
     const mark =
       heard && (await access.store.range({ key: heard.mark }, call).catch(ifError('permission-denied')))
     return { ...work, state: heard === undefined || mark?.kvs[0] ? ('running' as const) : heard.state }
@@ -184,7 +168,7 @@ export async function readWork(access: HomeAccess, page: ActorPage, call: CallOp
   return await Promise.all(listed)
 }
 
-/** Goes through the store, so it needs the permission to write, but no route to the host. False if no host has acted yet. */
+/** Stores a request to destroy the actor, and waits briefly. Returns false if no host has acted on it yet. */
 export async function requestDestroy(
   context: OperationContext,
   name: string,
@@ -198,11 +182,8 @@ export async function requestDestroy(
   const partition = partitionOf(id, partitions)
   const from = randomId(world)
   const key = keys.of('mail', partition, `${sortable(Math.floor(world.clock.wallMs()))}.${from}`)
-  await locator.txn(
-    partition,
-    { then: [putJson(key, { id, method: builtIn.destroy, from } satisfies MailRecord)] },
-    call,
-  )
+  const tell: MailRecord = { id, method: builtIn.destroy, from }
+  await locator.txn(partition, { then: [putJson(key, tell)] }, call)
   const isDone = async (): Promise<boolean> =>
     kvsOf(await locator.txn(partition, { then: [{ op: 'range', key }] }, call)).length === 0
   return await pollUntil(world, isDone, { everyMs: 50, timeoutMs: 3_000, signal: call.signal })

@@ -1,5 +1,5 @@
-// How calls travel after the handshake: JSON arrays of requests and of replies. An empty array is a ping, and its answer.
-// An array that exceeds a frame travels in two, which begin with `+` and `=`.
+// How actor calls travel after the handshake: each frame is a JSON array of requests or of replies. An empty array is
+// a ping, or its answer. An array that exceeds a frame travels in two, which begin with `+` and `=`.
 import { overloaded } from '../../core/admission/overloaded.ts'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { isError, isPlainObject } from '../../core/base/any-realm.ts'
@@ -14,7 +14,7 @@ import { maxPayloadBytes } from '../../core/messages/bounded-json.ts'
 import { revivedError, type StoredError, storedError } from '../../core/retries/stored-error.ts'
 
 interface Session {
-  /** Encrypts the frames of a connection that has no peer key. */
+  /** Encrypts the frames of a connection that has no peer key (pre-shared TLS key). */
   readonly key?: Uint8Array | undefined
 }
 
@@ -42,7 +42,7 @@ export type WireRequest = readonly [
 
 /** `keepsKey` goes with every key: without it, a host of the previous release may forget the key after a minute. */
 export const requestFlags = { isRepeat: 1, keepsKey: 2 } as const
-/** The flags also carry the caller's own `keepKeysFor`, as this number for each second. */
+/** The flags also carry the caller's own `keepKeysFor`: its seconds, multiplied by this number. */
 export const keepSecondFlag = 256
 
 export const answers = { succeeded: 0, failed: 1, refused: 2, again: 3, mayBeStored: 4 } as const
@@ -54,9 +54,9 @@ const maxFrameChars = 256 * 1024
 const fragmentBytes = maxFrameBytes - 64
 const fragmentMarks = { more: 0x2b, last: 0x3d }
 const cipher = new NodeAesGcm()
-const nothing = new Uint8Array()
+const noAssociatedData = new Uint8Array()
 
-/** No caller's name begins with it. */
+/** Begins the name of a connection that only monitors the host. No caller's name begins with it. */
 export const monitorMark = '@'
 
 /** A listener on `::` sees IPv4 addresses in their mapped form. */
@@ -74,7 +74,7 @@ export class Channel {
   /** The start of an array that has not arrived whole. */
   #fragment: Uint8Array | undefined
   #sentCount = 0
-  #heardCount = 0
+  #receivedCount = 0
 
   constructor(connection: Connection, timers: Timers, side: 'caller' | 'host', key: Uint8Array | undefined) {
     this.#connection = connection
@@ -110,16 +110,16 @@ export class Channel {
     this.#connection.send(
       this.#key === undefined
         ? plain
-        : cipher.seal(this.#key, nonceOf(this.#side, this.#sentCount++), plain, nothing),
+        : cipher.seal(this.#key, nonceOf(this.#side, this.#sentCount++), plain, noAssociatedData),
     )
   }
 
-  /** `undefined` for a frame that is not a list of messages. */
+  /** Returns the messages in a frame, or `undefined` if it is malformed. */
   read(frame: Uint8Array): readonly (readonly unknown[])[] | undefined {
     let plain =
       this.#key === undefined
         ? frame
-        : cipher.open(this.#key, nonceOf(1 - this.#side, this.#heardCount++), frame, nothing)
+        : cipher.open(this.#key, nonceOf(1 - this.#side, this.#receivedCount++), frame, noAssociatedData)
     if (plain === undefined) return undefined
     const start = this.#fragment
     this.#fragment = plain[0] === fragmentMarks.more ? plain.subarray(1) : undefined
@@ -136,6 +136,12 @@ export class Channel {
   }
 }
 
+/** Closes a connection without reading from it. */
+export function hangUp(connection: Connection): void {
+  connection.handle({ frame: () => {}, closed: () => {} })
+  connection.close()
+}
+
 function nonceOf(side: number, count: number): Uint8Array {
   const nonce = Buffer.alloc(12)
   nonce[0] = side
@@ -143,7 +149,7 @@ function nonceOf(side: number, count: number): Uint8Array {
   return nonce
 }
 
-/** Empty for `undefined`. Throws `invalid-argument` or `too-large`. */
+/** Serializes a value. Returns '' for `undefined`. Throws `invalid-argument` or `too-large`. */
 export function messageJson(field: 'input' | 'the result' | 'error', value: unknown): string {
   const dialect = field === 'error' ? 'quiet' : valueDialects.internal
   const json = field === 'input' ? valueJson(field, value, dialect) : resultJson(field, value, dialect)
@@ -158,7 +164,7 @@ export function copyOf(field: 'input' | 'the result', value: unknown): unknown {
   return json === '' ? undefined : parseExactJson(json)
 }
 
-/** Frozen results that fit. Most are parts of a state, which many calls return. */
+/** Marks users' frozen results that are known to fit. Most are parts of a state, which many calls return. */
 const fitting = new WeakSet<object>()
 
 /** As {@link copyOf}, but faster for plain JSON that surely fits. A frozen result cannot change, so it is shared. */
@@ -176,6 +182,7 @@ interface WireError {
   readonly name?: string
   readonly message?: string
   readonly fields?: object
+  /** The field keeps this name on the wire. */
   readonly wish?: RetryHint | undefined
   /** Adds the class's name, the status and the causes. */
   readonly stored?: StoredError | undefined
@@ -188,7 +195,7 @@ export function errorJson(error: unknown): string {
   const message = errorText(error).slice(0, 10_000)
   const wish = Object.keys(retryHintOf(error)).length > 0 ? retryHintOf(error) : undefined
   try {
-    // The error of an HTTP client holds its sockets and credentials.
+    // An HTTP client's error holds its sockets and credentials, so its fields are left out.
     const isBulky = !isPlainObject(Object(Object(error).request))
     const fields = typeof error === 'object' && !isBulky ? { ...error } : {}
     const wire: WireError = isAlthingError(error) ? { althing: error.toJSON() } : { name, message, fields }

@@ -1,18 +1,19 @@
-// The life cycle of an activation. `Catalog` performs the effects, in order. Read-only methods change no phase.
+// The life cycle of an activation (an actor loaded in a host's memory), as a state machine. `Catalog` performs each
+// transition's effects, in order. Read-only methods do not change the phase.
 
 export type ActivationPhase =
-  /** Its state is being loaded or migrated, or `wake` is running. */
+  /** The state is being loaded or migrated, or the user's `wake` is running. */
   | 'activating'
   | 'idle'
   /** A method is running or unwinding, or a call's receipt is being looked up. */
   | 'running'
   /** The running method has exceeded its timeout, and may have left `memory` in any state. */
   | 'timedOut'
-  /** It ends with this method, which has destroyed the actor or ignored its signal. */
+  /** The activation ends after the running method, which has destroyed the actor or ignored its signal. */
   | 'retiring'
-  /** It runs nothing more, and waits for its writes. */
+  /** The activation runs no more methods, and waits until its writes are stored. */
   | 'deactivating'
-  /** It could not be activated, and is being destroyed. */
+  /** The actor could not be activated, and is being destroyed. */
   | 'purging'
   | 'gone'
 
@@ -39,14 +40,14 @@ const finish = to('idle')
 const deactivate = to('gone', 'evict', 'runSleep')
 const windDown = to('deactivating', 'deactivateWhenStored')
 
-const table: Record<ActivationPhase, Partial<Record<ActivationEvent, Transition>>> = {
+const transitions: Record<ActivationPhase, Partial<Record<ActivationEvent, Transition>>> = {
   activating: { activated: to('idle', 'openMailbox'), purge: to('purging'), deactivate: to('gone', 'evict') },
   idle: { start, deactivate },
   running: { finish, timeOut: to('timedOut'), retire: to('retiring'), deactivate },
   timedOut: { finish: windDown, cancel: to('running'), retire: to('retiring'), deactivate },
   retiring: { finish: windDown, deactivate },
   deactivating: { deactivate },
-  // In these two, a `wake` that was given up may still return, and its memory must be released.
+  // In the last two phases, an abandoned `wake` may still return. `sleep` must then release its `memory`.
   purging: {
     finish: to('purging', 'deactivateWhenStored'),
     activated: to('purging', 'runSleep'),
@@ -55,12 +56,11 @@ const table: Record<ActivationPhase, Partial<Record<ActivationEvent, Transition>
   gone: { activated: to('gone', 'runSleep') },
 }
 
-/** An event without an entry changes nothing. */
 export function nextActivation(phase: ActivationPhase, event: ActivationEvent): Transition {
-  // Every call takes these two, and a look-up by name would slow down reads.
+  // Every call makes these two transitions, and a table lookup would slow down reads.
   if (event === 'start' && phase === 'idle') return start
   if (event === 'finish' && phase === 'running') return finish
-  return table[phase][event] ?? to(phase)
+  return transitions[phase][event] ?? to(phase)
 }
 
 export function servesReaders(phase: ActivationPhase): boolean {

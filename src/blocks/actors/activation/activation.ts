@@ -7,7 +7,7 @@ import type { Write } from '../storage/write.ts'
 import type { ActivationPhase } from './activation-phases.ts'
 import type { Attempt } from './attempts.ts'
 
-/** A state, and the JSON that each field was parsed from. A field that has its default has no text. */
+/** A parsed state, with the JSON of each field. The text is empty for a field that has its default. */
 export interface Unpacked {
   readonly state: AnyState
   readonly texts: readonly string[]
@@ -15,39 +15,39 @@ export interface Unpacked {
   readonly packed: string | undefined
 }
 
-/** Fields that most actors never need. */
+/** Fields that most actors never need. They are allocated on first use. */
 export class ActivationExtras {
-  /** Small records by key, such as the bounds of lists and the timers. `null` for one that is absent. */
+  /** A cache of small records, such as list bounds and timers, by key. `null` means that the key is absent. */
   records: Map<string, unknown> | undefined
   /** Read-only methods that are running. */
   readers: TransientSet<Attempt> | undefined
   /** Requests to cancel, which wait for the end of the running method. */
   cancels: Request[] | undefined
   fence: LateFence | undefined
-  /** How many redo logs it has written. */
+  /** How many redo logs the actor has written. A reader that sees it change reads again. */
   redoCount = 0
 }
 
-/** An actor that is awake, or waking. Tens of thousands exist, so it has few fields. */
+/** An actor that is loaded in a host's memory, or is loading. A host has tens of thousands, so the fields are few. */
 export class Activation {
   readonly id: string
   readonly partition: Partition
-  /** With all changes so far, stored or not. Only the defaults while it is packed. */
+  /** The state with all changes so far, stored or not. While `packed` is set, it holds only the defaults. */
   state: AnyState
-  /** See `Packer`. */
+  /** The state as one string, while the actor is seldom called. See `Packer`. */
   packed: string | undefined
   packedTick = 0
-  /** Only from its load to the end of its activation. */
+  /** The state as read from the store. Set only until the activation is complete. */
   loaded: Unpacked | undefined
   memory: unknown
   phase: ActivationPhase = 'activating'
-  /** The attempt that keeps it busy. */
+  /** The attempt that is running. Other calls wait in `mailbox`. */
   attempt: Attempt | undefined
   mailbox: Request[] | undefined
   /** The newest write that is not stored yet. Every answer waits for it. */
   lastWrite: Write | undefined
   usedTick: number
-  /** The constant keys that it has written since it woke, as bits. See `Draft`. */
+  /** One bit for each constant key that the actor has written since it was loaded. See `Draft`. */
   marks = 0
   extras: ActivationExtras | undefined
 
@@ -58,6 +58,7 @@ export class Activation {
     this.usedTick = tick
   }
 
+  /** True if the actor stays on this host to finish a method, although its partition has moved. */
   get isStraggler(): boolean {
     return this.extras?.fence !== undefined
   }

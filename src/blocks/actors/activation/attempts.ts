@@ -1,3 +1,5 @@
+// Runs actors' methods. An attempt is one run of a method, and gets exactly one outcome. Its changes go to the
+// `Writer`, which answers the caller once they are stored. A request with a `mailKey` is a stored tell or timer.
 import { TransientSet } from '../../../core/base/transient.ts'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import { noteFailure } from '../../../core/contracts/tracing.ts'
@@ -18,44 +20,43 @@ import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { retryHintOf } from '../../../core/retries/retry-errors.ts'
 import { responseError } from '../../../core/retries/judge-failure.ts'
 
-/** A method, a `wake` or a look-up that has returned a promise. */
+/** A method, a `wake` or a receipt lookup that has returned a promise and is still running. */
 export interface Attempt {
   readonly actor: Activation
-  /** A resend takes the place of the first request. */
+  /** Absent for a `wake`. If the caller resends the call, the new request replaces the first. */
   request: Request | undefined
   readonly turn: Turn | undefined
   readonly sinceMs: number
-  /** It runs beside other methods. */
+  /** True for a read-only method, which runs beside other methods. */
   readonly isReader: boolean
-  /** Its signal has fired, and this is its outcome whatever it returns. */
+  /** Set once the method's signal has fired. `error` is then the outcome, whatever the method returns. */
   stop?: { readonly error: AlthingError; readonly atMs: number }
-  /** Follows the method's promise. Only `CallGraph` may await it. */
+  /** Settles after the method's promise. Only `CallGraph` may await it. */
   ended: Promise<void> | undefined
   waits?: Waits
-  /** Present while it is reported as stuck. */
+  /** Withdraws the report that the attempt is stuck. Present only while it is reported. */
   unname?: (() => void) | undefined
 }
 
 /** A `stopped` method was cancelled or timed out. */
 type Ending = 'quick' | 'slow' | 'stopped'
 
-/** A method that takes less is cheap to run again. */
+/** A method that takes less than this is cheap to run again. */
 export const quickMs = 500
 
-/** Runs methods, and gives each run its one outcome. */
 export class Attempts {
   readonly running = new TransientSet<Attempt>()
-  /** For each asynchronous method that has ended, whether it was always quick. */
+  /** For each asynchronous method that has ended, whether all its runs were quick. */
   readonly isQuick = new Map<string, boolean>()
   readonly pacer: Pacer
-  /** Methods on the stack. The calls that they make finish work that was admitted already. */
+  /** How many methods are on the call stack. Calls that they make continue work that was already admitted. */
   depth = 0
   readonly #silo: Silo
   readonly #graph: CallGraph
 
   constructor(silo: Silo) {
     this.#silo = silo
-    this.#graph = CallGraph.of(silo.store)
+    this.#graph = silo.parts.client.callGraph ??= new CallGraph()
     this.#graph.hosts.add(this)
     silo.signal.addEventListener('abort', () => this.#graph.hosts.delete(this))
     this.pacer = new Pacer(silo.world, () => silo.dispatcher.scheduler.resume())
@@ -91,16 +92,16 @@ export class Attempts {
       result = error
     }
     this.depth--
-    const rest = isThrown ? undefined : isThenable(result) ? result : Turn.load(turn)?.then(() => result)
-    if (rest === undefined && !isThrown && !isReader && isPlainRead(actor, request, turn)) {
+    const pending = isThrown ? undefined : isThenable(result) ? result : Turn.load(turn)?.then(() => result)
+    if (pending === undefined && !isThrown && !isReader && isPlainRead(actor, request, turn)) {
       catalog.apply(actor, 'finish')
       return request.succeed(result, undefined)
     }
-    if (rest === undefined)
+    if (pending === undefined)
       return this.#finish(actor, turn, answerOf(request, isThrown, result), 'quick', isReader)
     const attempt = this.add(actor, request, turn, isReader)
     this.pacer.started(request.method, attempt.sinceMs)
-    this.#await(attempt, turn, rest)
+    this.#await(attempt, turn, pending)
     parts.world.clock.standDuring?.(attempt.ended)
   }
 
@@ -129,7 +130,7 @@ export class Attempts {
     this.#silo.dispatcher.runQueued(actor)
   }
 
-  /** Discards an attempt whose actor leaves. Unless it was stopped, it runs again at the next owner. */
+  /** Discards an attempt whose actor leaves this host. Unless it was stopped, it runs again at the next owner. */
   abandon(attempt: Attempt): void {
     const { actor, request, turn, stop } = attempt
     if (!this.remove(attempt)) return
@@ -145,7 +146,7 @@ export class Attempts {
     this.#graph.findCycles(nowMs)
   }
 
-  /** Fails the activation if this step of it exceeds the timeout. */
+  /** Tracks `wake` or `migrate` as an attempt, so that the activation fails if the step times out. */
   timed<T>(actor: Activation, step: PromiseLike<T>): Promise<T> {
     const attempt = this.add(actor)
     return Promise.resolve(step).finally(() => this.remove(attempt))
@@ -159,7 +160,7 @@ export class Attempts {
     return attempt
   }
 
-  /** False if it has been given up already. */
+  /** Returns false if the attempt was already removed. */
   remove(attempt: Attempt): boolean {
     if (!this.running.delete(attempt)) return false
     attempt.unname?.()
@@ -177,20 +178,21 @@ export class Attempts {
     }, fail)
   }
 
-  /** No caller reads the response that a tell or timer returns. */
-  #judged(answer: Answer): Answer {
+  /** Turns an HTTP error response that a tell or timer returns into a failure, since no caller would read it. */
+  #failIfErrorResponse(answer: Answer): Answer {
     const { request, isThrown, value } = answer
     if (isThrown || request.mailKey === undefined) return answer
     const error = responseError(value)
     return error === undefined ? answer : answerOf(request, true, error)
   }
 
-  #finish(actor: Activation, turn: Turn, given: Answer, ending: Ending, isReader: boolean): void {
-    const returned = this.#judged(given)
+  #finish(actor: Activation, turn: Turn, original: Answer, ending: Ending, isReader: boolean): void {
+    const returned = this.#failIfErrorResponse(original)
     const { request, isThrown, value } = returned
     const write = isReader ? undefined : Turn.end(turn)
     if (isThrown) noteFailure(value, request.operation)
-    // A local caller gets the stack itself, and a tell's route logs for it. A `reject` is an answer, and no bug.
+    // Log only what nobody else reports: a local caller gets the stack, and a tell is logged by its delivery.
+    // A `reject` is a deliberate answer.
     const isUnexpected = isThrown && ending !== 'stopped' && retryHintOf(value).reason !== 'rejected'
     if (isUnexpected && request.isAwaitedHere !== true && request.mailKey === undefined)
       this.#silo.warn('a method of an actor threw', value, {
@@ -203,7 +205,7 @@ export class Attempts {
     const answer = commits ? this.#commit(turn, returned) : returned
     const followUp = answer.isThrown ? request.afterFailure?.(answer.value) : undefined
     if (followUp !== undefined) return this.start(actor, followUp, false)
-    // At once, so that the sender's next tell does not overtake this one.
+    // A failed tell is refused at once, so that the sender's next tell does not overtake it.
     if (answer.isThrown && request.mailKey !== undefined) request.refuse(answer.value)
     else if (ending === 'stopped') request.fail(value)
     else this.#silo.writer.answer(actor, answer)
@@ -222,26 +224,26 @@ export class Attempts {
     }
   }
 
-  /** Records the outcome of a remote call that has no receipt, and then confirms its cancellation. */
+  /** Stores the outcome of a remote call that left no receipt, and then confirms the requests to cancel it. */
   #record(actor: Activation, answer: Answer, ending: Ending): void {
     const { request, isThrown, receipt } = answer
     const cancels = actor.takeCancels()
     const isUnrecorded = request.isRemote === true && receipt === undefined
-    // It would be costly or wrong to run it again, or its resend is on the way.
-    const mustLast = isUnrecorded && (ending !== 'quick' || request.deadlineMs === 0)
-    const isKept = mustLast || (isUnrecorded && isThrown)
-    if (!isKept && cancels === undefined) return
+    // A second run would be costly or wrong, or the caller is already resending. So the next owner must know.
+    const mustBeStored = isUnrecorded && (ending !== 'quick' || request.deadlineMs === 0)
+    const isRemembered = mustBeStored || (isUnrecorded && isThrown)
+    if (!isRemembered && cancels === undefined) return
     const { writer } = this.#silo
     const write = new Write(actor)
     const confirmations = cancels?.map((cancel) => answerOf(cancel, false, true)) ?? []
-    for (const each of isKept ? [answer, ...confirmations] : confirmations)
+    for (const each of isRemembered ? [answer, ...confirmations] : confirmations)
       recordOutcome(write, writer.room, each)
-    if (mustLast || cancels?.some(({ isRemote }) => isRemote) === true) writer.add(write)
+    if (mustBeStored || cancels?.some(({ isRemote }) => isRemote) === true) writer.add(write)
     for (const each of confirmations) writer.answer(actor, each)
   }
 }
 
-/** The most common call: it has nothing to commit, and no write to wait for. */
+/** The most common call: the method has nothing to commit, and no earlier write to wait for. */
 function isPlainRead({ phase, lastWrite }: Activation, { key, mailKey }: Request, turn: Turn): boolean {
   return phase === 'running' && (Turn.end(turn) ?? lastWrite ?? key ?? mailKey) === undefined
 }

@@ -1,4 +1,5 @@
-// Stops a running method for a cancel, a destroy or the user's timeout. The attempt ends when the method does, or after `unwindMs`.
+// Stops an actor's running method for a cancel, a destroy or a timeout. The method's signal fires, and its attempt
+// ends when the method returns, or at the latest after `unwindMs`.
 import { commandLine, nameSlowWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { actorLimits, builtIn, type Request, shownMethod } from '../actor-parts.ts'
@@ -10,14 +11,14 @@ import { receiptName } from '../receipts/receipts.ts'
 import type { Activation } from './activation.ts'
 import type { Attempt } from './attempts.ts'
 
-/** The request is answered once the cancellation is stored. */
+/** Handles a request to cancel. It is answered once the cancellation is stored, or with false if nothing runs. */
 export function cancel(silo: Silo, actor: Activation | undefined, request: Request): void {
   if (actor !== undefined && (interrupt(silo, actor, request) || actor.extras?.cancels !== undefined))
     (actor.extend().cancels ??= []).push(request)
   else request.succeed(false, undefined)
 }
 
-/** Clears the way for a destroy, unless it is the resend of one that may have run. */
+/** Stops the running method and queued tells before a destroy, unless the destroy is a resend that may have run. */
 export function stopForDestroy(silo: Silo, actor: Activation, request: Request): void {
   const { receipts } = actor.partition
   const name = receiptName(request)
@@ -28,6 +29,7 @@ export function stopForDestroy(silo: Silo, actor: Activation, request: Request):
   interrupt(silo, actor, request)
 }
 
+/** Checks one attempt at each tick. Without a `request` it is a `wake`, and without a `turn` it runs no method. */
 export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): void {
   const { actor, request, turn, stop, isReader } = attempt
   if (stop !== undefined) {
@@ -38,7 +40,7 @@ export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): voi
   }
   if (request === undefined && nowMs - attempt.sinceMs >= actorLimits.unwindMs && awaitsDestroy(actor))
     return silo.attempts.end(attempt, true, lostChanges(actor.id, 'it is being destroyed'))
-  if (silo.kind.timeoutMs === Infinity) return nameIfSlow(silo, attempt, nowMs - attempt.sinceMs)
+  if (silo.kind.timeoutMs === Infinity) return reportIfSlow(silo, attempt, nowMs - attempt.sinceMs)
   const limitMs = Math.max(silo.kind.timeoutMs, turn === undefined ? actorLimits.maxTimeoutMs : 0)
   if (nowMs - attempt.sinceMs < limitMs || (turn === undefined && actor.lastWrite !== undefined)) return
   const error = methodTimeout(actor.id, request?.method ?? 'wake', limitMs)
@@ -56,7 +58,7 @@ function awaitsDestroy({ mailbox = [], lastWrite }: Activation): boolean {
   )
 }
 
-function nameIfSlow({ parts, kind }: Silo, attempt: Attempt, forMs: number): void {
+function reportIfSlow({ parts, kind }: Silo, attempt: Attempt, forMs: number): void {
   if (forMs < stuckAfterMs) return
   const { id } = attempt.actor
   const method = shownMethod(attempt.request?.method ?? 'wake')
@@ -69,7 +71,7 @@ function nameIfSlow({ parts, kind }: Silo, attempt: Attempt, forMs: number): voi
   })
 }
 
-/** False if nothing is running that `by` can stop. */
+/** Fires the running method's signal. Returns false if nothing is running that the request `by` may stop. */
 function interrupt(silo: Silo, actor: Activation, by: Request): boolean {
   const { attempt } = actor
   if (attempt?.turn === undefined || attempt.request === undefined) return false

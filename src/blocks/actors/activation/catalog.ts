@@ -8,17 +8,17 @@ import { Loader } from './loader.ts'
 import { Packer } from './packer.ts'
 import { runSleep } from './wake-and-sleep.ts'
 
-/** So many go to sleep in one turn of the event loop, at most. */
+/** The most actors that are deactivated in one turn of the event loop. */
 const maxSleeps = 500
-/** So few awake actors do not burden the garbage collector. */
+/** Up to this many loaded actors do not burden the garbage collector, so their state is not packed. */
 const maxUnpacked = 2_000
 
-/** The activations of one host. It creates them, moves them through their phases, and deactivates idle ones. */
+/** The actors that one host has loaded. It activates them, changes their phases, and deactivates idle ones. */
 export class Catalog {
   readonly packer: Packer
   readonly loader: Loader
   readonly #silo: Silo
-  /** In the order of the ticks of their last use. */
+  /** By id, least recently used first. */
   readonly #actors = new Map<string, Activation>()
   #tick = 0
 
@@ -40,12 +40,12 @@ export class Catalog {
   create(request: Request, partition: Partition): void {
     const { kind, dispatcher, settings } = this.#silo
     const actor = new Activation(request.id, partition, kind.defaults, this.#tick)
-    // First, because a `sleep` function may call this very actor.
+    // Register the actor before evicting others, because their `sleep` functions may call it.
     this.#actors.set(actor.id, actor)
     dispatcher.mailboxes.add(actor, request)
     this.loader.add(actor)
     const excess = this.size - settings.maxAwake
-    // Several at once: the search for the oldest passes the gaps that the last ones left.
+    // Evict several at once, since each search for the oldest must skip the map's deleted entries.
     const spare = Math.min(256, Math.floor(settings.maxAwake / 100))
     if (excess > 0) this.#collectOldest(excess + spare, this.#tick, 1_000)
   }
@@ -57,7 +57,7 @@ export class Catalog {
     this.#actors.set(actor.id, actor)
   }
 
-  /** The only place that changes an activation's phase. An eviction fails waiting calls with `error`, or has them sent again. */
+  /** The only place that changes a phase. An eviction fails waiting calls with `error`, or else has them resent. */
   apply(actor: Activation, event: ActivationEvent, error?: unknown): void {
     const { phase, effects } = nextActivation(actor.phase, event)
     actor.phase = phase
@@ -70,7 +70,8 @@ export class Catalog {
     this.packer.tick(this.#tick)
   }
 
-  /** For released partitions, whose writes must have been stored. Stragglers lose only their mailboxes. */
+  // Unloads the actors of released partitions, whose writes must be stored already. A straggler, which is still
+  // finishing a method, loses only its mailbox.
   async deactivateAll(partitions: readonly Partition[]): Promise<void> {
     const released = new Set(partitions)
     const actors = [...this.#actors.values()].filter(({ partition }) => released.has(partition))
@@ -80,7 +81,7 @@ export class Catalog {
     })
   }
 
-  /** False while it still has work. */
+  /** Returns false while the actor still has work. */
   deactivateIfDone(actor: Activation): boolean {
     if (actor.isAtRest && !this.#silo.dispatcher.scheduler.has(actor)) this.apply(actor, 'deactivate')
     return actor.phase === 'gone'
@@ -125,12 +126,12 @@ export class Catalog {
       this.#silo.world.timers.immediate(() => this.#collectIdle(maxUsedTick))
   }
 
-  /** True if it found that many. */
+  /** Deactivates up to `count` least recently used actors. Returns true if it found that many. */
   #collectOldest(count: number, maxUsedTick: number, maxBusy = 10_000): boolean {
     let left = count
-    let looks = count + maxBusy
+    let visitsLeft = count + maxBusy
     for (const actor of this.#actors.values()) {
-      if (left === 0 || looks-- === 0 || actor.usedTick > maxUsedTick) break
+      if (left === 0 || visitsLeft-- === 0 || actor.usedTick > maxUsedTick) break
       if (this.deactivateIfDone(actor)) left--
     }
     return left === 0

@@ -1,3 +1,5 @@
+// Takes a request to its actor's next attempt: through admission control, the actor's mailbox, and the check for a
+// receipt, which shows that the call has run before. A request with a `mailKey` is a stored tell or timer.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -16,19 +18,19 @@ import { cancel, stopForDestroy } from './cancellation.ts'
 import { Mailboxes } from './mailboxes.ts'
 import { Scheduler } from './scheduler.ts'
 
+/** The first character of every built-in method's name. */
 const builtInMark = builtIn.cancel.charCodeAt(0)
 const recallPollMs = 20
 
-/** Takes a request to its actor's next attempt: past admission, the mailbox, and the check whether it has run before. */
 export class Dispatcher {
   readonly scheduler: Scheduler
   readonly mailboxes: Mailboxes
   readonly #silo: Silo
-  readonly #kept: KeptResults
+  readonly #keptResults: KeptResults
 
   constructor(silo: Silo) {
     this.#silo = silo
-    this.#kept = new KeptResults(silo)
+    this.#keptResults = new KeptResults(silo)
     this.scheduler = new Scheduler(silo.parts, {
       isBehind: () => silo.writer.isBehind || silo.attempts.pacer.isAhead,
       start: (actor, request) => this.#start(actor, request),
@@ -50,7 +52,7 @@ export class Dispatcher {
     else this.#schedule(actor, request)
   }
 
-  /** For a partition that has been handed over. A straggler can still be read and cancelled. */
+  /** For a partition that has moved away. An actor that stayed to finish a method can still be read and cancelled. */
   deliverLate(request: Request): void {
     const { catalog, attempts, lease } = this.#silo
     const actor = catalog.get(request.id)
@@ -60,7 +62,7 @@ export class Dispatcher {
     else request.again(false)
   }
 
-  /** Schedules the requests that have waited for the activation. */
+  /** Schedules the requests that arrived while the actor was loading. */
   openMailbox(actor: Activation): void {
     for (const request of this.mailboxes.takeAll(actor)) {
       if (request.deadlineMs <= this.#silo.nowMs || actor.phase === 'gone') request.again(false)
@@ -75,7 +77,7 @@ export class Dispatcher {
     }
   }
 
-  /** Handles resends, stops and probes, which must not wait for the running method. True if the request needs nothing more. */
+  /** Handles resends, cancels and probes, which skip the running method. Returns true if the request is done. */
   #bypassesMailbox(actor: Activation | undefined, partition: Partition, request: Request): boolean {
     const { id, method, input, isRepeat } = request
     if (isRepeat || method === builtIn.cancel) {
@@ -84,7 +86,7 @@ export class Dispatcher {
       if (outcome !== undefined || this.#silo.attempts.rejoin(actor, request)) return true
     }
     if (method === builtIn.cancel) cancel(this.#silo, actor, request)
-    // A probe with the name of a sender asks about its failing tell.
+    // A probe whose input is a sender's name asks whether a tell of that sender is failing.
     if (method === builtIn.probe && typeof input === 'string')
       request.succeed(this.#silo.deliveries.tells.retryOf(partition, id, input), undefined)
     else if (method === builtIn.probe) answerProbe(this.#silo, actor, request)
@@ -130,7 +132,7 @@ export class Dispatcher {
 
   #run(actor: Activation, request: Request, isLookedUp = false): void {
     const { attempts, lease, shutdown } = this.#silo
-    // While the lease holds, no other host can have changed the actor. So a read needs no store.
+    // While the lease holds, no other host can have changed the actor. So a read need not ask the store.
     if (!actor.partition.isOpen || !lease.isValid) return request.again(false)
     if (shutdown?.admits(request) === false) return request.again(false)
     if (this.#isReader(actor, request)) attempts.start(actor, request, true)
@@ -138,18 +140,18 @@ export class Dispatcher {
     else attempts.start(actor, request, false)
   }
 
+  /** Runs a resend or a keyed call, unless a receipt or a stored result shows that it has already run. */
   #runOnce(actor: Activation, request: Request, isLookedUp: boolean): void {
     const { partition } = actor
-    // Calls wait for the former owners' receipts before they get here.
+    // A tell must wait until the former owners' receipts are read. Calls wait for that before they get here.
     if (request.mailKey !== undefined && partition.phase === 'recovering')
       return this.#lookUp(actor, request, () => this.#silo.pause(recallPollMs), isLookedUp)
-    for (const name of request.isRepeat
-      ? [outcomeName(request), receiptName(request)]
-      : [receiptName(request)]) {
+    const names = request.isRepeat ? [outcomeName(request), receiptName(request)] : [receiptName(request)]
+    for (const name of names) {
       const text = partition.receipts.get(name)
       if (text !== undefined && isReference(text))
-        return this.#lookUp(actor, request, () => this.#whole(partition, text), isLookedUp)
-      if (text !== undefined) return this.#repeat(actor, request, text)
+        return this.#lookUp(actor, request, () => this.#joinParts(partition, text), isLookedUp)
+      if (text !== undefined) return this.#answerRepeat(actor, request, text)
       const unread = partition.receipts.unreadWith(name)
       if (unread !== undefined) return this.#lookUp(actor, request, () => unread.read(), isLookedUp)
     }
@@ -159,8 +161,8 @@ export class Dispatcher {
     else this.#lookUp(actor, request, () => this.#keptResult(partition, keptKey), true)
   }
 
-  /** `text` is the result that the request's key or serial number already has. */
-  #repeat(actor: Activation, request: Request, text: string): void {
+  /** Answers a request that has already run. `text` is its recorded result. */
+  #answerRepeat(actor: Activation, request: Request, text: string): void {
     const { writer, attempts, lease } = this.#silo
     if (request.asRepeat === undefined) writer.answer(actor, recordedAnswer(request, text))
     else if (!actor.partition.isOpen || !lease.isValid) request.again(false)
@@ -168,16 +170,16 @@ export class Dispatcher {
   }
 
   async #keptResult(partition: Partition, key: string): Promise<string | undefined> {
-    const bytes = await this.#kept.get(partition, key)
+    const bytes = await this.#keptResults.get(partition, key)
     const text = bytes && textFromBytes(bytes)
-    return text !== undefined && isReference(text) ? await this.#whole(partition, text) : text
+    return text !== undefined && isReference(text) ? await this.#joinParts(partition, text) : text
   }
 
-  #whole(partition: Partition, reference: string): Promise<string> {
-    return joinedResult(this.#silo.kind, reference, (key) => this.#kept.get(partition, key))
+  #joinParts(partition: Partition, reference: string): Promise<string> {
+    return joinedResult(this.#silo.kind, reference, (key) => this.#keptResults.get(partition, key))
   }
 
-  /** The actor is busy meanwhile, so no call overtakes this one or stores the same key. */
+  /** Runs `find` while the actor counts as busy, so that no call overtakes this one or stores the same key. */
   #lookUp(actor: Activation, request: Request, find: () => Promise<unknown>, isLookedUp: boolean): void {
     const { catalog, attempts } = this.#silo
     catalog.apply(actor, 'start')
@@ -187,7 +189,7 @@ export class Dispatcher {
       catalog.apply(actor, 'finish')
       if (request.deadlineMs <= this.#silo.nowMs) request.again(false)
       else if (error !== undefined) request.refuse(error)
-      else if (typeof found === 'string') this.#repeat(actor, request, found)
+      else if (typeof found === 'string') this.#answerRepeat(actor, request, found)
       else this.#run(actor, request, isLookedUp)
       this.runQueued(actor)
     }

@@ -1,4 +1,5 @@
-// A timer or an ending needs more than the actor's state. The read that wakes the actor brings that along.
+// A timer, or the ending of a job or workflow, needs more records than the actor's state. When such a request wakes
+// an actor, the read of its state fetches those records too.
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { builtIn } from '../actor-parts.ts'
 import type { Silo } from '../hosting/silo.ts'
@@ -13,13 +14,13 @@ export function firstRecordsOf({ kind }: Silo, { id, partition, mailbox }: Activ
   return kind.ports.length === 0 ? [timers] : [timers, kind.keys.data(partition.index, id, workRecord)]
 }
 
-/** `found` has the values of {@link firstRecordsOf}. */
+/** Caches the records in the actor. `found` has one entry for each key from {@link firstRecordsOf}. */
 export function keepFirstRecords(
   actor: Activation,
   keys: readonly string[],
   found: readonly (KeyValue | undefined)[],
 ): void {
   for (const [index, key] of keys.entries()) Draft.preload(actor, key, found[index])
-  // The first start of owned work has listed the actor.
+  // The second record exists once the actor has started work, which also wrote its key for listings.
   if (found[1] !== undefined) Draft.noteListed(actor)
 }

@@ -13,12 +13,12 @@ import { firstRecordsOf, keepFirstRecords } from './first-records.ts'
 import type { OtherVersion } from './migration.ts'
 import { failWake, wake } from './wake-and-sleep.ts'
 
-/** A home that takes longer does not hold up the actors of the others. */
+/** A home (one of the stores of a type) that takes longer than this does not hold up actors in other homes. */
 const slowHomeMs = 250
-/** A transaction loads only a few dozen actors, and after a takeover nearly every call wakes one. */
+/** Concurrent reads. Each loads only a few dozen actors, and after a takeover nearly every call loads one. */
 const lanes = 8
 
-/** Reads the parts of waking actors, many in one transaction. The rest wait for admission, as after a takeover. */
+/** Reads the state fields ("parts") of activating actors, many in one transaction. The rest wait for admission. */
 export class Loader {
   readonly #silo: Silo
   readonly #batcher: Batcher<Activation>
@@ -36,9 +36,14 @@ export class Loader {
       leader: () => silo.writer.beat,
       fit: (actors) => {
         const former = this.#formerParts()
-        const each = Math.max(1, silo.kind.parts.size + (former === undefined ? 0 : former.length + 1))
+        const keysPerActor = Math.max(
+          1,
+          silo.kind.parts.size + (former === undefined ? 0 : former.length + 1),
+        )
         let room = txnOperationsMax
-        const count = actors.findIndex((actor) => (room -= each + firstRecordsOf(silo, actor).length) < 0)
+        const count = actors.findIndex(
+          (actor) => (room -= keysPerActor + firstRecordsOf(silo, actor).length) < 0,
+        )
         return count === -1 ? actors.length : Math.max(1, count)
       },
       run: async (actors) => {
@@ -90,25 +95,27 @@ export class Loader {
       const recordKeys = records[index] as string[]
       const recordKvs = found?.slice(recordsAt, (recordsAt += recordKeys.length))
       if (actor.phase !== 'activating') continue
-      let other: OtherVersion | undefined
+      let otherVersion: OtherVersion | undefined
       try {
-        // One actor that is too large or forbidden does not keep the others asleep.
+        // If the shared read failed, read each actor alone: one that is too large or forbidden must not fail the rest.
         const kvs =
           found?.slice(index * partCount, (index + 1) * partCount) ??
           (await readSingly(store, this.#keysOf(actor, former)))
         actor.loaded = this.#parse(kvs)
-        other = former && this.#otherVersion(kvs, former)
+        otherVersion = former && this.#otherVersion(kvs, former)
       } catch (error) {
         failWake(this.#silo, actor, error)
         continue
       }
-      // A redo log may still change the records.
-      if (recordKvs !== undefined && other === undefined) keepFirstRecords(actor, recordKeys, recordKvs)
-      wake(this.#silo, actor, actor.loaded.state, other)
+      // With another stored version, a redo log may still change the records, so they are not cached.
+      if (recordKvs !== undefined && otherVersion === undefined)
+        keepFirstRecords(actor, recordKeys, recordKvs)
+      wake(this.#silo, actor, actor.loaded.state, otherVersion)
     }
   }
 
-  /** The fields that a migration may need. `undefined` while no host has had a version, so that most types read nothing extra. */
+  // The removed fields that a migration may need. Returns `undefined` while no host has had a `version`, so that most
+  // types read nothing extra.
   #formerParts(): string[] | undefined {
     const { kind } = this.#silo
     const { version = 1, parts = [] } = this.#silo.view.schema ?? {}
@@ -118,10 +125,10 @@ export class Loader {
   #keysOf({ id, partition }: Activation, former: readonly string[] | undefined): string[] {
     const { parts, prefix, keys } = this.#silo.kind
     const bytes = byteStringFromText(id)
-    const own = [...parts.values()].map((start) => start + bytes)
-    if (former === undefined) return own
+    const current = [...parts.values()].map((start) => start + bytes)
+    if (former === undefined) return current
     return [
-      ...own,
+      ...current,
       ...former.map((part) => byteStringFromText(`${prefix}${part}/${id}`)),
       keys.data(partition.index, id, 'version'),
     ]
@@ -129,12 +136,12 @@ export class Loader {
 
   #otherVersion(kvs: readonly (KeyValue | undefined)[], parts: readonly string[]): OtherVersion | undefined {
     const { kind } = this.#silo
-    const stamp = kvs.at(-1)
-    const version = stamp === undefined ? 1 : Number(parsed(stamp).value)
+    const versionKv = kvs.at(-1)
+    const version = versionKv === undefined ? 1 : Number(parseField(versionKv).value)
     if (version === kind.version || kvs.every((kv) => kv === undefined)) return undefined
     const former = parts.flatMap((part, index) => {
       const kv = kvs[kind.parts.size + index]
-      return kv === undefined ? [] : [[part, parsed(kv).value] as const]
+      return kv === undefined ? [] : [[part, parseField(kv).value] as const]
     })
     return { version, former: Object.fromEntries(former) }
   }
@@ -147,7 +154,7 @@ export class Loader {
     const state = { ...defaults }
     for (const part of parts.keys()) {
       const kv = kvs[texts.length]
-      const field = kv && parsed(kv)
+      const field = kv && parseField(kv)
       if (field !== undefined) state[part] = field.text.includes('\t') ? dates.own(field.value) : field.value
       texts.push(field?.text ?? '')
     }
@@ -155,7 +162,7 @@ export class Loader {
   }
 }
 
-/** `undefined` when the reply was cut. */
+/** Returns `undefined` if the reply was truncated. */
 async function readTogether(store: PartitionStore, keys: readonly string[]) {
   if (keys.length === 0) return []
   const { replies } = await store.read(keys.map((key) => ({ op: 'range', key })))
@@ -168,15 +175,13 @@ function readSingly(store: PartitionStore, keys: readonly string[]): Promise<(Ke
   return Promise.all(keys.map(async (key) => (await store.range({ key })).kvs[0]))
 }
 
-function parsed({ key, value }: KeyValue): { readonly text: string; readonly value: unknown } {
+function parseField({ key, value }: KeyValue): { readonly text: string; readonly value: unknown } {
   try {
     const text = textFromBytes(value)
     const field = parseExactJson(text)
     return { text, value: freezeIfPlain(field) ? field : frozenJson(key, field) }
   } catch {
-    throw refusal(
-      'corrupt',
-      `the actor cannot be loaded, because the value of ${key} is not JSON; repair that key or destroy the actor`,
-    )
+    const message = `the actor cannot be loaded, because the value of ${key} is not JSON; repair that key or destroy the actor`
+    throw refusal('corrupt', message)
   }
 }

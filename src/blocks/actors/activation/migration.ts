@@ -1,3 +1,4 @@
+// Migrates an actor's stored state to this host's `version`, and records the type's versions and fields in the store.
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
@@ -9,7 +10,7 @@ import type { Silo } from '../hosting/silo.ts'
 import { Turn } from '../methods/turn.ts'
 import type { Activation } from './activation.ts'
 
-/** Stored state of another version than this host's. */
+/** Describes stored state whose version differs from this host's. */
 export interface OtherVersion {
   readonly version: number
   /** Stored fields that this host's definition lacks. */
@@ -38,10 +39,10 @@ export async function migrated(
   return turn
 }
 
-/** Makes every later owner read the version of each actor that it loads, which tells of a redo log. */
+/** Makes every later owner read the version of each actor that it loads. That version also signals a redo log. */
 export async function enableVersions(silo: Silo): Promise<void> {
   await silo.insist(() => updateSchema(silo, 2, [], silo.signal))
-  // A host that has been replaced meanwhile learns of that first.
+  // Wait for the directory to show it. A host that was replaced meanwhile learns of that first.
   await silo.until(() => hasVersions(silo))
 }
 
@@ -49,7 +50,7 @@ export function hasVersions(silo: Silo): boolean {
   return (silo.view.schema?.version ?? 1) > 1
 }
 
-/** Records a version and this host's fields along with `writes`, so that any later owner of an actor knows of them. */
+/** Commits `writes` together with the version and this host's fields, so that any later owner knows of them. */
 export async function updateSchema(
   { store, kind }: Silo,
   minVersion: number,
@@ -65,11 +66,9 @@ export async function updateSchema(
     const version = Math.max(known.version, minVersion)
     const then = [...writes]
     if (first === undefined) then.push(putJson(keys.parts, { parts: initial } satisfies PartsRecord))
-    if (
-      version > known.version ||
-      parts.length > known.parts.length ||
-      (latest === undefined && parts.length > kind.parts.size)
-    )
+    const hasNewParts =
+      parts.length > known.parts.length || (latest === undefined && parts.length > kind.parts.size)
+    if (version > known.version || hasNewParts)
       then.push(putJson(keys.schema, { version, parts } satisfies SchemaRecord))
     const compare = [
       writtenAt(keys.parts, first?.modRevision ?? 0),

@@ -1,24 +1,23 @@
+// Slows the start of methods that compute after an `await`, where the scheduler's time slices cannot see the work. It
+// estimates a method's CPU cost from the gaps between its ends within one long turn of the event loop. A limit on
+// methods in flight would not do, since actors that call each other would deadlock.
 import type { World } from '../../../core/contracts/world.ts'
 
-/** Pacing begins when the ends of one method take this long in one turn of the loop. */
+/** Pacing begins when the gaps of one method add up to this in one turn of the loop. */
 const longTurnMs = 80
-/** Starts may be this far ahead of the CPU. */
+/** The estimated cost of started methods may exceed the elapsed time by this much. */
 const aheadMs = 20
 const minGaps = 3
-/** A cost that is not confirmed falls to zero in this time, slowly at first. */
-const memoryMs = 3_000
+/** A cost that is not measured again decays to zero in this time, slowly at first. */
+const decayMs = 3_000
 
-/** The times between the ends of one method within turns. The longest may be a stall or other work, so it is kept apart. */
+/** The times between a method's ends. The longest may be a stall or other work, so `totalMs` leaves it out. */
 interface Gaps {
   count: number
   totalMs: number
   longestMs: number
 }
 
-/**
- * Paces methods that compute after an `await`, where time slices cannot see it. Their cost is the time between their ends in a
- * long turn of the loop. A limit on methods in flight would deadlock actors that call each other.
- */
 export class Pacer {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #resume: () => void
@@ -39,9 +38,9 @@ export class Pacer {
   started(method: string, nowMs: number): void {
     const cost = this.#costs.get(method)
     if (cost === undefined) return
-    const part = 1 - ((nowMs - cost.atMs) / memoryMs) ** 2
-    if (part <= 0) return void this.#costs.delete(method)
-    this.#busyUntilMs = Math.max(nowMs - aheadMs, this.#busyUntilMs) + cost.ms * part
+    const weight = 1 - ((nowMs - cost.atMs) / decayMs) ** 2
+    if (weight <= 0) return void this.#costs.delete(method)
+    this.#busyUntilMs = Math.max(nowMs - aheadMs, this.#busyUntilMs) + cost.ms * weight
     if (this.isAhead || this.#busyUntilMs - nowMs < aheadMs) return
     this.isAhead = true
     this.#world.timers.after(Math.min(longTurnMs, this.#busyUntilMs - nowMs - aheadMs / 2), () => {

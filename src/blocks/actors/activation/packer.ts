@@ -1,3 +1,6 @@
+// Packs the state of a seldom called actor into one string, because a full garbage collection stalls a host in
+// proportion to its objects. To a method, a packed actor looks like one that was unloaded and loaded again. An actor
+// with `memory` is never packed, since that may point into its state.
 import { detached } from '../../../core/base/async-context.ts'
 import { exactJson, parseExactJson } from '../../../core/base/exact-json.ts'
 import { valueDialects } from '../../../core/contracts/values.ts'
@@ -5,20 +8,16 @@ import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { Activation, Unpacked } from './activation.ts'
 
-/** Between the fields. No JSON text contains it. */
+/** Separates the fields. No JSON text contains it. */
 const separator = '\0'
 /** A larger state takes too long to parse for a call. */
 const maxPackedBytes = 16 * 1024
-/** Short enough for the objects to die in the young generation. */
+/** The wait before packing. It is short enough for the objects to die in V8's young generation. */
 const delayMs = 100
-/** An actor that is called again within so many ticks is busy. It stays unpacked until it has been idle for `idle`. */
+/** An actor that is called again within `busy` ticks stays unpacked until it has had no call for `idle` ticks. */
 const ticks = { busy: 2, idle: 10 }
 const maxPacksPerTick = 1_000
 
-/**
- * Keeps the state of a seldom called actor as one text. A full garbage collection stalls a host in proportion to its objects.
- * A method sees no difference from an actor that has slept. One with `memory` is left alone, since that may point into its state.
- */
 export class Packer {
   readonly #parts: ActorParts
   readonly #fields: readonly string[]
@@ -39,7 +38,7 @@ export class Packer {
     )
   }
 
-  /** Call it before a method runs. */
+  /** Restores `actor.state`. Call it before a method runs. */
   unpack(actor: Activation): void {
     if (actor.packed === undefined) return
     const unpacked = this.#parse(actor.packed)
@@ -90,7 +89,7 @@ export class Packer {
     actor.state = this.#parts.kind.defaults
   }
 
-  /** `undefined` if the state is not worth packing. */
+  /** Returns `undefined` if the state is not worth packing. */
   #textOf(state: AnyState, before: Unpacked | undefined): string | undefined {
     if (before?.packed !== undefined && before.state === state) return before.packed
     const { defaults } = this.#parts.kind
@@ -104,10 +103,10 @@ export class Packer {
         return text ?? exactJson(value, valueDialects.internal)
       })
       const packed = texts.join(separator)
-      // Counting the bytes also joins the pieces in which V8 has built the text.
+      // Counting the bytes also makes V8 flatten the string.
       return Buffer.byteLength(packed) > maxPackedBytes ? undefined : packed
     } catch {
-      // The program has changed the inside of a value that it froze itself. Its next `set` of that value reports it.
+      // The user has changed the inside of a value that they froze themselves. The next `set` of it reports that.
       return undefined
     }
   }

@@ -10,7 +10,7 @@ interface SlotEvents {
   remove(slot: Slot): void
 }
 
-/** A place in the queue. */
+/** A call's place in the admission queue. */
 class Slot implements Waiter {
   readonly actor: Activation
   readonly flow: Flow
@@ -44,25 +44,26 @@ class Slot implements Waiter {
 
 /** The waiting calls of one caller to one actor, oldest first. */
 class Flow extends Map<Request, Slot> {
-  /** Kept, because a new iterator would scan all deleted entries first. */
+  /** One lasting iterator, because a new one would first scan all deleted entries. */
   readonly oldest = this.values()
 }
 
 interface Work {
-  /** Started calls have left enough to do for the store or the CPU. Call `resume` when that may have changed. */
+  /** True while started calls keep the store or the CPU busy. Call `resume` when that may have changed. */
   isBehind(): boolean
   start(actor: Activation, request: Request): void
 }
 
-/** Reading the clock costs much of a short call. While a run of calls takes less than `ms`, the next run may be longer. */
-const unchecked = { ms: 0.2, max: 63 }
-/** Local calls this short cost less to run than to queue. The time that they save bridges a garbage collection. */
-const cheap = { ms: 0.01, maxCreditMs: 50 }
+// Reading the clock costs much of a short call, so calls are admitted in runs without it. If a run takes less than
+// `ms`, the next may be longer, up to `max` calls.
+const uncheckedRun = { ms: 0.2, max: 63 }
+/** Local calls this short cost less to run than to queue. The time that they save is credit for a GC pause. */
+const cheapCall = { ms: 0.01, maxCreditMs: 50 }
 
-/** Decides when the calls to a host's awake actors start. They wait here when the CPU or the store is the bottleneck. */
+/** Decides when calls to a host's loaded actors start. They wait here while the CPU or the store is saturated. */
 export class Scheduler {
   readonly queue: AdmissionQueue
-  /** The queue's only permit is withheld while the work is behind. */
+  /** True while the queue's only permit is withheld, because `isBehind` was true. */
   isPaused = false
   readonly #clock: Clock
   readonly #work: Work
@@ -90,7 +91,7 @@ export class Scheduler {
     return this.#flows.has(actor)
   }
 
-  /** True: start the call now. False: call `wait`. */
+  /** Returns true if the call may start now. Otherwise, pass it to `wait`. */
   tryEnter(request: Request): boolean {
     if (this.#runLeft > 0) {
       this.#runLeft--
@@ -102,14 +103,14 @@ export class Scheduler {
     const runMs = nowMs - this.#checkedMs
     this.#creditMs = Math.max(
       0,
-      Math.min(cheap.maxCreditMs, this.#creditMs + this.#runLength * cheap.ms - runMs),
+      Math.min(cheapCall.maxCreditMs, this.#creditMs + this.#runLength * cheapCall.ms - runMs),
     )
     if (this.#creditMs > 0 && request.isAwaitedHere === true && !this.#work.isBehind())
       this.queue.place.admitted++
     else if (this.queue.tryEnter()) this.#entered()
     else return false
-    const isFast = runMs < unchecked.ms && !this.isPaused
-    this.#runLeft = this.#runLength = isFast ? Math.min(unchecked.max, 2 * this.#runLength + 1) : 0
+    const isFast = runMs < uncheckedRun.ms && !this.isPaused
+    this.#runLeft = this.#runLength = isFast ? Math.min(uncheckedRun.max, 2 * this.#runLength + 1) : 0
     this.#checkedMs = nowMs
     return true
   }
@@ -125,7 +126,7 @@ export class Scheduler {
     slot.isFinishing = isFinishing
     flow.set(request, slot)
     request.waitIn?.(this)
-    // A loop of local calls never lets the queue drain. Doing the work slows it down.
+    // A loop of local calls would never let the queue drain. Running one of its calls right here slows it down.
     if (request.isAwaitedHere === true && !this.isPaused && this.queue.waiting >= actorLimits.callsMax / 2)
       this.#startOldest(slot)
     else slot.ticket = this.queue.wait(slot)
@@ -155,7 +156,7 @@ export class Scheduler {
     if (!this.isPaused) this.queue.leave()
   }
 
-  /** The slots of a flow can come up in any order. Its calls keep theirs, by swapping slots. */
+  /** The queue may pick a flow's slots in any order. Swapping their requests keeps the calls in order. */
   #startOldest(slot: Slot): void {
     const { actor, flow } = slot
     const oldest = flow.oldest.next().value as Slot

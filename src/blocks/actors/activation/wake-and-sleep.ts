@@ -1,3 +1,4 @@
+// The last steps of loading an actor (redo log, migration, the user's `wake`), and the user's `sleep` on unloading.
 import { detached } from '../../../core/base/async-context.ts'
 import type { AnyState } from '../actor-kind.ts'
 import { builtIn } from '../actor-parts.ts'
@@ -8,7 +9,7 @@ import { redoVersion, remainingSteps } from '../storage/redo-log.ts'
 import { type Activation, isThenable } from './activation.ts'
 import { migrated, type OtherVersion } from './migration.ts'
 
-/** Activates an actor whose state has been read. A redo log or a migration comes before the user's `wake`. */
+/** Activates an actor whose state has been read. `other` is set if the stored version is not this host's. */
 export function wake(silo: Silo, actor: Activation, state: AnyState, other?: OtherVersion): void {
   if (!mayWake(silo, actor)) return
   actor.state = state
@@ -17,7 +18,7 @@ export function wake(silo: Silo, actor: Activation, state: AnyState, other?: Oth
   step.catch((error: unknown) => failWake(silo, actor, error))
 }
 
-/** Without an error, its calls are sent again. An actor that cannot wake can still be destroyed. */
+/** Gives up an activation. Its calls fail with `error`, or else are resent. A waiting destroy still runs. */
 export function failWake({ catalog, dispatcher, attempts }: Silo, actor: Activation, error: unknown): void {
   if (actor.phase !== 'activating') return
   const destroy = actor.mailbox?.find((each) => each.method === builtIn.destroy && each.deadlineMs > 0)

@@ -1,7 +1,7 @@
-// Finds actors that await each other, by edge chasing (Chandy, Misra and Haas). A method that blocks others sends a probe
-// along each call that it awaits. If a probe comes back through a call that the method blocks, that call closes a cycle.
+// Detects actors that await each other, by edge chasing (Chandy, Misra and Haas). A method that blocks others sends a
+// probe along each call that it awaits. If a probe comes back through a call that the method blocks, that call closes
+// a cycle.
 import { callSites } from '../../../core/base/call-sites.ts'
-import type { Store } from '../../../core/contracts/store.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { Attempt, Attempts } from '../activation/attempts.ts'
 import { builtIn, type Request } from '../actor-parts.ts'
@@ -12,55 +12,50 @@ import type { Caller } from './caller.ts'
 
 /** The calls that an attempt awaits. */
 export interface Waits {
-  /** Unique among all processes. */
+  /** The attempt's name, unique among all processes. */
   readonly name: string
   readonly calls: Map<Call, Caller>
-  /** The origins of the probes that it has passed on in this round. */
+  /** The origins of the probes that the attempt has passed on in this round. */
   readonly origins: Set<string>
 }
 
 interface Probe {
   readonly origin: string
-  /** The call that it follows. */
+  /** The call that the probe follows. */
   readonly serial: string
   readonly path: readonly string[]
-  /** The call is still with its caller, behind a tell that this actor has yet to handle. */
+  /** True if the call is still at its caller, waiting for a tell that the actor has yet to handle. */
   readonly isHeldBack?: boolean
 }
 
-/** A call may be racing a timer of the user's, which would end the cycle. So it counts only after this time. */
+/** The user may be racing a call against a timer, which would end the cycle. So only older calls count. */
 const graceMs = 10_000
 const roundMs = 900
 const maxPath = 64
-const graphs = new WeakMap<Store, CallGraph>()
 
-/** Which running methods await which calls, across the actor types of one client. It does no work for calls below `graceMs`. */
+/** Tracks which methods await which calls, across one client's actor types. It ignores calls under `graceMs`. */
 export class CallGraph {
   readonly callers = new Set<Caller>()
   readonly hosts = new Set<Attempts>()
   #roundMs = -Infinity
 
-  static of(store: Store): CallGraph {
-    if (!graphs.has(store)) graphs.set(store, new CallGraph())
-    return graphs.get(store) as CallGraph
-  }
-
   findCycles(nowMs: number): void {
     if (nowMs - this.#roundMs < roundMs) return
     this.#roundMs = nowMs
-    const slow = new Map<string | null, Attempt>()
+    const slowByName = new Map<string | null, Attempt>()
     for (const attempt of [...this.hosts].flatMap(({ running }) => [...running])) {
       const { actor, request, sinceMs, ended } = attempt
       if (ended === undefined || nowMs - sinceMs <= graceMs) continue
       const { name, origins } = (attempt.waits ??= waitsOf(`${request?.serial()}@${sinceMs}`, ended))
-      slow.set(name, attempt)
+      slowByName.set(name, attempt)
       origins.clear()
       if (actor.mailbox !== undefined || actor.isStraggler) sendProbes(attempt, name, [])
     }
-    for (const caller of slow.size === 0 ? [] : this.callers)
+    for (const caller of slowByName.size === 0 ? [] : this.callers)
       for (const call of caller.calls.unordered())
         call.inspect(graceMs, nowMs, () => {
-          const { waits, turn } = slow.get(awaitingFunctions().find((name) => slow.has(name)) ?? null) ?? {}
+          const { waits, turn } =
+            slowByName.get(awaitingFunctions().find((name) => slowByName.has(name)) ?? null) ?? {}
           const { timeoutMs, signal } = call.options ?? {}
           const endsByItself = timeoutMs !== undefined || (signal !== undefined && signal !== turn?.signal)
           if (!endsByItself) waits?.calls.set(call, caller)
@@ -68,7 +63,7 @@ export class CallGraph {
   }
 }
 
-/** Answers true for a cycle, since a call to a straggler waits at its caller, and must fail there. */
+/** Handles a probe. It answers true for a cycle, since a call that still waits at its caller must fail there. */
 export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined, request: Request): void {
   const { origin, serial, path, isHeldBack = false } = (request.input ?? {}) as Probe
   const isFollowed = (each: Request | undefined): boolean => each?.serial() === serial
@@ -84,7 +79,7 @@ export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined,
   request.succeed(isCycle, undefined)
 }
 
-/** Awaits the attempt in a function of this name, which then shows in the async stack trace of all that it awaits. */
+/** Awaits the attempt in a function of this name, which then shows in the async stack of all that it awaits. */
 function waitsOf(name: string, ended: Promise<void>): Waits {
   void Object.defineProperty(async () => await ended, 'name', { value: name })()
   return { name, calls: new Map(), origins: new Set() }
@@ -107,10 +102,8 @@ function sendProbes({ waits, stop }: Attempt, origin: string, before: readonly s
   }
 }
 
-/**
- * The names of the async functions that await the current one, from V8's async stack trace. An `AsyncLocalStorage` would
- * also name a method that has only started a call in the background, and such a cycle finishes.
- */
+// The names of the async functions that await the current one, from V8's async stack trace. An `AsyncLocalStorage`
+// would also name a method that has only started a call in the background, and such a cycle finishes.
 function awaitingFunctions(): (string | null)[] {
   return callSites().map((site) => site.getFunctionName())
 }

@@ -1,3 +1,5 @@
+// One call at its caller, across all its resends. It is also the `Request` that a host in the same process runs. A
+// call that is answered at once needs no clock and no timer, only a settled promise.
 import { captureContext } from '../../../core/base/async-context.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
@@ -9,7 +11,6 @@ import { isMissingMethod } from '../methods/method-errors.ts'
 import { asIfSent, copyOf, errorJson, errorOfWire } from '../wire.ts'
 import type { Caller } from './caller.ts'
 
-/** One call, over all its attempts. A call that is answered at once needs no clock, no timer and only a settled promise. */
 export class Call implements Request {
   readonly number: number
   readonly id: string
@@ -22,14 +23,14 @@ export class Call implements Request {
   readonly around = captureContext()
   isRepeat = false
   timeoutMs = 0
-  /** Its number among the calls that wait. */
+  /** The call's index in the caller's table of waiting calls. */
   slot = 0
-  /** A host has it now. */
+  /** True while a host has the call. */
   isOut = false
   isOver = false
-  /** Present while it waits for its client's earlier tells. */
+  /** Present while the call waits for its client's earlier tells to the same actor. */
   heldBack: AbortController | undefined
-  /** Undoes what listens to the caller's signal. */
+  /** Removes the listener from the caller's signal. */
   unlisten: (() => void) | undefined
   readonly #owner: Caller
   readonly #startMs = workStart()
@@ -56,7 +57,7 @@ export class Call implements Request {
     this.key = key
   }
 
-  /** Asked for after the first attempt has started. */
+  /** Returns the promise for the user. Call it after the first attempt has started. */
   promise(): Promise<unknown> {
     return (
       this.#settled ??
@@ -67,7 +68,7 @@ export class Call implements Request {
     )
   }
 
-  /** Runs `look` where the async stack trace shows who awaits this call: at `minAgeMs`, and whenever its age has doubled. */
+  /** Runs `look` where the async stack shows who awaits this call: at `minAgeMs`, and whenever its age doubles. */
   inspect(minAgeMs: number, nowMs: number, look: () => void): void {
     const ageMs = nowMs - this.deadlineMs + this.timeoutMs
     if (ageMs <= Math.max(minAgeMs, 2 * this.#inspectedAgeMs)) return
@@ -95,7 +96,7 @@ export class Call implements Request {
     return this.#owner.name
   }
 
-  /** The timeout does not start while a new call only waits for the CPU of its own process. So a burst of any length succeeds. */
+  /** The timeout does not start while a new call waits only for its own process's CPU, so any burst succeeds. */
   get deadlineMs(): number {
     const deadlineMs = this.#deadlineMs ?? this.#owner.clock.monotonicMs() + this.timeoutMs
     if (this.#scheduler?.isPaused !== false) this.#deadlineMs = deadlineMs
@@ -110,7 +111,7 @@ export class Call implements Request {
     return `${this.#owner.name}.${this.number}`
   }
 
-  /** From a host in this process. */
+  /** Called by a host in this process. The result is converted as if it had crossed the network. */
   succeed(result: unknown, json: string | undefined): void {
     const convert = this.#owner.kind.copiesValues ? copyOf : asIfSent
     try {
@@ -150,7 +151,7 @@ export class Call implements Request {
     if (this.#startMs !== undefined)
       countSince(this.#startMs, 'actor_call', this.#owner.workName(this.method), hasFailed)
     if (this.#resolve !== undefined) {
-      // If it still waits for its actor, it does not start.
+      // If the call is still in its actor's mailbox, it must not start.
       this.#deadlineMs = 0
       this.unlisten?.()
       this.heldBack?.abort()
@@ -160,7 +161,7 @@ export class Call implements Request {
   }
 }
 
-/** For `copyValues`: its error passes through JSON, wherever the actor runs. */
+/** A call with `copyValues`: its error passes through JSON, even if the actor runs in this process. */
 export class CopiedCall extends Call {
   override fail(error: unknown): void {
     super.fail(isAlthingError(error) ? error : errorOfWire(parseExactJson(errorJson(error))))

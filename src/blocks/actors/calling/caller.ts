@@ -1,3 +1,5 @@
+// The calling side of one actor type. It sends each call to the host that the directory (`View`) names, and parks the
+// call for a resend while its actor moves. A call first waits for this client's earlier tells to the same actor.
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { SlotTable } from '../../../core/base/slot-table.ts'
@@ -27,11 +29,10 @@ import { healthOf, refuseSoon } from '../../../core/contracts/store-health.ts'
 /** The host in this process, as its caller sees it. */
 export interface LocalHost {
   readonly silo: Silo | undefined
-  /** The directory cannot be followed, and trying again at once would not help. */
+  /** Reports that the directory cannot be watched, and that an immediate retry would not help. */
   viewFailed(error: unknown): void
 }
 
-/** The options of a call or tell. */
 export interface KeyedOptions extends CallOptions {
   readonly key?: string | undefined
 }
@@ -39,14 +40,13 @@ export interface KeyedOptions extends CallOptions {
 const optionNames = ['key', 'timeoutMs', 'signal']
 const urgentMethods: readonly string[] = [builtIn.cancel, builtIn.destroy, builtIn.probe]
 const retryMs = { min: 10, max: 200 }
-/** A call that waits for a tell asks the host whether that tell is failing. */
+/** How soon a call that waits for a tell asks the host whether that tell is failing. */
 const askAfterMs = { first: 100, later: 1_000 }
 /** Calls that are due within this time of each other time out together. */
 const minSweepMs = 10
 /** A sweep visits every call, so a large backlog is swept less often. */
 const sweepMsPerCall = 0.005
 
-/** Brings each call to the host of its actor, and tries again while the actor moves. */
 export class Caller {
   readonly name: string
   readonly kind: ActorParts['kind']
@@ -61,22 +61,22 @@ export class Caller {
   readonly #graph: CallGraph
   readonly #links = new Map<string, HostLink>()
   readonly #workNames = new Map<string, string>()
-  readonly #sent: SentTells
+  readonly #sentTells: SentTells
   #teller: Teller | undefined
   #parked: Call[] = []
   #retry: Timer | undefined
   #retryMs = retryMs.min
   #sweep: Timer | undefined
   #sweepAtMs = Infinity
-  #count = 0
+  #callCount = 0
   #isFollowing = false
   #isClosed = false
 
   constructor(parts: ActorParts) {
     this.#parts = parts
-    this.#graph = CallGraph.of(parts.store)
+    this.#graph = parts.client.callGraph ??= new CallGraph()
     this.#graph.callers.add(this)
-    this.#sent = SentTells.of(parts)
+    this.#sentTells = SentTells.of(parts)
     this.kind = parts.kind
     this.type = parts.kind.name
     this.clock = parts.world.clock
@@ -88,7 +88,7 @@ export class Caller {
     return this.#ending.signal
   }
 
-  /** Calls are waiting, and no host is left to take them. */
+  /** True if calls are waiting, and no host is left to take them. */
   get isStranded(): boolean {
     return (
       this.#parked.some(({ isOver }) => !isOver) &&
@@ -104,7 +104,7 @@ export class Caller {
     isBuiltIn = false,
   ): Promise<unknown> {
     const { kind } = this.#parts
-    const number = ++this.#count
+    const number = ++this.#callCount
     let call: Call
     try {
       const options = this.#checked(id, given)
@@ -122,7 +122,7 @@ export class Caller {
     }
     const outage = this.#outage(call)
     if (outage !== undefined) return refuseSoon(this.#parts.world, outage)
-    if (this.#sent.mayHave(id) && !this.#skipsMailbox(call)) this.#sendAfterTells(call)
+    if (this.#sentTells.mayHave(id) && !this.#skipsMailbox(call)) this.#sendAfterTells(call)
     else this.#send(call, call.timeoutMs)
     if (!call.isOver) this.#watch(call, given?.signal)
     return call.promise()
@@ -142,20 +142,17 @@ export class Caller {
         this.#isFollowing = false
         this.view = undefined
         const { world, kind } = this.#parts
-        if (this.#parked.length === 0 && this.local === undefined)
-          reportFailure(
-            world,
-            'could not watch the list of actor hosts, so this process may not notice when actors move to another host',
-            error,
-            { actors: kind.name },
-          )
+        const message =
+          'could not watch the list of actor hosts, so this process may not notice when actors move to another host'
+        const hasListener = this.#parked.length > 0 || this.local !== undefined
+        if (!hasListener) reportFailure(world, message, error, { actors: kind.name })
         for (const call of this.#parked.splice(0)) call.refuse(error)
         this.local?.viewFailed(error)
       },
     )
   }
 
-  /** Some host has this method, so a rolling deploy will bring it to every actor. */
+  /** True if some host has this method, so that a rolling deploy will bring it to every actor. */
   isDeploying(method: string): boolean {
     return this.view?.hosts.some((host) => hasMethod(host, method)) === true
   }
@@ -206,7 +203,7 @@ export class Caller {
     return options
   }
 
-  /** Actors in other homes, and read-only methods, may work without the main store. */
+  /** The error that fails a call during a store outage. Other homes and read-only methods may still work. */
   #outage(call: Call, options = call.options): AlthingError | undefined {
     const outage = healthOf(this.#parts.store).refusal(true, options)
     return outage && this.view?.homes === undefined && !this.#skipsMailbox(call) ? outage : undefined
@@ -233,7 +230,7 @@ export class Caller {
     const { signal } = (call.heldBack = new AbortController())
     this.follow()
     detached(() => void this.#failIfTooLate(call, signal))
-    detached(() => this.#sent.untilHandled(call.id, signal)).then(
+    detached(() => this.#sentTells.untilHandled(call.id, signal)).then(
       () => {
         const leftMs = call.deadlineMs - this.clock.monotonicMs()
         if (leftMs <= 0) return
@@ -249,7 +246,7 @@ export class Caller {
     for (let ms = askAfterMs.first; ; ms = askAfterMs.later) {
       await pause(this.#parts.world, ms, signal)
       if (call.heldBack === undefined || call.isOver) return
-      const asking = this.call(call.id, builtIn.probe, this.#sent.sender, { signal }, true)
+      const asking = this.call(call.id, builtIn.probe, this.#sentTells.sender, { signal }, true)
       const retry = (await asking.catch(() => undefined)) as TellRetry | undefined
       if (call.heldBack === undefined || retry === undefined) continue
       if (this.clock.monotonicMs() + retry.waitMs < call.deadlineMs) continue
@@ -305,7 +302,7 @@ export class Caller {
     call.unlisten = () => signal.removeEventListener('abort', abort)
   }
 
-  /** One timer serves all calls. */
+  /** Schedules the next check for timeouts. One timer serves all calls. */
   #sweepAt(atMs: number): void {
     const { timers, clock } = this.#parts.world
     this.#sweep?.cancel()
@@ -321,14 +318,14 @@ export class Caller {
       if (call.deadlineMs > nowMs) nextMs = Math.min(nextMs, call.deadlineMs)
       else {
         const outage = this.#outage(call, {})
-        const why = `timed out after ${call.timeoutMs} ms: ${outage?.message ?? this.#whyLate(call)}`
+        const why = `timed out after ${call.timeoutMs} ms: ${outage?.message ?? this.#timeoutReason(call)}`
         this.#giveUp(call, outage?.code ?? 'timeout', why, outage)
       }
     }
     this.#sweepAt(Math.max(nextMs, nowMs + minSweepMs, nowMs + this.calls.size * sweepMsPerCall))
   }
 
-  #whyLate(call: Call): string {
+  #timeoutReason(call: Call): string {
     if (this.view === undefined) return 'the store cannot be reached'
     if (this.view.hosts.length === 0) return 'no process hosts these actors; call host() in at least one'
     if (call.heldBack !== undefined)
@@ -358,10 +355,8 @@ export class Caller {
 function checkOptions(options: KeyedOptions, maxTimeoutMs: number): void {
   const { key, timeoutMs, signal } = options
   if (key !== undefined) checkedName('key', key)
-  if (
-    timeoutMs !== undefined &&
-    !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= maxTimeoutMs)
-  )
+  const isInRange = typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= maxTimeoutMs
+  if (timeoutMs !== undefined && !isInRange)
     throw invalidArgument(
       'timeout',
       timeoutMs,

@@ -22,20 +22,20 @@ import {
 import type { Call } from './call.ts'
 
 const checkMs = 1_000
-/** Checks in a row without a frame, after which a connection is given up. Idle ones end before the host would end them. */
+/** A connection is closed after this many checks without a frame. So idle ones end before the host ends them. */
 const maxSilentChecks = 5
 const redialMs = 100
 const maxQueuedBytes = 128 * 1024 * 1024
 
-/** The connection to one host. It is made when a call needs it, and ends when it is idle or silent. */
+/** A caller's connection to one actor host. It is opened when a call needs it, and closed when idle or silent. */
 export class HostLink {
-  /** Why the last connection failed, until the next one stands. */
+  /** Why the last connection failed. Cleared once the next one is established. */
   trouble: string | undefined
   readonly #world: World
   readonly #caller: Uint8Array
   readonly #host: LiveHost
   readonly #sent = new TransientMap<number, Call>()
-  /** Nothing is sent before the welcome, at which the host has ended this caller's older connections. So no attempt overtakes a later one. */
+  /** Calls wait for the host's welcome. By then the host has closed our older connections, so order is kept. */
   #unsent: { readonly call: Call; readonly json: string }[] = []
   #dial: AbortController | undefined
   #connection: Connection | undefined
@@ -53,13 +53,10 @@ export class HostLink {
 
   send(call: Call, partition: number, token: number, leftMs: number): void {
     if (this.#dial === undefined && this.#world.clock.monotonicMs() < this.#dialAtMs) return call.again(false)
-    if ((this.#connection?.queuedBytes ?? 0) > maxQueuedBytes)
-      return call.refuse(
-        refusal(
-          'overloaded',
-          `the actor host at ${this.#host.address} is not reading calls fast enough; retry later`,
-        ),
-      )
+    if ((this.#connection?.queuedBytes ?? 0) > maxQueuedBytes) {
+      const message = `the actor host at ${this.#host.address} is not reading calls fast enough; retry later`
+      return call.refuse(refusal('overloaded', message))
+    }
     let json: string
     try {
       json = requestJson(call, partition, token, leftMs)
@@ -67,7 +64,7 @@ export class HostLink {
       return call.refuse(error)
     }
     if (this.#channel !== undefined) {
-      // The host had no reason to speak while nothing was asked.
+      // The host had no reason to send anything while no call was in flight.
       if (this.#sent.size === 0) this.#silentChecks = 0
       this.#sent.set(call.number, call)
       this.#channel.send(json)
@@ -77,7 +74,7 @@ export class HostLink {
     }
   }
 
-  /** Gives all calls back to the caller. */
+  /** Closes the connection, and returns all calls to the caller for a resend. */
   close(trouble?: string): void {
     const connection = this.#connection
     this.#dial?.abort()
@@ -160,12 +157,12 @@ export class HostLink {
   }
 }
 
-/** A `WireRequest`. */
+/** Serializes a `WireRequest`. */
 function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
   const input = messageJson('input', call.input)
   const trace = call.operation?.context
-  const keeping = requestFlags.keepsKey + keepSecondFlag * Math.ceil((call.keepMs ?? 0) / 1_000)
-  const flags = (call.isRepeat ? requestFlags.isRepeat : 0) + (call.key === undefined ? 0 : keeping)
+  const keyFlags = requestFlags.keepsKey + keepSecondFlag * Math.ceil((call.keepMs ?? 0) / 1_000)
+  const flags = (call.isRepeat ? requestFlags.isRepeat : 0) + (call.key === undefined ? 0 : keyFlags)
   const key = call.key === undefined ? 0 : JSON.stringify(call.key)
   return (
     `[${call.number},${partition},${token},${JSON.stringify(call.id)},${JSON.stringify(call.method)},${key},` +

@@ -8,7 +8,7 @@ interface Batch<Read> {
   readonly done: Promise<void>
 }
 
-/** Merges concurrent peeks, because a request to the store costs far more than a key. */
+/** Merges concurrent peeks (reads that bypass the host), since a request to the store costs far more than a key. */
 export class PeekBatches<Read> {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #maxReads: number
@@ -20,7 +20,7 @@ export class PeekBatches<Read> {
     this.#maxReads = maxReads
   }
 
-  /** Peeks of one `kind` must be able to use each other's `run`. A batch starts only after its last peek was called. */
+  /** Adds reads to the open batch of this `kind`, which starts later. Peeks of one kind share the first one's `run`. */
   add(
     kind: string,
     reads: readonly Read[],

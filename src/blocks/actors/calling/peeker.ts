@@ -31,7 +31,7 @@ import type {
 } from '../peek-types.ts'
 import { PeekBatches } from './peek-batches.ts'
 
-/** Reads of several partitions may share an operation. */
+/** One read, and its result. Reads of several partitions may share an operation. */
 interface Read {
   readonly partition: number
   readonly operation: Operation & { readonly op: 'range' }
@@ -49,7 +49,8 @@ const idOptionNames = [...optionNames, 'prefix', 'after', 'limit']
 const defaultTimeoutMs = 15_000
 const retryMs = 100
 
-/** Reads committed data straight from the actors' homes. Each transaction checks that its home still serves the partitions. */
+// Implements `peek` and `peekIds`, which read committed data without waking actors. A type's partitions may be spread
+// over several stores, its homes. Each transaction checks that its home still serves them.
 export class Peeker {
   readonly #parts: ActorParts
   readonly #locator: Locator
@@ -119,13 +120,14 @@ export class Peeker {
     if (lingerMs === undefined) return this.#run(reads, settings)
     const { homes } = this.#locator
     // The outage of one home must not hold up the peeks at others.
-    const needed = homes && [...new Set(reads.map(({ partition }) => homeOf(homes, partition)))].sort().join()
-    const kind = `${lingerMs} ${maxStaleMs} ${timeoutMs} ${needed}`
+    const neededHomes =
+      homes && [...new Set(reads.map(({ partition }) => homeOf(homes, partition)))].sort().join()
+    const kind = `${lingerMs} ${maxStaleMs} ${timeoutMs} ${neededHomes}`
     const shared = this.#batches.add(kind, reads, lingerMs, (all) =>
       this.#run(all, { lingerMs, maxStaleMs, timeoutMs }),
     )
     return untilAborted(shared, signal).catch((error: unknown) => {
-      // The forbidden key may be another peek's.
+      // The forbidden key may belong to another peek in the batch.
       if (isAlthingError(error, 'permission-denied')) return this.#run(reads, settings)
       throw error
     })
@@ -143,8 +145,8 @@ export class Peeker {
     try {
       for (let delayMs = 0; ; delayMs = retryMs) {
         const groups = this.#byHome(reads.filter(({ found }) => found === undefined))
-        const ends = await waitFor(Promise.all(groups.map((group) => this.#readHome(group, settings))))
-        if (!ends.includes(false)) return
+        const outcomes = await waitFor(Promise.all(groups.map((group) => this.#readHome(group, settings))))
+        if (!outcomes.includes(false)) return
         await waitFor(pause(world, delayMs).then(() => this.#locator.refresh()))
       }
     } finally {
@@ -156,28 +158,26 @@ export class Peeker {
     return [...grouped(reads, ({ partition }) => homeOf(this.#locator.homes, partition)).values()]
   }
 
-  /** False if one of the partitions is not in the home of the first. */
+  /** Returns false if one of the partitions is not in the same home as the first. */
   async #readHome(reads: readonly Read[], settings: Settings): Promise<boolean> {
     const { keys } = this.#parts.kind
     const { store, guard } = await this.#locator.locate(reads[0]?.partition ?? 0)
-    const guardsOf = (some: readonly Read[]): Compare[] =>
-      guard.key === keys.homes
-        ? [guard]
-        : [...new Set(some.map(({ partition }) => partition))].map((each) => ({
-            ...guard,
-            key: keys.fence(each),
-          }))
+    const guardsOf = (batch: readonly Read[]): Compare[] => {
+      if (guard.key === keys.homes) return [guard]
+      const partitions = new Set(batch.map(({ partition }) => partition))
+      return [...partitions].map((partition) => ({ ...guard, key: keys.fence(partition) }))
+    }
     for (let at = 0, size = limitsOf(store.capabilities).txnOperationsMax; at < reads.length; ) {
-      const some = reads.slice(at, at + size)
-      const then = [...new Set(some.map(({ operation }) => operation))]
-      const reply = await this.#txn(store, { compare: guardsOf(some), then }, settings)
+      const batch = reads.slice(at, at + size)
+      const then = [...new Set(batch.map(({ operation }) => operation))]
+      const reply = await this.#txn(store, { compare: guardsOf(batch), then }, settings)
       if (!reply.succeeded) return false
-      // Large values do not fit in one reply.
+      // Large values did not fit in one reply, so try half as many.
       if (then.length > 1 && reply.replies.some((each) => each.op === 'range' && each.more))
-        size = some.length >> 1
+        size = batch.length >> 1
       else {
-        for (const [index, read] of some.entries()) read.found = kvsOf(reply, then.length === 1 ? 0 : index)
-        at += some.length
+        for (const [index, read] of batch.entries()) read.found = kvsOf(reply, then.length === 1 ? 0 : index)
+        at += batch.length
       }
     }
     return true
@@ -194,7 +194,7 @@ export class Peeker {
     const known = seen.revision
     this.#seen.set(store, seen)
     const reply = await store.txn(request, { signal, timeoutMs, minRevision })
-    // Only a restore takes the revision back.
+    // The revision goes back only after a restore.
     seen.revision = reply.revision < known ? reply.revision : Math.max(seen.revision, reply.revision)
     if (minRevision === undefined) seen.atMs = Math.max(seen.atMs, nowMs)
     return reply

@@ -1,11 +1,11 @@
-// A tell waits in the store, and a call goes straight to the host. So a call first waits until the keys of its client's
-// earlier tells to that actor are gone: each is deleted with its method's changes, or becomes a dead letter.
+// Keeps a call behind its client's earlier tells. A tell waits in the store, while a call goes straight to the host.
+// So the call waits until those tells' keys are gone: deleted with their method's changes, or moved to dead letters.
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { kvsOf } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
-import type { KeyValue, RangeRequest, Store } from '../../../core/contracts/store.ts'
+import type { KeyValue, RangeRequest } from '../../../core/contracts/store.ts'
 import { untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type MailRecord, partitionOf, sortable } from '../actor-keys.ts'
@@ -22,7 +22,7 @@ interface Sent {
 
 type ByActor = Map<string, Sent[]>
 
-/** The keys between which a partition may have tells that are no longer remembered one by one. */
+/** A range of keys in which a partition may have tells that are no longer remembered one by one. */
 interface Span {
   readonly first: string
   readonly last: string
@@ -30,13 +30,12 @@ interface Span {
 }
 
 const maxRemembered = 10_000
-/** A watch does not follow a partition to another home. */
+/** A watch is restarted after this time, since it does not follow a partition to another store. */
 const watchMs = 2_000
-/** A page of the largest tells stays below the limit of one read. */
+/** A page of this many of the largest tells stays below the limit of one read. */
 const pageSize = 60
-const ofClients = new WeakMap<Store, Map<string, SentTells>>()
 
-/** Orders the tells that one client sends to one actor type, and the calls that follow them. */
+/** The unhandled tells that one client has sent to one actor type. */
 export class SentTells {
   readonly locator: Locator
   /** Set before the first tell is stored. */
@@ -49,11 +48,11 @@ export class SentTells {
   #lastMs = 0
   #count = 0
 
-  /** All handles of a type share one. */
+  /** All of a client's handles of a type share one instance. */
   static of(parts: ActorParts): SentTells {
-    const ofTypes = ofClients.get(parts.store) ?? new Map<string, SentTells>()
-    const sent = ofTypes.get(parts.kind.name) ?? new SentTells(parts)
-    ofClients.set(parts.store, ofTypes.set(parts.kind.name, sent))
+    const byType = (parts.client.sentTells ??= new Map<string, SentTells>())
+    const sent = byType.get(parts.kind.name) ?? new SentTells(parts)
+    byType.set(parts.kind.name, sent)
     return sent
   }
 
@@ -66,7 +65,7 @@ export class SentTells {
     return (this.#name ??= randomId(this.#world))
   }
 
-  /** A unique end for the key of a tell. Those of one sender increase. */
+  /** Returns a unique suffix for a tell's key. The suffixes of one sender increase. */
   nextOrder(): string {
     this.#lastMs = Math.max(this.#lastMs, Math.floor(this.#world.clock.wallMs()))
     return `${sortable(this.#lastMs)}.${sortable(++this.#count)}.${this.sender}`
@@ -134,7 +133,7 @@ export class SentTells {
     }
   }
 
-  /** A client that tells many actors and calls none keeps only two keys for each partition. */
+  /** Bounds memory: a client that tells many actors and calls none keeps only two keys for each partition. */
   #foldIntoSpans(): void {
     for (const [id, all] of this.#byActor) {
       const partition = partitionOf(id, this.partitions)
@@ -155,7 +154,7 @@ export class SentTells {
     return span.found
   }
 
-  /** What is still in the store is remembered again, and for longer, so that a large backlog is seldom read. */
+  /** Reads the span's remaining tells and remembers them again, with more room, so a large backlog is seldom read. */
   async #scan(partition: number, span: Span): Promise<ByActor> {
     const found: ByActor = new Map()
     for (let key: string | undefined = span.first; key !== undefined && key <= span.last; ) {
@@ -181,7 +180,7 @@ export class SentTells {
   }
 }
 
-/** A tell stands for those that sort before it and were stored no later, since the actor handles them first. */
+/** Adds a tell, and drops those that sort before it and were stored no later: the actor handles them first. */
 function remember(byActor: ByActor, id: string, sent: Sent): void {
   const { key, revision = -Infinity } = sent
   const others = byActor.get(id)?.filter((each) => each.key > key || (each.revision ?? Infinity) > revision)

@@ -19,7 +19,7 @@ import {
   type TxnRequest,
 } from '../../../core/contracts/store.ts'
 
-/** Stores tells that come from outside any actor. It needs no host. */
+/** Stores tells (one-way calls) that are sent from outside any actor. This works while no host is running. */
 export class Teller {
   readonly #parts: ActorParts
   readonly #sent: SentTells
@@ -40,28 +40,20 @@ export class Teller {
     const order = this.#sent.nextOrder()
     const checking = kind.checkInput(method, input)
     if (checking !== undefined) await checking
-    await this.#store(
-      { ...record, attempts: kind.stated.attempts, key: options.key },
-      order,
-      options,
-      (key, revision) => this.#sent.add(id, key, revision),
-    )
+    const withOptions = { ...record, attempts: kind.stated.attempts, key: options.key }
+    await this.store(withOptions, order, options, (key, revision) => this.#sent.add(id, key, revision))
   }
 
-  /** For a tell that no call of this client has to follow. `order` is unique, and sorts the tells of one sender. */
-  store(record: MailRecord, order: string, options: ActorTellOptions): Promise<void> {
-    return this.#store(record, order, options, () => {})
-  }
-
-  async #store(
+  /** `order` is unique, and sorts one sender's tells. `onMaybeStored` also runs if the outcome is unknown. */
+  async store(
     record: MailRecord,
     order: string,
     options: ActorTellOptions,
-    mayBeStored: (key: string, revision?: number) => void,
+    onMaybeStored?: (key: string, revision?: number) => void,
   ): Promise<void> {
     const { key: _, ...call } = options
     let json = messageJson('input', record)
-    // A tell that fits only without its key and attempts goes without.
+    // If the tell is too large with its key and attempts, store it without them.
     if ((record.key ?? record.attempts) !== undefined && Buffer.byteLength(json) > storeLimits.valueBytesMax)
       json = messageJson('input', { ...record, key: undefined, attempts: undefined })
     const value = checkedValue('the input of tell()', json, storeLimits)
@@ -70,9 +62,9 @@ export class Teller {
     const key = this.#parts.kind.keys.of('mail', partition, order)
     try {
       const { succeeded, revision } = await this.#put(partition, { op: 'put', key, value }, record, options)
-      if (succeeded) mayBeStored(key, revision)
+      if (succeeded) onMaybeStored?.(key, revision)
     } catch (error) {
-      if (isAlthingError(error) && error.outcome === 'unknown') mayBeStored(key)
+      if (isAlthingError(error) && error.outcome === 'unknown') onMaybeStored?.(key)
       throw error
     }
   }
@@ -87,21 +79,21 @@ export class Teller {
     const { locator } = this.#sent
     if (key === undefined) return await locator.txn(partition, { then: [put] }, call)
     const hash = createHash('sha256').update(`${id}\v${method}\v${key}`).digest('base64url')
-    const mark = kind.keys.of('told', partition, hash)
-    const once = async (home: Store): Promise<TxnRequest> => {
+    const dedupKey = kind.keys.of('told', partition, hash)
+    const putOnce = async (home: Store): Promise<TxnRequest> => {
       const leases = this.#leases.get(home) ?? new EntryLeases(home, world)
       this.#leases.set(home, leases)
       return {
-        compare: [isAbsent(mark)],
-        then: [put, putJson(mark, true, await leases.leaseFor(kind.keepKeysMs, 1))],
+        compare: [isAbsent(dedupKey)],
+        then: [put, putJson(dedupKey, true, await leases.leaseFor(kind.keepKeysMs, 1))],
       }
     }
     try {
-      return await locator.txn(partition, once, call)
+      return await locator.txn(partition, putOnce, call)
     } catch (error) {
       if (!isAlthingError(error, 'lease-not-found')) throw error
       this.#leases.clear()
-      return await locator.txn(partition, once, call)
+      return await locator.txn(partition, putOnce, call)
     }
   }
 }

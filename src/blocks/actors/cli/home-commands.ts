@@ -66,7 +66,8 @@ function move(
     const keeper = new LeaseKeeper(store, world)
     let progressLine = 'checking the homes'
     const onProgress = ({ moved, total, keys, status }: ActorMoveProgress): void => {
-      progressLine = total === 0 ? status : `${moved} of ${total} partitions moved, ${keys} keys copied; ${status}`
+      progressLine =
+        total === 0 ? status : `${moved} of ${total} partitions moved, ${keys} keys copied; ${status}`
     }
     const request = { choose, onProgress, signal: sharedAbortController().signal }
     try {

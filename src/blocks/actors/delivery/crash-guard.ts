@@ -1,6 +1,6 @@
-// A tell or timer that kills its host would kill every later owner of its partition too. A write for each delivery would
-// cost too much, so a host only records that it works on the backlog which it has inherited, and deletes that record
-// afterwards. Records that stay count the crashes. Then the backlog runs one by one, and a crash names its cause.
+// A tell or timer (a "letter") that kills its host would kill every later owner of its partition too. A write for
+// each delivery would cost too much. So a host writes one record while it works on an inherited backlog, and then
+// deletes it. Records that stay count the crashes. After several, letters run one by one, so a crash names its cause.
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
@@ -10,7 +10,7 @@ import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
 import { SharedReads } from '../../../core/block/shared-reads.ts'
 import { SharedWrites } from '../../../core/block/shared-writes.ts'
 import { stuckAfterMs } from '../../../core/block/stuck-work.ts'
-import type { Operation, Store } from '../../../core/contracts/store.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import type { CrashRecord } from '../actor-keys.ts'
@@ -21,28 +21,27 @@ import type { Delivery, Letter } from './delivery-queue.ts'
 /** One partition, while its inherited letters are in flight. */
 interface Recovery {
   readonly partition: Partition
-  /** A suspect may wait for others until then, and afterwards runs beside them. */
+  /** Until this time, a suspect letter waits to run alone. Afterwards it runs beside others. */
   readonly untilMs: number
-  /** What the former owners have left. */
+  /** The record that the former owners have left. */
   before: Partial<CrashRecord>
-  /** Ends when the last letter so far has been started. */
+  /** Resolves when the last letter so far has been started. */
   starts: Promise<unknown>
-  /** Ends with the last write of its record. */
+  /** Resolves after the last write of the partition's record. */
   writes: Promise<unknown>
-  /** Inherited letters that have not ended, and others that wait behind them. */
+  /** How many inherited letters have not ended, plus the others that wait behind them. */
   open: number
 }
 
-/** The suspects of all actor types of one client. Two at once would share the blame. */
-interface Suspects {
+/** The suspect letters of all actor types of one client. If two ran at once, a crash would blame both. */
+export interface Suspects {
   starts: Promise<unknown>
   readonly running: Set<Promise<void>>
-  /** Withdraws the record that the running one is alone. */
+  /** Removes the note in the record that the running suspect is alone. */
   unmark?: (() => Promise<unknown>) | undefined
 }
 
-const suspectsOfClients = new WeakMap<Store, Suspects>()
-/** Deliveries go on without the record, if the main store does not answer. */
+/** If the main store does not answer within this time, deliveries go on without the record. */
 const recordMs = 2_000
 /** By this tick after a takeover, every inherited backlog has been read. */
 const sweepTicks = 10
@@ -64,11 +63,10 @@ export class CrashGuard {
     this.#silo = silo
     this.#reads = new SharedReads(store, world)
     this.#writes = new SharedWrites(store, () => false)
-    this.#suspects = suspectsOfClients.get(store) ?? { starts: Promise.resolve(), running: new Set() }
-    suspectsOfClients.set(store, this.#suspects)
+    this.#suspects = silo.parts.client.suspects ??= { starts: Promise.resolve(), running: new Set() }
   }
 
-  /** Starts the letters of a partition in the order given. An inherited one was due before this host took over. */
+  /** Starts a partition's letters in the order given. An inherited letter was due before this host took over. */
   deliver(letter: Letter, delivery: Delivery, isInherited: boolean): void {
     const known = this.#recoveries.get(delivery.partition)
     if (known === undefined && !isInherited) return letter.deliver(delivery)
@@ -101,7 +99,7 @@ export class CrashGuard {
     for (const { partition, open } of this.#recoveries.values()) if (open === 0) void this.clear([partition])
   }
 
-  /** Await it before partitions are given up in good order, which must not count as a crash. */
+  /** Deletes the records. Await it before an orderly handover of partitions, which must not count as a crash. */
   async clear(partitions: readonly Partition[]): Promise<void> {
     const writes = partitions.flatMap((partition) => {
       const recovery = this.#recoveries.get(partition)
@@ -114,7 +112,7 @@ export class CrashGuard {
     await this.#clearing
   }
 
-  /** A host may have died just after its backlog was done. That must not count against a later one. */
+  /** Deletes stale records: a host may have died just after its backlog was done, which must not count later. */
   async #sweep(): Promise<void> {
     const { store, kind, partitions } = this.#silo
     const { kvs } = await store.range({ ...prefixRange(kind.keys.crashes), keysOnly: true })
@@ -134,14 +132,8 @@ export class CrashGuard {
     }
     const writes = detached(() => settledWithin(world, read(), recordMs))
     const starts = detached(() => writes.then(() => this.#record(recovery)))
-    const recovery: Recovery = {
-      partition,
-      untilMs: nowMs + stuckAfterMs,
-      before: {},
-      starts,
-      writes,
-      open: 0,
-    }
+    const untilMs = nowMs + stuckAfterMs
+    const recovery: Recovery = { partition, untilMs, before: {}, starts, writes, open: 0 }
     this.#recoveries.set(partition, recovery)
     return recovery
   }
@@ -159,11 +151,13 @@ export class CrashGuard {
     if (alone === letter.kv.key)
       return watched.failed(reject(crashReason(`this ${letter.type}`, crashes + 1, true)))
     const suspects = this.#suspects
-    suspects.starts = suspects.starts.then(() => this.#makeRoom(recovery, letter, ended.promise)).then(start)
+    suspects.starts = suspects.starts
+      .then(() => this.#waitToRunAlone(recovery, letter, ended.promise))
+      .then(start)
     await suspects.starts
   }
 
-  async #makeRoom(recovery: Recovery, { kv }: Letter, ended: Promise<void>): Promise<void> {
+  async #waitToRunAlone(recovery: Recovery, { kv }: Letter, ended: Promise<void>): Promise<void> {
     const suspects = this.#suspects
     const { running } = suspects
     if (!recovery.partition.isOpen) return
@@ -177,11 +171,11 @@ export class CrashGuard {
     }
     if (isAlone) suspects.unmark = unmark
     await (isAlone ? this.#record(recovery, kv.key) : suspects.unmark?.())
-    const left: Promise<void> = ended.then(async () => {
+    const finished: Promise<void> = ended.then(async () => {
       if (suspects.unmark === unmark) await unmark()
-      running.delete(left)
+      running.delete(finished)
     })
-    running.add(left)
+    running.add(finished)
   }
 
   #start(letter: Letter, delivery: Delivery): void {
@@ -189,7 +183,7 @@ export class CrashGuard {
     else delivery.later()
   }
 
-  /** The record counts this host's crash in advance. */
+  /** Writes the record, which counts this host's crash in advance. */
   #record(recovery: Recovery, alone?: string): Promise<unknown> {
     const record: CrashRecord = { crashes: (recovery.before.crashes ?? 0) + 1, alone }
     return this.#write(recovery, putJson(this.#keyOf(recovery.partition), record))

@@ -9,7 +9,7 @@ import { Outbox } from './outbox.ts'
 import { Relay } from './relay.ts'
 import { TimerWindow } from './timer-window.ts'
 
-/** Delivers all that commits leave to do: tells, timers, effects, and tells that must reach another home. */
+/** Delivers the work that actors' commits have stored: tells, timers, effects, and tells bound for another store. */
 export class Deliveries {
   readonly tells: DeliveryLoop
   readonly outbox: Outbox
@@ -32,7 +32,7 @@ export class Deliveries {
     this.#loops = [this.tells, timers, this.#effects]
   }
 
-  /** Looks for the partition's backlog. Call it again when its home changes, or a straggler has arrived. */
+  /** Looks for the partition's backlog. Call it again when its store changes, or an actor arrives late. */
   open(partition: Partition): void {
     if (!partition.isOpen || !partition.store.isCurrent) return
     for (const loop of this.#loops) loop.open(partition)
@@ -50,7 +50,7 @@ export class Deliveries {
     for (const loop of this.#loops) loop.tick()
   }
 
-  /** Tells and timers are reported by the watch instead. */
+  /** Passes on the effects and relayed tells of a stored write. A watch reports other tells and timers. */
   committed({ actor: { partition }, values, revision }: Write): void {
     for (const [key, value] of values) {
       if (value === undefined || !key.startsWith(this.#keys.root)) continue

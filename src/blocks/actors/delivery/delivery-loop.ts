@@ -1,3 +1,6 @@
+// Delivers one kind of "letter" for a host's partitions: tells (`mail`), due timers (`due`) or effects (`outbox`). A
+// letter is a key that is deleted together with its result, so it survives any crash. New letters come straight from
+// the commit or the watch. A backlog stays in the store, and is read in passes over the partition's keys.
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -23,24 +26,20 @@ const pageSize = { min: 64, max: 1_024 }
 const maxRecent = 512
 const maxInFlight = 65_536
 const retryMs = 1_000
-/** Later timers are not even read. */
+/** Timers that are further away than this are not read. */
 const horizonMs = 60_000
 
-/**
- * Delivers the tells, due timers or effects of a host's partitions. Each is a key that is deleted with its effect, so it
- * survives any crash. New letters come straight from the commit or the watch. A backlog stays in the store, and is read in passes.
- */
 export class DeliveryLoop {
   readonly #silo: Silo
   readonly #tray: Tray
-  /** `undefined` for a corrupt record. */
+  /** Returns `undefined` for a corrupt record. */
   readonly #letterOf: (kv: KeyValue) => Letter | undefined
   readonly #root: string
-  /** Timers and effects share one. */
+  /** The loops of timers and effects share one window. */
   readonly #window: TimerWindow | undefined
   readonly #queues = new Map<number, DeliveryQueue>()
-  readonly #due = new Set<DeliveryQueue>()
-  /** They have timers to fire, and wait for room in the window. */
+  readonly #queuesToRead = new Set<DeliveryQueue>()
+  /** Queues that have timers to fire, and wait for room in the window. */
   readonly #waiting = new Set<DeliveryQueue>()
   readonly #watches = new Map<HomeLink, AddressedWatch>()
   #inFlight = 0
@@ -58,18 +57,10 @@ export class DeliveryLoop {
   stored({ index }: Partition, key: string, value: Uint8Array, revision: number | undefined): void {
     const queue = this.#queues.get(index)
     if (queue === undefined || !key.startsWith(this.#root)) return
-    // The timer that caused it is about to leave the window.
+    // Enter the window now, because the timer that caused this effect is about to leave it.
     this.#window?.enter(this.#tray, key)
-    if (revision === undefined) this.#ring(queue, this.#untilDueMs({ key }))
-    else
-      this.#arrive(queue, {
-        key,
-        value,
-        createRevision: revision,
-        modRevision: revision,
-        version: 1,
-        lease: 0,
-      })
+    if (revision === undefined) return this.#requestPass(queue, this.#untilDueMs({ key }))
+    this.#arrive(queue, { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0 })
   }
 
   release({ index }: Partition): void {
@@ -83,7 +74,7 @@ export class DeliveryLoop {
   open(partition: Partition): void {
     const queue = this.#queues.get(partition.index) ?? new DeliveryQueue(partition)
     this.#queues.set(partition.index, queue)
-    this.#ring(queue)
+    this.#requestPass(queue)
     if (queue.watch?.home !== partition.store.home) this.#watch(queue, partition.store.home)
   }
 
@@ -93,7 +84,7 @@ export class DeliveryLoop {
     if (queue === undefined) return
     queue.forget(id, keys)
     this.#silo.deliveries.crashGuard.forget(keys)
-    this.#ring(queue)
+    this.#requestPass(queue)
   }
 
   retryOf({ index }: Partition, id: string, sender: string): TellRetry | undefined {
@@ -120,7 +111,7 @@ export class DeliveryLoop {
     return this.#tray === 'due' ? (this.#window?.room ?? Infinity) : Infinity
   }
 
-  /** A closing host and a stand-in still deliver effects, but start no tells or timers. */
+  /** A host that is closing, or has restarted during a shutdown, delivers effects but no tells or timers. */
   #mayDeliver({ partition }: DeliveryQueue): boolean {
     const { shutdown, parts } = this.#silo
     return (
@@ -141,13 +132,13 @@ export class DeliveryLoop {
       heard: (event, revision) => {
         home.saw(revision)
         if (this.#tray === 'outbox') {
-          if (event.type === 'delete') this.#ring(queue)
+          if (event.type === 'delete') this.#requestPass(queue)
         } else if (event.type === 'put') this.#arrive(queue, event.kv)
         else if (this.#tray === 'due') queue.forgetTimer(event.key)
       },
       missed: (revision) => {
         home.saw(revision)
-        this.#ring(queue)
+        this.#requestPass(queue)
       },
     }
     this.#watches.set(home, watch)
@@ -156,16 +147,16 @@ export class DeliveryLoop {
     watch.add(address, addressee)
   }
 
-  /** Revisions of different homes or shards cannot be compared, so their letters are always read. */
+  /** Handles a new letter. Revisions of different stores or shards are not comparable, so those force a pass. */
   #arrive(queue: DeliveryQueue, kv: KeyValue): void {
     if (queue.upcoming !== undefined && kv.key > queue.upcoming.lastKey) return
     if (!queue.partition.store.isOrdered || kv.version > 1 || this.#tray === 'due')
-      return this.#ring(queue, this.#untilDueMs(kv))
+      return this.#requestPass(queue, this.#untilDueMs(kv))
     queue.arrive(kv)
     this.#resume(queue)
   }
 
-  /** False if the queue must be read. */
+  /** Delivers the letters that are known without a read. Returns false if the queue must be read. */
   #deliverKnown(queue: DeliveryQueue, share: number): boolean {
     if (this.#tray !== 'due') return this.#deliverArrivals(queue)
     if (this.#room > 0) return this.#fireUpcoming(queue, share)
@@ -179,15 +170,15 @@ export class DeliveryLoop {
     if (kvs === undefined || !queue.partition.store.isOrdered) return false
     const skipped = new Set<string>()
     queue.forgetDone()
-    for (const kv of this.#inTurn(kvs)) if (!queue.taken.has(kv.key)) this.#take(queue, skipped, kv)
+    for (const kv of this.#inDeliveryOrder(kvs)) if (!queue.taken.has(kv.key)) this.#take(queue, skipped, kv)
     return true
   }
 
-  #inTurn(kvs: readonly KeyValue[]): readonly KeyValue[] {
+  #inDeliveryOrder(kvs: readonly KeyValue[]): readonly KeyValue[] {
     return this.#tray === 'mail' ? withEndingsInTurn(kvs) : kvs
   }
 
-  /** False if the queue must be read. */
+  /** Fires timers left from the last read. Returns false if the queue must be read. */
   #fireUpcoming(queue: DeliveryQueue, share: number): boolean {
     const { upcoming } = queue
     if (upcoming === undefined || queue.isDirty) return false
@@ -221,8 +212,8 @@ export class DeliveryLoop {
     return Math.min(this.#horizonMs, Number.parseInt(orderOf(key), 36) - this.#silo.world.clock.wallMs())
   }
 
-  /** Asks for a pass after the delay. Each pass asks for the next one that it knows of. */
-  #ring(queue: DeliveryQueue, delayMs = 0): void {
+  /** Asks for a pass after the delay. Each pass asks for the next one that it knows to be needed. */
+  #requestPass(queue: DeliveryQueue, delayMs = 0): void {
     if (!(delayMs > 0)) {
       queue.isDirty = true
       return this.#resume(queue)
@@ -230,11 +221,11 @@ export class DeliveryLoop {
     const atMs = this.#silo.nowMs + delayMs
     if (!this.#mayDeliver(queue) || atMs >= (queue.alarm?.atMs ?? Infinity)) return
     queue.alarm?.timer.cancel()
-    const ring = (): void => {
+    const onAlarm = (): void => {
       queue.alarm = undefined
-      this.#ring(queue)
+      this.#requestPass(queue)
     }
-    queue.alarm = { atMs, timer: this.#after(delayMs, ring) }
+    queue.alarm = { atMs, timer: this.#after(delayMs, onAlarm) }
   }
 
   #after(delayMs: number, callback: () => void): Timer {
@@ -245,7 +236,7 @@ export class DeliveryLoop {
 
   #resume(queue: DeliveryQueue): void {
     if (!this.#wantsRead(queue) || queue.isReading || this.#waiting.has(queue)) return
-    this.#due.add(queue)
+    this.#queuesToRead.add(queue)
     if (!this.#isReading) detached(() => void this.#readDue())
   }
 
@@ -258,11 +249,11 @@ export class DeliveryLoop {
   async #readDue(): Promise<void> {
     const { world, limits, settings, signal } = this.#silo
     this.#isReading = true
-    // The commit or watch that rang has more letters to report, and must not run their methods.
+    // Yield first: the commit or watch that called has more letters to report, and must not run their methods.
     await Promise.resolve()
-    while (this.#due.size > 0 && !signal.aborted) {
-      const queues = [...this.#due].slice(0, limits.txnOperationsMax)
-      for (const queue of queues) this.#due.delete(queue)
+    while (this.#queuesToRead.size > 0 && !signal.aborted) {
+      const queues = [...this.#queuesToRead].slice(0, limits.txnOperationsMax)
+      for (const queue of queues) this.#queuesToRead.delete(queue)
       const share = Math.ceil(this.#room / queues.length)
       const wanted = queues.filter((queue) => this.#wantsRead(queue) && !this.#deliverKnown(queue, share))
       await readInGroups(this.#silo, wanted, 0, (some, store) => this.#tryToRead(some, store))
@@ -289,13 +280,13 @@ export class DeliveryLoop {
   async #read(queues: readonly DeliveryQueue[], store: PartitionStore): Promise<void> {
     const { replies, revision } = await store.read(queues.map((queue) => this.#nextPage(queue)))
     for (const [index, queue] of queues.entries()) {
-      // The pass may have begun in another home, whose revisions mean nothing here.
+      // The pass may have begun in another store, whose revisions mean nothing here.
       if (queue.pass?.epoch !== queue.partition.store.epoch) [queue.pass, queue.isDirty] = [undefined, true]
       const reply = replies[index]
       const pass = queue.pass
       if (reply?.op !== 'range' || pass === undefined || !this.#mayDeliver(queue)) continue
       if (pass.revision === undefined) queue.completeAt = revision
-      const hasMore = this.#takePage(queue, pass, this.#inTurn(reply.kvs)) && reply.more
+      const hasMore = this.#takePage(queue, pass, this.#inDeliveryOrder(reply.kvs)) && reply.more
       pass.revision ??= revision
       queue.hasBeenRead = true
       if (!hasMore) queue.pass = undefined
@@ -320,7 +311,7 @@ export class DeliveryLoop {
         skipped,
         isFirst: !queue.hasBeenRead,
       }
-      this.#ring(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, this.#horizonMs))
+      this.#requestPass(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, this.#horizonMs))
     }
     const { next, limit } = queue.pass
     const last =
@@ -328,7 +319,7 @@ export class DeliveryLoop {
     return { op: 'range', key: next, end: last > next ? last : `${next}\0`, limit, skipCount: true }
   }
 
-  /** False if the rest of the queue is not due yet. */
+  /** Starts the letters of a page. Returns false if the rest of the queue must wait. */
   #takePage(queue: DeliveryQueue, pass: Pass, kvs: readonly KeyValue[]): boolean {
     const takenBefore = queue.taken.size
     for (const [index, kv] of kvs.entries()) {
@@ -392,18 +383,14 @@ export class DeliveryLoop {
   #postpone(queue: DeliveryQueue, letter: Letter, delayMs: number): void {
     queue.hold(letter, this.#silo.world.clock.monotonicMs() + delayMs)
     this.#end(queue, letter)
-    this.#ring(queue, delayMs)
+    this.#requestPass(queue, delayMs)
   }
 
   #onFailure(queue: DeliveryQueue, letter: Letter, error: unknown): void {
     const { kind, world } = this.#silo
     if (queue.isHeld(letter) || !queue.partition.isOpen) return this.#postpone(queue, letter, retryMs)
-    const verdict = kind.retry.after(
-      world,
-      queue.attempts.get(letter.kv.key) ?? {},
-      error,
-      letter.maxAttempts,
-    )
+    const failures = queue.attempts.get(letter.kv.key) ?? {}
+    const verdict = kind.retry.after(world, failures, error, letter.maxAttempts)
     const { attempts, delayMs } = verdict
     const failure = `'${shownMethod(letter.target)}' failed: ${errorText(error).slice(0, 200)}`
     queue.attempts.set(letter.kv.key, { ...verdict, failure })
@@ -412,10 +399,15 @@ export class DeliveryLoop {
     this.#silo.logFailure(`could not deliver ${what}`, error, { id: letter.actor, ...target }, verdict)
     if (delayMs !== undefined) return this.#postpone(queue, letter, delayMs)
     queue.hold(letter, Infinity)
-    detached(() => void this.#bury(queue, letter, attempts, error))
+    detached(() => void this.#storeDeadLetter(queue, letter, attempts, error))
   }
 
-  async #bury(queue: DeliveryQueue, letter: Letter, attempts: number, error: unknown): Promise<void> {
+  async #storeDeadLetter(
+    queue: DeliveryQueue,
+    letter: Letter,
+    attempts: number,
+    error: unknown,
+  ): Promise<void> {
     const { index, store } = queue.partition
     const { kv } = letter
     const failure = { ...letter, attempts, error, tray: this.#tray }

@@ -1,3 +1,4 @@
+// The delivery state of one partition's letters, for `DeliveryLoop`. A letter is a stored tell, timer or effect.
 import { TransientMap, TransientSet } from '../../../core/base/transient.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
@@ -7,12 +8,11 @@ import type { Failures } from '../retry-policy.ts'
 import type { HomeLink } from '../storage/home-link.ts'
 import type { UpcomingTimers } from './upcoming-timers.ts'
 
-/** A key that waits for delivery. */
 export interface Letter extends Pick<Failure, 'actor' | 'type' | 'target' | 'input'> {
   readonly kv: KeyValue
   /** The letters of one actor and flow are delivered in order. `''` is ordered with all of the actor's flows. */
   readonly flow: string
-  /** Set by its sender. */
+  /** The limit that the sender has set, if any. */
   readonly maxAttempts?: number | undefined
   deliver(delivery: Delivery): void
 }
@@ -20,13 +20,13 @@ export interface Letter extends Pick<Failure, 'actor' | 'type' | 'target' | 'inp
 /** One attempt at a letter. It ends with exactly one of `done`, `later` and `failed`. */
 export interface Delivery {
   readonly partition: Partition
-  /** It must not start any more. */
+  /** True once the letter must not start any more. */
   readonly isWithdrawn: () => boolean
-  /** It waits for its actor, or its method waits for something other than this host. */
+  /** Reports that the letter waits for its actor, or that its method waits for something outside this host. */
   readonly waits: () => void
-  /** Its key has been deleted. */
+  /** Reports that the letter's key has been deleted. */
   readonly done: () => void
-  /** It did not start, so no attempt is counted. */
+  /** Reports that the letter did not start, so no attempt is counted. */
   readonly later: () => void
   readonly failed: (error: unknown) => void
 }
@@ -43,42 +43,42 @@ interface Hold {
   readonly untilMs: number
 }
 
-interface Account {
+interface ActorLetters {
   readonly inFlight: TransientSet<Letter>
   readonly holds: Map<string, Hold>
-  /** Some of its letters were left in the store, because too many were in flight. */
+  /** True if some of the actor's letters were left in the store, because too many were in flight. */
   hasBacklog: boolean
 }
 
 /** One scan of a queue from its first key to its last. */
 export interface Pass {
   next: string
-  /** Of its first read. Newer keys wait for the next pass, since an earlier one of their flow may be behind the cursor. */
+  /** The revision of the first read. Newer keys wait: an earlier one of their flow may be behind the cursor. */
   revision: number | undefined
-  /** Of the partition's store when the pass began. */
+  /** The epoch of the partition's store when the pass began. */
   readonly epoch: number | undefined
   limit: number
   /** Actors whose letters this pass leaves alone. */
   readonly skipped: Set<string>
-  /** It is the first since the takeover, and so finds what a former owner may have been running. */
+  /** True for the first pass after a takeover, which finds the letters that a former owner may have been running. */
   readonly isFirst: boolean
 }
 
 const maxPerActor = 1_024
 const maxArrivedBytes = 64 * 1024
 
-/** Which letters of one partition are in flight or must wait. All others are only in the store. */
+/** Tracks which letters of one partition are in flight or wait for a retry. All others are only in the store. */
 export class DeliveryQueue {
   readonly partition: Partition
   /** Keys that a read may still find, and that must not be delivered again. */
   readonly taken = new TransientSet<string>()
-  /** Those of them that no read will find that starts from now on. */
+  /** The taken keys that a read which starts now would no longer find. */
   readonly done: string[] = []
-  /** In flight for less than a second. Slow letters must not use up the room of other actors. */
+  /** Letters in flight for less than a second. Only these count as load, so slow ones do not block other actors. */
   readonly recent = new TransientSet<Letter>()
   readonly attempts = new Map<string, Failures & { readonly failure: string }>()
   pass: Pass | undefined
-  /** Another pass must follow this one. */
+  /** True if another pass is needed. */
   isDirty = false
   /** The last pass took every letter up to this revision. `undefined` if some may be waiting in the store. */
   completeAt: number | undefined
@@ -86,9 +86,9 @@ export class DeliveryQueue {
   hasBeenRead = false
   watch: { readonly home: HomeLink; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
-  /** Only between passes. */
+  /** Timers that were read but not fired. Set only between passes. */
   upcoming: UpcomingTimers | undefined
-  readonly #accounts = new TransientMap<string, Account>()
+  readonly #byActor = new TransientMap<string, ActorLetters>()
   /** New letters that a commit or the watch has reported with their contents. */
   #arrived: KeyValue[] = []
   #arrivedBytes = 0
@@ -101,12 +101,12 @@ export class DeliveryQueue {
     return this.#arrived.length > 0
   }
 
-  /** Its upcoming timers have something to do: the first is due, or none is left. */
+  /** True if `upcoming` needs attention: its first timer is due, or none is left. */
   get isRipe(): boolean {
     return this.upcoming !== undefined && this.upcoming.alarm === undefined
   }
 
-  /** For a deleted timer, which a read in flight may still find. */
+  /** Forgets a deleted timer, which a read in flight may still find. */
   forgetTimer(key: string): void {
     this.upcoming?.delete(key)
     if (this.isReading) this.forget('', [key])
@@ -123,7 +123,7 @@ export class DeliveryQueue {
     else this.#arrived.push(kv)
   }
 
-  /** Call it between passes. Returns the letters that a pass would add, or `undefined` if only a pass can tell. */
+  /** Call it between passes. Returns the letters that a pass would add, or `undefined` if only a pass can know. */
   takeArrivals(): KeyValue[] | undefined {
     const arrived = this.#arrived
     const { completeAt } = this
@@ -139,70 +139,70 @@ export class DeliveryQueue {
     for (const key of this.done.splice(0)) this.taken.delete(key)
   }
 
-  /** False if the letter must stay in the store for now. */
+  /** Marks a letter as in flight. Returns false if it must stay in the store for now. */
   take(letter: Letter, skipped: Pass['skipped']): boolean {
     if (skipped.has(letter.actor) || this.isHeld(letter)) return false
-    const account = this.#accountOf(letter)
-    if (account.inFlight.size >= maxPerActor) {
-      account.hasBacklog = true
+    const letters = this.#lettersOf(letter)
+    if (letters.inFlight.size >= maxPerActor) {
+      letters.hasBacklog = true
       skipped.add(letter.actor)
       return false
     }
-    account.inFlight.add(letter)
+    letters.inFlight.add(letter)
     this.recent.add(letter)
     this.taken.add(letter.kv.key)
     return true
   }
 
-  /** True if it is time to read more of its actor's letters. */
+  /** Marks a letter as ended. Returns true if it is time to read more of its actor's letters. */
   end(letter: Letter): boolean {
-    const account = this.#accountOf(letter)
-    account.inFlight.delete(letter)
+    const letters = this.#lettersOf(letter)
+    letters.inFlight.delete(letter)
     this.recent.delete(letter)
     this.done.push(letter.kv.key)
-    if (account.inFlight.size + account.holds.size === 0) this.#accounts.delete(letter.actor)
-    if (!account.hasBacklog || account.inFlight.size > maxPerActor / 2) return false
-    account.hasBacklog = false
+    if (letters.inFlight.size + letters.holds.size === 0) this.#byActor.delete(letter.actor)
+    if (!letters.hasBacklog || letters.inFlight.size > maxPerActor / 2) return false
+    letters.hasBacklog = false
     return true
   }
 
-  /** This letter, or an earlier one of its flow, waits for a retry. */
+  /** True if this letter, or an earlier one of its flow, waits for a retry. */
   isHeld({ actor, flow, kv }: Letter): boolean {
-    const holds = this.#accounts.get(actor)?.holds
+    const holds = this.#byActor.get(actor)?.holds
     if (holds === undefined || holds.size === 0) return false
     const relevant = flow === '' ? [...holds.values()] : [holds.get(flow), holds.get('')]
     return relevant.some((hold) => hold !== undefined && hold.key <= kv.key)
   }
 
-  /** Present while a flow waits for the next attempt at a letter that has failed. */
+  /** Describes the retry that a flow is waiting for, if any. */
   retryOf(actor: string, flow: string, nowMs: number): TellRetry | undefined {
-    const { key = '', untilMs = Infinity } = this.#accounts.get(actor)?.holds.get(flow) ?? {}
+    const { key = '', untilMs = Infinity } = this.#byActor.get(actor)?.holds.get(flow) ?? {}
     const { failure } = this.attempts.get(key) ?? {}
     return failure === undefined || untilMs === Infinity ? undefined : { failure, waitMs: untilMs - nowMs }
   }
 
   hold(letter: Letter, untilMs: number): void {
-    const { holds } = this.#accountOf(letter)
+    const { holds } = this.#lettersOf(letter)
     const { key } = letter.kv
     if (key <= (holds.get(letter.flow)?.key ?? key)) holds.set(letter.flow, { key, untilMs })
   }
 
-  /** For deleted letters. A read in flight may still find them, and their flows need not wait for their retries. */
+  /** Forgets deleted letters. A read in flight may still find them, and their flows need not wait for retries. */
   forget(actor: string, keys: readonly string[]): void {
     for (const key of keys) {
       this.taken.add(key)
       this.done.push(key)
       this.attempts.delete(key)
     }
-    const holds = this.#accounts.get(actor)?.holds
+    const holds = this.#byActor.get(actor)?.holds
     for (const [flow, { key }] of holds ?? []) if (keys.includes(key)) holds?.set(flow, { key, untilMs: 0 })
   }
 
-  /** Call it only between passes. Returns when to call it again. */
+  /** Ends the holds that have expired. Call it only between passes. Returns when to call it again. */
   releaseHolds(nowMs: number): number {
     let nextMs = Infinity
-    if (this.#accounts.size === 0) this.attempts.clear()
-    for (const [actor, { holds, inFlight }] of this.#accounts.entries()) {
+    if (this.#byActor.size === 0) this.attempts.clear()
+    for (const [actor, { holds, inFlight }] of this.#byActor.entries()) {
       for (const [flow, { key, untilMs }] of holds) {
         // A later letter that is still in a mailbox would overtake the retry.
         const isBehind = (each: Letter): boolean =>
@@ -211,18 +211,18 @@ export class DeliveryQueue {
         else if ([...inFlight].some(isBehind)) nextMs = Math.min(nextMs, nowMs + 1_000)
         else holds.delete(flow)
       }
-      if (holds.size + inFlight.size === 0) this.#accounts.delete(actor)
+      if (holds.size + inFlight.size === 0) this.#byActor.delete(actor)
     }
     return nextMs
   }
 
-  #accountOf({ actor }: Letter): Account {
-    const account = this.#accounts.get(actor) ?? {
+  #lettersOf({ actor }: Letter): ActorLetters {
+    const letters = this.#byActor.get(actor) ?? {
       inFlight: new TransientSet(),
       holds: new Map(),
       hasBacklog: false,
     }
-    this.#accounts.set(actor, account)
-    return account
+    this.#byActor.set(actor, letters)
+    return letters
   }
 }

@@ -10,12 +10,12 @@ import { messageJson } from '../wire.ts'
 import { orderOfDirectEnding } from './direct-endings.ts'
 import { hookOf } from './starts.ts'
 
-/** Turns the endings of owned work into tells. A type that owns no work runs no hook. */
+/** Turns the endings of jobs and workflows started with `onEnd` into tells. A type that starts none runs no hook. */
 export class EndingHooks {
   readonly #silo: Silo
-  readonly #heard = new Set<WorkPort>()
+  readonly #listening = new Set<WorkPort>()
   #teller: Teller | undefined
-  #mailed = 0
+  #directCount = 0
 
   constructor(silo: Silo) {
     this.#silo = silo
@@ -25,10 +25,12 @@ export class EndingHooks {
     const { kind, view, signal, shutdown, parts } = this.#silo
     if (signal.aborted || shutdown !== undefined || parts.isStandIn === true) return
     for (const port of kind.ports) {
-      if (this.#heard.has(port) || view.byKey?.has(kind.keys.owns(port.kind, port.name)) !== true) continue
-      this.#heard.add(port)
+      if (this.#listening.has(port) || view.byKey?.has(kind.keys.owns(port.kind, port.name)) !== true)
+        continue
+      this.#listening.add(port)
       try {
-        const shortcut = port.store === this.#silo.store ? (notice: Notice) => this.#mail(notice) : undefined
+        const shortcut =
+          port.store === this.#silo.store ? (notice: Notice) => this.#directWrite(notice) : undefined
         const hook = detached(() =>
           port.listen(hookOf(kind), (notice, token) => this.#tell(notice, token), shortcut),
         )
@@ -46,13 +48,13 @@ export class EndingHooks {
     await this.#teller.store(tell.record, tell.order, { key: notice.key })
   }
 
-  /** The commit that ends the work happens once, so this tell needs no idempotency key. It precedes every token. */
-  #mail(notice: Notice): ReturnType<Shortcut> {
+  /** A write that puts the tell in the work's own last commit. That happens once, so it needs no idempotency key. */
+  #directWrite(notice: Notice): ReturnType<Shortcut> {
     const { kind, view, store, limits } = this.#silo
     const tell = tellOf(notice, 0)
     if (tell === undefined || view.homes !== undefined || store.capabilities.sharded === true)
       return undefined
-    const order = orderOfDirectEnding(notice, ++this.#mailed)
+    const order = orderOfDirectEnding(notice, ++this.#directCount)
     const key = kind.keys.of('mail', this.#silo.partitionOf(tell.record.id), order)
     const value = Buffer.from(messageJson('input', tell.record))
     if (value.length > limits.valueBytesMax) return undefined
@@ -60,7 +62,7 @@ export class EndingHooks {
   }
 }
 
-/** The endings of one start form one flow. The token orders them, whichever hosts pass them on. */
+/** The endings of one start are delivered in order. The token sorts them, whichever hosts pass them on. */
 function tellOf(notice: Notice, token: number): { record: MailRecord; order: string } | undefined {
   const { startedBy, owner, key } = notice
   if (startedBy === undefined) return undefined

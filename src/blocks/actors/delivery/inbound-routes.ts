@@ -1,4 +1,4 @@
-// Tells and due timers become requests to their actor. Its commit deletes their key.
+// Turns stored tells and due timers ("letters") into requests to their actor. The actor's commit deletes their key.
 import { detached } from '../../../core/base/async-context.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import type { Notice } from '../../../core/block/owned-work.ts'
@@ -19,23 +19,16 @@ export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
   const notice = method === builtIn.ended ? (input as Notice) : undefined
   const deliver = (delivery: Delivery): void => {
     const consume = (): Request => failureRequest(silo, letter, delivery, () => {})
-    // Nothing else would tell the owner, so an ending is retried even after a cancellation.
+    // Nothing else would inform the actor, so an ending is retried even after a cancellation.
     const afterFailure = (error: unknown): Request | undefined =>
       notice === undefined && isCancellation(error) ? consume() : undefined
     const request = requestOf(silo, kv.key, record as MailRecord, delivery, afterFailure, consume)
     silo.dispatcher.deliver(request, delivery.partition)
   }
   const type = isTimer ? 'timer' : 'tell'
-  const letter: Letter = {
-    kv,
-    actor: id,
-    flow: from,
-    type,
-    target: notice?.owner?.method ?? method,
-    input,
-    maxAttempts: record.attempts,
-    deliver,
-  }
+  const target = notice?.owner?.method ?? method
+  const maxAttempts = record.attempts
+  const letter: Letter = { kv, actor: id, flow: from, type, target, input, maxAttempts, deliver }
   return letter
 }
 
@@ -64,7 +57,7 @@ export function timerLetter(silo: Silo, kv: KeyValue): Letter | undefined {
   return letter
 }
 
-/** Consumes a letter whose method has failed, together with what `input` stores about that. */
+/** A request that deletes a letter whose method has failed, and commits what `input` records about the failure. */
 function failureRequest(silo: Silo, letter: Letter, delivery: Delivery, input: BuiltInMethod): Request {
   const record = { id: letter.actor, method: builtIn.recordFailure, input, isTimer: letter.type === 'timer' }
   return requestOf(silo, letter.kv.key, record, delivery, undefined)
@@ -116,7 +109,7 @@ function requestOf(
   return Object.assign(new Deadline(delivery), request)
 }
 
-/** A class, because V8 puts the getter of an object literal into the old generation, where it keeps the whole letter alive. */
+/** A class, because V8 puts an object literal's getter in the old generation, which would keep the letter alive. */
 class Deadline {
   readonly #delivery: Delivery
 

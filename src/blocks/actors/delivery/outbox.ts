@@ -1,3 +1,5 @@
+// Delivers the effects that actors have committed: jobs, workflow starts, topic messages and tells to other types. A
+// flow (one sender and target) stays in order. The end of an effect's key is its id, by which targets ignore repeats.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { TransientMap } from '../../../core/base/transient.ts'
@@ -24,7 +26,6 @@ import type { Partition } from '../placement/partition.ts'
 import type { Delivery, Letter } from './delivery-queue.ts'
 import { deliverStart } from './starts.ts'
 
-/** Delivers committed effects, in order for each sender and target. The end of an effect's key is its id, by which targets ignore repeats. */
 export class Outbox {
   readonly #silo: Silo
   /** The last delivery of each flow. */
@@ -54,7 +55,7 @@ export class Outbox {
     return { kv, actor: id, flow, type, target, input, deliver }
   }
 
-  /** Deletes the marks that a former owner of a spread partition has left behind. Never rejects. */
+  /** Deletes the marks of published messages (see `#publish`) that a former owner has left. Never rejects. */
   async sweep(partition: Partition): Promise<void> {
     if (!partition.store.canMove) return
     const { homes, kind } = this.#silo
@@ -63,9 +64,8 @@ export class Outbox {
         then: [{ op: 'range', ...prefixRange(this.#marksOf(partition)) }],
       })
       for (const { key } of kvsOf(marks)) {
-        const effect = await partition.store.range({
-          key: kind.keys.of('outbox', partition.index, orderOf(key)),
-        })
+        const effectKey = kind.keys.of('outbox', partition.index, orderOf(key))
+        const effect = await partition.store.range({ key: effectKey })
         if (effect.kvs.length === 0) await homes.main.txn({ then: [deleteKey(key)] })
       }
     } catch (error) {
@@ -77,12 +77,7 @@ export class Outbox {
     return `${this.#silo.kind.keys.root}published/${index}/`
   }
 
-  async #attempt(
-    kv: KeyValue,
-    record: EffectRecord,
-    delivery: Delivery,
-    isLast: () => boolean,
-  ): Promise<void> {
+  async #attempt(kv: KeyValue, record: EffectRecord, delivery: Delivery, isLast: () => boolean) {
     if (delivery.isWithdrawn()) return delivery.later()
     const { kind } = this.#silo
     const { partition } = delivery
@@ -94,7 +89,7 @@ export class Outbox {
           : this.#perform(partition, kv, record, isLast),
       )
     } catch (error) {
-      // A stored effect cannot get smaller.
+      // A stored effect cannot get smaller, so a retry would not help.
       if (isAlthingError(error, 'too-large')) finalIfRefused(error)
       // The process is shutting down, and the next host will deliver it.
       return isAlthingError(error, 'closed') ? delivery.later() : delivery.failed(error)
@@ -102,7 +97,7 @@ export class Outbox {
     delivery.done()
   }
 
-  /** Moves the tell to the receiver's mail, or to the relay if either type is spread. */
+  /** Moves the tell to the receiver's mail, or to the relay if either type is spread over several stores. */
   async #send(from: Partition, kv: KeyValue, { target, input }: EffectRecord): Promise<void> {
     const { store, kind, deliveries } = this.#silo
     const layout = this.#layouts.get(target) ?? (await readLayout(store, target))
@@ -145,7 +140,7 @@ export class Outbox {
     if (mark !== undefined) await this.#silo.insist(() => homes.main.txn({ then: [deleteKey(mark)] }))
   }
 
-  /** A topic's transaction cannot delete an effect in a home, so it leaves a mark. Returns the mark's key. */
+  /** Publishes once. A topic's transaction cannot delete an effect in another store, so it returns a mark's key. */
   async #publish(
     from: Partition,
     kv: KeyValue,

@@ -1,3 +1,10 @@
+// Carries tells between partitions that may be in different stores ("homes"), once and in order. A channel alternates
+// two transactions:
+//
+// - In the sender's home: if this host is the owner, delete the batch that the cursor names, and read the next.
+// - In the receiver's home: if the cursor is unchanged, add that batch to the mail, and name it in the cursor.
+//
+// A repeat, or a former owner's delivery, finds the cursor changed. An outage holds up only the channels of its home.
 import { detached } from '../../../core/base/async-context.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { bytesFromText, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
@@ -19,23 +26,15 @@ interface Channel {
   readonly cursorKey: string
   /** The ids in the last batch that arrived, separated by spaces. `undefined` if it must be read. */
   cursor: string | undefined
-  /** That batch has been deleted at the sender. */
+  /** True once the cursor's batch has been deleted at the sender. */
   isCleared: boolean
   isDirty: boolean
   isRunning: boolean
 }
 
 const batchSize = 100
-const pauses = { minMs: 20, maxMs: 1_000 }
+const retryPauses = { minMs: 20, maxMs: 1_000 }
 
-/**
- * Carries tells between partitions that may have different homes, once and in order. A channel alternates two transactions:
- *
- *     sender's home:    if this host is the owner, delete the batch that the cursor names, and read the next
- *     receiver's home:  if the cursor is unchanged, add that batch to the mail, and name it in the cursor
- *
- * A repeat, or a former owner's delivery, finds the cursor changed. Channels are independent, so an outage holds up only its own.
- */
 export class Relay {
   readonly #silo: Silo
   readonly #channels = new WeakMap<Partition, Map<string, Channel>>()
@@ -116,7 +115,7 @@ export class Relay {
         this.#silo.report("could not deliver messages to another actor's home; retrying", error),
       )
       if (isDone === true) failures = 0
-      else await this.#silo.pause(backoffMs(this.#silo.world.random, pauses, failures++))
+      else await this.#silo.pause(backoffMs(this.#silo.world.random, retryPauses, failures++))
     }
   }
 
@@ -137,7 +136,7 @@ export class Relay {
     return channel.cursor !== undefined
   }
 
-  /** `undefined` while the receiver accepts nothing. */
+  /** Returns `undefined` while the receiver accepts no tells. */
   async #readCursor(channel: Channel): Promise<string | undefined> {
     const { locator, to, cursorKey } = channel
     const { store, guard } = await locator.locate(to)

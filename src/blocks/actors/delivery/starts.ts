@@ -1,8 +1,14 @@
-// Delivers the effects that start a job or workflow. The host does that, or whoever wants to stop the work sooner.
+// Delivers actors' stored effects that start a job or workflow. Usually the host does that. A process that wants to
+// stop such work delivers its start first, or waits for the host to.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey, isAbsent, isPresent, putJson, recordIn } from '../../../core/block/key-operations.ts'
-import { ownedBy, type Ownership, workPorts } from '../../../core/block/owned-work.ts'
-import type { Urgency, Work } from '../../../core/block/pending-starts.ts'
+import {
+  ownedBy,
+  type Ownership,
+  type Urgency,
+  type Work,
+  workPortOf,
+} from '../../../core/block/owned-work.ts'
 import { keysIn } from '../../../core/block/range-pages.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -20,14 +26,14 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 
 type StartParts = HomeAccess & { readonly kind: Pick<ActorKind, 'name' | 'keys' | 'target' | 'portOf'> }
 
-/** The more effects lie ahead, the rarer a caller's polls: those of a burst would slow the delivery down. */
+/** How a caller waits for the host. It polls less often behind a long backlog, so as not to slow the delivery. */
 const hostWait = { msPerEffect: 25, maxEveryMs: 1_000, timeoutMs: 5_000 }
 
 export function hookOf({ name }: Pick<ActorKind, 'name'>): string {
   return `actors/${name}`
 }
 
-/** `start` is the effect's id. It is safe to repeat. A former owner may have delivered an inherited one. */
+/** Idempotent. `start` is the effect's id. `isInherited` means that a former owner may have delivered it. */
 export async function deliverStart(
   { store, world, kind }: StartParts,
   record: EffectRecord,
@@ -47,9 +53,9 @@ export async function deliverStart(
     const elapsedMs = Math.max(0, world.clock.wallMs() - atMs)
     settings.delay = Math.max(0, durationArgument('delay', settings.delay ?? 0) - elapsedMs)
   }
-  const owns = onEnd && kind.keys.owns(type, name)
-  if (owns && view?.byKey?.has(owns) !== true)
-    await store.txn({ compare: [isAbsent(owns)], then: [putJson(owns, true)] })
+  const ownsKey = onEnd && kind.keys.owns(type, name)
+  if (ownsKey && view?.byKey?.has(ownsKey) !== true)
+    await store.txn({ compare: [isAbsent(ownsKey)], then: [putJson(ownsKey, true)] })
   // A queue replaces a dead or old job, so a repeated delivery would run it again.
   if (type === 'job' && (onEnd ?? isInherited) && (await port?.isStored(id, start)) === true) return
   const time = at !== undefined && { at: new Date(at) }
@@ -61,7 +67,7 @@ export async function deliverStart(
     await port?.reportDuplicate(id, ownership)
 }
 
-/** Reads the undelivered effects of one partition, or of all. Hosts usually leave none for long. */
+/** Delivers or awaits the wanted starts among the pending effects of one partition (`only`), or of all. */
 export async function deliverPendingStarts(
   parts: StartParts,
   isWanted: (record: EffectRecord, workId: string) => boolean,
@@ -85,10 +91,8 @@ export async function deliverPendingStarts(
           const { signal, timeoutMs = hostWait.timeoutMs } = call
           const isGone = async () =>
             !(await locator.txn(partition, { compare: [isPresent(kv.key)] }, call)).succeeded
-          return void (await keepingAlive(
-            parts.world,
-            pollUntil(parts.world, isGone, { everyMs, signal, timeoutMs }),
-          ))
+          await keepingAlive(parts.world, pollUntil(parts.world, isGone, { everyMs, signal, timeoutMs }))
+          return
         }
         await deliverStart(parts, record, start)
         await locator.txn(partition, { then: [deleteKey(kv.key)] }, call)
@@ -98,7 +102,7 @@ export async function deliverPendingStarts(
   if (layout !== undefined) await withLayout(parts, name, call, deliver, layout)
 }
 
-/** Needs no definition: the handle that stops the work also starts it. It skips the types that the role may not use. */
+/** Delivers one work's starts without any actor definition, through its handle. Skips types the role may not use. */
 export async function deliverStoredStarts(
   access: HomeAccess,
   work: Work,
@@ -107,7 +111,7 @@ export async function deliverStoredStarts(
   const names = await storedNames(access.store, actorsPrefix, call).catch(ifError('permission-denied', []))
   const handles = {
     target: () => work.handle as never,
-    portOf: () => work.handle && workPorts.get(work.handle),
+    portOf: () => work.handle && workPortOf(work.handle),
   }
   const isWanted = (effect: EffectRecord, id: string): boolean =>
     id === work.id && effect.type === work.kind && effect.target === work.name

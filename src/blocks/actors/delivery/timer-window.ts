@@ -1,22 +1,21 @@
+// Limits the timers in flight for an actor type that starts workflows or jobs, so that work already begun goes first.
+// When timers fall due faster than their work is done, the rest wait in the store. A slow method or effect leaves the
+// window after a second, and so holds nothing up.
 import { TransientMap } from '../../../core/base/transient.ts'
 import type { WorkPort } from '../../../core/block/owned-work.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
 import type { Tray } from '../actor-keys.ts'
 
-/** Timers and effects in flight. `min` timers may always be, so that none waits for ever. */
+/** Bounds on the timers and effects in flight. `min` timers may always run, so that none waits for ever. */
 const sizes = { min: 16, max: 512 }
-/** A process with less idle time is saturated. */
+/** A process that is idle for less than this share of its time is saturated. */
 const minIdleShare = 0.1
 
-/**
- * Puts begun work first, for an actor type that starts workflows or jobs. When timers fall due faster than their work
- * is done, the rest wait in the store. A slow method or effect leaves the window, and so holds nothing up.
- */
 export class TimerWindow {
   readonly #ports: readonly Pick<WorkPort, 'isBusy'>[]
   readonly #clock: Clock
   readonly #onRoom: () => void
-  /** The keys of letters, each with the tick at which it entered. */
+  /** The keys of the timers and effects in the window, each with the tick at which it entered. */
   readonly #timers = new TransientMap<string, number>()
   readonly #effects = new TransientMap<string, number>()
   #ticks = 0
@@ -29,7 +28,7 @@ export class TimerWindow {
     this.#onRoom = onRoom
   }
 
-  /** How many more timers may start. A worker that is only full of waits slows no timer down. */
+  /** How many more timers may start. Busy workers slow them down only if the CPU is saturated too. */
   get room(): number {
     if (this.#ports.length === 0) return Infinity
     const isBehind = this.#isSaturated && this.#ports.some((port) => port.isBusy())
@@ -40,12 +39,11 @@ export class TimerWindow {
     if (this.#ports.length > 0) (tray === 'due' ? this.#timers : this.#effects).set(key, this.#ticks)
   }
 
-  /** Idempotent. */
   leave(key: string): void {
     if (this.#timers.delete(key) || this.#effects.delete(key)) this.#onRoom()
   }
 
-  /** Call it every second. Letters that have been here for a whole one leave. */
+  /** Call it every second. Keys that have been in the window for a whole second leave it. */
   tick(): void {
     const last = this.#lastTick
     const atMs = this.#clock.monotonicMs()

@@ -1,11 +1,11 @@
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 
-/** The rest of a page of one partition's timers, which were not due or found no room. They fire without another read. */
+/** One partition's timers that were read but could not fire yet. They fire later without another read. */
 export class UpcomingTimers {
-  /** A later key needs no notice, since a read follows these. */
+  /** A new timer with a later key can be ignored, since the store is read again after these have fired. */
   readonly lastKey: string
-  /** Set while the first is not due. */
+  /** Set while the first timer is not due. */
   alarm: Timer | undefined
   readonly #kvs: Map<string, KeyValue>
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { isPresent } from '../../../core/block/key-operations.ts'
-import { type Notice, workPorts } from '../../../core/block/owned-work.ts'
+import { type Notice, workPortOf } from '../../../core/block/owned-work.ts'
 import { type App, overriding, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import type { Operation, Store } from '../../../core/contracts/store.ts'
 import { QueueService } from '../../queues/queue-service.ts'
@@ -194,7 +194,7 @@ test.each(['workflow', 'queue'])('the worker of a %s is behind until its backlog
     const seen: (boolean | undefined)[] = []
     const work = async () => {
       await sleep(app.world, 1 + (seen.length % 7))
-      seen.push(workPorts.get(handle)?.isBusy())
+      seen.push(workPortOf(handle)?.isBusy())
     }
     const [workflows, queue] = [new TransactionService(app), new QueueService(app).open('turn')]
     for (const id of idsOf(100))
@@ -204,7 +204,7 @@ test.each(['workflow', 'queue'])('the worker of a %s is behind until its backlog
     if (kind === 'queue') queue.process(work, options)
     await sleep(app.world, 10_000)
     expect(seen.slice(0, 70)).toEqual(idsOf(70).map(() => true))
-    expect([seen.length, workPorts.get(handle)?.isBusy()]).toEqual([100, false])
+    expect([seen.length, workPortOf(handle)?.isBusy()]).toEqual([100, false])
   }),
 )
 
@@ -213,7 +213,7 @@ test('an ending whose shortcut is refused takes the queue, and repeats no step',
     const counts = { steps: 0, shortcuts: 0 }
     const heard: Notice[] = []
     const turns = new TransactionService(app).open('turn', (run) => run.step('think', () => ++counts.steps))
-    workPorts.get(turns)?.listen(
+    workPortOf(turns)?.listen(
       'owner',
       (notice) => heard.push(notice),
       () => {

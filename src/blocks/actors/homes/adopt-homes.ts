@@ -10,10 +10,8 @@ import { assertFit } from './enrolment.ts'
 import { homesIn, type HomesRecord, type IdentityRecord, mainHome } from './home-map.ts'
 import { assertIdentity, connectHome, type HomeAccess, Locator } from './locator.ts'
 
-/**
- * Makes the homes belong to this main store, whatever was restored. With `force`, partitions that their home lacks start empty.
- * Nothing changes until all homes have been checked.
- */
+// After a restore, makes a type's other stores (its "homes") belong to this main store. With `force`, partitions that
+// their home lacks start empty. Nothing changes until all homes have been checked.
 export async function adoptHomes(access: HomeAccess, type: string, force: boolean): Promise<void> {
   const layout = await readLayout(access.store, type)
   const { keys, homes } = layout
@@ -30,7 +28,7 @@ export async function adoptHomes(access: HomeAccess, type: string, force: boolea
       )
     for (const each of wrong)
       repairs.push(homes.of[each] === name ? putJson(keys.fence(each), 0) : deleteKey(keys.fence(each)))
-    // A stamp from a later epoch would stop every move.
+    // Reset the movers' stamp: one from a later epoch would stop every move.
     if (homes.move === undefined) repairs.push(putJson(keys.stamp, 0))
     plans.push({ name, store, repairs })
   }
@@ -60,7 +58,7 @@ async function identityRepairs(
   return [putJson(layout.keys.identity, { id, name } satisfies IdentityRecord)]
 }
 
-/** Counts the partitions that a home serves, and finds those about which the directory disagrees. */
+/** Counts the partitions that a home serves (it has their fence keys), and finds where the directory disagrees. */
 export async function compareFences(
   { keys, homes }: Locator,
   store: Store,

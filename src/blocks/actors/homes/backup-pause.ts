@@ -1,5 +1,6 @@
-// A tell is deleted at its sender only after its receiver has recorded it. While no home accepts tells, each one is
-// therefore in the sender's snapshot, or recorded in the receiver's, whenever those are taken.
+// Keeps a backup of actors consistent across their stores ("homes"), by pausing moves and relayed tells. A tell is
+// deleted at its sender only after its receiver has recorded it. So while no home accepts tells, each one is in the
+// sender's snapshot or in the receiver's, whenever those are taken.
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { Pairing } from '../../../core/block/pairing.ts'
@@ -21,22 +22,19 @@ type Work = (homes: readonly string[]) => Promise<void>
 const pauseTtlMs = 10_000
 const moveWait = { everyMs: 250, timeoutMs: 600_000 }
 
-/** Runs `work` while no partition moves and no tell is relayed. Calls go on. Rejects if that did not hold throughout. */
+/** Runs `work` while no partition moves and no tell is relayed. Calls go on. Rejects if the pause was broken. */
 export async function whilePaused(access: HomeAccess, work: Work): Promise<void> {
   const spread = [...(await readLayouts(access.store))].filter(([, { homes }]) => homes !== undefined)
   const keeper = new LeaseKeeper(access.store, access.world)
+  const types = spread.map(([type]) => type)
   try {
-    await withoutMoves(
-      { ...access, keeper },
-      spread.map(([type]) => type),
-      () => withoutTells(access, work),
-    )
+    await withoutMoves({ ...access, keeper }, types, () => withoutTells(access, work))
   } finally {
     await keeper.close()
   }
 }
 
-/** Types are locked in key order, so two backups cannot deadlock. */
+/** Takes each type's lock of moves. Types are locked in key order, so two backups cannot deadlock. */
 async function withoutMoves(
   parts: MoverParts,
   [type, ...rest]: readonly string[],
@@ -45,11 +43,9 @@ async function withoutMoves(
   if (type === undefined) return await work()
   const { signal } = sharedAbortController()
   const attempt = () => Mover.run(parts, type, signal, () => withoutMoves(parts, rest, work))
-  if (!(await pollUntil(parts.world, attempt, moveWait)))
-    throw refusal(
-      'timeout',
-      `a move or another backup has locked the actor type '${type}' for 10 minutes; try again later`,
-    )
+  if (await pollUntil(parts.world, attempt, moveWait)) return
+  const message = `a move or another backup has locked the actor type '${type}' for 10 minutes; try again later`
+  throw refusal('timeout', message)
 }
 
 async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
@@ -77,7 +73,7 @@ async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
         )
     if (mapsOf(layouts, isSpread) !== mapsOf(await readLayouts(access.store), isSpread))
       throw refusal('unavailable', 'an actor type was added or moved during the backup; try again')
-    // The snapshots now fit only each other, on any engine.
+    // From now on the snapshots can be restored only together, on any engine.
     await Promise.all(pairings.map((pairing) => pairing.exclude()))
   } finally {
     await Promise.all([...pauses.values()].map((pause) => pause.end()))

@@ -1,4 +1,5 @@
-// What must hold before the first partition moves to a home.
+// Prepares stores to become homes of an actor type, that is, to hold some of its partitions. It checks each store,
+// writes its identity, and waits until every host can reach it. Only then may a partition move.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { isAbsent, kvsOf, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
@@ -46,7 +47,7 @@ export async function enrol(
   const homes = await mover.save(before, { ...before, epoch: before.epoch + 1, names, used })
   const locator = new Locator(mover.parts, keys, homes)
   for (const [name, store] of stores) await briefly(mover, () => locator.pairing(name, store).renew())
-  await untilHostsReach(mover, homes, [mainHome, ...wanted], onWait)
+  await untilHostsCanReach(mover, homes, [mainHome, ...wanted], onWait)
   return homes.isReady ? homes : await mover.save(homes, { ...homes, isReady: true })
 }
 
@@ -80,7 +81,7 @@ export async function assertFit(main: Store, store: Store, layout: Layout, name:
   if (has < needs) throw unfit(`its values are limited to ${has} bytes, and the main store's to ${needs}`)
 }
 
-/** Makes the main store the first home. */
+/** Records the main store as the type's first home. */
 async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord> {
   const { keys, parts, world } = mover
   // A move follows its source by revision, and those of different shards are not ordered.
@@ -98,7 +99,7 @@ async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord>
   return await mover.save(undefined, { id: randomId(world), epoch: 0, names: [mainHome], of, isReady: false })
 }
 
-async function untilHostsReach(
+async function untilHostsCanReach(
   mover: Mover,
   homes: HomesRecord,
   names: readonly string[],
@@ -109,7 +110,7 @@ async function untilHostsReach(
   for (let delayMs = 20; ; delayMs = Math.min(500, 2 * delayMs)) {
     const live = await readUnder(mover, keys.live)
     const { hosts } = viewOf(keys, homes.of.length, live)
-    const metrics = await readUnder(mover, keys.figures)
+    const metrics = await readUnder(mover, keys.metrics)
     const reports = new Map(metrics.map(({ key, value }) => [key, objectFromBytes<ReachRecord>(value)]))
     const missing = hosts
       .flatMap((host) =>
@@ -131,30 +132,30 @@ async function untilHostsReach(
   }
 }
 
-/** Takes the owner keys off their leases, and keeps their tokens. True if they all were permanent already. */
+/** Takes the owner keys off their leases, and keeps their tokens. Returns true if all were permanent already. */
 async function makeOwnersPermanent(
   mover: Mover,
   { of }: HomesRecord,
   live: readonly KeyValue[],
 ): Promise<boolean> {
   const found = new Map(live.map((kv) => [kv.key, kv]))
-  const open = of
+  const leased = of
     .map((_, partition) => mover.keys.owner(partition))
     .filter((key) => found.get(key)?.lease !== 0)
   const recordOf = (kv: KeyValue | undefined) => ({
     ...(kv && objectFromBytes<OwnerRecord>(kv.value)),
     token: kv && tokenOf(kv),
   })
-  for (let at = 0; at < open.length; at += batchSize) {
-    const some = open.slice(at, at + batchSize)
+  for (let at = 0; at < leased.length; at += batchSize) {
+    const batch = leased.slice(at, at + batchSize)
     await briefly(mover, () =>
       mover.parts.store.txn({
-        compare: some.map((key) => writtenAt(key, found.get(key)?.modRevision ?? 0)),
-        then: some.map((key) => putJson(key, recordOf(found.get(key)))),
+        compare: batch.map((key) => writtenAt(key, found.get(key)?.modRevision ?? 0)),
+        then: batch.map((key) => putJson(key, recordOf(found.get(key)))),
       }),
     )
   }
-  return open.length === 0
+  return leased.length === 0
 }
 
 async function readUnder(mover: Mover, prefix: string): Promise<readonly KeyValue[]> {

@@ -1,12 +1,12 @@
 import { detached } from '../../../core/base/async-context.ts'
-import { homeLoggers } from '../../../core/block/opened-store.ts'
+import type { HomeStore } from '../../../core/block/opened-store.ts'
 import { failureListeners, noteFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Store, Watch, WatchBatch } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 
-/** A new address or login may cure these. */
-const curable = new Set([
+/** The error codes that a new address or login may cure. */
+const curableCodes = new Set([
   'unavailable',
   'timeout',
   'unauthenticated',
@@ -16,7 +16,7 @@ const curable = new Set([
 ])
 const lookupGapMs = 1_000
 
-/** Keeps a home usable when its URL or login changes. After a failure, it looks the home up again. */
+/** A connection to a home (one of a type's stores). It reopens after a failure, in case the URL or login changed. */
 export class HomeConnection {
   /** Stays the same object when the connection is replaced. */
   readonly store: Store
@@ -57,9 +57,9 @@ export class HomeConnection {
     return call(store).catch((error: unknown) => this.#fail(store, error))
   }
 
-  /** An idle host only watches, and a watch hides outages. The engine's own chores notice them. */
-  async *#follow(store: Store, watch: Watch): AsyncGenerator<WatchBatch> {
-    const logger = homeLoggers.get(store)
+  /** An idle host only watches, and a watch hides outages. So listen for failures of the engine's background work. */
+  async *#follow(store: HomeStore, watch: Watch): AsyncGenerator<WatchBatch> {
+    const logger = store.homeLogger
     const listeners = logger && failureListeners(logger)
     const check = (): void => void this.#lookUp()
     listeners?.add(check)
@@ -75,10 +75,10 @@ export class HomeConnection {
     if (store !== this.#current) throw this.#replaced({})
   }
 
-  /** A refusal by a connection that has been replaced is only an outage, so callers retry. */
-  async #fail(store: Store, thrown: unknown): Promise<never> {
+  /** Rethrows an error. If the connection has been replaced meanwhile, it becomes `unavailable`, so callers retry. */
+  async #fail(store: HomeStore, thrown: unknown): Promise<never> {
     const { code, message, retryable, outcome } = asAlthingError(thrown)
-    if (!curable.has(code)) throw thrown
+    if (!curableCodes.has(code)) throw thrown
     const lookup = store === this.#current ? this.#lookUp() : undefined
     if (retryable || code === 'timeout') throw thrown
     const problem = await lookup
@@ -88,7 +88,8 @@ export class HomeConnection {
         cause: thrown,
         outcome,
       })
-    const isRetired = code === 'closed' && homeLoggers.has(store) && !isAlthingError(problem, 'closed')
+    const isRetired =
+      code === 'closed' && store.homeLogger !== undefined && !isAlthingError(problem, 'closed')
     throw isRetired || store !== this.#current ? this.#replaced({ cause: thrown, outcome }) : thrown
   }
 
@@ -96,7 +97,7 @@ export class HomeConnection {
     return new AlthingError('unavailable', `reconnecting to the home '${this.#name}'`, options)
   }
 
-  /** Resolves with the error, if the home is still unusable. */
+  /** Reconnects, at most once a second. Resolves with the error if the home is still unusable. */
   #lookUp(): Promise<unknown> | undefined {
     if (this.#world.clock.monotonicMs() < this.#nextLookupMs) return this.#lookup
     this.#nextLookupMs = Infinity

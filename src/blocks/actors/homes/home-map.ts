@@ -1,3 +1,4 @@
+// The map from an actor type's partitions to its homes, the stores that hold them, and the plan for changing it.
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
@@ -11,21 +12,21 @@ export interface Move {
   readonly partitions: readonly number[]
 }
 
-/** Where an actor type's partitions are stored. Once it exists it is never deleted, and the type counts as spread. */
+/** Where a type's partitions are stored. Once this record exists it is never deleted, and the type is "spread". */
 export interface HomesRecord {
-  /** Each home stores it too, so that a wrong URL is noticed. */
+  /** Each home stores this id too, so that a wrong URL is noticed. */
   readonly id: string
   /** Increases with each attempt to move or repair, and fences the earlier ones. */
   readonly epoch: number
   /** Includes homes that are being added or drained. */
   readonly names: readonly string[]
-  /** Every name that has had a store. Running processes stay connected to it, so a name is never given to another. */
+  /** Every name that has had a store. Running processes stay connected to it, so a name is never reused. */
   readonly used?: readonly string[]
   /** The home of each partition. */
   readonly of: readonly string[]
-  /** Every host fences its writes in the homes, and every owner key is permanent. */
+  /** True once every host fences its writes in the homes, and every owner key is permanent. */
   readonly isReady: boolean
-  /** It has taken effect once `of` shows its target. */
+  /** The move in progress. It has taken effect once `of` shows its target. */
   readonly move?: Move | undefined
 }
 
@@ -34,7 +35,7 @@ export interface IdentityRecord {
   readonly name: string
 }
 
-/** What a host says of each home: `true` if it is connected, or else the error. */
+/** A host's report on each home: `true` if it is connected, or else the error. */
 export type ReachRecord = Readonly<Record<string, true | string>>
 
 /** Each move scans all state keys of its source, so it takes several partitions. */
@@ -54,8 +55,11 @@ export function homeOf(homes: HomesRecord | undefined, partition: number): strin
 
 /** The fewest moves that spread the partitions evenly over `wanted`. Neighbours stay together, as they do on hosts. */
 export function planHomes(of: readonly string[], wanted: readonly string[]): Move[] {
-  const held = (name: string): number[] => [...of.keys()].filter((partition) => of[partition] === name)
-  const homes = wanted.map((name) => ({ name, own: held(name) })).sort((a, b) => b.own.length - a.own.length)
+  const partitionsIn = (name: string): number[] =>
+    [...of.keys()].filter((partition) => of[partition] === name)
+  const homes = wanted
+    .map((name) => ({ name, own: partitionsIn(name) }))
+    .sort((a, b) => b.own.length - a.own.length)
   const shareOf = (rank: number): number => Math.ceil((of.length - rank) / homes.length)
   const staying = new Set(homes.flatMap(({ own }, rank) => own.slice(0, shareOf(rank))))
   const leaving = [...of.keys()].filter((partition) => !staying.has(partition))

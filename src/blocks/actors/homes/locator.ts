@@ -1,3 +1,5 @@
+// Finds the store ("home") that holds each partition of one actor type. Its map may be out of date, so every
+// transaction carries a guard that fails if the partition has moved.
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { isAbsent, isPresent, kvsOf } from '../../../core/block/key-operations.ts'
 import type { OperationContext } from '../../../core/block/operation.ts'
@@ -16,22 +18,21 @@ import type { ActorKeys } from '../actor-keys.ts'
 import { homeOf, homesIn, type HomesRecord, type IdentityRecord, mainHome } from './home-map.ts'
 import { HomeConnection } from './home-connection.ts'
 
-/** The directory, and the way to the other homes. */
+/** The main store, which holds the directory, and the way to open the other homes. */
 export type HomeAccess = Pick<OperationContext, 'store' | 'world' | 'openHome'>
 
 export interface Location {
   readonly store: Store
-  /** Holds while the partition is served there. */
+  /** A comparison that holds while `store` serves the partition. */
   readonly guard: Compare
 }
 
 /** However many calls miss their partition, the directory is read at most this often. */
 const refreshGapMs = 100
-/** An older map may name a drained home that has been switched off. */
+/** A map older than this is read again, since it may name a drained home that has been switched off. */
 const maxAgeMs = 5_000
 const defaultTimeoutMs = 15_000
 
-/** Finds the homes of one actor type. Its map may be out of date, so transactions carry a guard. */
 export class Locator {
   readonly keys: ActorKeys
   homes: HomesRecord | undefined
@@ -49,7 +50,7 @@ export class Locator {
     this.#readMs = homes === undefined ? -Infinity : access.world.clock.monotonicMs()
   }
 
-  /** For a process that watches the directory. The locator then never reads it. */
+  /** Sets the map, for a process that watches the directory. The locator then never reads it. */
   follow(homes: HomesRecord | undefined): void {
     this.homes = homes
     this.#readMs = Infinity
@@ -68,7 +69,7 @@ export class Locator {
     await this.#reading
   }
 
-  /** Rejects with `not-found` if this process has no URL for the home, and with `conflict` if the URL leads elsewhere. */
+  /** Rejects with `not-found` if this process has no URL for the home, or `conflict` if the URL leads elsewhere. */
   open(name: string): Promise<Store> {
     const known = this.#stores.get(name)
     if (known !== undefined) return known
@@ -139,7 +140,7 @@ export class Locator {
   }
 }
 
-/** Does not check what the store holds. */
+/** Opens a home, without checking what the store holds. */
 export async function connectHome({ store, openHome }: HomeAccess, name: string): Promise<Store> {
   if (name === mainHome) return store
   if (openHome !== undefined) return await openHome(name)
@@ -149,22 +150,20 @@ export async function connectHome({ store, openHome }: HomeAccess, name: string)
 export function assertIdentity(kv: KeyValue | undefined, name: string, id: string | undefined): void {
   const found = kv && objectFromBytes<IdentityRecord>(kv.value)
   if (found?.name === name && found.id === id) return
-  const other = found?.id === id ? `the home '${found?.name}'` : 'a home of another main store'
-  const what = found === undefined ? "a store without this home's data" : other
-  const ifRecreated =
-    id === undefined
-      ? '. If the main store was created again, restore it instead: its fencing tokens repeat'
-      : ''
-  const remedy =
-    found === undefined
-      ? '. If that data is lost, run `althing actors adopt-homes` with --force'
-      : ifRecreated
-  throw refusal('conflict', `the URL of the home '${name}' leads to ${what}; check the URL${remedy}`, {
-    home: name,
-  })
+  let actual = "a store without this home's data"
+  let remedy = '. If that data is lost, run `althing actors adopt-homes` with --force'
+  if (found !== undefined) {
+    actual = found.id === id ? `the home '${found.name}'` : 'a home of another main store'
+    remedy =
+      id === undefined
+        ? '. If the main store was created again, restore it instead: its fencing tokens repeat'
+        : ''
+  }
+  const message = `the URL of the home '${name}' leads to ${actual}; check the URL${remedy}`
+  throw refusal('conflict', message, { home: name })
 }
 
-/** Whether the guard of a {@link Location} holds, given its key. */
+/** Whether the guard of a {@link Location} holds, given the stored value of its key. */
 export function passes(guard: Compare, kv: KeyValue | undefined): boolean {
   return (guard.op === '>') === (kv !== undefined)
 }

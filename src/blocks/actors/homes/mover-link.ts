@@ -1,3 +1,6 @@
+// The connection of a `Mover` to one of the stores ("homes") between which it moves actors. Each write raises the
+// home's stamp key, which holds the move's epoch and a count. So neither a former mover nor a delayed request can
+// change anything after a later write.
 import { bytesFromText, equalBytes } from '../../../core/base/bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { isPresent, kvsOf } from '../../../core/block/key-operations.ts'
@@ -24,19 +27,15 @@ const outageMs = 5_000
 /** Retries a call that is safe to repeat, through a short outage. */
 export async function briefly<T>({ world, signal }: MoverContext, call: () => Promise<T>): Promise<T> {
   signal.throwIfAborted()
-  const over = new AbortController()
-  const timer = world.timers.after(outageMs, () => over.abort())
-  return await insist(world, over.signal, call).finally(() => timer.cancel())
+  const timeout = new AbortController()
+  const timer = world.timers.after(outageMs, () => timeout.abort())
+  return await insist(world, timeout.signal, call).finally(() => timer.cancel())
 }
 
 export function superseded(): Error {
   return refusal('unavailable', 'another process has taken over the move of these actors; try again')
 }
 
-/**
- * A mover's connection to one home. Each write raises the home's stamp, which is the epoch and a count. So neither a
- * former mover nor a delayed request can change anything after a later write.
- */
 export class MoverLink {
   readonly store: Store
   readonly #context: MoverContext
@@ -60,23 +59,21 @@ export class MoverLink {
     }
   }
 
-  /** Takes as many transactions as it needs. */
+  /** Applies the operations in as many transactions as they need. */
   async write(operations: readonly Operation[]): Promise<void> {
     const { txnOperationsMax, txnBytesMax } = limitsOf(this.store.capabilities)
-    let some = [] as Operation[]
+    let batch = [] as Operation[]
     let bytes = 0
     for (const operation of operations) {
-      if (
-        some.length === txnOperationsMax - 1 ||
-        (some.length > 0 && bytes + sizeOf(operation) > txnBytesMax / 2)
-      ) {
-        await this.txn(some)
-        ;[some, bytes] = [[], 0]
+      const isTooLarge = batch.length > 0 && bytes + sizeOf(operation) > txnBytesMax / 2
+      if (batch.length === txnOperationsMax - 1 || isTooLarge) {
+        await this.txn(batch)
+        ;[batch, bytes] = [[], 0]
       }
-      some.push(operation)
+      batch.push(operation)
       bytes += sizeOf(operation)
     }
-    if (some.length > 0) await this.txn(some)
+    if (batch.length > 0) await this.txn(batch)
   }
 
   /** Returns the revision of the write. With `usesReserve`, a full store accepts it. */
@@ -99,9 +96,6 @@ export class MoverLink {
 
 /** An upper bound of the operation's share of a transaction, in bytes. */
 export function sizeOf(operation: Operation): number {
-  return (
-    64 +
-    operation.key.length +
-    (operation.op === 'put' ? operation.value.length : (operation.end?.length ?? 0))
-  )
+  const payloadBytes = operation.op === 'put' ? operation.value.length : (operation.end?.length ?? 0)
+  return 64 + operation.key.length + payloadBytes
 }

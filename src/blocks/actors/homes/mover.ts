@@ -1,3 +1,10 @@
+// Moves actors' partitions from one store ("home") to another, while it holds the actor type's lock. A partition's
+// fence is a key that exists only in the home that serves it. The steps are:
+//
+// record the move -> copy -> remove the source's fences -> copy the rest -> switch the map -> settle
+//
+// Switching the map commits the move. Settling gives fences to the home that the map names and empties the other. So
+// it also rolls back, and any process can do it after a crash.
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { equalBytes } from '../../../core/base/bytes.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -22,14 +29,6 @@ export interface MoverParts extends HomeAccess {
 /** If a mover dies at the worst moment, its partitions wait this long for a host to repair the move. */
 const lockTtlMs = 5_000
 
-/**
- * Moves partitions between homes, holding the actor type's lock.
- *
- *     record the move -> copy -> remove the source's fences -> copy the rest -> switch the map -> settle
- *
- * Switching the map commits the move. Settling gives fences to the home that the map names and empties the other, so it
- * also rolls back, and anyone can do it after a crash.
- */
 export class Mover implements MoverContext {
   readonly parts: MoverParts
   readonly world: MoverParts['world']
@@ -47,7 +46,7 @@ export class Mover implements MoverContext {
     this.signal = signal
   }
 
-  /** Settles any interrupted move, then runs `work`. False if another process has the lock. */
+  /** Settles any interrupted move, then runs `work`. Returns false if another process has the lock. */
   static async run(
     parts: MoverParts,
     name: string,
@@ -79,7 +78,7 @@ export class Mover implements MoverContext {
     return briefly(this, () => readLayout(this.parts.store, this.name))
   }
 
-  /** Replaces the directory's record, unless another mover has come since. */
+  /** Replaces the map of homes. Throws if another mover has taken over. */
   async save(before: HomesRecord | undefined, after: HomesRecord): Promise<HomesRecord> {
     const { homes: key, mover } = this.keys
     const value = jsonBytes(after)

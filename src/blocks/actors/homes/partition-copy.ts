@@ -1,3 +1,5 @@
+// Copies actors' partitions to another store ("home") while they are served. It scans their keys, and then copies the
+// changes since. Last, it removes their fence keys, which stops writes, and copies the remaining changes.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
 import { ifError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -15,19 +17,18 @@ export interface CopyOptions {
   copied(keys: number): void
 }
 
-/** Writes stop once a round of catching up has had this few changes, gains nothing, or is the last. */
+/** Writes are stopped once a round of catching up has at most `keys` changes, gains nothing, or is the last. */
 const catchUp = { keys: 256, rounds: 8 }
 const maxPendingBytes = 256 * 1024 * 1024
 const watchTimeoutMs = 10_000
 
-/** Copies partitions while they are served: a scan, then the changes since, and the last of those with their fences removed. */
 export class PartitionCopy {
   readonly #context: MoverContext
   readonly #options: CopyOptions
   readonly #keys: PartitionKeys
   /** The revision that each watch has reached. */
   readonly #watches = new Map<Watch, number>()
-  /** The target's lease for each of the source's. `undefined` if that has expired. */
+  /** The target's lease for each lease of the source, or `undefined` if that has expired. */
   readonly #leases = new Map<LeaseId, LeaseId | undefined>()
   #changes = new Map<string, KeyValue | undefined>()
   #pendingBytes = 0
@@ -83,13 +84,13 @@ export class PartitionCopy {
     }
   }
 
-  /** Writes to the source, and copies all changes up to that write. The stamp and the marker make both watches report it. */
+  /** Writes to the source, and copies all changes up to that write. The stamp and the marker reach both watches. */
   async #catchUp(operations: readonly Operation[]): Promise<number> {
     const { world, signal } = this.#context
     const revision = await this.#options.source.txn([putJson(this.#keys.marker, true), ...operations], true)
-    const isThere = (): boolean =>
+    const hasCaughtUp = (): boolean =>
       this.#failure !== undefined || Math.min(...this.#watches.values()) >= revision
-    if (!(await pollUntil(world, isThere, { everyMs: 2, timeoutMs: watchTimeoutMs, signal })))
+    if (!(await pollUntil(world, hasCaughtUp, { everyMs: 2, timeoutMs: watchTimeoutMs, signal })))
       throw fellBehind()
     return await this.#flush()
   }
@@ -124,7 +125,7 @@ export class PartitionCopy {
     if (changes.length > 0) this.#options.copied(changes.length)
   }
 
-  /** Only a renewal tells one lease's TTL. These leases set a minimum retention, so extending them is harmless. */
+  /** Only a renewal reveals one lease's TTL. These leases set a minimum retention, so extending them is harmless. */
   async #leaseFor(lease: LeaseId): Promise<LeaseId | undefined> {
     if (this.#leases.has(lease)) return this.#leases.get(lease)
     const { source, target } = this.#options
@@ -139,7 +140,7 @@ export class PartitionCopy {
 
 /** Deletes partitions from a home that does not serve them. */
 export async function purge(home: MoverLink, keys: PartitionKeys): Promise<void> {
-  // First, so that no former mover can add keys behind the scan.
+  // Write first, so that no former mover can add keys behind the scan.
   await home.txn([deleteKey(keys.marker)])
   for (const span of keys.spans)
     for await (const kvs of home.pages({ ...span, keysOnly: true }))
@@ -147,8 +148,6 @@ export async function purge(home: MoverLink, keys: PartitionKeys): Promise<void>
 }
 
 function fellBehind(): Error {
-  return refusal(
-    'overloaded',
-    "the move could not keep up with the changes in the partitions' home; try again",
-  )
+  const message = "the move could not keep up with the changes in the partitions' home; try again"
+  return refusal('overloaded', message)
 }

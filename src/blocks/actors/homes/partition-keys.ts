@@ -3,11 +3,11 @@ import { textOfKey } from '../../../core/store/keys.ts'
 import { families, partitionOf } from '../actor-keys.ts'
 import type { Layout } from '../actor-listing.ts'
 
-/** All that a home stores for some partitions, except their fences. */
+/** The keys that a store holds for some partitions of an actor type, except their fences. A move copies these. */
 export class PartitionKeys {
-  /** State keys do not name their partition, so these ranges also hold those of others. */
+  /** The ranges to scan. State keys do not name their partition, so filter the results with `has`. */
   readonly spans: readonly KeySpan[]
-  /** A key beside the state that belongs to no field. */
+  /** A key under the state's prefix that belongs to no field. A move writes it to advance its watch. */
   readonly marker: string
   readonly #layout: Layout
   readonly #partitions: ReadonlySet<number>
@@ -18,8 +18,10 @@ export class PartitionKeys {
     this.#layout = layout
     this.#partitions = new Set(partitions)
     this.#fields = parts.map((part) => byteStringFromText(`${prefix}${part}/`))
-    const own = families.flatMap((family) => partitions.map((partition) => keys.of(family, partition)))
-    this.spans = [...this.#fields, ...own].map((each) => prefixRange(each))
+    const familyPrefixes = families.flatMap((family) =>
+      partitions.map((partition) => keys.of(family, partition)),
+    )
+    this.spans = [...this.#fields, ...familyPrefixes].map((each) => prefixRange(each))
     this.marker = `${byteStringFromText(prefix)}${keys.root}moving`
   }
 

@@ -13,7 +13,7 @@ export interface HomesRequest {
   readonly signal: AbortSignal
 }
 
-/** Spreads an actor type evenly over the chosen homes. After a failure, calling it again continues the work. */
+/** Spreads an actor type evenly over the chosen stores ("homes"). After a failure, call it again to continue. */
 export async function setHomes(parts: MoverParts, name: string, request: HomesRequest): Promise<void> {
   const { signal, onProgress } = request
   let progress: ActorMoveProgress = { moved: 0, total: 0, keys: 0, status: '' }
@@ -51,11 +51,8 @@ function chosen({ homes, partitions }: Layout, request: HomesRequest): string[] 
   if (!Array.isArray(given)) throw invalidArgument('homes', typeof given, 'a list of names')
   const wanted = [...new Set(given.map(checkedHomeName))]
   if (wanted.length > 0 && wanted.length <= partitions) return wanted
-  throw invalidArgument(
-    'the number of homes',
-    wanted.length,
-    `from 1 to ${partitions}, the number of partitions`,
-  )
+  const expected = `from 1 to ${partitions}, the number of partitions`
+  throw invalidArgument('the number of homes', wanted.length, expected)
 }
 
 function isDone({ homes }: Layout, wanted: readonly string[]): boolean {

@@ -1,9 +1,10 @@
 import { parseAddress } from '../../../core/contracts/address.ts'
 import type { Connection, Listener, Network, PeerKey } from '../../../core/contracts/world.ts'
+import { hangUp } from '../wire.ts'
 
 /** A host's side of a listener. */
 export interface Acceptor {
-  /** The id of its current peer key, if it has one. */
+  /** The id of the host's current peer key (its pre-shared TLS key), if it has one. */
   keyId(): string | undefined
   accept(connection: Connection): void
 }
@@ -19,6 +20,7 @@ interface Binding {
   readonly listener: Promise<Listener>
 }
 
+/** A port can be bound only once on a network, whichever service asks for it. */
 const fixedPorts = new WeakMap<Network, Map<string, Binding>>()
 
 /** Listens on `address`. Hosts that name the same fixed port share it, and a caller's key selects the host. */
@@ -56,9 +58,8 @@ function bind(network: Network, address: string): Binding {
     const keyId = connection.identity?.peerKeyId
     // Callers on Bun and Deno show no key, and reach the host that started last.
     const host = [...acceptors].findLast((each) => keyId === undefined || each.keyId() === keyId)
-    if (host !== undefined) return host.accept(connection)
-    connection.handle({ frame: () => {}, closed: () => {} })
-    connection.close()
+    if (host === undefined) hangUp(connection)
+    else host.accept(connection)
   }
   return { acceptors, peerKeys, listener: network.listen(address, accept, { peerKeys }) }
 }

@@ -20,7 +20,7 @@ import {
 } from '../wire.ts'
 import type { Silo } from './silo.ts'
 
-interface Guest {
+interface Peer {
   readonly connection: Connection
   readonly readHello: ReadHello
   readonly kind: string
@@ -30,18 +30,18 @@ interface Guest {
   channel?: Channel
 }
 
-const maxGuests = 4_096
+const maxPeers = 4_096
 const maxHelloBytes = 128
 const maxHelloMs = 5_000
 const maxQueuedBytes = 256 * 1024 * 1024
 
-/** The connections of other processes to a host, for the time of one lease. Only those who know the host's secret may call. */
+/** Accepts other processes' calls to a host, during one lease. Only callers that know the host's secret get in. */
 export class HostPort {
   readonly #silo: Silo
   readonly #record: HostRecord
-  readonly #guests = new Set<Guest>()
-  /** Closing one tells another host that this one serves no more. */
-  readonly #monitors = new Set<Guest>()
+  readonly #peers = new Set<Peer>()
+  /** Connections of hosts that watch this one. Closing one signals that this host has stopped serving. */
+  readonly #monitors = new Set<Peer>()
   #sweep: Timer | undefined
 
   constructor(silo: Silo, record: HostRecord) {
@@ -52,37 +52,32 @@ export class HostPort {
   accept(connection: Connection): void {
     const { world, kind } = this.#silo
     const readHello = receive(world, connection, this.#record)
-    const guest: Guest = {
-      connection,
-      readHello,
-      kind: kind.name,
-      heardMs: world.clock.monotonicMs(),
-    }
-    this.#guests.add(guest)
+    const peer: Peer = { connection, readHello, kind: kind.name, heardMs: world.clock.monotonicMs() }
+    this.#peers.add(peer)
     connection.handle({
-      frame: (frame) => this.#onFrame(guest, frame),
-      closed: () => this.#drop(guest),
+      frame: (frame) => this.#onFrame(peer, frame),
+      closed: () => this.#drop(peer),
     })
-    if (this.#guests.size > maxGuests) {
-      // Strangers that hold connections open must not keep callers out.
-      this.#drop([...this.#guests].find(({ channel }) => channel === undefined) ?? guest)
+    if (this.#peers.size > maxPeers) {
+      // Drop a connection without a handshake first, so that strangers cannot keep callers out.
+      this.#drop([...this.#peers].find(({ channel }) => channel === undefined) ?? peer)
     }
     this.#sweepLater()
   }
 
   close(): void {
     this.#sweep?.cancel()
-    for (const guest of [...this.#guests, ...this.#monitors]) {
-      guest.channel?.flush()
-      this.#drop(guest)
+    for (const peer of [...this.#peers, ...this.#monitors]) {
+      peer.channel?.flush()
+      this.#drop(peer)
     }
   }
 
-  #drop(guest: Guest): void {
-    guest.isGone = true
-    this.#guests.delete(guest)
-    this.#monitors.delete(guest)
-    guest.connection.close()
+  #drop(peer: Peer): void {
+    peer.isGone = true
+    this.#peers.delete(peer)
+    this.#monitors.delete(peer)
+    peer.connection.close()
   }
 
   #sweepLater(): void {
@@ -90,48 +85,48 @@ export class HostPort {
     this.#sweep ??= timers.after(maxHelloMs, () => {
       this.#sweep = undefined
       const nowMs = clock.monotonicMs()
-      for (const guest of this.#guests) if (isSilent(guest, nowMs)) this.#drop(guest)
-      if (this.#guests.size > 0) this.#sweepLater()
+      for (const peer of this.#peers) if (isSilent(peer, nowMs)) this.#drop(peer)
+      if (this.#peers.size > 0) this.#sweepLater()
     })
   }
 
-  #onFrame(guest: Guest, frame: Uint8Array): void {
-    if (!this.#guests.has(guest)) return
+  #onFrame(peer: Peer, frame: Uint8Array): void {
+    if (!this.#peers.has(peer)) return
     const nowMs = this.#silo.world.clock.monotonicMs()
-    if (isSilent(guest, nowMs) || guest.connection.queuedBytes > maxQueuedBytes) return this.#drop(guest)
-    guest.heardMs = nowMs
-    const { channel } = guest
-    if (channel === undefined) return this.#onHello(guest, frame)
+    if (isSilent(peer, nowMs) || peer.connection.queuedBytes > maxQueuedBytes) return this.#drop(peer)
+    peer.heardMs = nowMs
+    const { channel } = peer
+    if (channel === undefined) return this.#onHello(peer, frame)
     const requests = channel.read(frame)
-    if (requests === undefined || !requests.every(isRequest)) return this.#drop(guest)
+    if (requests === undefined || !requests.every(isRequest)) return this.#drop(peer)
     if (requests.length === 0) channel.ping()
     for (const request of requests)
-      this.#silo.partitions.receive(new RemoteRequest(guest, channel, request, nowMs), request[1], request[2])
+      this.#silo.partitions.receive(new RemoteRequest(peer, channel, request, nowMs), request[1], request[2])
   }
 
-  #onHello(guest: Guest, frame: Uint8Array): void {
-    const hello = frame.length > maxHelloBytes ? undefined : guest.readHello(frame)
-    if (hello === undefined) return this.#drop(guest)
+  #onHello(peer: Peer, frame: Uint8Array): void {
+    const hello = frame.length > maxHelloBytes ? undefined : peer.readHello(frame)
+    if (hello === undefined) return this.#drop(peer)
     const { name, key, welcome } = hello
-    guest.name = byteStringFromBytes(name)
-    if (guest.name.startsWith(monitorMark)) return this.#onMonitor(guest, welcome)
-    // The caller repeats what it sent on an older connection. The first attempts must not arrive after that.
-    for (const other of this.#guests) if (other !== guest && other.name === guest.name) this.#drop(other)
-    guest.channel = new Channel(guest.connection, this.#silo.world.timers, 'host', key)
-    guest.connection.send(welcome)
+    peer.name = byteStringFromBytes(name)
+    if (peer.name.startsWith(monitorMark)) return this.#onMonitor(peer, welcome)
+    // The caller resends its calls from an older connection. The first copies must not arrive after that.
+    for (const other of this.#peers) if (other !== peer && other.name === peer.name) this.#drop(other)
+    peer.channel = new Channel(peer.connection, this.#silo.world.timers, 'host', key)
+    peer.connection.send(welcome)
   }
 
-  /** Through a proxy the addresses differ, and the proxy's death would look like this host's. */
-  #onMonitor(guest: Guest, welcome: Uint8Array): void {
-    const isDirect = guest.name === monitorName(guest.connection.localAddress ?? '')
-    if (!isDirect || this.#monitors.size >= maxGuests) return this.#drop(guest)
-    this.#guests.delete(guest)
-    this.#monitors.add(guest)
-    guest.connection.send(welcome)
+  /** Accepts only a direct monitor. Through a proxy, the proxy's death would look like this host's. */
+  #onMonitor(peer: Peer, welcome: Uint8Array): void {
+    const isDirect = peer.name === monitorName(peer.connection.localAddress ?? '')
+    if (!isDirect || this.#monitors.size >= maxPeers) return this.#drop(peer)
+    this.#peers.delete(peer)
+    this.#monitors.add(peer)
+    peer.connection.send(welcome)
   }
 }
 
-function isSilent({ heardMs, channel }: Guest, nowMs: number): boolean {
+function isSilent({ heardMs, channel }: Peer, nowMs: number): boolean {
   return nowMs - heardMs > (channel === undefined ? maxHelloMs : actorLimits.maxSilenceMs)
 }
 
@@ -147,6 +142,7 @@ export function isRequest(fields: readonly unknown[]): fields is WireRequest {
   )
 }
 
+/** A call from another process. `WireRequest` names the positions in `wire`. */
 class RemoteRequest implements Request {
   readonly isRemote = true
   readonly id: string
@@ -156,13 +152,13 @@ class RemoteRequest implements Request {
   readonly keepMs: number
   readonly isRepeat: boolean
   readonly operation: Operation | undefined
-  readonly #guest: Guest
+  readonly #guest: Peer
   readonly #channel: Channel
   readonly #number: number
   readonly #deadlineMs: number
 
-  constructor(guest: Guest, channel: Channel, wire: WireRequest, nowMs: number) {
-    this.#guest = guest
+  constructor(peer: Peer, channel: Channel, wire: WireRequest, nowMs: number) {
+    this.#guest = peer
     this.#channel = channel
     this.#number = wire[0]
     this.id = wire[3]
@@ -174,12 +170,8 @@ class RemoteRequest implements Request {
     this.input = wire[9]
     if (typeof wire[8] !== 'string') return
     const remote = parseTraceparent(wire[8])
-    this.operation = beginOperation({
-      name: 'althing.actors.serve',
-      subject: guest.kind,
-      kind: 'server',
-      remote,
-    })
+    const name = 'althing.actors.serve'
+    this.operation = beginOperation({ name, subject: peer.kind, kind: 'server', remote })
   }
 
   get caller(): string | undefined {

@@ -1,3 +1,6 @@
+// Hosts one type's actors in this process until it is closed. It listens for callers, and joins the directory under a
+// lease. Everything that depends on that lease is in a `Silo`. After the loss of a lease, it joins again as a new
+// host.
 import { outlastingTtlMs } from '../../../core/block/outages.ts'
 import { anySignal, withAnySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -29,6 +32,7 @@ import type { Caller, LocalHost } from '../calling/caller.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
 import { Locator } from '../homes/locator.ts'
 import { isRefusal } from '../storage/home-link.ts'
+import { hangUp } from '../wire.ts'
 import { type HostListener, listenAsHost } from './host-listener.ts'
 import { HostPort } from './host-port.ts'
 import { Shutdown } from './shutdown.ts'
@@ -43,6 +47,7 @@ interface Settings extends SiloSettings {
   readonly isTtlGiven: boolean
 }
 
+/** The parts of a host that last for one lease. */
 interface Term {
   readonly silo: Silo
   readonly port: HostPort
@@ -50,18 +55,21 @@ interface Term {
 }
 
 interface HomeCheck {
-  /** Rejects if this process has no URL for the home, or a wrong one, but not if the home is down. */
+  /** Rejects if this process has no URL or a wrong one for the home (a store of the type), but not if it is down. */
   readonly result: Promise<unknown>
   readonly hasAnswered: () => boolean
 }
 
+const optionNames = [
+  ...['listen', 'advertise', 'instance', 'ttl', 'idle', 'maxAwake'],
+  ...['linger', 'deliveryLinger', 'replace', 'signal'],
+]
 const rejoinMs = 250
 const maxStartMs = 5_000
 const homeCheckMs = 2_000
 /** A home that has answered gets this long to show whether it belongs to another copy of the store. */
 const pairingMs = 15_000
 
-/** Hosts actors until it is closed. After the loss of a lease it joins again as a new host. */
 export class Host implements ActorHost, LocalHost {
   address = ''
   readonly #parts: ActorParts
@@ -69,7 +77,7 @@ export class Host implements ActorHost, LocalHost {
   readonly #settings: Settings
   readonly #onClosed: () => void
   readonly #closing = new AbortController()
-  /** Fires when running methods may not go on any longer. */
+  /** Fires when running methods must be abandoned. */
   readonly #cutoff = new AbortController()
   #cutoffTimer: Timer | undefined
   #keyId: string | undefined
@@ -88,7 +96,7 @@ export class Host implements ActorHost, LocalHost {
     this.#onClosed = onClosed
   }
 
-  /** Resolves when the store lists the host, and it has taken the partitions that were free. */
+  /** Resolves when the store lists the host, and the host has taken the free partitions. */
   static async start(
     parts: ActorParts,
     caller: Caller,
@@ -142,7 +150,7 @@ export class Host implements ActorHost, LocalHost {
     return this.#closeWithin(this.#settings.ttlMs)
   }
 
-  /** `restart` starts a stand-in, if other work of this process still needs one afterwards. */
+  /** Closes within the budget. `restart` starts a temporary host, if other work of this process still needs one. */
   async drain(budget: ShutdownBudget, restart?: () => Promise<Host>): Promise<void> {
     const { name } = this.#parts.kind
     void untilFired(budget.expired).then(() => this.#cutoff.abort())
@@ -168,12 +176,12 @@ export class Host implements ActorHost, LocalHost {
 
   async #start(throwIfEnded: () => void, signal?: AbortSignal): Promise<void> {
     const { world } = this.#parts
-    const until = (isSo: () => boolean) =>
+    const until = (condition: () => boolean) =>
       pollUntil(
         world,
         () => {
           throwIfEnded()
-          return isSo()
+          return condition()
         },
         { everyMs: 2, timeoutMs: maxStartMs },
       )
@@ -188,7 +196,7 @@ export class Host implements ActorHost, LocalHost {
       const checked = Promise.all(some.map(({ result }) => result))
       return Promise.race([checked, untilAborted(settledWithin(world, checked, ms), signal)])
     }
-    // A slow home delays only the result, and not the actors of the other homes.
+    // A slow home delays only the return of `host()`, and not the actors of the other homes.
     await untilChecked(checks, homeCheckMs)
     await withAnySignal([signal, this.#caller.ending], (ended) => this.#awaitOlderHosts(ended)).finally(
       throwIfEnded,
@@ -234,9 +242,8 @@ export class Host implements ActorHost, LocalHost {
   }
 
   #accept(connection: Connection): void {
-    if (this.#term !== undefined) return this.#term.port.accept(connection)
-    connection.handle({ frame: () => {}, closed: () => {} })
-    connection.close()
+    if (this.#term === undefined) hangUp(connection)
+    else this.#term.port.accept(connection)
   }
 
   #awaitOlderHosts(signal: AbortSignal): Promise<void> {
@@ -246,9 +253,8 @@ export class Host implements ActorHost, LocalHost {
   async #join(): Promise<void> {
     const { world, keeper, kind, program } = this.#parts
     const { signal } = this.#closing
-    const lease = await keeper.keep(outlastingTtlMs(world, this.#settings.ttlMs, this.#settings.isTtlGiven), {
-      signal,
-    })
+    const ttlMs = outlastingTtlMs(world, this.#settings.ttlMs, this.#settings.isTtlGiven)
+    const lease = await keeper.keep(ttlMs, { signal })
     const { listen = loopbackAddress, advertise } = this.#settings
     const isEphemeral = advertise === undefined && parseAddress(listen).port === 0
     const record: HostRecord = {
@@ -340,38 +346,22 @@ export class Host implements ActorHost, LocalHost {
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Validates the options. Throws `invalid-argument`. */
 export function settingsOf(options: ActorHostOptions): Settings {
-  assertKnownOptions(options, [
-    'listen',
-    'advertise',
-    'instance',
-    'ttl',
-    'idle',
-    'maxAwake',
-    'linger',
-    'deliveryLinger',
-    'replace',
-    'signal',
-  ])
+  assertKnownOptions(options, optionNames)
   const { listen, advertise, instance, ttl = '5s', idle = '1m' } = options
   const linger = options.linger ?? undefined
   const lingerMs = linger === undefined ? undefined : durationArgument('linger', linger)
   if ((lingerMs ?? 0) > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
-  const deliveryLingerMs = durationArgument(
-    'deliveryLinger',
-    options.deliveryLinger ?? Math.max(20, 3 * (lingerMs ?? 0)),
-    1,
-  )
+  const deliveryLinger = options.deliveryLinger ?? Math.max(20, 3 * (lingerMs ?? 0))
+  const deliveryLingerMs = durationArgument('deliveryLinger', deliveryLinger, 1)
   if (deliveryLingerMs > 3_000) throw invalidArgument('deliveryLinger', options.deliveryLinger, 'at most 3s')
   const bound = parseAddress(listen === undefined ? loopbackAddress : listen, 'listen')
   const { host } = advertise === undefined ? bound : parseAddress(advertise, 'advertise')
-  if (host === '0.0.0.0' || host === '::')
-    throw invalidArgument(
-      'advertise',
-      advertise,
-      "an address that other machines can dial, such as '10.0.0.5:7600'",
-    )
+  if (host === '0.0.0.0' || host === '::') {
+    const expected = "an address that other machines can dial, such as '10.0.0.5:7600'"
+    throw invalidArgument('advertise', advertise, expected)
+  }
   return {
     listen,
     advertise,

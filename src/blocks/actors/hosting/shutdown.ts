@@ -5,12 +5,10 @@ import type { Request } from '../actor-parts.ts'
 import { briefMs } from '../placement/handover.ts'
 import type { Silo } from './silo.ts'
 
-/**
- * Lets a closing host's methods finish. If they take a while and another host can take over, the partitions move at once.
- * Otherwise they stay open for the calls that those methods make, and ending the lease frees them.
- */
+// Lets a closing host's methods finish. If they take a while and another host can take over, the partitions move at
+// once. Otherwise they stay open for the calls that those methods make, and ending the lease frees them.
 export class Shutdown {
-  /** `open` until the methods from before have ended, and `restricted` for those that have started meanwhile. */
+  /** `open` admits all calls until the earlier methods have ended. `restricted` admits only calls by methods. */
   #phase: 'open' | 'restricted' | 'closed' = 'open'
   #phaseMs = Infinity
   #awaited: readonly Attempt[]
@@ -27,11 +25,11 @@ export class Shutdown {
     const silo = this.#silo
     const { attempts, partitions, nowMs: startMs } = silo
     const isDone = (): boolean => {
-      const hasHeir = silo.view.hosts.some(({ id, isLeaving }) => id !== silo.id && isLeaving !== true)
-      this.#advance(hasHeir)
-      if (hasHeir && attempts.running.size > 0 && silo.nowMs - startMs >= briefMs)
+      const hasSuccessor = silo.view.hosts.some(({ id, isLeaving }) => id !== silo.id && isLeaving !== true)
+      this.#advance(hasSuccessor)
+      if (hasSuccessor && attempts.running.size > 0 && silo.nowMs - startMs >= briefMs)
         void silo.rebalancer.release(partitions.all, announce)
-      for (const attempt of attempts.running) if (hasHeir || !this.#isStuck(attempt)) return false
+      for (const attempt of attempts.running) if (hasSuccessor || !this.#isStuck(attempt)) return false
       return true
     }
     await silo.until(isDone, Infinity, anySignal([cutoff, silo.signal]))
@@ -48,7 +46,7 @@ export class Shutdown {
     await silo.deliveries.crashGuard.clear(partitions.all)
   }
 
-  /** Runs a method, so that `admits` knows its calls. */
+  /** Runs a method, so that `admits` recognises the calls that it makes. */
   around(method: () => unknown): unknown {
     return this.#inMethod.run(true, method)
   }
@@ -62,16 +60,16 @@ export class Shutdown {
     this.#inMethod.disable()
   }
 
-  #advance(hasHeir: boolean): void {
+  #advance(hasSuccessor: boolean): void {
     const { running } = this.#silo.attempts
-    if (this.#phase === 'closed' || (!hasHeir && this.#awaited.some((each) => running.has(each)))) return
-    this.#phase = this.#phase === 'open' && !hasHeir && running.size > 0 ? 'restricted' : 'closed'
+    if (this.#phase === 'closed' || (!hasSuccessor && this.#awaited.some((each) => running.has(each)))) return
+    this.#phase = this.#phase === 'open' && !hasSuccessor && running.size > 0 ? 'restricted' : 'closed'
     this.#phaseMs = this.#silo.nowMs
     this.#awaited = [...running]
     if (this.#phase === 'closed') this.#silo.partitions.closeAll()
   }
 
-  /** A method that is always quick, and now is not, waits for a call to a closed partition. */
+  /** True if a method that is always quick now is not. It is then waiting for a call to a closed partition. */
   #isStuck({ actor, request }: Attempt): boolean {
     const isQuick = this.#silo.attempts.isQuick.get(request?.method ?? '') === true
     return isQuick && !actor.isStraggler && this.#silo.nowMs - this.#phaseMs > quickMs

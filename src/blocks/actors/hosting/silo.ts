@@ -36,7 +36,7 @@ export interface SiloSettings {
   readonly instance?: string | undefined
 }
 
-/** A host for the time of one lease. It holds the parts of the runtime, which reach each other through it, and end with it. */
+/** A host during one lease. It holds the runtime's components, which reach each other through it and end with it. */
 export class Silo {
   readonly id: string
   readonly parts: ActorParts
@@ -48,7 +48,7 @@ export class Silo {
   readonly lease: KeptLease
   readonly settings: SiloSettings
   readonly #ended = sharedAbortController()
-  /** Fires when the silo ends. Its reason is a text. */
+  /** Fires when the silo ends. Its reason is a string. */
   readonly signal: AbortSignal = this.#ended.signal
   readonly partitions = new OwnedPartitions(this)
   readonly rebalancer = new Rebalancer(this)
@@ -99,8 +99,10 @@ export class Silo {
     if (this.signal.aborted) return
     const wasListed = this.isListed
     this.view = view
-    const isOusted = this.partitions.all.some(({ index, token }) => view.owners[index]?.token !== token)
-    if (isOusted || (wasListed && !this.isListed))
+    const hasLostPartition = this.partitions.all.some(
+      ({ index, token }) => view.owners[index]?.token !== token,
+    )
+    if (hasLostPartition || (wasListed && !this.isListed))
       return this.end('its lease expired, or its keys were deleted from the store')
     this.#monitors.viewChanged(view)
     this.homes.viewChanged(view)
@@ -124,11 +126,12 @@ export class Silo {
     return partitionOf(id, this.view.owners.length)
   }
 
-  /** A unique end for a key. Those of one actor increase, also across hosts. */
+  /** Returns a unique suffix for a key. The suffixes of one actor increase, also across hosts. */
   nextOrder({ partition }: Activation): string {
     return `${sortable(partition.token)}.${sortable(++this.#orderCount)}.${this.id}`
   }
 
+  /** Retries a call through outages, until the silo ends. */
   insist<T>(call: () => Promise<T>): Promise<T> {
     return insist(this.world, this.signal, call)
   }
@@ -137,8 +140,8 @@ export class Silo {
     return pause(this.world, ms, this.signal)
   }
 
-  until(isSo: () => boolean, timeoutMs = Infinity, signal: AbortSignal = this.signal): Promise<boolean> {
-    return pollUntil(this.world, isSo, { everyMs: 5, timeoutMs, signal })
+  until(condition: () => boolean, timeoutMs = Infinity, signal: AbortSignal = this.signal): Promise<boolean> {
+    return pollUntil(this.world, condition, { everyMs: 5, timeoutMs, signal })
   }
 
   /** Logs a failure of background work. A loop awaits it, and so slows down after a permanent error. */

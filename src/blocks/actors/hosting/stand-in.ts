@@ -5,10 +5,9 @@ import type { ActorParts } from '../actor-parts.ts'
 import type { Caller } from '../calling/caller.ts'
 import type { Host } from './host.ts'
 
-/**
- * Runs after a host has drained. Jobs and other actors that this process is finishing may still call its actors. If no
- * other host is left, the host returns for them. Otherwise they would wait out the grace period and be cut.
- */
+// Runs after a host has drained during a shutdown. Jobs and other actors that this process is finishing may still
+// call its actors. If no other host is left, this starts a temporary one for them. Otherwise they would wait out the
+// grace period and be aborted.
 export async function standIn(
   { world, kind }: ActorParts,
   caller: Caller,
@@ -16,18 +15,18 @@ export async function standIn(
   start: () => Promise<Host>,
 ): Promise<void> {
   const isNeeded = (): boolean => budget.isInUse && !caller.ending.aborted
-  const until = (isSo: () => boolean) =>
-    pollUntil(world, () => !isNeeded() || isSo(), { everyMs: 20, timeoutMs: Infinity })
-  const hasRelief = ({ silo }: Host): boolean =>
+  const until = (condition: () => boolean) =>
+    pollUntil(world, () => !isNeeded() || condition(), { everyMs: 20, timeoutMs: Infinity })
+  const hasOtherHost = ({ silo }: Host): boolean =>
     caller.view?.hosts.some(({ id, isLeaving }) => id !== silo?.id && isLeaving !== true) === true
   for (;;) {
     await until(() => caller.isStranded)
     if (!isNeeded()) return
     try {
       const host = await start()
-      // Two processes may return at once, and must not make way for each other at once.
+      // Two processes may both start one. A random delay keeps them from both giving way at the same moment.
       const earliestMs = world.clock.monotonicMs() + 1_000 * (1 + world.random.float())
-      await until(() => world.clock.monotonicMs() >= earliestMs && hasRelief(host))
+      await until(() => world.clock.monotonicMs() >= earliestMs && hasOtherHost(host))
       await host.drain(budget)
     } catch (error) {
       if (isNeeded())

@@ -9,10 +9,10 @@ import { receiptStepMs } from '../receipts/receipts.ts'
 import type { Silo } from './silo.ts'
 
 const metricsEveryMs = 2_000
-/** A change of the awake actors by less than this share is published only every so many rounds. */
+/** If the number of loaded actors changes by less than `share`, it is published only once in `rounds` rounds. */
 const smallChange = { share: 0.2, rounds: 15 }
 
-/** Starts a silo's periodic work. */
+/** Starts a host's periodic work: timeouts, unloading idle actors, expiring receipts, and publishing metrics. */
 export function startUpkeep(silo: Silo): void {
   const { idleMs } = silo.settings
   const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, silo.kind.timeoutMs / 4))
@@ -24,14 +24,14 @@ export function startUpkeep(silo: Silo): void {
     silo.catalog.tick(Math.ceil(idleMs / tickMs), periods)
     silo.attempts.tick()
   })
-  // The margin makes a new generation due at every second check.
+  // The margin makes a new generation of the stores' pairing due at every second check.
   void every(silo, generationMs / 2 + 500, () => silo.homes.checkPairings())
   void every(silo, receiptStepMs, (periods) => silo.writer.ageReceipts(periods), false)
   publishMetrics(silo)
   reportConflicts(silo)
 }
 
-/** Hosts disagree for a while in every deploy that changes an option. Only the oldest reports. */
+/** Reports options on which hosts keep disagreeing; every deploy does so briefly. Only the oldest host reports. */
 function reportConflicts(silo: Silo): void {
   const { kind, parts } = silo
   let hadConflicts = false
@@ -63,7 +63,7 @@ function publishMetrics(silo: Silo): void {
     const isSmall = Math.abs(awake - published) < published * smallChange.share
     if (awake === published || (isSmall && ++rounds % smallChange.rounds !== 0)) return
     const put = putJson(
-      silo.kind.keys.figures + silo.id,
+      silo.kind.keys.metrics + silo.id,
       { awake } satisfies HostMetricsRecord,
       silo.lease.id,
     )
@@ -74,7 +74,7 @@ function publishMetrics(silo: Silo): void {
   })
 }
 
-/** Aligned work shares its wake-ups, but after a stall its next pause can be short. */
+/** Repeats `work`. Aligned work shares its wake-ups, but after a stall its next pause can be short. */
 async function every(
   silo: Silo,
   ms: number,

@@ -1,4 +1,5 @@
-// These run like a user's methods: one at a time, and committed in the same way.
+// The methods that every actor has: firing a timer, receiving the ending of a job or workflow, and destroying. They
+// run like a user's methods: one at a time, and committed in the same way.
 import { createHash } from 'node:crypto'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -17,7 +18,7 @@ import { discardPendingTells } from './pending-tells.ts'
 import { StoredTimers } from './stored-timers.ts'
 import { Turn } from './turn.ts'
 
-/** One attempt to run an actor's earliest timer. It never leaves the host. */
+/** The input of one attempt to run an actor's earliest timer. It never leaves the host. */
 export interface Firing {
   timer?: ActorTimer
   /** Called if the method is asynchronous, once it has had a turn of the event loop. */
@@ -28,10 +29,10 @@ export type BuiltInMethod = (turn: Turn, input: never) => unknown
 
 const methods = new Map<string, BuiltInMethod>([
   [builtIn.fireTimer, fireTimer],
-  [builtIn.ended, hearEnding],
+  [builtIn.ended, receiveEnding],
   [builtIn.recordFailure, (turn, record: (turn: Turn) => unknown) => record(turn)],
   [builtIn.skipTime, skipTime],
-  // Waking the actor has applied its redo log.
+  // Loading the actor has already applied its redo log.
   [builtIn.redo, () => {}],
 ])
 
@@ -42,12 +43,12 @@ export function builtInMethod({ method, mailKey }: Request): BuiltInMethod | und
     if (erases) await eraseWork(Turn.draft(turn))
     if (erases) await eraseResults(Turn.draft(turn))
     turn.destroy()
-    // Callers of the previous release check this.
+    // Callers of the previous release check this result.
     return erases
   }
 }
 
-async function hearEnding(turn: Turn, notice: Notice): Promise<unknown> {
+async function receiveEnding(turn: Turn, notice: Notice): Promise<unknown> {
   const draft = Turn.draft(turn)
   if (!(await recordEnding(draft, notice))) return undefined
   const { kind, rebalancer } = draft.silo
@@ -60,7 +61,7 @@ async function hearEnding(turn: Turn, notice: Notice): Promise<unknown> {
 async function fireTimer(turn: Turn, firing: Firing): Promise<unknown> {
   const draft = Turn.draft(turn)
   const timers = StoredTimers.of(draft)
-  // The key that led here is deleted with this commit, even if nothing is due.
+  // This commit deletes the index key that led here, even if nothing is due. So write a new one.
   timers.reindex()
   const [timer] = await timers.list()
   const nowMs = draft.silo.world.clock.wallMs()
@@ -74,7 +75,7 @@ async function fireTimer(turn: Turn, firing: Firing): Promise<unknown> {
   return await result
 }
 
-/** Postpones the timer, so that it holds up none of the actor's others. */
+/** Records a timer's failure: postpones it, so that it holds up no other timer, or makes it a dead letter. */
 export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown): Promise<void> {
   const draft = Turn.draft(turn)
   const { silo, actor } = draft
@@ -103,15 +104,8 @@ export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown)
     { id: actor.id, method, input, from: order, isTimer: true } satisfies MailRecord,
     valueDialects.internal,
   )
-  const failure = {
-    actor: actor.id,
-    type: 'timer',
-    target: method,
-    tray: 'mail',
-    input,
-    attempts,
-    error,
-  } as const
+  const source = { actor: actor.id, type: 'timer', target: method, tray: 'mail' } as const
+  const failure = { ...source, input, attempts, error }
   for (const entry of deadLetterEntries(silo, actor.partition.index, order, record, failure))
     draft.owner.change('a dead letter').put(...entry)
 }

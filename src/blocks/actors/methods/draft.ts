@@ -1,3 +1,6 @@
+// One method's view of the data that is not loaded with its actor: lists, maps, timers and started work. It reads and
+// caches their small records, and collects the changes that depend on them. Only a method that uses such data has
+// one.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -8,7 +11,7 @@ import type { Activation } from '../activation/activation.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Write } from '../storage/write.ts'
 
-/** Changes that can become keys only once a record has been read, such as appends and the bounds of their list. */
+/** Changes that become keys only once a record has been read. For example, appends need their list's bounds. */
 export interface Pending {
   readonly recordKey: string
   apply(record: unknown, write: Write): void
@@ -25,9 +28,8 @@ type ValueLimit = Pick<StoreLimits, 'valueBytesMax'>
 
 const marks = { listed: 1, versioned: 2 }
 const maxReadBytes = 64 * 1024 * 1024
-const cached = { maxCount: 32, maxBytes: 4_096 }
+const cacheLimits = { maxCount: 32, maxBytes: 4_096 }
 
-/** One method's view of the data that is not loaded with its actor. Only a method that uses such data has one. */
 export class Draft {
   readonly actor: Activation
   readonly silo: Silo
@@ -35,7 +37,7 @@ export class Draft {
   readonly pending = new Set<Pending>()
   readonly #handles = new Map<string, unknown>()
   readonly #loaded = new Map<string, unknown>()
-  /** `null` for a deleted record, and `undefined` for one that must not be cached. */
+  /** Records by key: `null` for a deleted one, and `undefined` for one that must not be cached. */
   readonly #written = new Map<string, unknown>()
   #marks: number
 
@@ -46,9 +48,9 @@ export class Draft {
     this.#marks = actor.marks
   }
 
-  /** Caches a record that was read together with a waking actor. */
+  /** Caches a record that was read together with the actor's state. */
   static preload(actor: Activation, key: string, kv: KeyValue | undefined): void {
-    if (kv !== undefined && kv.value.length > cached.maxBytes) return
+    if (kv !== undefined && kv.value.length > cacheLimits.maxBytes) return
     try {
       const record = kv === undefined ? null : decode(kv.value)
       ;(actor.extend().records ??= new Map()).set(key, record)
@@ -66,7 +68,7 @@ export class Draft {
     return this.silo.kind.keys.data(this.actor.partition.index, this.actor.id, text)
   }
 
-  /** One object for each name, because it holds the method's changes. */
+  /** Returns the same object for each name, because that object holds the method's changes. */
   handle<Handle>(name: string, create: () => Handle): Handle {
     if (!this.#handles.has(name)) this.#handles.set(name, create())
     return this.#handles.get(name) as Handle
@@ -80,7 +82,7 @@ export class Draft {
     return checkedValue(what, itemJson(what, value, valueDialects.internal), limits)
   }
 
-  /** Also makes sure that listings find the actor. */
+  /** Begins a change to a collection, and writes the key by which listings find the actor. */
   changeCollection(what: string): Write {
     const write = this.owner.change(what)
     const { partition, id } = this.actor
@@ -96,13 +98,11 @@ export class Draft {
   putRecord(write: Write, key: string, record: unknown, isNeededSoon = true): void {
     const value = record === undefined ? undefined : jsonBytes(record, valueDialects.internal)
     write.put(key, value)
-    this.#written.set(
-      key,
-      isNeededSoon && (value?.length ?? 0) <= cached.maxBytes ? (record ?? null) : undefined,
-    )
+    const isCacheable = isNeededSoon && (value?.length ?? 0) <= cacheLimits.maxBytes
+    this.#written.set(key, isCacheable ? (record ?? null) : undefined)
   }
 
-  /** A record as it was before this method. */
+  /** Returns a record as it was before this method. */
   async record(key: string): Promise<unknown> {
     if (!this.#has(key)) {
       const [kv] = await this.read({ key })
@@ -124,10 +124,10 @@ export class Draft {
     for (let range = request, bytes = 0; ; ) {
       const page = { ...range, limit: Math.min(10_000, limit - kvs.length) }
       const reply = await this.actor.partition.store.range(page)
-      // After a pause, the reply may hold the writes of the next owner.
+      // After a stall of this process, the reply may hold the writes of the next owner.
       if (!this.silo.lease.isValid) this.silo.end('its lease expired')
       this.owner.changes()
-      // A read-only method may have seen half of a large call.
+      // A read-only method may have seen half of a large call, which is stored in steps.
       if ((this.actor.extras?.redoCount ?? 0) !== redoCount) return await this.read(request)
       kvs.push(...reply.kvs)
       for (const { key, value } of reply.kvs) bytes += key.length + value.length
@@ -150,24 +150,24 @@ export class Draft {
     for (const each of this.pending) each.apply(this.#loaded.get(each.recordKey), write)
   }
 
-  /** Call it once the write is queued. */
+  /** Copies the written records to the actor's cache. Call it once the write is queued. */
   remember(): void {
     this.actor.marks |= this.#marks
     if (this.#written.size === 0) return
     const records = (this.actor.extend().records ??= new Map<string, unknown>())
-    if (records.size > cached.maxCount) records.clear()
+    if (records.size > cacheLimits.maxCount) records.clear()
     for (const [key, record] of this.#written) {
       if (record === undefined) records.delete(key)
       else records.set(key, record)
     }
   }
 
-  /** Keeps the records as they were before another method's commit. */
+  /** For a read-only method: keeps the records as they were before another method's commit. */
   stayBefore(writer: Draft): void {
     for (const [key, record] of writer.#loaded) if (!this.#loaded.has(key)) this.#loaded.set(key, record)
   }
 
-  /** False if the actor has written this constant since it woke. */
+  /** Returns false if the actor has already written this constant key since it was loaded. */
   #mark(bit: number): boolean {
     const isNew = (this.#marks & bit) === 0
     this.#marks |= bit
@@ -185,18 +185,14 @@ export class Draft {
 export function checkedValue(what: string, json: string, limits: ValueLimit): Uint8Array {
   const value = Buffer.from(json)
   if (value.length <= limits.valueBytesMax) return value
-  throw refusal(
-    'too-large',
-    `${what} has ${value.length} bytes, but at most ${limits.valueBytesMax} are allowed`,
-  )
+  const message = `${what} has ${value.length} bytes, but at most ${limits.valueBytesMax} are allowed`
+  throw refusal('too-large', message)
 }
 
 export function checkReadBytes(bytes: number): void {
   if (bytes <= maxReadBytes) return
-  throw refusal(
-    'too-large',
-    `one read of a collection can return ${maxReadBytes} bytes; read a smaller range`,
-  )
+  const message = `one read of a collection can return ${maxReadBytes} bytes; read a smaller range`
+  throw refusal('too-large', message)
 }
 
 export function decode<Value>(bytes: Uint8Array): Value {

@@ -1,5 +1,5 @@
-// A list's item that exceeds one value is stored in parts, before its call commits. The item's own key then holds a
-// reference, which is no JSON.
+// An item of an actor's list that exceeds one store value is stored in parts, before its call commits. The item's own
+// key then holds a reference, which starts with `!` and so is not valid JSON.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { sortable } from '../actor-keys.ts'
 import { roomOf, Write } from '../storage/write.ts'
@@ -10,7 +10,7 @@ export const maxLargeBytes = 32 * 1024 * 1024
 
 const mark = '!'
 
-/** `undefined` for an ordinary item. */
+/** Parses a reference. Returns `undefined` for an ordinary item. */
 export function referenceIn(value: Uint8Array): readonly [count: number, bytes: number] | undefined {
   if (value[0] !== mark.charCodeAt(0)) return undefined
   return JSON.parse(textFromBytes(value).slice(1)) as [number, number]
@@ -29,7 +29,7 @@ export function putParts({ silo }: Draft, write: Write, root: string, value: Uin
   return Buffer.from(mark + JSON.stringify([count, value.length]))
 }
 
-/** `undefined` if another method has deleted the item meanwhile. */
+/** Returns `undefined` if another method has deleted the item meanwhile. */
 export async function joinParts(
   draft: Draft,
   root: string,

@@ -1,3 +1,4 @@
+// The errors that a host gives to actors' methods and their callers.
 import { type AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { shownMethod } from '../actor-parts.ts'
 
@@ -8,7 +9,7 @@ export function missingMethod(method: string): AlthingError {
   )
 }
 
-/** It goes by the text, which must therefore stay the same across releases. */
+/** Matches the message's text, which must therefore stay the same across releases. */
 export function isMissingMethod(error: unknown): boolean {
   return isAlthingError(error, 'not-found') && error.message.includes('host has no method')
 }
@@ -22,7 +23,7 @@ export function isCancellation(error: unknown): boolean {
   return isAlthingError(error, 'aborted') && error.details?.['isCancelled'] === true
 }
 
-/** For what a method throws without having been cancelled. The cancellation of an actor that it called is not its own. */
+/** For an error that a method throws by itself: the cancellation of an actor that it called is not its own. */
 export function ordinaryFailure(error: unknown): unknown {
   return isCancellation(error) ? refusal('aborted', (error as Error).message) : error
 }
@@ -43,7 +44,7 @@ export function lostChanges(id: string, why: string): AlthingError {
   return refusal('lost', `this method's changes to the actor '${id}' are discarded: ${why}`)
 }
 
-/** It has the code of the timeout that would otherwise end the call. */
+/** Uses the code `timeout`, since a timeout would otherwise end the call. */
 export function callCycle(cycle: readonly string[]): AlthingError {
   const message = `actors await each other in a cycle: ${[cycle.at(-1), ...cycle].join(' -> ')}; break it with self.tell, or with a method in 'readOnly'`
   return refusal('timeout', message, { cycle })

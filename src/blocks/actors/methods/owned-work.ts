@@ -1,11 +1,12 @@
-// The work that an actor has started with `onEnd`: one entry for each start, until that work is no longer stored.
+// Tracks the jobs and workflows that an actor has started with `onEnd`. Each start has an entry among the actor's
+// data until that work is no longer stored. The entry lets the actor receive each ending exactly once.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Ending, Notice } from '../../../core/block/owned-work.ts'
 import { deliverPendingStarts } from '../delivery/starts.ts'
 import { decode, type Draft } from './draft.ts'
 
 export interface WorkEntry extends Pick<Ending, 'kind' | 'name' | 'id'> {
-  /** The last ending that the actor has heard. */
+  /** The last ending that the actor has received. */
   readonly heard?: Pick<Notice, 'key' | 'state' | 'mark' | 'token'> & { readonly atMs: number }
 }
 
@@ -14,14 +15,14 @@ interface WorkRecord {
   readonly since: string
   /** The last entry that was checked for expiry. */
   readonly checked?: string | undefined
-  /** When that was, or when the record was made. Without it, a check is overdue. */
+  /** The time of that check, or of the record's creation. Without it, a check is overdue. */
   readonly checkedMs?: number
 }
 
-/** Among an actor's data. It is followed by the id of the start. */
+/** The prefix of the entries among an actor's data. The id of the start follows it. */
 export const workEntries = 'work\t'
 export const workRecord = 'work'
-/** One ending in `every` checks more entries than they all add, so their number follows the work's retention. */
+/** One ending in `every` checks `entries` for expiry. That is more than they add, so old entries do not pile up. */
 const expiry = { every: 8, entries: 16, minAgeMs: 3_600_000 }
 const erasedAtOnce = 32
 
@@ -40,7 +41,7 @@ export function addWork(draft: Draft, start: string, entry: WorkEntry): void {
   )
 }
 
-/** False if the actor must not hear of it: it is a repeat or out of date, or the actor that started the work was destroyed. */
+/** Returns false if the ending must be ignored: it is a repeat or stale, or the starting actor was destroyed. */
 export async function recordEnding(
   draft: Draft,
   { kind, name, id, key, state, owner, mark, atMs, token = 0 }: Notice,
@@ -54,9 +55,9 @@ export async function recordEnding(
   ])
   if (record === undefined || (entry === undefined && start < record.since)) return false
   const last = entry?.heard
-  // A start that is delivered again finds its own work, which has then ended before.
+  // A start that is delivered twice reports its own work as a duplicate. That counts only as a first ending.
   const isRepeat = state === 'duplicate' ? entry === undefined || last !== undefined : last?.key === key
-  // A replayed dead letter must not undo a later ending. Neither a clock nor a token drops one alone.
+  // A replayed dead letter must not undo a later ending. It is stale only if both its token and its time are older.
   if (isRepeat || (token < (last?.token ?? 0) && atMs <= (last?.atMs ?? 0))) return false
   const { clock, random } = draft.silo.world
   const nowMs = clock.wallMs()
@@ -71,7 +72,7 @@ export async function recordEnding(
   return true
 }
 
-/** Returns where the next check continues. */
+/** Deletes a page of entries whose work is no longer stored. Returns where the next check continues. */
 async function dropExpired(draft: Draft, after = ''): Promise<string | undefined> {
   const { kind: type, world } = draft.silo
   const { key: root, end } = prefixRange(draft.key(workEntries))
@@ -79,7 +80,7 @@ async function dropExpired(draft: Draft, after = ''): Promise<string | undefined
   const old = kvs
     .map(({ key, value }) => ({ key, ...decode<WorkEntry>(value) }))
     .filter(({ heard }) => heard !== undefined && world.clock.wallMs() - heard.atMs >= expiry.minAgeMs)
-  // Only the entry can tell that an ending among the dead letters is out of date.
+  // Keep the entries while the actor has dead letters: only an entry can show that such an ending is stale.
   const dead = prefixRange(type.keys.of('dead', draft.actor.partition.index, `${draft.actor.id}\t`))
   if (old.length > 0 && (await draft.read({ ...dead, limit: 1, keysOnly: true })).length === 0) {
     const checks = old.map(async ({ key, kind, name, id }) => {
@@ -91,7 +92,7 @@ async function dropExpired(draft: Draft, after = ''): Promise<string | undefined
   return kvs[expiry.entries - 1]?.key.slice(root.length)
 }
 
-/** Newest first, so that stopping a run does not let one start that was queued behind it. */
+/** Erases the actor's work, newest first, so that stopping a run does not start one that was queued behind it. */
 export async function eraseWork(draft: Draft): Promise<void> {
   const { actor, silo } = draft
   if ((await draft.record(draft.key(workRecord))) === undefined) return

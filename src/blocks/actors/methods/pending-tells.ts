@@ -1,3 +1,5 @@
+// Deletes the stored tells that wait for an actor which is being destroyed, since they would bring it back. The actor
+// is busy meanwhile, so none of them starts.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { hasKeys } from '../../../core/block/range-pages.ts'
@@ -7,15 +9,12 @@ import { builtIn } from '../actor-parts.ts'
 import { Write } from '../storage/write.ts'
 import type { Draft } from './draft.ts'
 
-/** A page of the largest tells stays below the limit of one read. */
+/** A page of this many of the largest tells stays below the limit of one read. */
 const pageSize = 60
-/** A home that is down must not hold up the actors of the others. */
+/** How long to wait for tells from other stores. One that is down must not hold up the destroy. */
 const transitMs = 2_000
 
-/**
- * Deletes the tells that wait for an actor, since they would bring it back after its destruction. The actor is busy
- * meanwhile, so none of them starts. A stored request, at `requestKey`, spares what others have sent after it.
- */
+/** If the destroy is itself a stored tell, at `requestKey`, tells that others have sent after it are kept. */
 export async function discardPendingTells(draft: Draft, requestKey: string | undefined): Promise<void> {
   const { actor, silo } = draft
   const { key: start, end } = prefixRange(silo.kind.keys.of('mail', actor.partition.index))
@@ -48,7 +47,7 @@ export async function discardPendingTells(draft: Draft, requestKey: string | und
   }
 }
 
-/** Waits until the tells that are on their way from other partitions have arrived, and returns the ends of their keys. */
+/** Waits for the tells in transit from other partitions to arrive, and returns the last segments of their keys. */
 async function awaitRelayedTells({ actor, silo }: Draft): Promise<ReadonlySet<string>> {
   const orders = new Set<string>()
   const { homes } = silo.view

@@ -7,36 +7,37 @@ import type { Write } from '../storage/write.ts'
 import { checkReadBytes, decode, type Draft, type Pending } from './draft.ts'
 import { joinParts, maxLargeBytes, putParts, referenceIn } from './large-items.ts'
 
-/** The positions of the first item, of the next one to come, and of the last one in parts. Positions are never reused. */
+/** The positions of the first item, of the next to come, and of the last one stored in parts. None is reused. */
 type Bounds = readonly [first: number, next: number, lastLarge?: number]
 
-/** A record with the bounds, and one key for each item. Every read names its exact range, so no engine scans the rest. */
+/** An actor's list, as one method sees it: a record of the bounds, and a key for each item. Reads use exact ranges. */
 export class StoredList<Item> implements ActorList<Item>, Pending {
   readonly recordKey: string
   readonly #draft: Draft
-  readonly #what: string
+  readonly #description: string
   readonly #name: string
   #largeBytes = 0
   #pushed: Uint8Array[] = []
-  /** How many of the last stored items remain. */
+  /** How many of the last stored items remain after this method's `keepLast`. */
   #kept = Infinity
 
   constructor(draft: Draft, name: string) {
     this.#draft = draft
     this.#name = name
-    this.#what = `the list '${name}'`
+    this.#description = `the list '${name}'`
     this.recordKey = draft.key(`list\t${name}\t`)
   }
 
   push(...items: readonly Item[]): void {
     const limits = { valueBytesMax: maxLargeBytes }
-    const values = items.map((item) => this.#draft.encode(`an item of ${this.#what}`, item, limits))
-    const bytes = values.reduce(
-      (sum, each) => sum + (this.#isLarge(each) ? each.length : 0),
-      this.#largeBytes,
-    )
+    const values = items.map((item) => this.#draft.encode(`an item of ${this.#description}`, item, limits))
+    let bytes = this.#largeBytes
+    for (const value of values) if (this.#isLarge(value)) bytes += value.length
     if (bytes > maxLargeBytes)
-      throw refusal('too-large', `one call can add ${maxLargeBytes} bytes to ${this.#what}, not ${bytes}`)
+      throw refusal(
+        'too-large',
+        `one call can add ${maxLargeBytes} bytes to ${this.#description}, not ${bytes}`,
+      )
     this.#change()
     this.#largeBytes = bytes
     this.#pushed.push(...values)
@@ -74,8 +75,8 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     const to = position(end)
     const range = { key: this.#keyAt(from), end: this.#keyAt(Math.min(to, next)) }
     const stored = range.key < range.end ? await this.#draft.read(range) : []
-    const own = pushed.slice(Math.max(0, from - next), Math.max(0, to - next))
-    return [...(await this.#whole(stored)), ...own].map((value) => decode<Item>(value))
+    const unstored = pushed.slice(Math.max(0, from - next), Math.max(0, to - next))
+    return [...(await this.#joinLargeItems(stored)), ...unstored].map((value) => decode<Item>(value))
   }
 
   apply(record: unknown, write: Write): void {
@@ -97,7 +98,7 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     this.#draft.putRecord(write, this.recordKey, bounds)
   }
 
-  async #whole(kvs: readonly KeyValue[]): Promise<Uint8Array[]> {
+  async #joinLargeItems(kvs: readonly KeyValue[]): Promise<Uint8Array[]> {
     checkReadBytes(kvs.reduce((sum, { value }) => sum + (referenceIn(value)?.[1] ?? value.length), 0))
     const values: Uint8Array[] = []
     for (const { key, value } of kvs) {
@@ -128,7 +129,7 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
   }
 
   #change(): void {
-    this.#draft.changeCollection(this.#what)
+    this.#draft.changeCollection(this.#description)
     this.#draft.pending.add(this)
   }
 

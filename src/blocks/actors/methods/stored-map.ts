@@ -11,38 +11,38 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { ActorMap, ActorMapRange } from '../collection-types.ts'
 import { decode, type Draft } from './draft.ts'
 
-/** One key for each entry. */
+/** An actor's map, as one method sees it: a key for each entry, overlaid with the method's own changes. */
 export class StoredMap<Value> implements ActorMap<Value> {
   readonly #draft: Draft
-  readonly #what: string
+  readonly #description: string
   readonly #root: string
 
   constructor(draft: Draft, name: string) {
     this.#draft = draft
-    this.#what = `the map '${name}'`
+    this.#description = `the map '${name}'`
     this.#root = draft.key(`map\t${name}\t`)
   }
 
   async get(name: string): Promise<Value | undefined> {
     const key = this.#keyOf(name)
-    const own = this.#draft.owner.changes()
-    const isChanged = own !== undefined && (own.values.has(key) || own.clears(key))
-    const value = isChanged ? own.values.get(key) : (await this.#draft.read({ key }))[0]?.value
+    const changes = this.#draft.owner.changes()
+    const isChanged = changes !== undefined && (changes.values.has(key) || changes.clears(key))
+    const value = isChanged ? changes.values.get(key) : (await this.#draft.read({ key }))[0]?.value
     return value && decode<Value>(value)
   }
 
   set(name: string, value: Value): void {
     const key = this.#keyOf(name)
-    const bytes = this.#draft.encode(`a value of ${this.#what}`, value)
-    this.#draft.changeCollection(this.#what).put(key, bytes)
+    const bytes = this.#draft.encode(`a value of ${this.#description}`, value)
+    this.#draft.changeCollection(this.#description).put(key, bytes)
   }
 
   delete(name: string): void {
-    this.#draft.owner.change(this.#what).put(this.#keyOf(name), undefined)
+    this.#draft.owner.change(this.#description).put(this.#keyOf(name), undefined)
   }
 
   clear(): void {
-    this.#draft.owner.change(this.#what).clear(prefixRange(this.#root))
+    this.#draft.owner.change(this.#description).clear(prefixRange(this.#root))
   }
 
   async entries(range: ActorMapRange = {}): Promise<[string, Value][]> {
@@ -52,12 +52,12 @@ export class StoredMap<Value> implements ActorMap<Value> {
       range.limit === undefined ? Infinity : wholeNumber('limit', range.limit, 1, Number.MAX_SAFE_INTEGER)
     const span = this.#spanOf(range)
     const write = this.#draft.owner.changes()
-    const own = [...(write?.values ?? [])].filter(([key]) => span.key <= key && key < span.end)
+    const changes = [...(write?.values ?? [])].filter(([key]) => span.key <= key && key < span.end)
     const isEmpty = span.key >= span.end || write?.clears(this.#root) === true
     const order = reverse ? 'descending' : 'ascending'
     // Each change of this method may hide one stored entry.
-    const stored = isEmpty ? [] : await this.#draft.read({ ...span, order, limit: limit + own.length })
-    return [...new Map([...stored.map(({ key, value }) => [key, value] as const), ...own])]
+    const stored = isEmpty ? [] : await this.#draft.read({ ...span, order, limit: limit + changes.length })
+    return [...new Map([...stored.map(({ key, value }) => [key, value] as const), ...changes])]
       .filter((entry): entry is [string, Uint8Array] => entry[1] !== undefined)
       .sort(([a], [b]) => (a < b === reverse ? 1 : -1))
       .slice(0, limit)

@@ -13,7 +13,7 @@ import { copyOf } from '../wire.ts'
 import { checkedValue, type Draft, type Pending } from './draft.ts'
 
 interface TimersRecord {
-  /** The end of the actor's key under `due/`. */
+  /** The last segment of the actor's key in the index, under `due/`. */
   readonly due: string
   readonly timers: readonly ActorTimer[]
 }
@@ -21,7 +21,8 @@ interface TimersRecord {
 const maxTimers = 1_000
 const maxDateMs = 8.64e15
 
-/** One record with all timers of an actor, and one key in the partition's index for the earliest. Hosts read only the index. */
+// An actor's timers, as one method sees them. One record holds them all, and the partition's index has one key for
+// the earliest. Hosts read only the index.
 export class StoredTimers implements ActorTimers, Pending {
   readonly recordKey: string
   readonly #draft: Draft
@@ -42,12 +43,9 @@ export class StoredTimers implements ActorTimers, Pending {
     const { kind, world } = this.#draft.silo
     const { method = name, input, after, at, every } = schedule ?? {}
     const delay = after ?? every
-    if (at === undefined ? delay === undefined : after !== undefined)
-      throw invalidArgument(
-        'schedule',
-        schedule,
-        "an object with 'after', 'at' or 'every', but not both 'after' and 'at'",
-      )
+    const expected = "an object with 'after', 'at' or 'every', but not both 'after' and 'at'"
+    const isValid = at === undefined ? delay !== undefined : after === undefined
+    if (!isValid) throw invalidArgument('schedule', schedule, expected)
     assertKnownOptions(schedule, ['method', 'input', 'after', 'at', 'every'])
     kind.assertInput(method, input)
     checkLoss('input', input)
@@ -63,7 +61,7 @@ export class StoredTimers implements ActorTimers, Pending {
   }
 
   async list(): Promise<ActorTimer[]> {
-    // A copy, because the record may be cached.
+    // Copy each timer, because the record may be cached.
     return this.#merged(await this.#draft.record(this.recordKey)).map(
       (timer) => copyOf('input', timer) as ActorTimer,
     )
@@ -96,11 +94,8 @@ export class StoredTimers implements ActorTimers, Pending {
         `the actor '${actor.id}' would have ${timers.length} timers, but at most ${maxTimers} are allowed`,
       )
     const record = timers[0] && { due: `${sortable(timers[0].atMs)}.${silo.nextOrder(actor)}`, timers }
-    checkedValue(
-      `the list of timers of the actor '${actor.id}'`,
-      exactJson(record, valueDialects.internal),
-      silo.limits,
-    )
+    const json = exactJson(record, valueDialects.internal)
+    checkedValue(`the list of timers of the actor '${actor.id}'`, json, silo.limits)
     if (stored !== undefined) write.put(dueKey(stored as TimersRecord), undefined)
     if (record !== undefined) write.put(dueKey(record), jsonBytes({ id: actor.id }))
     this.#draft.putRecord(write, this.recordKey, record)

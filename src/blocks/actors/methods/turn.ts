@@ -1,3 +1,5 @@
+// A `Turn` is the `self` that one run of an actor's method receives. It collects the method's changes in a `Write`,
+// and the actor adopts them only if the method succeeds. The runtime's functions are static, to keep them off `self`.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { freezeIfPlain } from '../../../core/base/exact-json.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
@@ -11,7 +13,7 @@ import { checkedPriority, currentTraceparent } from '../../../core/messages/mess
 import { startTimeOf } from '../../../core/messages/start-time.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { EffectRecord, MailRecord } from '../actor-keys.ts'
-import { type AnyState, frozenJson, kindsOfHandles } from '../actor-kind.ts'
+import { ActorKind, type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorContext } from '../actor-types.ts'
 import type { ActorList, ActorMap, ActorTimers } from '../collection-types.ts'
 import type {
@@ -29,13 +31,12 @@ import { StoredList } from './stored-list.ts'
 import { StoredMap } from './stored-map.ts'
 import { StoredTimers } from './stored-timers.ts'
 
-/** A queue needs room for a job's header and failure, and a topic takes 1,000,000 bytes. */
+/** Bytes left free in an effect: a job needs room for its header and failure, and a topic takes 1,000,000 bytes. */
 const headerRoom = 64 * 1024
 
-/** A trace follows so many tells in a row. Otherwise an actor that keeps telling itself would make it endless. */
+/** A trace follows at most this many tells in a row. An actor that keeps telling itself would make it endless. */
 const maxTracedHops = 16
 
-/** What one run of a method sees and changes. The actor takes the changes over only when the method has succeeded. */
 export class Turn implements ActorContext<AnyState, unknown> {
   readonly #actor: Activation
   readonly #silo: Silo
@@ -55,13 +56,13 @@ export class Turn implements ActorContext<AnyState, unknown> {
     this.#state = actor.state = silo.kind.dates.asStored(actor.state)
   }
 
-  /** Static, to keep it out of the methods' reach. Returns the changes, if there are any. */
+  /** Forbids further changes. Returns those made so far, if any. */
   static end(turn: Turn): Write | undefined {
     turn.#isOver = true
     return turn.#write
   }
 
-  /** Call it when the method has returned. If it gives a promise, wait for that before `complete`. */
+  /** Call it when the method has returned. If it returns a promise, await that before `complete`. */
   static load(turn: Turn): Promise<unknown> | undefined {
     turn.#isOver = true
     return turn.#draft?.load()
@@ -74,7 +75,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     return turn.#write
   }
 
-  /** Gives the actor the changes, once they are queued for the store. */
+  /** Applies the changes to the loaded actor. Call it once they are queued for the store. */
   static adopt(turn: Turn): void {
     turn.#actor.state = turn.#state
     turn.#draft?.remember()
@@ -131,18 +132,18 @@ export class Turn implements ActorContext<AnyState, unknown> {
 
   set(part: string, value: unknown): void {
     const { parts, defaults, dates, watched, version } = this.#silo.kind
-    const start = parts.get(part)
-    if (start === undefined)
+    const keyPrefix = parts.get(part)
+    if (keyPrefix === undefined)
       throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
     const what = `the state field '${part}'`
     const json = value === undefined ? undefined : fieldJson(part, value)
     const bytes = json === undefined ? undefined : checkedValue(what, json, this.#silo.limits)
     const write = this.#change(what)
-    write.put(start + byteStringFromText(this.id), bytes)
+    write.put(keyPrefix + byteStringFromText(this.id), bytes)
     if (watched.includes(part)) write.isWatched = true
     if (version > 1) Turn.draft(this).stampVersion(write)
     const state = { ...this.#state }
-    // Only a text with a tab can hold a date.
+    // Only JSON with a tab can hold a date.
     state[part] =
       json === undefined ? dates.own(defaults[part]) : json.includes('\t') ? dates.keep(value) : value
     this.#state = Object.freeze(state)
@@ -164,33 +165,23 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const json = messageJson('input', checkLoss<MailRecord>('input', { id, method, input }))
     const extras = { from: this.id, isRetried: true, ...this.#trace() }
     const full = `${json.slice(0, -1)},${JSON.stringify(extras).slice(1)}`
-    // A tell that fits only without its sender and trace goes without.
-    const value = checkedValue(
-      'the tell() message',
-      Buffer.byteLength(full) <= silo.limits.valueBytesMax ? full : json,
-      silo.limits,
-    )
-    this.#open('the tell() message').put(
-      silo.kind.keys.of('mail', silo.partitionOf(id), silo.nextOrder(this.#actor)),
-      value,
-    )
+    // If the tell is too large with its sender and trace, store it without them.
+    const fits = Buffer.byteLength(full) <= silo.limits.valueBytesMax
+    const value = checkedValue('the tell() message', fits ? full : json, silo.limits)
+    const write = this.#open('the tell() message')
+    write.put(silo.kind.keys.of('mail', silo.partitionOf(id), silo.nextOrder(this.#actor)), value)
   }
 
   send(actors: object, id: string, method: string, input?: unknown): void {
-    const kind = kindsOfHandles.get(actors)
+    const kind = (actors as { readonly definition?: unknown } | undefined)?.definition
     const { name } = this.#silo.kind
-    if (kind === undefined) throw invalidArgument('actors', actors, 'the result of althing.actors.open()')
+    if (!(kind instanceof ActorKind))
+      throw invalidArgument('actors', actors, 'the result of althing.actors.open()')
     if (kind.name === name) return this.tell(id, method, input)
     checkedName('id', id)
     kind.assertInput(method, input)
-    const record: MailRecord = {
-      id,
-      method,
-      input,
-      isRetried: true,
-      from: `${name}\t${this.id}`,
-      ...this.#trace(),
-    }
+    const from = `${name}\t${this.id}`
+    const record: MailRecord = { id, method, input, isRetried: true, from, ...this.#trace() }
     this.#addEffect('send', kind.name, record, {})
   }
 
@@ -252,7 +243,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     addWork(Turn.draft(this), start, { kind: type, name, id: settings.id ?? start })
   }
 
-  /** Returns the effect's id. */
+  /** Stores a job, workflow start, message or tell to another type in the outbox. Returns the effect's id. */
   #addEffect(
     type: EffectRecord['type'],
     target: string,
@@ -263,15 +254,8 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const silo = this.#silo
     if (type !== 'send') silo.kind.target(type, target)
     checkLoss('input', input)
-    const record: EffectRecord = {
-      id: this.id,
-      type,
-      target,
-      input,
-      settings,
-      traceparent: this.#trace()?.traceparent,
-      ...fields,
-    }
+    const traceparent = this.#trace()?.traceparent
+    const record: EffectRecord = { id: this.id, type, target, input, settings, traceparent, ...fields }
     const what = `the message to '${target}'`
     const hasHeader = type === 'job' || type === 'publish'
     const maxValueBytes = silo.limits.valueBytesMax - (hasHeader ? headerRoom : 0)
@@ -286,7 +270,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     return traceparent === undefined ? undefined : { traceparent, hops: this.#hops + 1 }
   }
 
-  /** For the actor's own data. */
+  /** Like `#open`, for the actor's own data, which cannot change after `destroy`. */
   #change(what: string): Write {
     if (this.#mode === 'destroyed') throw refusal('closed', `${what} cannot be stored after self.destroy()`)
     return this.#open(what)
@@ -309,7 +293,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
   }
 }
 
-/** Freezes the value, and returns its text. */
+/** Freezes the value, and returns its JSON. */
 function fieldJson(part: string, value: unknown): string {
   try {
     if (freezeIfPlain(value)) return JSON.stringify(value)

@@ -1,10 +1,11 @@
+// Hands partitions over to other hosts. An actor whose method is still running stays behind as a "straggler".
 import type { Activation } from '../activation/activation.ts'
 import type { Silo } from '../hosting/silo.ts'
 import { freePartitions } from './owner-keys.ts'
 import type { Partition } from './partition.ts'
 import { keepStragglers } from './stragglers.ts'
 
-/** A method that ends within this time is not worth leaving behind. */
+/** A handover waits this long for running methods, before it leaves their actors behind. */
 export const briefMs = 20
 
 /** Frees those of the partitions that can move now, and returns their stragglers. `announce` runs first. */
@@ -16,7 +17,7 @@ export async function handOver(
   if (announce !== undefined) await silo.insist(announce)
   const ready = wanted.filter(({ phase, store }) => phase !== 'recovering' && !store.isStalled)
   const { partitions, stragglers } = await drain(silo, ready.slice(0, silo.limits.txnOperationsMax))
-  // Writes to a stalled home need no waiting for: the next owner fences them before it reads.
+  // Writes to a store that has stalled need not be awaited: the next owner fences them before it reads.
   const isStored = ({ unstoredCount, store }: Partition): boolean =>
     unstoredCount === 0 || (store.isStalled && silo.homes.unfencedCount === 0)
   await silo.until(() => partitions.every(isStored))

@@ -1,3 +1,9 @@
+// Revokes the lease of a host whose process has died, so that its actors move before the lease would expire.
+//
+// Reads rely on that lease, so suspicion is not enough. A monitor holds a silent connection, which a host never
+// closes while it serves. The host is dead if its machine closes that connection cleanly and then refuses a new one.
+// A firewall resets or drops a connection instead, and a host behind a proxy accepts no monitor. If a host died
+// unobserved, only a process on its own machine can prove it, by binding its port.
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { insist } from '../../../core/block/insist.ts'
@@ -8,24 +14,16 @@ import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { LiveHost, View } from '../directory.ts'
 import { addressOptions, dialHost, greet } from '../handshake.ts'
-import { monitorName } from '../wire.ts'
+import { monitorName, hangUp } from '../wire.ts'
 
 /** Each host monitors this many of the hosts after it, so that a few can die together. */
 const monitoredCount = 3
 const redialMs = { min: 250, max: 30_000 }
-/** Failed dials in a row before a warning. They take longer than a dead host's default lease. */
+/** How many dials in a row fail before a warning. They take longer than a dead host's default lease. */
 const reportedFailures = 6
 /** A dying process may close its listener a moment after its connections. */
 const probe = { count: 5, gapMs: 20, timeoutMs: 500 }
 
-/**
- * Ends the lease of a host whose process has died, so that its actors move before the ttl.
- *
- * Reads rely on that lease, so suspicion is not enough. A monitor holds a silent connection that a host never closes while it serves.
- * The host is dead if its machine closes that connection in good order and then refuses a new one. A firewall resets
- * or drops a connection instead, and a host behind a proxy accepts no monitor.
- * A host that died unobserved is known only to its own machine: there, its port is free again.
- */
 export class Monitors {
   readonly #parts: ActorParts
   readonly #self: string
@@ -39,14 +37,14 @@ export class Monitors {
   viewChanged({ hosts }: View): void {
     const rank = hosts.findIndex(({ id }) => id === this.#self)
     const others = rank < 0 ? [] : [...hosts.slice(rank + 1), ...hosts.slice(0, rank)]
-    this.#keep(others.slice(0, monitoredCount))
+    this.#monitorOnly(others.slice(0, monitoredCount))
   }
 
   close(): void {
-    this.#keep([])
+    this.#monitorOnly([])
   }
 
-  #keep(hosts: readonly LiveHost[]): void {
+  #monitorOnly(hosts: readonly LiveHost[]): void {
     for (const [id, running] of this.#running) {
       if (hosts.some((host) => host.id === id)) continue
       this.#running.delete(id)
@@ -79,15 +77,13 @@ export class Monitors {
         }
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'lease-not-found')) return
-        world.logger.log(
-          ++failures === reportedFailures ? 'warn' : 'debug',
-          'cannot reach another actor host',
-          {
-            ...fields,
-            error: errorText(error),
-            advice: unreachableAdvice(fields.address, addressOptions),
-          },
-        )
+        const level = ++failures === reportedFailures ? 'warn' : 'debug'
+        const advice = unreachableAdvice(fields.address, addressOptions)
+        world.logger.log(level, 'cannot reach another actor host', {
+          ...fields,
+          error: errorText(error),
+          advice,
+        })
       }
       await pause(world, gapMs, signal)
     }
@@ -145,9 +141,4 @@ export class Monitors {
 
 function isRefusal(error: unknown): boolean {
   return isAlthingError(error) && error.details?.['isRefused'] === true
-}
-
-function hangUp(connection: Connection): void {
-  connection.handle({ frame: () => {}, closed: () => {} })
-  connection.close()
 }

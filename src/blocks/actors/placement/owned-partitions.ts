@@ -1,3 +1,5 @@
+// Takes over the partitions that the directory gives to this host, and routes each call by its partition's phase. A
+// "straggler" is an actor that stays on a partition's former owner until its method ends.
 import { asBuffer } from '../../../core/base/bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
@@ -10,9 +12,8 @@ import { recallPartitions } from '../receipts/takeover.ts'
 import { nextOwnership, type OwnershipEffect, type OwnershipEvent } from './ownership-phases.ts'
 import { Partition } from './partition.ts'
 
-/** Takes over the partitions that the directory gives to this host, and routes calls by their phase. */
 export class OwnedPartitions {
-  /** For the receipt records that partitions share. `mask` covers all that this host can write to. */
+  /** The receipt log that partitions in the main store share. `mask` covers all that this host can write to. */
   readonly shared: { mask: string; receiptLog?: Summarizer } = { mask: '' }
   readonly #silo: Silo
   readonly #owned: (Partition | undefined)[] = []
@@ -53,7 +54,7 @@ export class OwnedPartitions {
     for (const partition of this.all) {
       partition.store.follow(view)
       for (const [id, token] of partition.elsewhere)
-        if (view.finishing?.has(id) !== true) void this.#welcome(partition, id, token)
+        if (view.finishing?.has(id) !== true) void this.#adoptStraggler(partition, id, token)
     }
     const gained: Partition[] = []
     for (const [index, owner] of view.owners.entries())
@@ -71,7 +72,7 @@ export class OwnedPartitions {
     }
   }
 
-  /** Also closes those whose claim is still in flight. */
+  /** Also closes the partitions whose claim is still in flight. */
   closeAll(): void {
     this.#isClosed = true
     this.apply(this.all, 'close')
@@ -121,8 +122,8 @@ export class OwnedPartitions {
     ).catch((error: unknown) => silo.end(error))
   }
 
-  /** Takes over an actor that stayed behind at the owner with this token. */
-  async #welcome(partition: Partition, id: string, token: number): Promise<void> {
+  /** Takes over a straggler from the former owner with this token. */
+  async #adoptStraggler(partition: Partition, id: string, token: number): Promise<void> {
     const silo = this.#silo
     const name = `${partition.token}/${id}`
     if (this.#arriving.has(name)) return

@@ -1,4 +1,5 @@
-// Changes to the directory's owner keys. They are on their host's lease until the type is spread, and permanent from then on.
+// Claims and frees partitions, by writing the directory's owner keys. These keys are on their host's lease until the
+// actor type is spread over several stores, and permanent from then on.
 import {
   deleteKey,
   isAbsent,
@@ -13,20 +14,20 @@ import { tokenOf } from '../directory.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from './partition.ts'
 
-/** Takes the first of these partitions, unless one of them has changed since the view. */
+/** Claims as many of these partitions as fit in a transaction, unless one has changed since the view. */
 export async function claimPartitions(silo: Silo, indexes: readonly number[]): Promise<void> {
   const { keys } = silo.kind
   const { homes, ownerKeys } = silo.view
   const isSpread = homes !== undefined
   const record: OwnerRecord = { host: silo.id, instance: silo.settings.instance }
-  const some = indexes.slice(0, silo.limits.txnOperationsMax - Number(isSpread))
+  const batch = indexes.slice(0, silo.limits.txnOperationsMax - Number(isSpread))
   const isFree = (index: number): Compare =>
     isSpread
       ? writtenAt(keys.owner(index), ownerKeys?.[index]?.modRevision ?? 0)
       : isAbsent(keys.owner(index))
   await silo.store.txn({
-    compare: [...(isSpread ? [isPresent(keys.hosts + silo.id)] : []), ...some.map(isFree)],
-    then: some.map((each) => putJson(keys.owner(each), record, isSpread ? undefined : silo.lease.id)),
+    compare: [...(isSpread ? [isPresent(keys.hosts + silo.id)] : []), ...batch.map(isFree)],
+    then: batch.map((each) => putJson(keys.owner(each), record, isSpread ? undefined : silo.lease.id)),
   })
 }
 
@@ -40,7 +41,7 @@ export async function freePartitions(silo: Silo, partitions: readonly Partition[
   for (const partition of partitions) await freePartitions(silo, [partition])
 }
 
-/** Writes to the directory. False if this host no longer owns all of the partitions. */
+/** Writes to the directory. Returns false if this host no longer owns all of the partitions. */
 export async function writeAsOwner(
   silo: Silo,
   partitions: readonly Partition[],

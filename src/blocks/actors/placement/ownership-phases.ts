@@ -1,14 +1,14 @@
-// A host's ownership of one partition. `OwnedPartitions` performs the effects.
+// A host's ownership of one partition of actors, as a state machine. `OwnedPartitions` performs the effects.
 
 export type OwnershipPhase =
-  /** It serves new calls, and holds possible repeats until it has read the former owners' receipts. */
+  /** The host serves new calls, and holds possible repeats until it has read the former owners' receipts. */
   | 'recovering'
   | 'serving'
-  /** Nothing starts, because a handover has begun. That may be called off. */
+  /** Nothing starts, because a handover has begun. The handover may still be called off. */
   | 'draining'
   /** Nothing starts, because the host is closing. */
   | 'closed'
-  /** Only stragglers remain. */
+  /** The partition has moved. Only actors that are finishing a method remain. */
   | 'released'
 
 export type OwnershipEvent = 'recovered' | 'drain' | 'resume' | 'close' | 'release' | 'lose'

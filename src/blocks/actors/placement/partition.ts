@@ -5,7 +5,7 @@ import { Receipts } from '../receipts/receipts.ts'
 import { PartitionStore } from '../storage/partition-store.ts'
 import type { OwnershipPhase } from './ownership-phases.ts'
 
-/** One partition for the time that this host owns it. */
+/** One partition of an actor type, for as long as this host owns it under the fencing `token`. */
 export class Partition {
   readonly index: number
   readonly token: number
@@ -16,7 +16,7 @@ export class Partition {
   readonly held: Request[] = []
   /** Actors that are still running at a former owner, with that owner's token. It only shrinks. */
   readonly elsewhere = new Map<string, number>()
-  /** Actors with changes that are not stored yet. */
+  /** How many actors have changes that are not stored yet. */
   unstoredCount = 0
 
   constructor(silo: Silo, index: number, token: number) {
@@ -26,7 +26,7 @@ export class Partition {
     this.store = new PartitionStore(silo, this)
   }
 
-  /** Methods and deliveries may start. */
+  /** True while methods and deliveries may start. */
   get isOpen(): boolean {
     return this.phase === 'serving' || this.phase === 'recovering'
   }

@@ -8,10 +8,8 @@ export interface Moves {
 /** A joining host gets its share in steps of an eighth of all partitions, so that few actors must wake at once. */
 const stepCount = 8
 
-/**
- * What one host does next to even out the partitions. Hosts with the same view agree, so they do not compete for a partition. Only free partitions and those
- * beyond a host's share move.
- */
+// Decides which partitions one host claims or releases next, to even them out. Hosts with the same view agree, so
+// they do not compete. Only free partitions, pinned ones and those beyond a host's share move.
 export function planMoves(view: View, self: string): Moves {
   const { owners } = view
   const hosts = view.hosts.filter(({ isLeaving }) => isLeaving !== true)
@@ -29,17 +27,17 @@ export function planMoves(view: View, self: string): Moves {
     else if (owner === undefined) free.push(partition)
     else owned.get(owner.host.id)?.push(partition)
   }
-  let step = free.length > 0 ? 0 : Math.ceil(owners.length / stepCount)
+  let releasesLeft = free.length > 0 ? 0 : Math.ceil(owners.length / stepCount)
   for (const [rank, { id }] of hosts.entries()) {
     const share = Math.floor(owners.length / hosts.length) + (rank < owners.length % hosts.length ? 1 : 0)
-    const own = owned.get(id) ?? []
-    const claim = free.splice(0, Math.max(0, share - own.length))
-    const release = own
+    const current = owned.get(id) ?? []
+    const claim = free.splice(0, Math.max(0, share - current.length))
+    const release = current
       .slice(share)
       .filter((each) => !pins.has(each))
-      .slice(0, step)
+      .slice(0, releasesLeft)
     if (id === self) return { claim, release }
-    step -= release.length
+    releasesLeft -= release.length
   }
   return { claim: [], release: [] }
 }

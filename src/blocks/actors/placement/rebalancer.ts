@@ -9,10 +9,10 @@ import type { Partition } from './partition.ts'
 import { planMoves } from './placement.ts'
 import { passOnStragglers } from './stragglers.ts'
 
-/** Between two steps of a handover to a joining host, and for each actor that the last step has put to sleep: it will wake over there. */
+/** The pause between two steps of a handover. It grows with each actor unloaded, which the new host must load. */
 const stepMs = { min: 500, perActor: 1, max: 10_000 }
 
-/** Claims and releases partitions, until the placement asks for nothing more. */
+/** Claims and releases partitions for one host, until `planMoves` asks for nothing more. */
 export class Rebalancer {
   readonly #silo: Silo
   readonly #pinning = new Set<Partition>()
@@ -23,7 +23,7 @@ export class Rebalancer {
     this.#silo = silo
   }
 
-  /** Some free partitions are this host's to take. */
+  /** True if this host should claim some free partitions. */
   get hasClaims(): boolean {
     return planMoves(this.#silo.view, this.#silo.id).claim.length > 0
   }
@@ -32,7 +32,7 @@ export class Rebalancer {
     if (!this.#isRunning) void this.#run()
   }
 
-  /** Does nothing during another handover. Resolves without waiting for stragglers. */
+  /** Hands partitions over, unless a handover is running. It does not wait for actors that stay to finish a method. */
   async release(partitions: readonly Partition[], announce?: () => Promise<unknown>): Promise<void> {
     if (this.#isReleasing || partitions.length === 0) return
     const silo = this.#silo
@@ -49,11 +49,11 @@ export class Rebalancer {
     return !this.#silo.kind.methods.has(method) && this.pin(partition, (host) => hasMethod(host, method))
   }
 
-  /** Moves the partition to a host with newer code, if there is one. The pin ends with this host, so a rolling deploy leaves none. */
-  pin(partition: Partition, isAble: (host: LiveHost) => boolean): boolean {
+  /** Moves the partition to a host with newer code, if any. The pin ends with this host, so a deploy leaves none. */
+  pin(partition: Partition, canServe: (host: LiveHost) => boolean): boolean {
     const { store, kind, view, lease } = this.#silo
-    const able = view.hosts.filter((host) => host.isLeaving !== true && isAble(host))
-    const host = able[partition.index % able.length]?.id
+    const candidates = view.hosts.filter((host) => host.isLeaving !== true && canServe(host))
+    const host = candidates[partition.index % candidates.length]?.id
     if (host === undefined) return false
     if (this.#pinning.has(partition) || view.pins?.get(partition.index) === host) return true
     this.#pinning.add(partition)

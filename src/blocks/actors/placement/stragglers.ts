@@ -1,5 +1,5 @@
-// A straggler is an actor that stays on this host to finish a method after its partition has moved. It has a key on the
-// host's lease, and the next owner does not load the actor until that is gone. `Dispatcher.deliverLate` serves it meanwhile.
+// A straggler is an actor that stays on this host to finish a method after its partition has moved. It has a key on
+// the host's lease, and the next owner loads the actor only once that is gone. `Dispatcher.deliverLate` serves it.
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
 import type { Compare } from '../../../core/contracts/store.ts'
@@ -9,21 +9,21 @@ import { writeAsOwner } from './owner-keys.ts'
 
 /** Guards the last write of a straggler. */
 export interface LateFence {
-  /** They fail once another host may have loaded the actor. */
+  /** Comparisons that fail once another host may have loaded the actor. */
   readonly compare: readonly Compare[]
-  /** The next owner reads the receipt there. */
+  /** The key at which the next owner reads the write's receipt. */
   readonly receiptKey: string
 }
 
-/** Call it while this host still owns their closed partitions. False if they cannot be fenced. */
+/** Registers stragglers, while this host still owns their closed partitions. Returns false if fencing fails. */
 export async function keepStragglers(silo: Silo, actors: readonly Activation[]): Promise<boolean> {
   const fences = await Promise.all(
     actors.map((actor) => actor.partition.store.fenceStraggler(actor.id, keyOf(silo, actor))),
   )
   if (fences.includes(undefined)) return false
-  for (const some of batches(silo, actors)) {
-    const partitions = [...new Set(some.map(({ partition }) => partition))]
-    const puts = some.map((actor) => putJson(keyOf(silo, actor), {}, silo.lease.id))
+  for (const batch of batches(silo, actors)) {
+    const partitions = [...new Set(batch.map(({ partition }) => partition))]
+    const puts = batch.map((actor) => putJson(keyOf(silo, actor), {}, silo.lease.id))
     if (!(await writeAsOwner(silo, partitions, puts)))
       throw new Error('another host has taken over its actors')
   }
@@ -37,9 +37,9 @@ export async function passOnStragglers(silo: Silo, actors: readonly Activation[]
   while (left.size > 0 && !silo.signal.aborted) {
     const done = [...left].filter((actor) => silo.catalog.deactivateIfDone(actor))
     for (const actor of done) left.delete(actor)
-    for (const some of batches(silo, done))
-      await silo.insist(() => silo.store.txn({ then: some.map((actor) => deleteKey(keyOf(silo, actor))) }))
-    // Every process rebuilds its view at each deletion.
+    for (const batch of batches(silo, done))
+      await silo.insist(() => silo.store.txn({ then: batch.map((actor) => deleteKey(keyOf(silo, actor))) }))
+    // Delete in batches, because every process rebuilds its view of the directory at each deletion.
     await silo.pause(Math.max(20, left.size / 10))
   }
 }

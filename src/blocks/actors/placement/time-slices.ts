@@ -2,10 +2,8 @@ import type { World } from '../../../core/contracts/world.ts'
 
 const sliceMs = { min: 8, max: 200 }
 
-/**
- * Splits the work of a handover across turns of the event loop. A slice lasts as long as the other work before it did.
- * With fixed slices, a saturated host would hardly progress, while the waiting calls add to its load.
- */
+// Splits the work of a handover across turns of the event loop. A slice lasts as long as the other work before it
+// did. With fixed slices, a saturated host would hardly progress, while the waiting calls add to its load.
 export class TimeSlices {
   readonly #world: Pick<World, 'clock' | 'timers'>
   #endMs: number

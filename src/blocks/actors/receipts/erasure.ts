@@ -1,4 +1,5 @@
-// Replaces the results that an actor remembers for keyed calls. The keys stay, so that a late repeat does not run again.
+// Erases the results that an actor remembers for calls with idempotency keys, both in receipt records and in kept
+// results. The keys stay, so that a late repeat does not run again.
 import { asBuffer, bytesFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -15,7 +16,7 @@ import { keptIndexOf } from './kept-keys.ts'
 import { ReceiptReader } from './receipt-reader.ts'
 import { erasedResult, isErasable, partitionMask } from './receipts.ts'
 
-/** The main store, or the home of a partition. */
+/** A store that may hold such results: the main store, or the partition's own. */
 interface Place {
   readonly results: string
   readonly receipts: readonly string[]
@@ -28,9 +29,9 @@ const pageSize = 32
 export async function eraseResults(draft: Draft): Promise<void> {
   const { actor, silo } = draft
   const { store, receipts } = actor.partition
-  const { results, receipts: shared } = silo.kind.keys
+  const { results, receipts: sharedReceipts } = silo.kind.keys
   const inMain = (request: TxnRequest) => silo.insist(() => silo.store.txn(request))
-  await eraseIn({ results, receipts: [shared], txn: inMain }, draft)
+  await eraseIn({ results, receipts: [sharedReceipts], txn: inMain }, draft)
   if (store.canMove)
     await eraseIn(
       { results: store.keyOf(results), receipts: store.ownReceipts, txn: (request) => store.write(request) },
@@ -77,7 +78,7 @@ async function read(place: Place, request: RangeRequest): Promise<Pick<RangeRepl
   return reply
 }
 
-/** Another actor's erasure may rewrite the same record. */
+/** Rewrites a record by compare-and-swap, since another actor's erasure may change it too. */
 async function rewrite(
   place: Place,
   kv: KeyValue | undefined,
@@ -85,12 +86,8 @@ async function rewrite(
 ): Promise<void> {
   while (kv !== undefined) {
     const { key, modRevision } = kv
-    const put = {
-      op: 'put',
-      key,
-      value: bytesFromText(change(asBuffer(kv.value).toString())),
-      lease: 'keep',
-    } as const
+    const value = bytesFromText(change(asBuffer(kv.value).toString()))
+    const put = { op: 'put', key, value, lease: 'keep' } as const
     if ((await place.txn({ compare: [writtenAt(key, modRevision)], then: [put] })).succeeded) return
     kv = (await read(place, { key })).kvs[0]
   }

@@ -1,5 +1,5 @@
-// A result that does not fit into its call's commit is stored before it, in parts that expire like kept results.
-// The receipt then holds a reference.
+// An actor method's result that does not fit into its commit is stored beforehand, in parts that expire. The call's
+// receipt, by which a resend is answered, then holds a reference to the parts.
 import { digestOf } from '../../../core/block/digest.ts'
 import type { ActorKind } from '../actor-kind.ts'
 import { actorLimits, type Request } from '../actor-parts.ts'
@@ -7,19 +7,19 @@ import { fitsBeside, type Size, Write } from '../storage/write.ts'
 import { indexKeyOf, keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { erasedResult, receiptName } from './receipts.ts'
 
-/** A reference is about as long. */
+/** A shorter result is never split, since a reference is about as long. */
 const shortChars = 128
-const start = '!{"parts":'
+const referencePrefix = '!{"parts":'
 
 interface Reference {
   readonly parts: readonly [name: string, count: number, bytes: number]
 }
 
 export function isReference(text: string): boolean {
-  return text.startsWith(start)
+  return text.startsWith(referencePrefix)
 }
 
-/** `undefined` if the result fits beside the changes in `write`. */
+/** Returns the writes of the parts, or `undefined` if the result fits beside the changes in `write`. */
 export function partsOfResult(
   kind: ActorKind,
   room: Size,
@@ -51,7 +51,7 @@ export function partsOfResult(
   return { parts, reference: `!${JSON.stringify(place)}` }
 }
 
-/** An erasure replaces each part, which changes the length. */
+/** Reads the parts and joins them. An erasure replaces each part, which shows in the length. */
 export async function joinedResult(
   { keys }: ActorKind,
   reference: string,

@@ -1,5 +1,6 @@
-// The outcome of a call that committed nothing: an error, a cancellation or a result. It is kept among the receipts, under
-// the call's serial number. So the caller's own resend finds it, and the user's retry does not, even with the same key.
+// Records the outcome of an actor call that committed nothing: an error, a cancellation or a result. It is kept among
+// the receipts, under the call's serial number. So the caller's own resend finds it, but the user's retry does not,
+// even with the same key.
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Request } from '../actor-parts.ts'
@@ -8,7 +9,7 @@ import { errorJson, errorOfWire, messageJson } from '../wire.ts'
 import { erasedResult } from './receipts.ts'
 import { toldNothing } from './tell-results.ts'
 
-const erased = 'this call has run before, and its result was erased with the actor; use a new key'
+const erasedMessage = 'this call has run before, and its result was erased with the actor; use a new key'
 const thrownMark = '!'
 
 export function outcomeName(request: Request): string {
@@ -30,7 +31,7 @@ export function recordOutcome(write: Write, room: Size, { request, isThrown, val
 
 /** The answer to a repeat, from its receipt or its outcome. */
 export function recordedAnswer(request: Request, text: string): Answer {
-  if (text === erasedResult) return answerOf(request, true, new AlthingError('not-found', erased))
+  if (text === erasedResult) return answerOf(request, true, new AlthingError('not-found', erasedMessage))
   if (text === toldNothing) return answerOf(request, false, undefined, '')
   if (text.startsWith(thrownMark)) return answerOf(request, true, errorOfWire(parseExactJson(text.slice(1))))
   return answerOf(request, false, text === '' ? undefined : parseExactJson(text), text)

@@ -1,3 +1,5 @@
+// Reads the receipts (results of recent calls) that earlier owners stored for some partitions. Those owners can add
+// nothing more, so the pages need not be of one revision. Records that a summary covers are read only on demand.
 import { asBuffer, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import type { KeyValue, RangeReply, RangeRequest } from '../../../core/contracts/store.ts'
 import type { TimeSlices } from '../placement/time-slices.ts'
@@ -8,7 +10,7 @@ export interface ReceiptSource {
   /** The prefix of the records. */
   readonly root: string
   readonly wanted: ReadonlyMap<number, Receipts>
-  /** For records that many partitions share. Those of hosts that owned none of these partitions are skipped. */
+  /** The wanted partitions as a bit mask. Shared records of hosts that owned none of them are skipped. */
   readonly mask?: string
   readonly slices: TimeSlices
   range(request: RangeRequest): Promise<Pick<RangeReply, 'kvs' | 'more'>>
@@ -17,10 +19,9 @@ export interface ReceiptSource {
 /** Calls wait for every round trip, but a larger page would hold up the event loop. */
 const pageRecords = 1_000
 const pageBytes = 1024 * 1024
-/** The first page of a run of records, whose size and partitions are not known yet. */
+/** The size of the first page of a run of records, whose sizes and partitions are not known yet. */
 const probeRecords = 16
 
-/** Reads what earlier owners stored for some partitions. They can add nothing more, so the pages need not be of one revision. */
 export class ReceiptReader {
   readonly #source: ReceiptSource
 
@@ -44,7 +45,7 @@ export class ReceiptReader {
     await Promise.all(gaps.filter((gap) => gap.key < gap.end).map((gap) => this.read(gap)))
   }
 
-  /** A saturated host makes few round trips a second, so each run of records is read beside the search for the next. */
+  /** Reads a span. A saturated host makes few round trips a second, so each run is read while the next is sought. */
   async read(span: KeySpan, limit = probeRecords): Promise<void> {
     const { root, wanted, slices } = this.#source
     const { kvs, more } = await this.#source.range({ ...span, limit })
@@ -53,14 +54,14 @@ export class ReceiptReader {
     if (more && key !== undefined) {
       const { run, isUnrelated } = this.#runOf(key.slice(root.length))
       const runEnd = prefixRange(root + run).end
-      const own = { key: `${key}\0`, end: runEnd < span.end ? runEnd : span.end }
+      const restOfRun = { key: `${key}\0`, end: runEnd < span.end ? runEnd : span.end }
       if (runEnd < span.end) rest.push(this.read({ ...span, key: runEnd }))
-      if (!isUnrelated) rest.push(this.read(own, limitAfter(kvs)))
+      if (!isUnrelated) rest.push(this.read(restOfRun, limitAfter(kvs)))
     }
     await Promise.all([...rest, slices.forEach(kvs, ({ value }) => readRecord(asBuffer(value), wanted))])
   }
 
-  /** In the order of their spans. One that is missing only makes the takeover read more. */
+  /** Returns the summaries in the order of their spans. A missing one only makes the takeover read more. */
   async #summaries(marked: KeySpan): Promise<Summary[]> {
     const source = this.#source
     const { kvs } = await source.range({ ...marked, keysOnly: true })
@@ -69,7 +70,7 @@ export class ReceiptReader {
     return replies.flatMap((reply) => reply.kvs).flatMap((kv) => readSummary(source.root, kv) ?? [])
   }
 
-  /** A run is what one host wrote while it owned the same partitions. */
+  /** A run is the records that one host wrote while it owned the same partitions. */
   #runOf(name: string): { run: string; isUnrelated: boolean } {
     const { mask } = this.#source
     const [, run, owned] = /^([\da-f]+\/([\da-f]+)\/)[\da-z]+$/.exec(name) ?? []

@@ -1,6 +1,6 @@
-// A summary is a Bloom filter of the receipts in a span of records. A new owner reads those records only for a call that it matches.
-//
-// Its key is `-FIRST`, beside the records. Its value is `END BASE64`.
+// A receipt records that an actor call has run. A summary is a Bloom filter of the receipts in a span of records. A
+// new owner reads those records only for a call that matches the filter.
+// A summary's key is `-FIRST`, beside the records. Its value is `END BASE64`.
 import { asBuffer, type KeySpan } from '../../../core/base/bytes.ts'
 import { mixBits } from '../../../core/base/mix-bits.ts'
 import { textHash } from '../../../core/base/text-hash.ts'
@@ -8,7 +8,7 @@ import type { KeyValue } from '../../../core/contracts/store.ts'
 import { sortable } from '../actor-keys.ts'
 
 export interface SummaryLimits {
-  /** A summary is stored after so many records, or bytes of them. A new owner reads the later ones before it serves. */
+  /** A summary is stored after this many records or bytes. A new owner reads the later records before it serves. */
   readonly records: number
   readonly bytes: number
   /** A power of two. A filter that outgrows it matches more calls by mistake. */
@@ -33,10 +33,10 @@ export const summaryLimits = {
 /** Sorts before the keys of records. */
 export const summaryMark = '-'
 
-/** Together they give about one false match in a million. */
+/** Bits for each name, and the least bytes for each. Together they give about one false match in a million. */
 const probes = 12
 const minBytesPerName = 3
-/** One summary grows for `max`, or until it is full. `min` bounds the number of summaries that have not expired. */
+/** One summary grows for `max`, or until it is full. `min` bounds the number of unexpired summaries. */
 const spanMs = { min: 3_000, max: 15_000 }
 
 /** Summarizes the records whose keys are `root + run + sortable(number)`. It must see all of them, in order. */
@@ -60,7 +60,7 @@ export class Summarizer {
     this.#bits = new Uint8Array(limits.filterBytes)
   }
 
-  /** The key of a record. All writes of a commit ask for the same. */
+  /** The key of a record. It is cached, since all writes of a commit ask for the same one. */
   keyOf(number: number): string {
     return number === this.#number ? this.#key : this.#root + this.#run + sortable(number)
   }
@@ -119,12 +119,12 @@ export function fingerprintOf(name: string): Fingerprint {
   return [textHash(term), textHash(term, 1) | 1]
 }
 
-/** Calls without a key are numbered, and seldom repeated. A hundred in a row share an entry. */
+/** Calls without a key are numbered, and seldom repeated. So a hundred in a row share one entry. */
 function termOf(name: string): string {
   return name.includes('\v') ? name : name.slice(0, -2)
 }
 
-/** True if all bits of the name were set. */
+/** Returns true if all bits of the name were set. With `isAdding`, it sets them. */
 function probe(bits: Uint8Array, [first, step]: Fingerprint, isAdding: boolean): boolean {
   let wasSet = true
   for (let left = probes, hash = first; left > 0; left--, hash = (hash + step) | 0) {

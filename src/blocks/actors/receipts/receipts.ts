@@ -1,4 +1,5 @@
-// A receipt says that a call had its effect, and with which result. The store gets one record of them with each write: a line for each, `PARTITION NAME RESULT`, with tabs.
+// A receipt says that an actor call has taken effect, and with which result, so that a resend does not run again.
+// Each write stores one record of receipts, with a line for each: `PARTITION NAME RESULT`, separated by tabs.
 import { textHash } from '../../../core/base/text-hash.ts'
 import { TextTable } from '../../../core/base/text-table.ts'
 import { actorLimits, type Request } from '../actor-parts.ts'
@@ -8,12 +9,12 @@ import { type Fingerprint, fingerprintOf } from './receipt-summary.ts'
 export const receiptStepMs = 15_000
 const stepCount = actorLimits.receiptMs / receiptStepMs + 1
 
-/** No result begins with a space. */
+/** Replaces a result that was erased. No real result begins with a space. */
 export const erasedResult = ' null'
 
 /** Receipts of an earlier owner that are only in the store. */
 export interface Unread {
-  /** False for every name once they have been read. */
+  /** Returns false for every name once the receipts have been read. */
   mayHave(name: Fingerprint): boolean
   read(): Promise<void>
   settled(): Promise<void>
@@ -26,7 +27,7 @@ export class Receipts {
   #unread: Unread[] = []
   #unreadSteps = 0
 
-  /** Callers choose their keys, and must not know the seed of their hashes. */
+  /** Callers choose their keys, so they must not know the seed of the hashes. */
   constructor(seed = 0) {
     this.#seed = seed
   }
@@ -62,7 +63,7 @@ export class Receipts {
     this.#unreadSteps = stepCount
   }
 
-  /** What must be read before a name that `get` lacks counts as new. */
+  /** The receipts that must be read before a name that `get` lacks counts as new. */
   unreadWith(name: string): Unread | undefined {
     if (this.#unread.length === 0) return undefined
     const fingerprint = fingerprintOf(name)
@@ -76,7 +77,7 @@ export class Receipts {
   }
 }
 
-/** Ids, methods and keys have no control characters. */
+/** The name of a call's receipt. It is unambiguous, since ids, methods and keys have no control characters. */
 export function receiptName(request: Request): string {
   return request.key === undefined ? request.serial() : `${request.id}\v${request.method}\v${request.key}`
 }
@@ -101,7 +102,7 @@ const tab = 9
 const newline = 10
 const zero = 48
 
-/** Most lines are of other partitions, so only the wanted ones become text. */
+/** Adds a record's receipts to their partitions. Most lines are of others, so only wanted ones are decoded. */
 export function readRecord(record: Buffer, wanted: ReadonlyMap<number, Receipts>): void {
   for (let at = 0; at < record.length; ) {
     const end = record.indexOf(newline, at)

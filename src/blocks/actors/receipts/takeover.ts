@@ -5,7 +5,8 @@ import { TimeSlices } from '../placement/time-slices.ts'
 import { ReceiptReader } from './receipt-reader.ts'
 import { partitionMask } from './receipts.ts'
 
-/** Reads the receipts that former owners have left, and reports each partition as soon as its own home has answered. */
+// Reads the receipts (results of recent calls) that former owners have left for these partitions. It reports each
+// partition as soon as its own store has answered.
 export async function recallPartitions(
   silo: Silo,
   partitions: readonly Partition[],

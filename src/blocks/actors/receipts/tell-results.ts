@@ -1,5 +1,6 @@
-// A tell with a key leaves a receipt like a call, so that the two count once. Spaces after its JSON mark it as a tell's:
-// the sender has already dropped repeated tells, so one that arrives has a key that has expired, and must run.
+// A tell with an idempotency key leaves a receipt like a call, so that a tell and a call with one key count once. A
+// space after the JSON marks a tell's receipt. Senders drop repeated tells, so a tell that finds such a receipt has a
+// key that has expired, and must run.
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { valueDialects } from '../../../core/contracts/values.ts'
@@ -14,13 +15,13 @@ export function isOfTell(text: string): boolean {
   return text.endsWith(' ')
 }
 
-/** Usually nobody reads this result, so no value fails the tell or causes a warning. */
+/** Serializes a tell's result. Usually nobody reads it, so no value fails the tell or causes a warning. */
 export function tellResult(value: unknown): string {
   try {
     const json = exactJson(value, valueDialects.internal)
     if (Buffer.byteLength(json) <= maxPayloadBytes) return json === '' ? toldNothing : `${json} `
   } catch {
-    // It has a cycle, or a getter that throws.
+    // The value has a cycle, or a getter that throws.
   }
   return `!${JSON.stringify({ althing: new AlthingError('not-found', notKept).toJSON() })} `
 }

@@ -1,3 +1,4 @@
+// The Prometheus metrics of actors, and the findings that report dead letters and types without a host.
 import { byName } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { readOverview } from '../actor-overview.ts'

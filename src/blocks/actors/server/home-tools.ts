@@ -1,3 +1,4 @@
+// Lets backup and `doctor` reach the homes of actors: the further stores over which an actor type is spread.
 import { counted } from '../../../core/base/counted.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'

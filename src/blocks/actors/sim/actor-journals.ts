@@ -1,11 +1,12 @@
-// Each simulated actor keeps a journal of the changes made to it. The store's log says what the journals truly were.
+// The invariants of the actor simulation. Each actor keeps a journal of its changes, which are numbered. The store's
+// committed log shows what the journals truly were.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { WatchEvent } from '../../../core/contracts/store.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { isParked } from './slow-tell.ts'
 
-/** Two parts, which every change writes together. */
+/** Two state fields, which every change writes together. */
 export interface JournalState {
   /** The numbers of the changes, in their order. */
   readonly journal: readonly number[]
@@ -14,11 +15,11 @@ export interface JournalState {
 
 export interface JournalHead {
   readonly length: number
-  /** Of the copy that made the last change. */
+  /** The fencing token of the host that made the last change. */
   readonly token: number
 }
 
-/** What a method saw, or left behind. */
+/** The journal as a method saw it, or left it. */
 export interface JournalView {
   readonly length: number
   readonly last: number
@@ -26,20 +27,20 @@ export interface JournalView {
 
 export const journalPrefix = '/journals/'
 
-/** Follows the committed log, and judges by it what actors store and answer. Each check throws an {@link InvariantViolation}. */
+/** Follows the committed log, and checks what actors store and answer. Checks throw {@link InvariantViolation}. */
 export class ActorJournals {
   readonly #log: CommittedLog
   readonly #journals = new Map<string, readonly number[]>()
   readonly #heads = new Map<string, JournalHead>()
   readonly #stored = new Set<number>()
   readonly #forbidden = new Set<number>()
-  /** By a change that is told: the change that tells it. */
+  /** For each change sent as a tell: the change that sends it. */
   readonly #causes = new Map<number, number>()
-  /** In the revision that is being read. */
+  /** The changes from tells in the revision that is being read. */
   readonly #told: [told: number, cause: number][] = []
   /** The items of each actor's list, which must mirror its journal. */
   readonly #lists = new Map<string, number[]>()
-  /** By a change: the tell to the same actor that its caller had awaited before. */
+  /** For each change: the tell to the same actor that its caller had awaited before. */
   readonly #awaited = new Map<number, number>()
   #hasParked = false
   #commandsRead = 0
@@ -48,14 +49,14 @@ export class ActorJournals {
     this.#log = log
   }
 
-  /** Changes that a stored change has told of, and that are not stored yet. */
+  /** Changes that a stored change has sent as tells, and that are not stored yet. */
   get owed(): readonly number[] {
     this.follow()
     const isOwed = ([told, cause]: [number, number]) => this.#stored.has(cause) && !this.#stored.has(told)
     return [...this.#causes].filter(isOwed).map(([told]) => told)
   }
 
-  /** A message has been taken for the cause of crashes. Later ones pass it, like any dead letter. */
+  /** True once a message was blamed for crashes. Later ones overtake it, like any dead letter. */
   get hasParked(): boolean {
     this.follow()
     return this.#hasParked
@@ -76,19 +77,19 @@ export class ActorJournals {
     this.#causes.set(told, cause)
   }
 
-  /** One caller sends `later` after it has awaited the tell of `earlier`. */
+  /** Notes that one caller sends `later` after it has awaited the tell of `earlier`. */
   follows(earlier: number, later: number): void {
     this.#awaited.set(later, earlier)
   }
 
-  /** Its method throws, or its caller was told that nothing has changed. */
+  /** Notes that a change must never be stored: its method throws, or its caller learnt that nothing changed. */
   forbid(change: number): void {
     this.follow()
     this.#forbidden.add(change)
     if (this.#stored.has(change)) throw failedButStored(change)
   }
 
-  /** `lengthBefore` was stored when the call began. */
+  /** Checks a call's answer. `lengthBefore` is the journal's stored length when the call began. */
   checkAnswer(id: string, { length, last }: JournalView, lengthBefore: number, change?: number): void {
     this.follow()
     const stored = length === 0 ? 0 : this.#journals.get(id)?.[length - 1]
@@ -112,7 +113,7 @@ export class ActorJournals {
     }
   }
 
-  /** Gives the id of the actor that the event is about. */
+  /** Applies an event. Returns the id of the actor that it is about, if any. */
   #take(event: WatchEvent): string[] {
     if (event.type === 'put' && event.kv.key.includes('/journals/dead/'))
       this.#hasParked ||= isParked(textFromBytes(event.kv.value))

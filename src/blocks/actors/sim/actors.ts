@@ -16,9 +16,9 @@ import { epochMs } from '../../../testing/world/simulated-clock.ts'
 
 interface Change {
   readonly number: number
-  /** The method waits so long between reading its state and changing it. */
+  /** The method waits this long between reading its state and changing it. */
   readonly waitMs: number
-  /** The method throws after its changes. */
+  /** If true, the method throws after its changes. */
   readonly fails: boolean
   readonly tell?: { readonly id: string; readonly change: Change }
   /** Replaces a timer of the same name that must never fire. */
@@ -34,12 +34,12 @@ const pending = ['mail', 'due', 'timers', 'outbox'].map((family) => `${keys.root
 const ids = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
 /** Well within the minute for which a key is remembered. */
 const maxRepeatMs = 25_000
-/** What was told arrives within this time, once all faults have ended. */
+/** Once all faults have ended, tells arrive within this time. */
 const maxToldMs = 12_000
 
-/** Hosts come, go and die, while users change and read actors that tell each other of further changes. */
+/** The simulation of actors: hosts come, go and die, while users change and read actors that send each other tells. */
 class ActorWorkload extends Workload {
-  readonly leavesNothingUnder = [keys.live, keys.figures, keys.gates, keys.receipts, ...pending]
+  readonly leavesNothingUnder = [keys.live, keys.metrics, keys.gates, keys.receipts, ...pending]
   override readonly unrenewedMs = actorLimits.receiptMs
   readonly counts = {
     wakes: 0,
@@ -59,11 +59,11 @@ class ActorWorkload extends Workload {
   readonly #partitions = this.stage.random('partitions').pick([1, 3, 8])
   /** A minute needs only receipts. The default of a day would outlast the run. */
   readonly #keepKeysFor = this.stage.random('keys').pick(['60s', '61s'])
-  /** The copy of each actor that has answered under the highest token. */
+  /** For each actor, the host that has answered under the highest token. */
   readonly #newest = new Map<string, { readonly token: number; readonly user: string }>()
   /** For each change that adds a job: the id under which the queue has received it. */
   readonly #jobs = new Map<number, string | undefined>()
-  /** It makes a run a minute longer. */
+  /** Only some runs have one, since it makes a run a minute longer. */
   readonly #slowTell = this.stage.random('slow').chance(0.25) ? new SlowTell() : undefined
   #lastNumber = 0
 
@@ -247,7 +247,7 @@ class ActorWorkload extends Workload {
     else await tried(user, () => actors.call(id, 'change', later, { timeout: 5_000 }))
   }
 
-  /** With a key of its own, the call is sometimes made again, whatever became of it. */
+  /** Calls an actor with a change. If the call has a key, it is sometimes repeated, whatever its outcome. */
   async #change(user: User, actors: Journals, id: string): Promise<void> {
     const { random } = user
     const change = this.#drawChange(user)
@@ -292,7 +292,7 @@ class ActorWorkload extends Workload {
       const replaced = { number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false }
       this.#check(() => this.#journals.forbid(replaced.number))
       this.counts.timers++
-      // By the true time: a clock that has jumped ahead would set the timer beyond the end of the run.
+      // Use the true time: a clock that has jumped ahead would set the timer beyond the end of the run.
       const atMs = epochMs + user.nowMs() + random.pick([0, 50, 1_000])
       return { ...change, timer: { atMs, change: told, replaced } }
     }
@@ -300,13 +300,13 @@ class ActorWorkload extends Workload {
     return { ...change, tell: { id: random.pick(ids), change: told } }
   }
 
-  /** Kills the host, or stops it beyond its ttl, about when its write is stored and not yet answered. */
+  /** Kills the host, or pauses it beyond its TTL, at about the time when its write is stored but not answered. */
   #strikeSoon(user: User): void {
     const pauseMs = user.random.pick([undefined, user.configuration.ttlMs + 1_000])
     this.stage.after(user.random.integer(1, 12), () => this.stage.strike(user, pauseMs))
   }
 
-  /** No method begins in a copy after one has begun in its successor. */
+  /** Returns the journal's view, and checks that no method begins on a host after one has begun on its successor. */
   #viewOf(user: User, { id, token, state: { journal } }: Self): JournalView {
     const newest = this.#newest.get(id) ?? { token, user: user.name }
     if (token < newest.token || (token === newest.token && newest.user !== user.name))

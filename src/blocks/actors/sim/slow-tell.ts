@@ -5,11 +5,11 @@ import type { Actors } from '../actor-types.ts'
 
 const workMs = 62_000
 
-/** A tell that takes over a minute, of a type without a `timeout`. It must end, and only a new owner may begin it again. */
+/** Simulates a tell that takes over a minute, with no `timeout`. It must end, and only a new owner may restart it. */
 export class SlowTell {
   readonly #tokens = new Set<number>()
 
-  /** Resolves when its result is stored. */
+  /** Resolves when the tell's result is stored. */
   async run(user: User): Promise<void> {
     const service = new ActorService(user)
     const imports = service.open('imports', {
@@ -39,7 +39,7 @@ export class SlowTell {
   }
 }
 
-/** Faults can kill so many hosts in a row that a harmless message is taken for the cause. An operator replays it. */
+/** Faults can kill so many hosts in a row that a harmless message is blamed. This replays it, as an operator would. */
 export async function replayParked(
   user: User,
   actors: Pick<Actors<never>, 'deadLetters' | 'replayDeadLetter'>,

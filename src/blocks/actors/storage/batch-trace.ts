@@ -1,7 +1,7 @@
 import { isAnyTraced, type Operation } from '../../../core/contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
 
-/** A batch serves many calls, but a span has one parent. So the store's work shows in one of their traces, a sampled one if there is any. */
+/** Runs a batch's `work` in the trace of one of its calls, since a span has one parent. It prefers a sampled trace. */
 export function inTraceOf<T>(requests: () => readonly Pick<Request, 'operation'>[], work: () => T): T {
   if (!isAnyTraced()) return work()
   let chosen: Operation | undefined

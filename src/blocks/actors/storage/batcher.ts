@@ -1,3 +1,7 @@
+// Batches actors' reads or writes for the store. Without load, an item leaves at the end of the event loop's turn.
+// Under load, batches wait ("linger") for a regular beat, so they grow and become fewer.
+// Callers that each wait for their last answer look like load, but lingering only slows them down. They are
+// recognised by arriving early in each linger.
 import { detached } from '../../../core/base/async-context.ts'
 import { Batcher as SharedBatcher } from '../../../core/base/batcher.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
@@ -6,11 +10,11 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 export interface BatcherOptions<Item> {
   readonly world: Pick<World, 'clock' | 'timers'>
   readonly lanes?: number
-  /** With so many items a batch starts at once, beside those under way. */
+  /** With this many items a batch starts at once, beside those in flight. */
   readonly fullCount: number
   /** Under load, batches start this far apart. `undefined` adapts to the time that a batch takes. */
   readonly lingerMs: number | undefined
-  /** While that batcher is under load, this one's batches leave with its batches, and share their packets. */
+  /** While the leader is under load, this batcher's batches leave with the leader's, and share their packets. */
   leader?(): Beat | undefined
   /** How many of the first items fit into one batch: at least one. */
   fit(items: readonly Item[]): number
@@ -21,34 +25,29 @@ export interface BatcherOptions<Item> {
 export type Beat = Pick<Batcher<never>, 'isLoaded' | 'lead'>
 
 export const laneCount = 4
-/** Fewer items than this in one round trip are no load. */
+/** Fewer items than this in one round trip do not count as load. */
 const minLoadCount = 3
-/** After so many lingers in a row that gathered little late, there is none for a while. The rest doubles with each further miss. */
+/** A miss is a linger with few late arrivals. After this many, lingering rests, twice as long for each further miss. */
 const maxMisses = 3
 const restMs = { min: 200, max: 1_600 }
-/** Each linger that shows load extends the beat by so many periods, so that a few thin batches do not end it. */
+/** Each linger that shows load extends the beat by this many periods, so that a few thin batches do not end it. */
 const credit = { periods: 3, maxMs: 300 }
 /** How far a timer may miss its beat. */
 const slackMs = 1.5
-/** One divides the other, so hosts that choose differently still share the store's syncs. */
+/** One period divides the other, so hosts that choose differently still share the store's syncs. */
 export const beatsMs = { short: 10, long: 20 }
-/** Slower batches get the long beat. */
+/** Batches that take longer than this get the long beat. */
 const slowRunMs = 2.5
 
-/**
- * Gathers work for the store. Without load an item leaves at the end of the turn; under load, batches grow and become fewer.
- *
- * Callers that each wait for their last answer look like load, but lingering only slows them down. They show by arriving early in each linger.
- */
 export class Batcher<Item> {
   readonly #options: BatcherOptions<Item>
   readonly #items: SharedBatcher<Item>
   #linger: Timer | undefined
-  /** Items that arrived in the second half of the linger. */
+  /** How many items arrived in the second half of the linger. */
   #lateCount = 0
   #halfwayMs = 0
   #loadedUntilMs = 0
-  /** A moving average. */
+  /** The moving average of a batch's duration. */
   #runMs = 0
   #misses = 0
   #restUntilMs = 0
@@ -71,12 +70,12 @@ export class Batcher<Item> {
     })
   }
 
-  /** Independent callers keep it busy, so another batch will follow soon. */
+  /** True while independent callers keep the batcher busy, so that another batch will follow soon. */
   get isLoaded(): boolean {
     return this.#options.world.clock.monotonicMs() < this.#loadedUntilMs
   }
 
-  /** Call it for each item of the one follower. It does not wait for a batch that overruns the beat. */
+  /** The follower calls this for each item. `release` runs at the next beat, even if a batch overruns it. */
   lead(release: () => void): void {
     this.#followerCount++
     this.#noteArrival()
@@ -152,15 +151,15 @@ export class Batcher<Item> {
     this.#lateCount = 0
     this.#linger = timers.after(endMs - nowMs, () => {
       this.#linger = undefined
-      this.#judgeLinger(endMs)
+      this.#evaluateLinger(endMs)
       this.#releaseFollower?.()
       if (this.#items.length > 0) this.#items.schedule()
       else if (this.isLoaded) this.#lingerUntil(clock.monotonicMs() + this.#untilNextBeatMs())
     })
   }
 
-  #judgeLinger(endMs: number): void {
-    // Not their sum, because one call can be an item of both.
+  #evaluateLinger(endMs: number): void {
+    // The maximum, not the sum, because one call can be an item of both batchers.
     const length = Math.max(this.#items.length, this.#followerCount)
     if (length === 0 && this.#wasEmpty) this.#loadedUntilMs = 0
     this.#wasEmpty = length === 0

@@ -1,3 +1,6 @@
+// Commits a batch of actors' writes to one store ("home") exactly once. Each transaction compares the owners of its
+// partitions, which fences a former host. It also advances its lane's gate, a key with the number of the last batch.
+// So it can be resent after an unknown outcome: only one copy applies, and the gate shows whether one has.
 import { Backoff } from '../../../core/base/backoff.ts'
 import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { kvsOf } from '../../../core/block/key-operations.ts'
@@ -19,14 +22,8 @@ interface RecordLeases {
 
 /** A store limits the keys on one lease, and deletes them all in one step, during which it serves nobody. */
 const receiptsPerLease = 2_000
-const pauses = { minMs: 20, maxMs: 500 }
+const retryPauses = { minMs: 20, maxMs: 500 }
 
-/**
- * Brings a batch of writes into one home exactly once.
- *
- * Each transaction compares the owners of its partitions, which fences a former host. It also moves the gate of its lane from the last number to its own. So it
- * can be sent again after an unknown outcome: only one copy applies, and the gate tells whether one has.
- */
 export class Committer {
   readonly #silo: Silo
   readonly #home: HomeLink
@@ -42,7 +39,8 @@ export class Committer {
     this.#resultLeases = new EntryLeases(home.store, silo.world)
   }
 
-  /** Resolves to `stored`, to `displaced` if a partition has lost its fence, to the store's refusal, or to the reason for giving up the lease. */
+  // Resolves with 'stored', with 'displaced' if a partition has lost its fence, with the store's refusal, or with any
+  // other string as the reason to give up the lease.
   async commit(writes: readonly Write[], lane: number, number: number): Promise<string | AlthingError> {
     const { store, world, kind } = this.#silo
     const home = this.#home
@@ -64,7 +62,7 @@ export class Committer {
         isSent = true
         const request = this.#transaction(writes, number, { receipts, results })
         let gate = await this.#send(lane, number, request, writes)
-        // The fence may come back, so the gate must stop any copy that is still on its way.
+        // The fence may come back, so close the gate (with the negated number) against any copy still on its way.
         if (gate !== number && writes.some(({ actor }) => actor.partition.store.canMove))
           gate = await this.#send(lane, -number, {})
         if (Math.abs(gate) !== number) return 'another host has taken over its actors'
@@ -85,16 +83,14 @@ export class Committer {
         if (world.clock.monotonicMs() > endMs && (hasMoved || home.store === store))
           return `a write keeps failing: ${error.message}`
       }
-      backoff ??= new Backoff(world.random, pauses)
+      backoff ??= new Backoff(world.random, retryPauses)
       await pause(world, backoff.nextMs(), this.#silo.signal)
     }
     return 'ended'
   }
 
-  /**
-   * Returns functions that send the summaries that are due. A summary names every receipt that its records may hold,
-   * so it is true whichever of them are stored. Losing one only makes the next takeover read more.
-   */
+  // Returns functions that send the receipt summaries that are due. A summary names every receipt that its records
+  // may hold, so it is true whichever of them are stored. Losing one only makes the next takeover read more.
   #summarize(writes: readonly Write[], number: number): ((lease: LeaseId) => void)[] {
     const { nowMs } = this.#silo
     const message = 'could not store a receipt summary, so the next takeover may be slower'
@@ -113,7 +109,7 @@ export class Committer {
     return due
   }
 
-  /** Returns the number in the gate afterwards. */
+  /** Returns the number that the gate holds afterwards. */
   async #send(
     lane: number,
     number: number,
@@ -155,13 +151,13 @@ export class Committer {
     return { compare, then }
   }
 
-  /** Receipts hang on leases that nobody renews, so the store removes them even when all hosts are gone. */
+  /** The lease for receipts, if it is still usable. Nobody renews it, so receipts expire even without hosts. */
   #freshReceiptLease(writes: readonly Write[]): LeaseId | undefined {
     if (this.#receiptLease === undefined) return undefined
     const ageMs = this.#silo.world.clock.monotonicMs() - this.#receiptLease.askedMs
     this.#receiptLease.keysLeft -= new Set(writes.map(({ receiptGroup }) => receiptGroup)).size
     if (ageMs > receiptStepMs || this.#receiptLease.keysLeft < 0) return undefined
-    // A busy host has the next one ready. If that fails, the write that needs it asks again.
+    // A busy host fetches the next lease early. If that fails, the write that needs it asks again.
     if (ageMs > receiptStepMs * 0.8 || this.#receiptLease.keysLeft < receiptsPerLease * 0.2)
       this.#grantReceiptLease().catch(() => {})
     return this.#receiptLease.id

@@ -5,10 +5,9 @@ import type { Compare, LeaseId, TxnRequest } from '../../../core/contracts/store
 import type { Silo } from '../hosting/silo.ts'
 import type { HomeLink } from './home-link.ts'
 
-/**
- * A host's gates in one home, each with the number of its lane's last transaction. In the main store they are on the
- * host's lease. Elsewhere they must outlast any outage, so later hosts delete them.
- */
+// A gate is a key with the number of the last transaction in one of a host's write lanes, so that a resend applies
+// only once. In the main store, gates are on the host's lease. In other stores they must outlast any outage, so later
+// hosts delete them.
 export class Gates {
   readonly #home: HomeLink
   readonly #prefix: string
@@ -29,7 +28,7 @@ export class Gates {
     return this.#lease !== undefined || this.#expected.has(lane)
   }
 
-  /** Without a lease, a first transaction that expected no gate could apply again after the sweep. */
+  /** Creates a gate that has no lease. A first transaction that expected no gate could apply again after `#sweep`. */
   async create(lane: number): Promise<void> {
     const key = this.#prefix + lane
     const read = { op: 'range', key } as const
@@ -37,7 +36,7 @@ export class Gates {
     this.#expected.set(lane, writtenAt(key, kvsOf(reply)[0]?.modRevision ?? reply.revision))
   }
 
-  /** Makes a transaction apply at most once. If it fails, its reply has the gate. */
+  /** Makes a transaction apply at most once. If it fails, its reply holds the gate's value. */
   guard(lane: number, number: number, { compare = [], then = [] }: TxnRequest): TxnRequest {
     const key = this.#prefix + lane
     return {
@@ -48,15 +47,11 @@ export class Gates {
   }
 
   passed(lane: number, number: number): void {
-    this.#expected.set(lane, {
-      target: 'value',
-      key: this.#prefix + lane,
-      op: '=',
-      value: bytesFromText(String(number)),
-    })
+    const value = bytesFromText(String(number))
+    this.#expected.set(lane, { target: 'value', key: this.#prefix + lane, op: '=', value })
   }
 
-  /** A host is listed before it has a gate, so the gates are read first. */
+  /** Deletes the gates of dead hosts. A host is listed before it has a gate, so the gates are read first. */
   async #sweep({ store, kind: { keys } }: Silo): Promise<void> {
     const gates = await readWholeRange(this.#home.store, { ...prefixRange(keys.gates), keysOnly: true })
     const hosts = await readWholeRange(store, { ...prefixRange(keys.hosts), keysOnly: true })

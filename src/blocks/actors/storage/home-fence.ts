@@ -1,3 +1,6 @@
+// Fences a partition of actors whose type is spread over several stores ("homes"). The partition's fence key exists
+// only in the home that serves it, and holds the owner's token. When a move takes the fence away, the owner finds the
+// new one. The actors stay loaded meanwhile.
 import { detached } from '../../../core/base/async-context.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
 import { equalBytes, prefixRange, textFromByteString } from '../../../core/base/bytes.ts'
@@ -13,10 +16,6 @@ import type { Partition } from '../placement/partition.ts'
 import type { Summarizer } from '../receipts/receipt-summary.ts'
 import { type HomeLink, stallMs } from './home-link.ts'
 
-/**
- * An owner's hold on a partition in its home. The partition's fence exists only in the home that serves it, and holds the
- * owner's token. When a move takes the fence away, the owner finds the new one. The actors stay loaded meanwhile.
- */
 export class HomeFence {
   /** Holds while the home serves the partition for this owner. */
   readonly isOwned: Compare
@@ -24,7 +23,7 @@ export class HomeFence {
   readonly isServed: Compare
   home: HomeLink
   epoch = 0
-  /** Of the partition's receipts, which move with it between homes. */
+  /** The log of the partition's receipts, which move with it between homes. */
   receiptLog?: Summarizer
   readonly #silo: Silo
   readonly #partition: Partition
@@ -61,7 +60,7 @@ export class HomeFence {
     return (this.#search ??= detached(() => this.#find()))
   }
 
-  /** Retries through outages and moves. Rejects with `closed` if the host has stopped, or if `isOwned` fails after the release. */
+  /** Retries through outages and moves. Rejects with `closed` if the host has stopped or released the partition. */
   txn({ compare = [], then }: TxnRequest, guard: Compare): Promise<TxnReply> {
     const { signal } = this.#silo
     const request = { compare: [guard, ...compare], then, else: [{ op: 'range', key: guard.key } as const] }
@@ -79,7 +78,7 @@ export class HomeFence {
     })
   }
 
-  /** Writes a straggler's fence, which the next owner deletes. Returns `isServed`, unless the home does not answer. */
+  /** Fences an actor that stays to finish a method. Returns `isServed`, or `undefined` if the home does not answer. */
   async putLate(key: string): Promise<Compare | undefined> {
     let guard: Compare | undefined
     const writing = this.txn({ then: [putJson(key, {})] }, this.isOwned).then(() => (guard = this.isServed))
@@ -117,7 +116,7 @@ export class HomeFence {
     }
   }
 
-  /** Fences out the former owners, and those of their stragglers that the directory no longer lists. */
+  /** Fences out the former owners, and those of their remaining actors that the directory no longer lists. */
   async #take(home: HomeLink): Promise<boolean> {
     const { homes, kind } = this.#silo
     const { index, token, elsewhere } = this.#partition
@@ -127,7 +126,7 @@ export class HomeFence {
     const [fence] = kvsOf(reply)
     if (fence === undefined || this.#partition.phase === 'released') return fence !== undefined
     if (!this.#isMine(fence)) {
-      // In this order: a later owner either shows in the directory, or changes the fence after it was read.
+      // The order matters: a later owner either shows in the directory, or changes the fence after it was read.
       const [owner] = kvsOf(await homes.main.txn({ then: [{ op: 'range', key: kind.keys.owner(index) }] }))
       if (owner === undefined || tokenOf(owner) !== token) return false
       reply = await home.txn({
@@ -137,12 +136,12 @@ export class HomeFence {
       if (!reply.succeeded) return false
     }
     const stale = kvsOf(reply, 1).filter((kv) => {
-      const [itsToken, ...id] = textFromByteString(kv.key.slice(late.key.length)).split('/')
-      return Number(itsToken) !== token && Number(itsToken) !== elsewhere.get(id.join('/'))
+      const [lateToken, ...id] = textFromByteString(kv.key.slice(late.key.length)).split('/')
+      return Number(lateToken) !== token && Number(lateToken) !== elsewhere.get(id.join('/'))
     })
-    const ends = await Promise.all(
+    const deletions = await Promise.all(
       stale.map((kv) => home.txn({ compare: [this.isOwned], then: [deleteKey(kv.key)] })),
     )
-    return ends.every(({ succeeded }) => succeeded)
+    return deletions.every(({ succeeded }) => succeeded)
   }
 }

@@ -12,25 +12,25 @@ interface Entry extends Required<TxnRequest> {
   readonly reply: Deferred<TxnReply>
 }
 
-/** A host accepts no new work for a home that has not answered for this long, so that its backlog leaves room for the others. */
+/** A host takes no new work for a home that is silent for this long, so that its backlog leaves room for others. */
 export const stallMs = 1_000
 
-/** Longer than any pause between retries. After it, nothing is waiting for the home. */
+/** Longer than any pause between retries. After this time without a call, nothing is waiting for the home. */
 const forgetMs = 2_000
 
 function silence() {
   return { inFlight: 0, sinceMs: Infinity, endedMs: 0 }
 }
 
-/** A host's connection to one home. Concurrent transactions of different partitions share a round trip. */
+/** A host's connection to one home (a store of actors). Transactions of different partitions share round trips. */
 export class HomeLink {
   readonly store: Store
-  /** The newest that this host has seen. A replica that has reached it is current for the host's partitions. */
+  /** The newest revision that this host has seen. A replica that has reached it is current for its partitions. */
   revision = 0
   readonly #world: World
   readonly #reads: Batcher<Entry>
   readonly #writes: Batcher<Entry>
-  /** Kept apart, because a server that waits for its replicas still answers reads. */
+  /** Tracked separately, because a server that waits for its replicas still answers reads. */
   readonly #silences = { read: silence(), write: silence() }
 
   constructor(world: World, store: Store) {
@@ -52,7 +52,7 @@ export class HomeLink {
     this.revision = Math.max(this.revision, revision)
   }
 
-  /** It must be safe to apply twice, and independent of the others in flight. */
+  /** The transaction must be safe to apply twice, and independent of the others in flight. */
   txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): Promise<TxnReply> {
     const reply = createDeferred<TxnReply>()
     const batcher = then.every(({ op }) => op === 'range') ? this.#reads : this.#writes
@@ -87,14 +87,14 @@ export class HomeLink {
       bytesOf: ({ then }) => then.reduce((sum, each) => sum + sizeOf(each), 0),
       maxCount(entries) {
         let left = txnOperationsMax
-        const over = entries.findIndex(
+        const firstExcess = entries.findIndex(
           ({ compare, then }) => (left -= Math.max(compare.length, then.length)) < 0,
         )
-        return over < 0 ? entries.length : Math.max(1, over)
+        return firstExcess < 0 ? entries.length : Math.max(1, firstExcess)
       },
       defer: (start) => detached(() => this.#world.timers.immediate(start)),
       run: async (entries) => {
-        const alone = entries.length === 1 ? entries : await this.#together(entries, access)
+        const alone = entries.length === 1 ? entries : await this.#sendTogether(entries, access)
         await Promise.all(
           alone.map(({ reply, ...request }) =>
             this.timed(this.store.txn(request), access).then(reply.resolve, reply.reject),
@@ -104,32 +104,37 @@ export class HomeLink {
     })
   }
 
-  /** Returns those that must be sent alone. */
-  async #together(entries: readonly Entry[], access: Access): Promise<readonly Entry[]> {
+  /** Sends the entries as one transaction. Returns those that must be sent again alone. */
+  async #sendTogether(entries: readonly Entry[], access: Access): Promise<readonly Entry[]> {
     const compare = [...new Set(entries.flatMap((entry) => entry.compare))]
-    let whole: TxnReply
+    let merged: TxnReply
     try {
-      whole = await this.timed(this.store.txn({ compare, then: entries.flatMap(({ then }) => then) }), access)
+      merged = await this.timed(
+        this.store.txn({ compare, then: entries.flatMap(({ then }) => then) }),
+        access,
+      )
     } catch (error) {
       if (isRefusal(error)) return entries
       for (const { reply } of entries) reply.reject(error)
       return []
     }
-    if (!whole.succeeded) return entries
-    const rest = [...whole.replies]
+    if (!merged.succeeded) return entries
+    const rest = [...merged.replies]
     return entries.filter(({ then, reply }) => {
       const replies = rest.splice(0, then.length)
-      const isCut = replies.some((each, index) => {
-        const asked = then[index]
-        return each.op === 'range' && asked?.op === 'range' && each.more && each.kvs.length !== asked.limit
+      const isTruncated = replies.some((each, index) => {
+        const operation = then[index]
+        return (
+          each.op === 'range' && operation?.op === 'range' && each.more && each.kvs.length !== operation.limit
+        )
       })
-      if (!isCut) reply.resolve({ ...whole, replies })
-      return isCut
+      if (!isTruncated) reply.resolve({ ...merged, replies })
+      return isTruncated
     })
   }
 }
 
-/** The store has answered, and would answer the same again. */
+/** True if the store has answered with an error, and would give the same one again. */
 export function isRefusal(error: unknown): boolean {
   const { code, retryable, outcome } = asAlthingError(error)
   return !retryable && outcome !== 'unknown' && code !== 'session-expired'

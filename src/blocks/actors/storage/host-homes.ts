@@ -1,3 +1,5 @@
+// A host's links to the stores ("homes") over which its actor type is spread. It reports which of them the host can
+// reach, checks that they still belong to the main store, and finishes a move whose process has died.
 import { errorText } from '../../../core/base/error-text.ts'
 import { putJson, recordIn } from '../../../core/block/key-operations.ts'
 import type { PairRecord } from '../../../core/block/pairing.ts'
@@ -12,16 +14,15 @@ import { HomeLink } from './home-link.ts'
 
 const retryMs = 1_000
 
-/** A host's links to the homes. It tells movers which of them it can use, and settles the move of one that has died. */
 export class HostHomes {
   readonly locator: Locator
   readonly main: HomeLink
-  /** Work in flight that began before the type was spread. It checks no fence, so no partition may move yet. */
+  /** Counts work in flight that began before the type was spread. It checks no fence, so no partition may move yet. */
   unfencedCount = 0
   readonly #silo: Silo
   readonly #links = new Map<Store, HomeLink>()
-  readonly #tried = new Set<string>()
-  #reach: ReachRecord = {}
+  readonly #connecting = new Set<string>()
+  #reachability: ReachRecord = {}
   #isReporting = false
   #isRepairing = false
 
@@ -50,23 +51,24 @@ export class HostHomes {
   viewChanged(view: View): void {
     this.locator.follow(view.homes)
     if (view.homes === undefined) return
-    for (const name of [mainHome, ...view.homes.names]) if (!this.#tried.has(name)) void this.#connect(name)
+    for (const name of [mainHome, ...view.homes.names])
+      if (!this.#connecting.has(name)) void this.#connect(name)
     if (this.#isMoveOrphaned && !this.#isRepairing) void this.#repair()
   }
 
-  /** Ends the silo if a home has been restored, or adopted by another store. The next silo is then refused it. */
+  /** Ends this host's lease if a home was restored, or adopted by another store. The next lease cannot use it. */
   checkPairings(): void {
     for (const name of this.locator.homes?.names ?? [])
-      if (this.#reach[name] === true) void this.#checkPairing(name)
+      if (this.#reachability[name] === true) void this.#checkPairing(name)
   }
 
-  /** Shows a clone that its original is in use. Two hosts do so, in case one has died. */
+  /** Shows a clone of the store that its original is still in use. Two hosts do so, in case one has died. */
   answerClaims(): void {
     const { view, id } = this.#silo
     if (!view.hosts.slice(0, 2).some((host) => host.id === id)) return
     // The next regular check reports an outage.
     for (const name of this.locator.homes?.names ?? [])
-      if (name !== mainHome && this.#reach[name] === true) this.#answerClaim(name).catch(() => {})
+      if (name !== mainHome && this.#reachability[name] === true) this.#answerClaim(name).catch(() => {})
   }
 
   async #answerClaim(name: string): Promise<void> {
@@ -103,7 +105,7 @@ export class HostHomes {
 
   async #connect(name: string): Promise<void> {
     const { signal } = this.#silo
-    this.#tried.add(name)
+    this.#connecting.add(name)
     while (!signal.aborted && (name === mainHome || this.locator.homes?.names.includes(name) === true)) {
       try {
         await this.locator.open(name)
@@ -115,17 +117,17 @@ export class HostHomes {
       }
       await this.#silo.pause(retryMs)
     }
-    this.#tried.delete(name)
+    this.#connecting.delete(name)
   }
 
   async #report(name: string, state: true | string): Promise<void> {
     const { id, store, kind, lease, signal } = this.#silo
-    if (this.#reach[name] === state) return
-    this.#reach = { ...this.#reach, [name]: state }
+    if (this.#reachability[name] === state) return
+    this.#reachability = { ...this.#reachability, [name]: state }
     if (this.#isReporting) return
     this.#isReporting = true
-    for (let stored: ReachRecord | undefined; stored !== this.#reach && !signal.aborted; ) {
-      const reach = this.#reach
+    for (let stored: ReachRecord | undefined; stored !== this.#reachability && !signal.aborted; ) {
+      const reach = this.#reachability
       try {
         await store.txn({ then: [putJson(kind.keys.reach(id), reach, lease.id)] })
         stored = reach

@@ -1,3 +1,6 @@
+// The storage of one partition of actors, in whichever store ("home") holds it. Calls retry through outages and
+// moves. Every partition starts in the main store, fenced by its owner key. Once its type is spread, it has a
+// `HomeFence`.
 import { deleteKey, isPresent, kvsOf, writtenAt } from '../../../core/block/key-operations.ts'
 import type {
   Compare,
@@ -18,13 +21,8 @@ import { Summarizer, summaryLimits } from '../receipts/receipt-summary.ts'
 import { HomeFence } from './home-fence.ts'
 import type { HomeLink } from './home-link.ts'
 
-/**
- * The storage of one partition, in whichever home. Its calls retry through outages and moves.
- *
- * Every partition starts in the main store, fenced by its owner key. Once the type is spread, it has a {@link HomeFence}.
- */
 export class PartitionStore {
-  /** Holds in `home` while this host may write the partition. */
+  /** A comparison that holds in `home` while this host may write the partition. */
   isOwned: Compare
   readonly #silo: Silo
   readonly #partition: Partition
@@ -41,7 +39,7 @@ export class PartitionStore {
     return this.#fence?.home ?? this.#silo.homes.main
   }
 
-  /** It may leave its home, so no transaction can cover both it and another block or actor type. */
+  /** True if the partition may change homes. No transaction can then cover it and another block or actor type. */
   get canMove(): boolean {
     return this.#fence !== undefined
   }
@@ -56,17 +54,17 @@ export class PartitionStore {
     return this.#fence?.epoch
   }
 
-  /** Revisions give the order of all its writes. */
+  /** True if revisions give the order of all the partition's writes. */
   get isOrdered(): boolean {
     return !this.canMove && this.#silo.store.capabilities.sharded !== true
   }
 
-  /** As far as this host knows, `home` serves the partition. */
+  /** True if `home` serves the partition, as far as this host knows. */
   get isCurrent(): boolean {
     return this.#fence?.isCurrent !== false
   }
 
-  /** It should get no new work, so that its backlog leaves room for other homes. */
+  /** True if the partition should get no new work, so that its backlog leaves room for other homes. */
   get isStalled(): boolean {
     return this.#fence?.isStalled === true
   }
@@ -79,7 +77,7 @@ export class PartitionStore {
       : new Summarizer(kind.keys.receipts, `${id}/${partitions.shared.mask}/`, summaryLimits.host))
   }
 
-  /** The prefixes of the receipt records that it does not share with other partitions. */
+  /** The prefixes of the receipt records that the partition does not share with others. */
   get ownReceipts(): string[] {
     return this.canMove ? [this.#key('recent'), this.#key('receipts/late')] : []
   }
@@ -91,12 +89,12 @@ export class PartitionStore {
     if (!this.isCurrent) void this.#fence.find()
   }
 
-  /** The directory lists another home than this one. */
+  /** True if the directory lists another home than this one. */
   hasLeft(home: HomeLink): boolean {
     return this.#fence?.hasLeft(home) === true
   }
 
-  /** Finds the home again. False if this host, or the straggler, may no longer write there. */
+  /** Finds the home again. Returns false if this host, or the actor with the fence `late`, may no longer write. */
   async relocate(late: LateFence | undefined): Promise<boolean> {
     const fence = this.#fence
     if (fence === undefined) return true
@@ -110,15 +108,13 @@ export class PartitionStore {
     return this.canMove ? this.#silo.kind.keys.inHome(this.#partition.index, key) : key
   }
 
-  /** The letter is still in its tray. A move to another home changes its revision. */
+  /** A comparison that holds while a tell or effect is undelivered. A move to another home changes its revision. */
   isWaiting({ key, modRevision }: KeyValue): Compare {
     return this.canMove ? isPresent(key) : writtenAt(key, modRevision)
   }
 
-  /**
-   * The keys may belong to any partition of its group. This needs no round of consensus in the main store: former owners
-   * wrote before this host's claim, and it knows of every write since.
-   */
+  // Reads keys of any partition in this one's group. In the main store this needs no round of consensus: former
+  // owners wrote before this host's claim, and the host knows of every write since.
   read(then: readonly Operation[]): Promise<TxnReply> {
     if (this.#fence !== undefined) return this.#fence.txn({ then }, this.#fence.isServed)
     return this.#inMain((main) => main.store.txn({ then }, { minRevision: main.revision }))
@@ -142,7 +138,7 @@ export class PartitionStore {
     return this.#inMain((main) => main.txn({ compare: isFenced ? [...compare, isOwned] : compare, then }))
   }
 
-  /** `listing` is the straggler's key in the directory. `undefined` if a home does not answer. */
+  /** Fences an actor that stays behind, whose directory key is `listing`. `undefined` means the home is silent. */
   async fenceStraggler(id: string, listing: string): Promise<LateFence | undefined> {
     const name = `${this.#partition.token}/${id}`
     const receiptKey = this.#key('receipts/late', name)
@@ -152,7 +148,7 @@ export class PartitionStore {
     return guard && { compare: [isPresent(key), guard], receiptKey }
   }
 
-  /** Returns the last receipt record of a former owner's straggler, which can write nothing afterwards. */
+  /** Returns the last receipt record of an actor that stayed at a former owner. It can write nothing afterwards. */
   async endStraggler(id: string, token: number): Promise<readonly KeyValue[]> {
     const read = { op: 'range', key: this.#key('receipts/late', `${token}/${id}`) } as const
     const unfence = deleteKey(this.#key('late', `${token}/${id}`))
@@ -171,7 +167,7 @@ export class PartitionStore {
   }
 }
 
-/** Reads for the items of each group. Where there are several homes, a slow one holds up the others for `waitMs` at most. */
+/** Calls `read` once for each group. With several homes, a slow one holds up the others for `waitMs` at most. */
 export async function readInGroups<Item extends { readonly partition: Partition }>(
   { world }: Silo,
   items: readonly Item[],

@@ -1,4 +1,4 @@
-// A call with more keys than a transaction takes commits a redo log, together with its state and its receipt.
+// An actor call that writes more keys than fit in a transaction commits a redo log, with its state and its receipt.
 // The log is then applied in steps. Each step moves the log's cursor, so the next owner can apply the rest.
 //
 //     data/PARTITION/ID redo       the cursor: how many changes have been applied
@@ -18,29 +18,29 @@ import { roomOf, without, Write } from './write.ts'
 /** Marks an actor whose log is half applied. It is above any real version. */
 export const redoVersion = 1e99
 
-/** Without a value it deletes the key. */
+/** A put, or a delete if `value` is `undefined`. */
 interface Change {
   readonly key: string
   readonly value: Uint8Array | undefined
 }
 
-/** Splits a large write into its commit and the steps that follow. `mailKey` is the tell that the write consumes. */
+/** Splits a large write into its commit and the steps that follow. `mailKey` is the tell that the write deletes. */
 export function withRedoLog(write: Write, silo: Silo, mailKey: string | undefined): [Write, ...Write[]] {
   const { actor } = write
   const { keys, version } = silo.kind
-  const { log, stamp } = spansOf(actor, silo)
+  const { log, stamp: versionSpan } = spansOf(actor, silo)
   const commit = new Write(actor)
   const changes: Change[] = []
   // A store may refuse to delete a large range, which must not happen after the commit.
-  for (const span of without(without(write.spans ?? [], log), stamp)) commit.clear(span)
+  for (const span of without(without(write.spans ?? [], log), versionSpan)) commit.clear(span)
   // In key order, the tells to each actor keep their order.
   for (const key of [...write.values.keys()].sort()) {
     const value = write.values.get(key)
     if (key === mailKey || !key.startsWith(keys.root)) commit.put(key, value)
-    else if (key !== stamp.key) changes.push({ key, value })
+    else if (key !== versionSpan.key) changes.push({ key, value })
   }
-  const isStamped = version > 1 && !write.clears(stamp.key)
-  changes.push({ key: stamp.key, value: isStamped ? jsonBytes(version) : undefined })
+  const isStamped = version > 1 && !write.clears(versionSpan.key)
+  changes.push({ key: versionSpan.key, value: isStamped ? jsonBytes(version) : undefined })
   const bytes = encodeChanges(changes)
   const { valueBytesMax } = silo.limits
   for (let at = 0; at < bytes.length; at += valueBytesMax)
@@ -49,7 +49,7 @@ export function withRedoLog(write: Write, silo: Silo, mailKey: string | undefine
   const reminder: MailRecord = { id: actor.id, method: builtIn.redo, from: order }
   commit.put(keys.of('mail', actor.partition.index, order), jsonBytes(reminder))
   commit.put(log.key, jsonBytes(0))
-  commit.put(stamp.key, jsonBytes(redoVersion))
+  commit.put(versionSpan.key, jsonBytes(redoVersion))
   commit.copyReceipts(write)
   commit.parts = write.parts
   const writes: [Write, ...Write[]] = [commit, ...stepsOf(actor, silo, changes, 0)]
@@ -57,7 +57,7 @@ export function withRedoLog(write: Write, silo: Silo, mailKey: string | undefine
   return writes
 }
 
-/** Reads the log that an earlier activation has left. */
+/** Reads the log that an earlier activation has left, and returns the steps that are not applied yet. */
 export async function remainingSteps(draft: Draft): Promise<Write[]> {
   const { actor, silo } = draft
   const [cursor = jsonBytes(0), ...parts] = (await draft.read(spansOf(actor, silo).log)).map((kv) => kv.value)

@@ -1,3 +1,4 @@
+// The unit that `Writer` stores for an actor: changed keys, receipts of calls, and the answers that wait for them.
 import type { KeySpan } from '../../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { StoreLimits } from '../../../core/contracts/store.ts'
@@ -13,9 +14,9 @@ export interface Answer {
   readonly isThrown: boolean
   readonly value: unknown
   readonly json: string | undefined
-  /** The name of its receipt, if it has left one. */
+  /** The name of the call's receipt, if it has left one. */
   readonly receipt: string | undefined
-  /** Its wait for the store, if the call is traced. */
+  /** The span of the wait for the store, if the call is traced. */
   readonly operation?: Operation | undefined
 }
 
@@ -53,24 +54,24 @@ export function fitsBeside(a: Size, b: Size, room: Size): boolean {
   )
 }
 
-/** For the comparison of the owner, and the framing of an operation. */
+/** Allows for the comparison of the owner, and the framing of an operation. */
 const overheadBytes = 128
 
 /** Changes of one actor that are stored together: those of one call, or of several in a row. */
 export class Write implements Size {
   readonly actor: Activation
-  /** By key; `undefined` deletes. */
+  /** The new value of each key. `undefined` deletes the key. */
   readonly values = new Map<string, Uint8Array | undefined>()
   readonly answers: Answer[] = []
   receipts = ''
   readonly receiptNames: string[] = []
   bytes = 0
   receiptBytes = 0
-  /** Its number among the oldest writes of all actors, or 0. */
+  /** Its index in the writer's table of each actor's oldest write, or 0. */
   slot = 0
-  /** It has been sent, and takes no more changes. */
+  /** True once the write has been sent, and takes no more changes. */
   isSealed = false
-  /** It sets a part whose every value must reach the store. */
+  /** True if it sets a `watched` field, whose every value must reach the store. */
   isWatched = false
   /** The same actor's next write, which starts when this one is stored. */
   next: Write | undefined
@@ -78,18 +79,18 @@ export class Write implements Size {
   previous: Write | undefined
   /** Ranges to delete. They do not overlap each other, and `values` win over them. */
   spans: KeySpan[] | undefined
-  /** Replaces the comparison of the partition's owner. */
+  /** Set if the actor stayed behind after its partition moved. It replaces the comparison of the owner. */
   fence: LateFence | undefined
   /** How long its kept results must last, or 0 if it has none. */
   keepMs = 0
   isStored = false
-  /** It holds a part of a result or item of the next commit. */
+  /** True if it holds one part of a large result or item of the next commit. */
   isPart = false
   /** The parts of its large items, which are stored first. */
   parts: Write[] | undefined
   /** For the commit and the steps of a redo log: the commit. */
   redoCommit: Write | undefined
-  /** Of the transaction that stored it, unless the reply was lost. */
+  /** The revision of the transaction that stored it, unless the reply was lost. */
   revision: number | undefined
   #ended: Deferred<void> | undefined
 
@@ -136,7 +137,7 @@ export class Write implements Size {
     return this.spans?.some((span) => span.key <= key && key < span.end) === true
   }
 
-  /** Takes the keys of `values` out of the ranges, since a transaction may write a key only once. False if that needs too many operations. */
+  /** Cuts the keys of `values` out of the ranges, as a transaction may write a key only once. False if too large. */
   splitSpans(room: Size): boolean {
     if (this.operations > room.operations) return false
     let { spans } = this

@@ -1,3 +1,5 @@
+// Stores the changes of many actors in one transaction, and then gives the answers that waited for them. One actor's
+// writes are stored in order. A call's write includes its receipt, which stops a resend from running again.
 import { SlotTable } from '../../../core/base/slot-table.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { beginOperation } from '../../../core/contracts/tracing.ts'
@@ -25,11 +27,10 @@ const storeWait = {
   kind: 'client',
   attributes: { 'peer.service': 'the store' },
 } as const
-const nothing: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
+const emptySize: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
 
-/** Stores the changes of many actors in one transaction, and then gives the answers that waited for them. */
 export class Writer {
-  /** Answers that wait for a write. */
+  /** How many answers wait for a write. */
   waitingCount = 0
   unstoredBytes = 0
   readonly room: Size
@@ -37,10 +38,10 @@ export class Writer {
   readonly #batchers = new Map<HomeLink, Batcher<Write>>()
   /** The oldest write of each actor that has any. */
   readonly #heads = new SlotTable<Write>()
-  /** Those that waited for a stalled home at the last tick. */
+  /** How many of those were waiting for a stalled store at the last tick. */
   #stalledCount = 0
   readonly #seenHeads = new WeakSet<Write>()
-  /** Counts across homes, because it names receipts, which move between them. */
+  /** Counts across all stores, because the number names receipt records, which move between them. */
   #batchCount = 0
 
   constructor(silo: Silo) {
@@ -48,7 +49,7 @@ export class Writer {
     this.room = roomOf(silo.limits)
   }
 
-  /** Of the commits to the main store. */
+  /** The rhythm of the commits to the main store, which loads can follow. */
   get beat(): Beat | undefined {
     return this.#batchers.get(this.#silo.homes.main)
   }
@@ -59,7 +60,7 @@ export class Writer {
     this.#silo.dispatcher.scheduler.resume()
   }
 
-  /** A write can wait out any outage of its home. Until it is stored, only its receipt stops a repeat. */
+  /** Expires receipts, except in partitions with an overdue write: until it is stored, only they stop a repeat. */
   ageReceipts(steps: number): void {
     const overdue = new Set<Partition>()
     for (const head of this.#heads.unordered()) {
@@ -70,16 +71,14 @@ export class Writer {
       if (!overdue.has(partition)) partition.receipts.age(steps)
   }
 
-  /** Every lane has full batches waiting, so running more methods would store nothing sooner. */
+  /** True if every lane has full batches waiting, so that running more methods would store nothing sooner. */
   get isBehind(): boolean {
-    return (
-      this.#heads.size - this.#stalledCount >=
-        4 * laneCount * this.room.operations * (this.#batchers.size || 1) ||
-      this.unstoredBytes >= actorLimits.maxUnstoredBytes
-    )
+    const maxWrites = 4 * laneCount * this.room.operations * (this.#batchers.size || 1)
+    const waitingWrites = this.#heads.size - this.#stalledCount
+    return waitingWrites >= maxWrites || this.unstoredBytes >= actorLimits.maxUnstoredBytes
   }
 
-  /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
+  /** Queues a call's changes, with the records that keep it from running twice. Throws before it changes anything. */
   keep(write: Write, request: Request, value: unknown): Answer {
     const { receipts } = write.actor.partition
     const { room } = this
@@ -99,7 +98,7 @@ export class Writer {
     const commit = writes[0]
     if (receipt !== undefined) receipts.set(receipt, json)
     if (keptKey) {
-      // In a full write this is short, and fits in the margin that the room leaves.
+      // If the write is full, `stored` is short, and fits in the margin that `room` leaves.
       commit.put(keptKey, Buffer.from(stored))
       if (isErasable(request.id, receiptName(request), json))
         commit.put(indexKeyOf(kind, request.id, keptKey), new Uint8Array())
@@ -114,12 +113,12 @@ export class Writer {
   #split(write: Write, { method, mailKey }: Request, spareKeys: number): [Write, ...Write[]] {
     const { room } = this
     const isSingle = write.splitSpans(room)
-    const fits = isSingle && fitsBeside(write, nothing, room)
+    const fits = isSingle && fitsBeside(write, emptySize, room)
     if (fits && write.operations + spareKeys <= room.operations) return [write]
     const { keysMax } = actorLimits
     const needsLog = (fits || !isSingle) && write.operations <= keysMax
     const writes = needsLog ? withRedoLog(write, this.#silo, mailKey) : undefined
-    if (writes === undefined || !fitsBeside(writes[0], nothing, room)) {
+    if (writes === undefined || !fitsBeside(writes[0], emptySize, room)) {
       if (fits) return [write]
       throw refusal(
         'too-large',
@@ -141,7 +140,7 @@ export class Writer {
     actor.lastWrite.answers.push(operation === undefined ? answer : { ...answer, operation })
   }
 
-  /** Waits for the writes that are queued now, except those of stalled homes. */
+  /** Waits for the writes that are queued now, except those to stalled stores. */
   async flushed(): Promise<void> {
     const actors = [...this.#heads.unordered()].map(({ actor }) => actor)
     await Promise.all(
@@ -151,7 +150,7 @@ export class Writer {
     )
   }
 
-  /** Sends all waiting calls to the next owner. */
+  /** Has all waiting calls resent, so that they reach the next owner. */
   close(): void {
     for (const batcher of this.#batchers.values()) batcher.clear()
     for (const head of this.#heads.takeAll())
@@ -186,11 +185,11 @@ export class Writer {
     }
   }
 
-  /** Deletes a key with the next commit, if one is being gathered. False if the caller must delete it. */
+  /** Deletes a key with the next commit, if one is being gathered. Returns false if the caller must delete it. */
   async deleteWithNext(partition: Partition, key: string): Promise<boolean> {
     const batcher = this.#batchers.get(partition.store.home)
     if (!partition.isOpen || batcher?.isLoaded !== true) return false
-    // It belongs to no actor, so that no answer waits for it.
+    // The write belongs to a dummy actor, so that no answer waits for it.
     const write = new Write(new Activation('', partition, this.#silo.kind.defaults, 0))
     write.put(key, undefined)
     this.add(write)
@@ -214,7 +213,7 @@ export class Writer {
     else void this.#reroute(write)
   }
 
-  /** For a write that has not been stored. It follows its partition, unless another host has taken over. */
+  /** Sends an unstored write to its partition's new store, unless another host has taken over. */
   async #reroute(write: Write): Promise<void> {
     const mayWrite = await write.actor.partition.store.relocate(write.fence)
     if (this.#silo.signal.aborted) return
@@ -245,7 +244,7 @@ export class Writer {
     const groups = new Set([writes[0]?.receiptGroup])
     let count = 0
     for (const write of writes) {
-      // The room leaves out the key of only one receipt record.
+      // `room` allows for the key of only one receipt record. Each further group needs an operation.
       if (groups.size < groups.add(write.receiptGroup).size) sum.operations++
       if (count > 0 && !fitsBeside(sum, write, this.room)) break
       count++
@@ -259,13 +258,13 @@ export class Writer {
   async #store(committer: Committer, writes: readonly Write[], lane: number): Promise<void> {
     for (const write of writes) write.isSealed = true
     const requests = () => writes.flatMap(({ answers }) => answers)
-    const end = await inTraceOf(requests, () => committer.commit(writes, lane, ++this.#batchCount))
+    const outcome = await inTraceOf(requests, () => committer.commit(writes, lane, ++this.#batchCount))
     if (this.#silo.signal.aborted) return
-    if (end === 'stored') for (const write of writes) this.#onStored(write)
-    else if (end === 'displaced') for (const write of writes) void this.#reroute(write)
-    else if (typeof end === 'string') this.#silo.end(end)
-    else if (writes.length === 1 || (end.code === 'no-space' && !writes.some(deletes)))
-      for (const write of writes) this.#onRefused(write, end)
+    if (outcome === 'stored') for (const write of writes) this.#onStored(write)
+    else if (outcome === 'displaced') for (const write of writes) void this.#reroute(write)
+    else if (typeof outcome === 'string') this.#silo.end(outcome)
+    else if (writes.length === 1 || (outcome.code === 'no-space' && !writes.some(deletes)))
+      for (const write of writes) this.#onRefused(write, outcome)
     else {
       // Halving finds the writes that the store objects to, and lets the others through.
       const half = Math.ceil(writes.length / 2)
@@ -277,25 +276,25 @@ export class Writer {
   #onStored(write: Write): void {
     write.isStored = true
     this.#silo.deliveries.committed(write)
-    this.#takeOff(write)
+    this.#dequeue(write)
     if (write.next !== undefined) this.#enqueue(write.next)
-    else this.#settle(write.actor)
+    else this.#markAllStored(write.actor)
     // Otherwise one write in the old generation keeps all later ones of a busy actor from the young collector.
     write.next = undefined
     for (const answer of write.answers) give(answer)
   }
 
-  /** The calls that made this write fail, if there is an error. Those that only saw it, or came after it, run again on the stored state. */
+  /** With an error, fails the calls that made the write. Calls that only saw it, or came later, run again. */
   #onRefused(first: Write, error: AlthingError | undefined): void {
     const { actor } = first
     let refused = first
     while (refused.isPart && refused.next !== undefined) refused = refused.next
-    this.#settle(actor)
-    // Its state in memory is ahead of the store. While it activates, only a migration or a redo log writes.
+    this.#markAllStored(actor)
+    // The actor's state in memory is ahead of the store. While it activates, only a migration or redo log writes.
     this.#silo.catalog.apply(actor, 'deactivate', actor.phase === 'activating' ? error : undefined)
     for (let write: Write | undefined = first; write !== undefined; write = write.next) {
       const commit = write.redoCommit ?? write
-      this.#takeOff(write)
+      this.#dequeue(write)
       for (const { request, receipt, operation, value } of write.answers) {
         operation?.end('failed', error)
         if (receipt !== undefined && !commit.isStored) actor.partition.receipts.delete(receipt)
@@ -308,25 +307,25 @@ export class Writer {
     }
   }
 
-  #takeOff(write: Write): void {
+  #dequeue(write: Write): void {
     write.end()
     this.#heads.take(write.slot)
     this.unstoredBytes -= write.bytes
     this.waitingCount -= write.answers.length
   }
 
-  #settle(actor: Activation): void {
+  #markAllStored(actor: Activation): void {
     actor.lastWrite = undefined
     actor.partition.unstoredCount--
   }
 }
 
-/** A receipt's name has at most three parts of 256 characters. */
+/** Whether a receipt fits in the write. Its name has at most three parts of 256 characters. */
 function hasRoom({ bytes }: Write, result: string, room: Size): boolean {
   return bytes + Buffer.byteLength(result) + 4_096 <= room.bytes
 }
 
-/** A full store may take such a write alone. */
+/** True if the write deletes keys. A full store may accept such a write on its own. */
 function deletes({ values, spans }: Write): boolean {
   return spans !== undefined || [...values.values()].includes(undefined)
 }
