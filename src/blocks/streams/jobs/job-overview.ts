@@ -9,7 +9,7 @@ import { maxBacklogBytes } from '../running/outputs.ts'
 import { timeOf } from '../state/state-keys.ts'
 import { endOfTime } from '../stream-event.ts'
 import type { InstanceDescription, JobDescription, JobSummary, StageDescription } from '../stream-types.ts'
-import { type JobParts, shelvesOf } from './job-parts.ts'
+import { type JobParts, storagesOf } from './job-parts.ts'
 import { type InstanceId, instancesOf, jobsPrefix, JobView, type StageRecord } from './job-records.ts'
 import { shufflesOf } from './open-job.ts'
 import { clearUnsavedCopies } from './savepoints.ts'
@@ -102,13 +102,13 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
       'conflict',
       `the stream job '${name}' is running in ${summaryOf(view).members.join('; ')}: close it there first`,
     )
-  const shelves = shelvesOf(parts, job)
+  const storages = storagesOf(parts, job)
   const stop = putJson(keys.job, { ...job, isStopped: true })
   await store.txn({ compare: [writtenAt(keys.job, view.revisionOf(keys.job))], then: [stop] }, call)
   const log = await topics.catalog.log()
   const existing = new Set((await log.topics(call)).map((topic) => topic.name))
   for (const { topic } of shufflesOf(view)) if (existing.has(topic)) await log.remove(topic, call)
-  for (const shelf of shelves) await shelf.clear()
+  for (const storage of storages) await storage.clear()
   await clearUnsavedCopies(parts, await JobView.read(store, name, call))
   await store.txn({ then: [{ op: 'delete', ...keys.all }] }, call)
 }

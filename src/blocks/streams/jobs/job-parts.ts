@@ -2,9 +2,9 @@ import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import type { Disk } from '../../../core/contracts/world.ts'
 import type { TopicInternals } from '../../topics/topic-service.ts'
 import type { AnyAggregate } from '../operators/totals.ts'
-import { FolderShelf } from '../state/folder-shelf.ts'
-import type { Shelf } from '../state/shelf.ts'
-import { StoreShelf } from '../state/store-shelf.ts'
+import { FolderStorage } from '../state/folder-storage.ts'
+import type { StateStorage } from '../state/state-storage.ts'
+import { KeyStorage } from '../state/key-storage.ts'
 import { type InstanceId, instancesOf, type JobRecord } from './job-records.ts'
 
 /** The dependencies that the stream service passes to its jobs. */
@@ -20,28 +20,34 @@ export interface JobParts extends LeaseParts {
 }
 
 /** The storage of one instance's state, in a job or a savepoint. Each job and savepoint has an id of its own. */
-export function shelfOf(
+export function storageOf(
   { store, world, openDisk }: JobParts,
   { id, checkpoints, stages }: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
   { stage, partition }: InstanceId,
-): Shelf {
+): StateStorage {
   const name = `${id}-${stages.findIndex((each) => each.name === stage.name)}-${partition}`
-  if (checkpoints === 'store') return new StoreShelf(store, `/althing/streams/state/${name}/`)
+  if (checkpoints === 'store') return new KeyStorage(store, `/althing/streams/state/${name}/`)
   const folder = checkpoints.slice('file:'.length)
   return openDisk === undefined
-    ? new FolderShelf(world.disk, `${folder}/${name}`)
-    : new FolderShelf(openDisk(folder), name)
+    ? new FolderStorage(world.disk, `${folder}/${name}`)
+    : new FolderStorage(openDisk(folder), name)
 }
 
 /** Throws if this process may not open their folder, so call it before you change anything. */
-export function shelvesOf(parts: JobParts, place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>): Shelf[] {
-  return instancesOf(place.stages).map((id) => shelfOf(parts, place, id))
+export function storagesOf(
+  parts: JobParts,
+  place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
+): StateStorage[] {
+  return instancesOf(place.stages).map((id) => storageOf(parts, place, id))
 }
 
-export async function withShelf<T>(shelf: Shelf, work: (shelf: Shelf) => Promise<T>): Promise<T> {
+export async function withStorage<T>(
+  storage: StateStorage,
+  work: (storage: StateStorage) => Promise<T>,
+): Promise<T> {
   try {
-    return await work(shelf)
+    return await work(storage)
   } finally {
-    await shelf.close()
+    await storage.close()
   }
 }

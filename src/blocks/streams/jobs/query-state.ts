@@ -14,7 +14,7 @@ import { KeyedState, valueAt } from '../state/keyed-state.ts'
 import { RunStack } from '../state/run-stack.ts'
 import { plain, timedKey } from '../state/state-keys.ts'
 import type { WindowResult } from '../stream-types.ts'
-import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
+import { type JobParts, storageOf, withStorage } from './job-parts.ts'
 import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
 
 /** At most this many of a key's newest open windows are returned, and as many of its oldest. */
@@ -43,8 +43,8 @@ export async function queryState(
     const id = { stage, partition: partitionOfKey(keyToBytes(key), stage.partitions) }
     const checkpoint = view.checkpointOf(id) ?? { runs: [], frontier: timedKey(0, ''), latestMs: 0 }
     try {
-      return await withShelf(shelfOf(parts, view.job, id), async (shelf) => {
-        const state = new KeyedState(await RunStack.open(shelf, checkpoint.runs, 0), checkpoint.frontier, 0)
+      return await withStorage(storageOf(parts, view.job, id), async (storage) => {
+        const state = new KeyedState(await RunStack.open(storage, checkpoint.runs, 0), checkpoint.frontier, 0)
         const merging = slices ? undefined : mergingOf(parts, view, stage)
         return await valueOf(state, stage, checkpoint, key, merging)
       })

@@ -19,7 +19,7 @@ import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { SavepointDescription } from '../stream-types.ts'
-import { type JobParts, shelfOf, shelvesOf, withShelf } from './job-parts.ts'
+import { type JobParts, storageOf, storagesOf, withStorage } from './job-parts.ts'
 import {
   type Checkpoint,
   type InstanceId,
@@ -71,7 +71,7 @@ export async function takeSavepoint(
       `'${request.job}' delivers at least once, so it has no savepoints; they need exactly-once delivery`,
     )
   // Throws if this process may not open the state. It must then not pause the job.
-  shelvesOf(parts, job)
+  storagesOf(parts, job)
   const lease = await keeper.keep(pauseTtlMs, { signal })
   try {
     const compare = [isAbsent(prefix + request.name), isAbsent(keys.pause)]
@@ -115,7 +115,7 @@ export async function listSavepoints(
 }
 
 export async function removeSavepoint(parts: JobParts, name: string, call: CallOptions): Promise<void> {
-  const shelves = shelvesOf(parts, await readSavepoint(parts, name, call))
+  const storages = storagesOf(parts, await readSavepoint(parts, name, call))
   for (const jobName of await storedNames(parts.store, jobsPrefix, call)) {
     const view = await JobView.read(parts.store, jobName, call)
     if (view.record<JobRecord>(view.keys.job)?.savepoint !== name) continue
@@ -123,7 +123,7 @@ export async function removeSavepoint(parts: JobParts, name: string, call: CallO
     const message = `the stream job '${jobName}' has yet to copy its state from the savepoint '${name}'; let it run, or remove it first`
     throw refusal('conflict', message, { job: jobName })
   }
-  for (const shelf of shelves) await shelf.clear()
+  for (const storage of storages) await storage.clear()
   // The record goes last, so that an interrupted removal can be repeated.
   await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
 }
@@ -201,8 +201,8 @@ async function trySave(
     for (const id of instancesOf(job.stages)) {
       const checkpoint = view.checkpointOf(id) as Checkpoint
       const runs: RunInfo[] = []
-      await withShelf(shelfOf(parts, job, id), (from) =>
-        withShelf(shelfOf(parts, place, id), async (to) => {
+      await withStorage(storageOf(parts, job, id), (from) =>
+        withStorage(storageOf(parts, place, id), async (to) => {
           for (const run of checkpoint.runs) runs.push(await copyRun(from, run, to, run.name))
         }),
       )
@@ -240,7 +240,7 @@ async function clearCopies(
   parts: JobParts,
   place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
 ): Promise<void> {
-  for (const shelf of shelvesOf(parts, place)) await shelf.clear()
+  for (const storage of storagesOf(parts, place)) await storage.clear()
 }
 
 async function readSavepoint({ store }: JobParts, name: string, call: CallOptions): Promise<SavepointRecord> {

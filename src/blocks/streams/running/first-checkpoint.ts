@@ -1,12 +1,12 @@
 import type { Log } from '../../../core/contracts/log.ts'
 import { offsetOf } from '../../topics/positions.ts'
-import { type JobParts, shelfOf, withShelf } from '../jobs/job-parts.ts'
+import { type JobParts, storageOf, withStorage } from '../jobs/job-parts.ts'
 import type { Checkpoint, InputCheckpoint, InstanceId, JobRecord } from '../jobs/job-records.ts'
 import type { Stage } from '../jobs/plan.ts'
 import { savedInstance } from '../jobs/savepoints.ts'
 import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
-import type { Shelf } from '../state/shelf.ts'
+import type { StateStorage } from '../state/state-storage.ts'
 import { timedKey } from '../state/state-keys.ts'
 
 export interface Beginning extends JobParts {
@@ -14,13 +14,13 @@ export interface Beginning extends JobParts {
   readonly job: JobRecord
   readonly stage: Stage
   readonly id: InstanceId
-  readonly shelf: Shelf
+  readonly storage: StateStorage
   readonly token: number
 }
 
 /** The checkpoint of an instance that has never committed: a copy of its part of the job's savepoint, or else empty. */
 export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
-  const { job, stage, id, shelf, token, log } = parts
+  const { job, stage, id, storage, token, log } = parts
   const saved = job.savepoint === undefined ? undefined : await savedInstance(parts, job.savepoint, id)
   const inputs = await Promise.all(
     id.stage.inputs.map(async (from, i): Promise<InputCheckpoint> => {
@@ -43,9 +43,9 @@ export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
   )
   const runs: RunInfo[] = []
   if (saved !== undefined)
-    await withShelf(shelfOf(parts, saved.savepoint, id), async (from) => {
+    await withStorage(storageOf(parts, saved.savepoint, id), async (from) => {
       for (const run of saved.checkpoint.runs)
-        runs.push(await copyRun(from, run, shelf, `${token}-saved${runs.length}`))
+        runs.push(await copyRun(from, run, storage, `${token}-saved${runs.length}`))
     })
   const empty = { watermarkMs: 0, latestMs: 0, frontier: timedKey(0, ''), firstFormatUntilMs: -1 }
   const metrics = { eventsIn: 0, eventsOut: 0, eventsLate: 0, eventsPerSecond: 0, busy: 0, atMs: 0 }

@@ -15,7 +15,7 @@ import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange } from '../../../core/block/range-follower.ts'
 import { isOutage, outagePauses, throughOutages } from '../../topics/outages.ts'
-import { type JobParts, shelfOf, withShelf } from '../jobs/job-parts.ts'
+import { type JobParts, storageOf, withStorage } from '../jobs/job-parts.ts'
 import { statusOf } from '../jobs/job-overview.ts'
 import {
   type Checkpoint,
@@ -168,13 +168,13 @@ export class JobMember {
     const kv = replies[1]?.op === 'range' ? replies[1].kvs[0] : undefined
     const { job } = this.#view
     const stage = stages.find(({ record }) => record === id.stage) as Stage
-    await withShelf(shelfOf(this.#parts, job, id), async (shelf) => {
+    await withStorage(storageOf(this.#parts, job, id), async (storage) => {
       const awaitCalls = callsAwaiter(this.#parts, keys.name, this.#stopping.signal)
-      const parts = { ...this.#parts, job, stage, id, shelf, token, awaitCalls }
+      const parts = { ...this.#parts, job, stage, id, storage, token, awaitCalls }
       const last = kv === undefined ? await firstCheckpoint(parts) : recordIn<Checkpoint>(kv)
       const commits = new Commits(parts, last)
       const saved = await commits.recover()
-      const runs = await RunStack.open(shelf, saved.runs, token).catch((error: unknown) =>
+      const runs = await RunStack.open(storage, saved.runs, token).catch((error: unknown) =>
         this.#rethrow(id, token, error),
       )
       if (stage.operator !== undefined) await runs.sweep()

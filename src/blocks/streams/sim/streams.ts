@@ -206,8 +206,8 @@ class StreamWorkload extends Workload {
       const view = this.#view(this.#jobName)
       const { id, stages } = view.job
       const named = instancesOf(stages).flatMap((instance) => {
-        const shelf = `${id}-${stages.indexOf(instance.stage)}-${instance.partition}`
-        return view.checkpointOf(instance)?.runs.map(({ name }) => `${shelf}/${name}`) ?? []
+        const storage = `${id}-${stages.indexOf(instance.stage)}-${instance.partition}`
+        return view.checkpointOf(instance)?.runs.map(({ name }) => `${storage}/${name}`) ?? []
       })
       const stray = stored.filter((run) => !named.includes(run))
       const gone = named.filter((run) => !stored.includes(run))
@@ -224,9 +224,9 @@ class StreamWorkload extends Workload {
       return kvs.map(({ key }) => key.slice(statePrefix.length, key.lastIndexOf('/')))
     }
     const runs: string[] = []
-    for (const shelf of await disk.list(folder))
-      for (const file of await disk.list(`${folder}/${shelf}`))
-        runs.push(`${shelf}/${file.replace('.run', '')}`)
+    for (const storage of await disk.list(folder))
+      for (const file of await disk.list(`${folder}/${storage}`))
+        runs.push(`${storage}/${file.replace('.run', '')}`)
     return runs
   }
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { effort } from '../../../../test/levels/level.ts'
 import { MemoryFiles } from '../../../cluster/snapshots/memory-files.ts'
-import { FolderShelf } from './folder-shelf.ts'
+import { FolderStorage } from './folder-storage.ts'
 import { type Cell, KeyedState, valueAt } from './keyed-state.ts'
 import type { RunInfo } from './run-format.ts'
 import { RunStack } from './run-stack.ts'
@@ -20,7 +20,7 @@ class Owner {
 
   async start(memoryBytes = 2_000): Promise<this> {
     await this.stack?.close()
-    this.stack = await RunStack.open(new FolderShelf(this.disk, 'shelf'), this.saved.runs, ++this.#token)
+    this.stack = await RunStack.open(new FolderStorage(this.disk, 'storage'), this.saved.runs, ++this.#token)
     await this.stack.sweep()
     this.state = new KeyedState(this.stack, this.saved.frontier, memoryBytes)
     return this
@@ -90,7 +90,7 @@ test('is a sorted map, through checkpoints, merges, evictions and crashes', asyn
         }
       }
       await owner.start()
-      expect(await owner.disk.list('shelf')).toHaveLength(owner.saved.runs.length)
+      expect(await owner.disk.list('storage')).toHaveLength(owner.saved.runs.length)
     }),
     { numRuns: effort(40, 150) },
   )
@@ -148,7 +148,7 @@ test('notices every changed byte of a run', async () => {
   const owner = await new Owner().start()
   owner.state.set(await owner.cell('k'), 'value')
   await owner.commit()
-  const file = await owner.disk.open(`shelf/${owner.saved.runs[0]?.name}.run`)
+  const file = await owner.disk.open(`storage/${owner.saved.runs[0]?.name}.run`)
   for (let at = 0; at < (await file.size()); at++) {
     const byte = await file.read(at, 1)
     await file.write(at, [byte.map((each) => each ^ 4)])

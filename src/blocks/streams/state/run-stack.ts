@@ -6,7 +6,7 @@ import { Run, type Wanted } from './run.ts'
 import type { BlockReader, RunInfo } from './run-format.ts'
 import { scanRuns } from './run-scan.ts'
 import { RunWriter } from './run-writer.ts'
-import type { Shelf } from './shelf.ts'
+import type { StateStorage } from './state-storage.ts'
 
 /** Says which entries a merge may drop. */
 export interface Expiry {
@@ -29,7 +29,7 @@ const minMerged = 4
 const maxRuns = 32
 
 export class RunStack {
-  readonly #shelf: Shelf
+  readonly #storage: StateStorage
   /** The owner's fencing token. The names of its runs begin with it. */
   readonly #token: number
   readonly #runs: Run[]
@@ -41,12 +41,12 @@ export class RunStack {
   #isClosed = false
 
   /** Pass the token 0 if you only read. */
-  static async open(shelf: Shelf, infos: readonly RunInfo[], token: number): Promise<RunStack> {
-    return new RunStack(shelf, await Promise.all(infos.map((info) => Run.open(shelf, info))), token)
+  static async open(storage: StateStorage, infos: readonly RunInfo[], token: number): Promise<RunStack> {
+    return new RunStack(storage, await Promise.all(infos.map((info) => Run.open(storage, info))), token)
   }
 
-  private constructor(shelf: Shelf, runs: Run[], token: number) {
-    this.#shelf = shelf
+  private constructor(storage: StateStorage, runs: Run[], token: number) {
+    this.#storage = storage
     this.#runs = runs
     this.#token = token
   }
@@ -58,8 +58,8 @@ export class RunStack {
   /** Removes the runs that earlier owners never committed, or failed to remove. */
   async sweep(): Promise<void> {
     const needed = new Set(this.#runs.map(({ info }) => info.name))
-    for (const name of await this.#shelf.list())
-      if (!needed.has(name) && Number.parseInt(name, 10) < this.#token) await this.#shelf.remove(name)
+    for (const name of await this.#storage.list())
+      if (!needed.has(name) && Number.parseInt(name, 10) < this.#token) await this.#storage.remove(name)
   }
 
   /** Calls `found` with the newest entry of each key that has one. */
@@ -72,7 +72,7 @@ export class RunStack {
   }
 
   writer(maxEntries: number): RunWriter {
-    return new RunWriter(this.#shelf, `${this.#token}-${++this.#written}`, maxEntries)
+    return new RunWriter(this.#storage, `${this.#token}-${++this.#written}`, maxEntries)
   }
 
   add(run: Run | undefined): void {
@@ -89,9 +89,9 @@ export class RunStack {
     const obsolete = this.#obsolete.map(({ info }) => info.name)
     this.#obsolete = []
     const { operations = [], left = obsolete } =
-      (isAtomic ? this.#shelf.joinCheckpoint?.(obsolete) : undefined) ?? {}
+      (isAtomic ? this.#storage.joinCheckpoint?.(obsolete) : undefined) ?? {}
     const committed = async (): Promise<void> => {
-      await Promise.all(left.map((name) => this.#shelf.remove(name)))
+      await Promise.all(left.map((name) => this.#storage.remove(name)))
     }
     return { runs: this.#runs.map(({ info }) => info), operations, committed }
   }
@@ -120,7 +120,7 @@ export class RunStack {
   async close(): Promise<void> {
     this.#isClosed = true
     await Promise.all(this.#merging.values())
-    await this.#shelf.close()
+    await this.#storage.close()
   }
 
   async #merge(runs: readonly Run[], { frontier, passedMs }: Expiry): Promise<void> {
@@ -146,7 +146,12 @@ export function isExpired(expiresMs: number, timeMs: number): boolean {
 }
 
 /** Copies a run entry by entry, since storage in the store needs it in pieces. */
-export async function copyRun(from: Shelf, info: RunInfo, to: Shelf, name: string): Promise<RunInfo> {
+export async function copyRun(
+  from: StateStorage,
+  info: RunInfo,
+  to: StateStorage,
+  name: string,
+): Promise<RunInfo> {
   const writer = new RunWriter(to, name, info.entries)
   await scanRuns([await Run.open(from, info)], '', (entry) => {
     writer.copy(entry)

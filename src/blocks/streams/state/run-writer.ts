@@ -2,7 +2,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import { addToFilter, emptyFilter, hashOfKey } from './bloom-filter.ts'
 import { Run } from './run.ts'
 import { type BlockReader, entryHeadBytes, type Footer, withChecksum } from './run-format.ts'
-import { maxPieceBytes, type Shelf } from './shelf.ts'
+import { maxPieceBytes, type StateStorage } from './state-storage.ts'
 import { keyOf } from './state-keys.ts'
 import { packValue } from './value-codec.ts'
 
@@ -14,7 +14,7 @@ const maxGatheredBytes = 1024 * 1024
 
 /** Writes a run, a sorted file of stream state. Add keys in order, and await `write` whenever `isFull` is true. */
 export class RunWriter {
-  readonly #shelf: Shelf
+  readonly #storage: StateStorage
   readonly #name: string
   readonly #firstKeys: string[] = []
   readonly #positions = [0]
@@ -29,8 +29,8 @@ export class RunWriter {
   #bytes = 0
   #writtenBytes = 0
 
-  constructor(shelf: Shelf, name: string, maxEntries: number) {
-    this.#shelf = shelf
+  constructor(storage: StateStorage, name: string, maxEntries: number) {
+    this.#storage = storage
     this.#name = name
     this.#filter = emptyFilter(maxEntries)
   }
@@ -69,7 +69,7 @@ export class RunWriter {
     const pieces = this.#pieces
     this.#writtenBytes = this.#bytes
     this.#pieces = []
-    await this.#shelf.write(this.#name, position, pieces)
+    await this.#storage.write(this.#name, position, pieces)
   }
 
   /** The run is durable when this resolves, or with the next checkpoint. Returns `undefined` if it has no entries. */
@@ -85,9 +85,9 @@ export class RunWriter {
     }
     this.#gather(withChecksum(packValue(footer)))
     await this.write()
-    await this.#shelf.finish(this.#name)
+    await this.#storage.finish(this.#name)
     const info = { name: this.#name, entries: this.#entries, blocksBytes, bytes: this.#bytes }
-    return new Run(this.#shelf, info, footer)
+    return new Run(this.#storage, info, footer)
   }
 
   #reserve(bytes: number): Buffer {

@@ -1,7 +1,7 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
 import { mayBeInFilter } from './bloom-filter.ts'
 import { BlockReader, checkedPart, type Footer, type RunInfo } from './run-format.ts'
-import type { Shelf } from './shelf.ts'
+import type { StateStorage } from './state-storage.ts'
 import { unpackValue } from './value-codec.ts'
 
 /** A key to look up. */
@@ -18,19 +18,19 @@ const readsAtOnce = 8
 /** Reads a run: an immutable, sorted file of stream state. Only its footer is in memory. Damage gives `corrupt`. */
 export class Run {
   readonly info: RunInfo
-  readonly #shelf: Shelf
+  readonly #storage: StateStorage
   readonly #footer: Footer
   /** Scans can skip all keys below this one, which are absent or have been passed. */
   scannedFrom: string
 
-  static async open(shelf: Shelf, info: RunInfo): Promise<Run> {
+  static async open(storage: StateStorage, info: RunInfo): Promise<Run> {
     const length = info.bytes - info.blocksBytes
-    const bytes = await shelf.read(info.name, info.blocksBytes, length)
-    return new Run(shelf, info, unpackValue(checkedPart(bytes, 0, length, info.name)) as Footer)
+    const bytes = await storage.read(info.name, info.blocksBytes, length)
+    return new Run(storage, info, unpackValue(checkedPart(bytes, 0, length, info.name)) as Footer)
   }
 
-  constructor(shelf: Shelf, info: RunInfo, footer: Footer) {
-    this.#shelf = shelf
+  constructor(storage: StateStorage, info: RunInfo, footer: Footer) {
+    this.#storage = storage
     this.info = info
     this.#footer = footer
     this.scannedFrom = footer.firstKeys[0] as string
@@ -106,7 +106,7 @@ export class Run {
   async #read(first: number, end: number): Promise<(block: number) => Buffer> {
     const { name } = this.info
     const from = this.#positionOf(first)
-    const bytes = await this.#shelf.read(name, from, this.#positionOf(end) - from)
+    const bytes = await this.#storage.read(name, from, this.#positionOf(end) - from)
     return (block) =>
       checkedPart(bytes, this.#positionOf(block) - from, this.#positionOf(block + 1) - from, name)
   }

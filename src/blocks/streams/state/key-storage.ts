@@ -3,14 +3,14 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { Operation, Store } from '../../../core/contracts/store.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
-import { maxPieceBytes, type Shelf } from './shelf.ts'
+import { maxPieceBytes, type StateStorage } from './state-storage.ts'
 
 const piecesPerTxn = 100
 /** Small runs are written in the checkpoint's own transaction. These limits bound its size. */
 const smallRuns = { maxBytes: 16 * 1024, maxUnwritten: 4, max: 32 }
 
 /** Stores a stream instance's state in the store. Each piece of a sorted run is a key: `PREFIX/RUN/POSITION`. */
-export class StoreShelf implements Shelf {
+export class KeyStorage implements StateStorage {
   readonly #store: Store
   readonly #prefix: string
   /** Small runs stay in memory too, since they may be read before their checkpoint commits. */

@@ -1,7 +1,7 @@
 import type { Operation } from '../../../core/contracts/store.ts'
 
 /** Stores one stream instance's state, as immutable sorted files ("runs"). Any process can read a run by its name. */
-export interface Shelf {
+export interface StateStorage {
   /** Writes the pieces one after another, from `position` on. */
   write(run: string, position: number, pieces: readonly Uint8Array[]): Promise<void>
   /** Everything written to the run is durable when this resolves. */

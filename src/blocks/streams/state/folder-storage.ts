@@ -1,10 +1,10 @@
 import type { Disk, DiskFile } from '../../../core/contracts/world.ts'
-import type { Shelf } from './shelf.ts'
+import type { StateStorage } from './state-storage.ts'
 
 const extension = '.run'
 
 /** Stores a stream instance's state in a folder, with a file for each sorted run. */
-export class FolderShelf implements Shelf {
+export class FolderStorage implements StateStorage {
   readonly #disk: Disk
   readonly #folder: string
   readonly #files = new Map<string, Promise<DiskFile>>()
