@@ -1,5 +1,6 @@
-// A crash takes many jobs with it, and only one is to blame. So a job that has been through two runs alone, and only
-// a crash that it had to itself makes it a dead letter (docs/decisions/0193-stuck-work-is-named.md).
+// Finds the job that crashes its process. A crash takes many jobs with it, and only one is to blame. So a job that
+// was active in two crashes is a suspect, and runs alone. Only a crash that it had to itself makes it a dead letter
+// (docs/decisions/0193-stuck-work-is-named.md).
 import { crashReason, suspectCrashes } from '../../core/block/interrupted-work.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { commandLine, logStuck, stuckAfterMs } from '../../core/block/stuck-work.ts'
@@ -10,11 +11,12 @@ import { type Claim, type Decide, unchanged, unclaimed } from './claims/claim.ts
 import type { ClaimLoop } from './claims/claim-loop.ts'
 import { headerIn, type JobFailure, type JobNote, noteOf, noteText } from './job-record.ts'
 
-const lookMs = 100
-const otherQueueMs = 5_000
+const pollMs = 100
+const delayForOtherQueueMs = 5_000
 
-/** The worker of each client that runs a job alone. Two such jobs at once would share the blame. */
-const isolating = new WeakMap<Store, ClaimLoop>()
+// For each store, the worker that is running a suspect alone. Two suspects at once would share the blame. The key is
+// the store because several queue services may use one, and they share nothing else.
+const isolatingWorkers = new WeakMap<Store, ClaimLoop>()
 
 /** Whether the job has been through so many crashes that it may be their cause. */
 export function isSuspect(job: StoredJob): boolean {
@@ -22,44 +24,45 @@ export function isSuspect(job: StoredJob): boolean {
   return (noteOf(job).crashes ?? 0) >= suspectCrashes + (headerIn(job.body).lossesMax ?? 0)
 }
 
-/** The active job of a process that has died, with that crash counted. */
+/** Returns the active job of a process that has died, with that crash counted in its note. */
 export function afterCrash(job: StoredJob): StoredJob {
   const note = noteOf(job)
   return { ...job, note: noteText({ ...note, crashes: (note.crashes ?? 0) + 1 }) }
 }
 
-/** For the result of {@link afterCrash}: why the job must not run again, if it was alone. */
+/** Takes the result of {@link afterCrash}. If the job was running alone, returns why it must not run again. */
 export function crashVerdict(job: StoredJob): JobFailure | undefined {
   const { aloneIn, crashes = 0 } = noteOf(job)
   const message = crashReason('this job', crashes, true)
   return aloneIn === job.delivery ? { reason: 'worker-lost', message, worker: job.worker } : undefined
 }
 
-/**
- * Runs `work` once the worker's other jobs have ended, and starts none beside it. Both waits are bounded, because the
- * job may depend on another. Beyond them it is an ordinary job.
- */
+// Runs `work` once the worker's other jobs have ended, and starts none beside it. Both waits are bounded, because the
+// job may depend on another. After that time it runs as an ordinary job.
 export async function runAlone(loop: ClaimLoop, claim: Claim, work: () => Promise<void>): Promise<void> {
   const { store, world } = loop.link
-  const holder = isolating.get(store)
-  if (holder !== undefined) return await putBack(claim, holder === loop ? undefined : otherQueueMs)
-  isolating.set(store, loop)
+  const { slots } = loop
+  const { delivery } = claim.job
+  const holder = isolatingWorkers.get(store)
+  if (holder !== undefined) return await putBack(claim, holder === loop ? undefined : delayForOtherQueueMs)
+  isolatingWorkers.set(store, loop)
   loop.setSuspended(true)
   let working: Promise<void>
   try {
     const endMs = world.clock.monotonicMs() + stuckAfterMs
-    const mayStart = (): boolean => loop.isTaking && claim.lost.fired === undefined
-    while (loop.active > 1 && mayStart() && world.clock.monotonicMs() < endMs) await pause(world, lookMs)
+    const mayStart = (): boolean => slots.concurrency > 0 && claim.lost.fired === undefined
+    while (slots.running.size > 1 && mayStart() && world.clock.monotonicMs() < endMs)
+      await pause(world, pollMs)
     if (!mayStart()) return await putBack(claim)
-    // In a full store the job still runs, but without a verdict.
-    const isAlone = loop.active === 1 && (await claim.change(marked(claim.job.delivery)).catch(() => false))
+    // A full store rejects the mark. The job still runs then, but a crash will not be blamed on it.
+    const isAlone = slots.running.size === 1 && (await claim.change(markAlone(delivery)).catch(() => false))
     if (!mayStart()) return await putBack(claim)
     if (isAlone) logAlone(loop, claim.job)
     working = work()
     if (isAlone) await settledWithin(world, Promise.race([working, lossOf(claim)]), stuckAfterMs, false)
-    if (isAlone && loop.running.has(claim)) await claim.change(marked(undefined)).catch(() => {})
+    if (isAlone && slots.running.has(claim)) await claim.change(markAlone(undefined)).catch(() => {})
   } finally {
-    isolating.delete(store)
+    isolatingWorkers.delete(store)
     loop.setSuspended(false)
   }
   await working
@@ -69,7 +72,7 @@ function lossOf({ lost }: Claim): Promise<unknown> {
   return new Promise((resolve) => lost.listen(resolve))
 }
 
-function marked(aloneIn: JobNote['aloneIn']): Decide {
+function markAlone(aloneIn: JobNote['aloneIn']): Decide {
   return (job) => ({ change: { ...unchanged(job), note: noteText({ ...noteOf(job), aloneIn }) } })
 }
 

@@ -13,58 +13,51 @@ import type {
 import type { World } from '../../core/contracts/world.ts'
 import { entriesOf } from './command-entries.ts'
 
-/**
- * A worker, as the request batcher sees it. Just before each batch is sent, the worker can ask for new jobs
- * to replace those that the batch finishes.
- */
+/** A worker, as the batcher sees it. Just before each request, it may ask for jobs to replace those that end in it. */
 export interface Claimer {
-  /**
-   * Returns the worker's request for more jobs, to send with the next batch, if it wants any. `addsJobs` is
-   * true if that batch may make jobs available.
-   */
+  /** Returns the worker's claim for the next request, if it wants jobs. `addsJobs`: that request also adds some. */
   nextClaim(addsJobs: boolean): JobCommand | undefined
   /** Receives the jobs that the queue has assigned to this worker. */
   claimed(reply: ClaimReply): void
-  /** Receives the error of a failed request for jobs. */
+  /** Receives the error of a failed claim. */
   claimFailed(error: unknown): void
 }
 
-/** The result of a group of queue commands. Errors are thrown instead of returned. */
+/** The result of a step. Errors are thrown instead of returned. */
 export type StepOutcome = Exclude<JobStepReply, { refused: 'error' }>
 
-type Request =
+type Call =
   | { readonly kind: 'add'; readonly value: JobToAdd }
   | { readonly kind: 'change'; readonly value: JobChange }
   | { readonly kind: 'step'; readonly value: JobStep }
 
 interface Caller {
-  readonly request: Request
+  readonly request: Call
   resolve(answer: unknown): void
   reject(error: unknown): void
 }
 
-/** Callers that share one step. */
+/** Neighboring callers that share one step: several adds, several changes, or one caller's own step. */
 type Group = [Caller, ...Caller[]]
 
-const maxCallers = 2_000
-const maxChars = 512 * 1024
+const maxCallsPerRequest = 2_000
+const maxCharsPerRequest = 512 * 1024
 
-/**
- * Batches a process's writes to one queue, in order, with one request in flight. Completions, additions and
- * claims share a commit.
- */
+// Batches a process's writes to one queue, in order, with one request in flight. A request is a list of steps, and a
+// step is a group of job store commands. So completions, additions and claims share one round trip and commit.
 export class JobBatcher {
   readonly claimers = new Set<Claimer>()
   readonly #jobs: JobStore
   readonly #world: Pick<World, 'timers'>
   readonly #queue: string
   readonly #waiting: Caller[] = []
-  readonly #onSent: { readonly count: number; resolve(): void }[] = []
-  #taken = 0
+  readonly #sentWaiters: { readonly count: number; resolve(): void }[] = []
+  /** The number of calls sent so far. Each caller of `sent` waits until this reaches its `count`. */
+  #sentCalls = 0
   #isBusy = false
-  #isDue = false
+  #needsFlush = false
 
-  /** `queue` is a key segment. */
+  /** `queue` is the queue's name, escaped as in store keys. */
   constructor(jobs: JobStore, world: Pick<World, 'timers'>, queue: string) {
     this.#jobs = jobs
     this.#world = world
@@ -73,36 +66,36 @@ export class JobBatcher {
 
   /** Adds a job and returns its id, or `undefined` if the id is in use. */
   add(value: JobToAdd): Promise<string | undefined> {
-    return this.#ask({ kind: 'add', value })
+    return this.#enqueue({ kind: 'add', value })
   }
 
   /** Changes a job and returns its new version, or `undefined` if a precondition fails. */
   change(value: JobChange): Promise<number | undefined> {
-    return this.#ask({ kind: 'change', value })
+    return this.#enqueue({ kind: 'change', value })
   }
 
-  /** Sends a group of queue commands with the next batch, and returns their result. */
+  /** Sends a step with the next request, and returns its result. */
   run(value: JobStep): Promise<StepOutcome> {
-    return this.#ask({ kind: 'step', value })
+    return this.#enqueue({ kind: 'step', value })
   }
 
-  /** Resolves once the engine has answered all requests made so far, including those for new jobs. */
+  /** Resolves once the engine has answered all calls made so far, and the claims that went with them. */
   async sent(): Promise<void> {
     if (!this.#isBusy) return
     await new Promise<void>((resolve) => {
-      this.#onSent.push({ count: this.#taken + this.#waiting.length, resolve })
+      this.#sentWaiters.push({ count: this.#sentCalls + this.#waiting.length, resolve })
     })
   }
 
-  /** Schedules a request if any worker wants to claim jobs. */
+  /** Sends a request in the next turn of the event loop, if a call waits or a worker wants to claim jobs. */
   schedule(): void {
-    this.#isDue = true
+    this.#needsFlush = true
     if (this.#isBusy) return
     this.#isBusy = true
     detached(() => this.#world.timers.immediate(() => void this.#flush()))
   }
 
-  #ask<Answer>(request: Request): Promise<Answer> {
+  #enqueue<Answer>(request: Call): Promise<Answer> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ request, resolve, reject })
       this.schedule()
@@ -111,38 +104,39 @@ export class JobBatcher {
 
   async #flush(): Promise<void> {
     const groups = this.#takeGroups()
-    this.#isDue = this.#waiting.length > 0
+    this.#needsFlush = this.#waiting.length > 0
     await this.#send(groups, [...this.claimers])
-    while ((this.#onSent[0]?.count ?? Infinity) <= this.#taken) this.#onSent.shift()?.resolve()
+    while ((this.#sentWaiters[0]?.count ?? Infinity) <= this.#sentCalls) this.#sentWaiters.shift()?.resolve()
     this.#isBusy = false
-    if (this.#isDue) this.schedule()
+    if (this.#needsFlush) this.schedule()
   }
 
   #takeGroups(): Group[] {
     const groups: Group[] = []
-    const changed = new Set<string>()
+    const changedIds = new Set<string>()
     let count = 0
     let chars = 0
     for (const caller of this.#waiting) {
       const { kind, value } = caller.request
       chars += kind === 'step' ? charsOfStep(value) : charsOf(value)
-      if (count === maxCallers || (count > 0 && chars > maxChars)) break
+      if (count === maxCallsPerRequest || (count > 0 && chars > maxCharsPerRequest)) break
       count += 1
       const last = groups.at(-1)
-      const isApart = kind === 'step' || (kind === 'change' && changed.has(value.id))
-      if (!isApart && last?.[0].request.kind === kind) last.push(caller)
+      // One command may change each job only once.
+      const needsNewGroup = kind === 'step' || (kind === 'change' && changedIds.has(value.id))
+      if (!needsNewGroup && last?.[0].request.kind === kind) last.push(caller)
       else {
         groups.push([caller])
-        changed.clear()
+        changedIds.clear()
       }
-      if (kind === 'change') changed.add(value.id)
+      if (kind === 'change') changedIds.add(value.id)
     }
     this.#waiting.splice(0, count)
-    this.#taken += count
+    this.#sentCalls += count
     return groups
   }
 
-  /** Never rejects. Where a refusal may be the fault of one caller, each tries alone. */
+  /** Sends one request and answers its callers. If one caller may be to blame for a rejection, each retries alone. */
   async #send(groups: readonly Group[], claimers: readonly Claimer[]): Promise<void> {
     const steps = groups.map((group) => this.#stepOf(group))
     const addsJobs = steps.some(({ commands }) => commands.some(({ type }) => type === 'add'))
@@ -157,11 +151,11 @@ export class JobBatcher {
     const replies = await this.#jobs
       .run(steps)
       .catch((error: Error) => steps.map((): JobStepReply => ({ refused: 'error', error })))
-    const mayBeShared = steps.length > 1 && replies.every(({ refused }) => refused === 'error')
+    const haveAllFailed = steps.length > 1 && replies.every(({ refused }) => refused === 'error')
     for (const [i, group] of groups.entries()) {
       const reply = replies[i] as JobStepReply
       if (reply.refused !== 'error') answer(group, reply)
-      else if (isRefusal(reply.error) && (mayBeShared || group.length > 1))
+      else if (isPermanentRejection(reply.error) && (haveAllFailed || group.length > 1))
         for (const caller of group) await this.#send([[caller]], [])
       else for (const caller of group) caller.reject(reply.error)
     }
@@ -182,13 +176,8 @@ export class JobBatcher {
     if (kind === 'step') return value
     const queue = this.#queue
     const values = group.map(({ request }) => request.value)
-    return {
-      commands: [
-        kind === 'add'
-          ? { queue, type: kind, jobs: values as JobToAdd[] }
-          : { queue, type: kind, changes: values as JobChange[] },
-      ],
-    }
+    if (kind === 'add') return { commands: [{ queue, type: kind, jobs: values as JobToAdd[] }] }
+    return { commands: [{ queue, type: kind, changes: values as JobChange[] }] }
   }
 }
 
@@ -199,7 +188,7 @@ function answer(group: Group, outcome: StepOutcome): void {
   for (let i = 0; i < group.length; i++) group[i]?.resolve(answers[i])
 }
 
-function isRefusal(error: unknown): boolean {
+function isPermanentRejection(error: unknown): boolean {
   return isAlthingError(error) && error.outcome === 'none' && !error.retryable
 }
 

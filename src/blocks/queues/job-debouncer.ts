@@ -1,3 +1,5 @@
+// // Implements `queue.debounce`. A key under `duplicates/` names the job that owns each debounce id. A call replaces
+// that job if it has not started, and otherwise adds a job that runs after it.
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -39,15 +41,14 @@ interface Request extends Rule {
 
 type Added = { readonly id: string; readonly isNew: boolean }
 
-/** The last write of one id in this process. Until it begins, a later call may take its place. */
-interface Turn {
+/** This process's latest write for one id. Until the write begins, a later call may replace its `waiting` request. */
+export interface DebounceWrite {
   waiting: Request | undefined
   readonly done: Promise<Added>
 }
 
 const optionNames = ['delay', 'maxDelay', 'key', 'attempts', 'backoff', 'maxLosses']
 const raceBackoff = { minMs: 2, maxMs: 100 }
-const turnsOfLinks = new WeakMap<QueueLink, Map<string, Turn>>()
 
 /** Throws `invalid-argument`. */
 export function debounceRule(id: string, given: DebounceOptions): Rule & { job: JobOptions } {
@@ -59,62 +60,62 @@ export function debounceRule(id: string, given: DebounceOptions): Rule & { job: 
   return { id: checkedName('id', id), delayMs, maxDelayMs, call: { signal, timeoutMs, fence }, job }
 }
 
-/** Stores the calls for one id in their order. Those that wait together cost one write. */
+/** Stores the calls for one id in their order. Calls that wait together cost one write. */
 export async function debounceJob(link: QueueLink, request: Request): Promise<Added> {
   const key = link.keys.of('duplicates', `${request.job.key ?? ''}/${keySegment('id', request.id)}`)
-  const turns = turnsOfLinks.get(link) ?? new Map<string, Turn>()
-  turnsOfLinks.set(link, turns)
-  const last = turns.get(key)
-  if (last?.waiting !== undefined && isPlain(last.waiting) && isPlain(request)) {
+  const writes = link.debounceWrites
+  const last = writes.get(key)
+  if (last?.waiting !== undefined && hasNoCallOptions(last.waiting) && hasNoCallOptions(request)) {
     last.waiting = request
     return { id: (await last.done).id, isNew: false }
   }
   const write = async (): Promise<Added> => {
     await last?.done.catch(() => {})
-    const newest = turn.waiting ?? request
-    turn.waiting = undefined
+    const newest = pending.waiting ?? request
+    pending.waiting = undefined
     try {
-      return await store(link, key, newest)
+      return await writeJob(link, key, newest)
     } finally {
-      if (turns.get(key) === turn) turns.delete(key)
+      if (writes.get(key) === pending) writes.delete(key)
     }
   }
-  const turn: Turn = { waiting: request, done: detached(write) }
-  turns.set(key, turn)
-  link.lastAdd = Promise.allSettled([link.lastAdd, turn.done]).then(() => {})
-  return await untilAborted(turn.done, request.call.signal)
+  const pending: DebounceWrite = { waiting: request, done: detached(write) }
+  writes.set(key, pending)
+  link.lastAdd = Promise.allSettled([link.lastAdd, pending.done]).then(() => {})
+  return await untilAborted(pending.done, request.call.signal)
 }
 
-function isPlain({ call }: Request): boolean {
+function hasNoCallOptions({ call }: Request): boolean {
   return (call.fence ?? call.signal ?? call.timeoutMs) === undefined
 }
 
-async function store(link: QueueLink, key: string, request: Request): Promise<Added> {
+async function writeJob(link: QueueLink, key: string, request: Request): Promise<Added> {
   const { world, queue } = link
   const { signal, timeoutMs } = request.call
   for (let tries = 0; ; tries++) {
     const [kv] = (await link.store.range({ key }, { signal, timeoutMs })).kvs
     const owner = kv && recordIn<IdOwner>(kv)
     const earlier = owner && (await link.get(owner.job, { signal, timeoutMs }))
-    // A job that its handler has postponed has a failure, but no attempt.
+    // A job that its handler has postponed has no attempt, but a failure. It has started, so it is not replaced.
     const isReplaced =
       fateOf({ isLossless: true }, owner, earlier) === 'replace' &&
       noteOf(earlier as StoredJob).failure === undefined
     const replaced = isReplaced ? earlier : undefined
     if (replaced === undefined) await request.makeRoom()
-    const isSkipped = owner?.after !== undefined && (earlier?.state ?? 'cancelled') === 'cancelled'
-    const last = isSkipped ? await link.get(owner.after as string, { signal, timeoutMs }) : earlier
+    const wasOwnerCancelled = owner?.after !== undefined && (earlier?.state ?? 'cancelled') === 'cancelled'
+    const last = wasOwnerCancelled ? await link.get(owner.after as string, { signal, timeoutMs }) : earlier
     const after = replaced ? headerIn(replaced.body).after : mayRunAgain(last)
     const fields = fieldsOf(request, replaced, after, world.clock.wallMs())
     const { id } = replaced ?? request.job
-    const linking = fields.state === 'blocked' ? [putJson(link.keys.of('after/due/new', id), true)] : []
+    const dependencyWrites =
+      fields.state === 'blocked' ? [putJson(link.keys.of('after/due/new', id), true)] : []
     const step: JobStep = replaced
       ? link.stepOf([{ change: { ...fields, id, ifVersion: replaced.version, ifState: [replaced.state] } }])
       : {
           commands: [{ queue, type: 'add', jobs: [{ ...request.job, ...fields }] }],
           txn: {
             compare: [writtenAt(key, kv?.modRevision ?? 0)],
-            then: [putJson(key, { job: id, after: after?.[0] }), ...linking],
+            then: [putJson(key, { job: id, after: after?.[0] }), ...dependencyWrites],
           },
         }
     if ((await link.run(step, request.call)).refused === undefined) return { id, isNew: !replaced }
@@ -122,23 +123,20 @@ async function store(link: QueueLink, key: string, request: Request): Promise<Ad
   }
 }
 
-/** The new job waits for such a job, so that older data are never written after it. */
+/** Returns the earlier job's id if that job may still run. The new job waits for it, so that older data never wins. */
 function mayRunAgain(job: StoredJob | undefined): string[] | undefined {
   return job === undefined || job.state === 'completed' || job.state === 'cancelled' ? undefined : [job.id]
 }
 
-/** Marks the dead letter that a starting job follows. A replay of all letters would bring its older data back. */
+/** Marks the dead letter that a starting job follows, so that a replay of all dead letters skips its older data. */
 export async function markSuperseded(link: QueueLink, [id = '']: readonly string[]): Promise<void> {
   const job = await link.get(id)
   if (job?.state !== 'dead') return
-  await link.batcher.change({
-    id,
-    ifVersion: job.version,
-    note: noteText({ ...noteOf(job), isSuperseded: true }),
-  })
+  const note = noteText({ ...noteOf(job), isSuperseded: true })
+  await link.batcher.change({ id, ifVersion: job.version, note })
 }
 
-/** A job that was due has had its quiet time, so it keeps its place in a backlog. */
+/** Computes the fields of the new or replaced job. A job that was due has waited enough, and keeps its place. */
 function fieldsOf(
   { id, job, delayMs: quietMs, maxDelayMs }: Request,
   replaced: StoredJob | undefined,
@@ -154,14 +152,8 @@ function fieldsOf(
   const delayMs = Math.max(0, Math.min(quietMs, sinceMs + maxDelayMs - nowMs))
   const isDue = replaced?.state === 'waiting'
   const notBeforeMs = isDue ? before?.notBeforeMs : nowMs + delayMs
-  const header = {
-    ...headerIn(job.body),
-    notBeforeMs,
-    delayMs,
-    debounce: { id, sinceMs },
-    after,
-    afterAny: after && true,
-  }
+  const debounce = { id, sinceMs }
+  const header = { ...headerIn(job.body), notBeforeMs, delayMs, debounce, after, afterAny: after && true }
   const fields = { body: jobBody(header, dataTextIn(job.body)), priority: job.priority ?? 0 }
   // A blocked job gets its time from the header.
   if (isDue || replaced?.state === 'blocked') return fields

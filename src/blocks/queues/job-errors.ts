@@ -8,11 +8,14 @@ import { storedError } from '../../core/retries/stored-error.ts'
 
 export { reject, retryAfter, retryHintOf } from '../../core/retries/retry-errors.ts'
 
-/** Its time to live was over before it began. */
+export const workerLost = { reason: 'worker-lost', message: 'its worker stopped or lost its lease' } as const
+
+/** The error of a job that did not start within its `ttl`. */
 export function expired(ttlMs: number): Error {
   return withRetryHint(`the job did not start within its ttl of ${ttlMs} ms`, { reason: 'expired' })
 }
 
+/** Turns a handler's error into the failure that is stored with its job. */
 export function failureFrom(error: unknown, worker: string, world: World): JobFailure {
   const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = retryHintFor(error)
   return {

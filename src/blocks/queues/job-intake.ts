@@ -17,32 +17,30 @@ import { ownedJob } from './job-endings.ts'
 import type { QueueLink } from './queue-link.ts'
 import { addRestricted, restrictedWrites } from './restricted-producer.ts'
 
-interface Adding {
+interface PendingAdd {
   readonly addition: Addition
   resolve(isNew: boolean): void
   reject(error: unknown): void
 }
 
 const maxStepJobs = 1_000
-const intakes = new WeakMap<QueueLink, JobIntake>()
 const bytesOf = ({ job }: Addition): number => job.body.length
-const hasOwnId = ({ job }: Addition): boolean => job.uniqueForMs !== undefined
+const hasCustomId = ({ job }: Addition): boolean => job.uniqueForMs !== undefined
 
-/** Adds one process's jobs to a queue in the order of the calls, and behind all that the inbox has. */
+// Adds one process's jobs to a queue, in the order of the calls. Jobs that wait together share one step: a group of
+// commands that the job store applies together. A job can reach the queue in three ways:
+//
+// - directly, as a rule. The jobs in the inbox are older, so they are moved in first;
+// - through the inbox, a range of store keys, if a user's store transaction adds it (`inbox.ts`);
+// - through the keys under `jobs/`, if the process's role may write only those (`restricted-producer.ts`).
 export class JobIntake {
   readonly #link: QueueLink
-  readonly #batcher: Batcher<Adding>
+  readonly #batcher: Batcher<PendingAdd>
   /** Set once this process's role has turned out to allow writes only under `jobs/`. */
   #isRestricted = false
   #roleCheck: Promise<void> | undefined
 
-  static of(link: QueueLink): JobIntake {
-    const intake = intakes.get(link) ?? new JobIntake(link)
-    intakes.set(link, intake)
-    return intake
-  }
-
-  private constructor(link: QueueLink) {
+  constructor(link: QueueLink) {
     this.#link = link
     this.#batcher = new Batcher({
       lanes: 1,
@@ -52,12 +50,12 @@ export class JobIntake {
       defer: (start) => detached(() => microtask(start)),
       run: (batch) =>
         this.#store(batch, {}).catch((error: unknown) => {
-          for (const adding of batch) adding.reject(error)
+          for (const pending of batch) pending.reject(error)
         }),
     })
   }
 
-  /** False: its id is taken. */
+  /** Resolves with false if the job's id is taken. */
   add(addition: Addition): Promise<boolean> {
     const added = new Promise<boolean>((resolve, reject) => this.#batcher.add({ addition, resolve, reject }))
     this.#link.lastAdd = added
@@ -65,34 +63,39 @@ export class JobIntake {
   }
 
   async addMany(additions: readonly Addition[], options: WriteOptions): Promise<boolean[]> {
-    const isShared = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
+    const canShareBatches = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const areNew: boolean[] = []
     for (const chunk of inChunks(additions, bytesOf, { maxCount: maxStepJobs, bytesMax: maxStepBytes })) {
-      if (isShared) {
+      if (canShareBatches) {
         areNew.push(...(await Promise.all(chunk.map((addition) => this.add(addition)))))
         continue
       }
-      const from = areNew.length
-      const left = chunk.map((addition, i) => ({
+      const offset = areNew.length
+      const remaining = chunk.map((addition, i) => ({
         addition,
         resolve: (isNew: boolean): void => {
-          areNew[from + i] = isNew
+          areNew[offset + i] = isNew
         },
       }))
-      while (left.length > 0)
-        await this.#store(left.splice(0, this.#stepLength(left, options.fence !== undefined)), options)
+      while (remaining.length > 0)
+        await this.#store(
+          remaining.splice(0, this.#stepLength(remaining, options.fence !== undefined)),
+          options,
+        )
     }
     return areNew
   }
 
+  /** Adds jobs inside the user's SQL transaction. */
   async addIn(
     transaction: SqlTransaction,
     additions: readonly Addition[],
     { fence, signal }: WriteOptions,
   ): Promise<readonly boolean[]> {
     if (fence !== undefined || additions.some(({ then }) => then.length > 0)) {
-      const isOwned = additions.some(({ job }) => ownedJob(this.#link.keys, job) !== undefined)
-      const field = fence !== undefined ? 'fence' : isOwned ? 'onEnd' : 'after'
+      const hasHook = additions.some(({ job }) => ownedJob(this.#link.keys, job) !== undefined)
+      const jobOption = hasHook ? 'onEnd' : 'after'
+      const field = fence === undefined ? jobOption : 'fence'
       throw refusal('invalid-argument', `${field} cannot be used together with transaction`, { field })
     }
     if (signal?.aborted === true) throw abortedError(signal)
@@ -100,13 +103,13 @@ export class JobIntake {
     return await this.#link.jobs.sql.add(transaction, this.#link.queue, jobs)
   }
 
-  /** For a transaction of the user's, which cannot be tried again in another form. So the role must be known first. */
+  /** Returns the writes for a user's store transaction. That cannot be retried another way, so the role is checked. */
   async writes(addition: Addition): Promise<Writes> {
     if (this.#link.store.hasRole === true) await (this.#roleCheck ??= detached(() => this.#checkRole()))
     return await (this.#isRestricted ? restrictedWrites : inboxWrites)(this.#link, addition)
   }
 
-  /** Jobs that have not ended, as far as this process may see them. */
+  /** Counts the unfinished jobs, as far as this process's role may see them. */
   async length(call: CallOptions): Promise<number> {
     const { store, keys } = this.#link
     return await queueLength(this.#link, call).catch(async (error: unknown) => {
@@ -115,104 +118,111 @@ export class JobIntake {
     })
   }
 
-  /** A transaction needs the permissions of both its branches, so one that takes the empty branch asks without writing. */
+  /** Probes the role without writing: a transaction needs the permissions of its unused branch too. */
   async #checkRole(): Promise<void> {
     const { store, keys } = this.#link
     const mayWrite = (key: string): Promise<boolean> =>
       store.txn({ then: [], else: [deleteKey(key)] }).then(
         () => true,
         (error: unknown) => {
-          // The user's transaction will report the trouble.
+          // Check again next time. The user's transaction will report this error.
           if (!isAlthingError(error, 'permission-denied')) this.#roleCheck = undefined
           return false
         },
       )
-    const [inbox, jobs] = await Promise.all([mayWrite(keys.of('inbox', '0')), mayWrite(keys.of('jobs', '0'))])
-    this.#isRestricted ||= !inbox && jobs && this.#roleCheck !== undefined
+    const [mayWriteInbox, mayWriteJobs] = await Promise.all(
+      [keys.of('inbox', '0'), keys.of('jobs', '0')].map(mayWrite),
+    )
+    const isConclusive = this.#roleCheck !== undefined
+    this.#isRestricted ||= isConclusive && !mayWriteInbox && mayWriteJobs === true
   }
 
-  /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */
-  #stepLength(waiting: readonly Pick<Adding, 'addition'>[], isFenced: boolean): number {
+  /** How many of the first jobs can share a step. In an atomic step, one taken id would reject all of them. */
+  #stepLength(waiting: readonly Pick<PendingAdd, 'addition'>[], isFenced: boolean): number {
     const maxAtomic = this.#link.maxStepJobs
     let count = 0
     let isAtomic = isFenced
-    let hasIds = false
+    let hasCustomIds = false
     for (const { addition } of waiting) {
       isAtomic ||= addition.then.length > 0
-      hasIds ||= hasOwnId(addition)
-      if (count === maxStepJobs || (isAtomic && (hasIds || count >= maxAtomic))) break
+      hasCustomIds ||= hasCustomId(addition)
+      if (count === maxStepJobs || (isAtomic && (hasCustomIds || count >= maxAtomic))) break
       count += 1
     }
     return Math.max(1, count)
   }
 
-  async #store(batch: readonly Omit<Adding, 'reject'>[], options: WriteOptions): Promise<void> {
-    let denied: unknown
+  /** Adds the jobs directly, or under `jobs/` if the role does not allow that. */
+  async #store(batch: readonly Omit<PendingAdd, 'reject'>[], options: WriteOptions): Promise<void> {
+    let permissionError: unknown
     try {
       if (!this.#isRestricted) return await this.#storeInQueue(batch, options)
     } catch (error) {
       if (!isAlthingError(error, 'permission-denied') || error.outcome === 'unknown') throw error
-      denied = error
+      permissionError = error
     }
     try {
-      for (const adding of batch) {
-        adding.resolve(await addRestricted(this.#link, adding.addition, options))
+      for (const pending of batch) {
+        pending.resolve(await addRestricted(this.#link, pending.addition, options))
         this.#isRestricted = true
       }
     } catch (error) {
-      throw isAlthingError(error, 'permission-denied') ? (denied ?? error) : error
+      throw isAlthingError(error, 'permission-denied') ? (permissionError ?? error) : error
     }
   }
 
-  async #storeInQueue(batch: readonly Omit<Adding, 'reject'>[], options: WriteOptions): Promise<void> {
+  async #storeInQueue(batch: readonly Omit<PendingAdd, 'reject'>[], options: WriteOptions): Promise<void> {
     const additions = batch.map(({ addition }) => addition)
-    // A job that replaces an ended one needs a step of its own, and must keep its place among these.
-    const isSingly = batch.length > 1 && (await this.#hasOneEnded(additions, options))
-    if (isSingly) {
-      for (const adding of batch) await this.#storeInQueue([adding], options)
+    // A job that replaces a finished one needs a step of its own. To keep the order, all jobs then go one by one.
+    if (batch.length > 1 && (await this.#reusesFinishedId(additions, options))) {
+      for (const pending of batch) await this.#storeInQueue([pending], options)
       return
     }
     const ids = await this.#addTogether(additions, options)
     for (let i = 0; i < batch.length; i++) if (ids?.[i] !== undefined) batch[i]?.resolve(true)
-    for (const adding of batch.filter((_, i) => ids?.[i] === undefined)) {
-      const mayBeFree =
-        ids === undefined || (batch.length === 1 && (await this.#hasOneEnded(additions, options)))
-      adding.resolve(mayBeFree && (await this.#addAlone(adding.addition, options)))
+    for (const pending of batch.filter((_, i) => ids?.[i] === undefined)) {
+      const mayIdBeFree =
+        ids === undefined || (batch.length === 1 && (await this.#reusesFinishedId(additions, options)))
+      pending.resolve(mayIdBeFree && (await this.#addAlone(pending.addition, options)))
     }
   }
 
-  async #hasOneEnded(additions: readonly Addition[], { signal, timeoutMs }: WriteOptions): Promise<boolean> {
+  async #reusesFinishedId(
+    additions: readonly Addition[],
+    { signal, timeoutMs }: WriteOptions,
+  ): Promise<boolean> {
     const { jobs, queue } = this.#link
-    const ids = additions.filter(hasOwnId).map(({ job }) => job.id)
-    return (
-      ids.length > 0 &&
-      (await jobs.get(queue, ids, { signal, timeoutMs })).some((job) => job !== undefined && hasEnded(job))
+    const ids = additions.filter(hasCustomId).map(({ job }) => job.id)
+    if (ids.length === 0) return false
+    return (await jobs.get(queue, ids, { signal, timeoutMs })).some(
+      (job) => job !== undefined && hasEnded(job),
     )
   }
 
-  /** `undefined`: none was added, since the inbox is in use and may get one of these ids. */
+  /** Returns the id of each added job, or adds none and returns `undefined` if the inbox may get one of the ids. */
   async #addTogether(
     additions: readonly Addition[],
     options: WriteOptions,
   ): Promise<readonly (string | undefined)[] | undefined> {
     const link = this.#link
-    const then = flattened(additions, (each) => each.then)
+    const writes = flattened(additions, (addition) => addition.then)
     const step: JobStep = {
       commands: [{ queue: link.queue, type: 'add', jobs: additions.map(({ job }) => job) }],
-      txn: then.length === 0 ? undefined : { compare: [], then },
+      txn: writes.length === 0 ? undefined : { compare: [], then: writes },
       unlessKeysIn: link.keys.range('inbox'),
       orKeysIn: link.keys.range('jobs'),
     }
     let outcome = await link.run(step, options)
     if (outcome.refused === 'keys') {
       await emptyInbox(link, { signal: options.signal, timeoutMs: options.timeoutMs })
-      if (additions.some(hasOwnId)) return undefined
+      if (additions.some(hasCustomId)) return undefined
       outcome = await link.run({ commands: step.commands, txn: step.txn }, options)
     }
     const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
     return reply?.type === 'add' ? reply.ids : []
   }
 
+  /** Adds one job in an atomic step, in which it may replace a finished job with the same id. */
   async #addAlone({ job, then }: Addition, options: WriteOptions): Promise<boolean> {
     const { keys, queue } = this.#link
     const { signal, timeoutMs } = options

@@ -23,6 +23,8 @@ import type { World } from '../../core/contracts/world.ts'
 import { type MigratingJobs, openJobs } from './adapters/open-jobs.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
 import { moveDispatchedQueue } from './migrations/dispatched-queue.ts'
+import type { DebounceWrite } from './job-debouncer.ts'
+import { JobIntake } from './job-intake.ts'
 import { QueueHolds } from './queue-holds.ts'
 import { QueueKeys } from './queue-keys.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
@@ -34,6 +36,7 @@ export interface JobUpdate {
   readonly txn?: JobStep['txn']
 }
 
+/** Adds store conditions and writes to an update. */
 export function withWrites(
   update: JobUpdate,
   compare: readonly Compare[],
@@ -62,10 +65,7 @@ export class QueueLinks {
     )
   }
 
-  /**
-   * Returns the shared link to a queue, so that its users' writes are batched together. An evicted link
-   * remains usable.
-   */
+  /** Returns the shared link to a queue, so that its users' writes are batched. An evicted link remains usable. */
   to(name: string): QueueLink {
     const link = this.#links.get(name) ?? new QueueLink(this, new QueueKeys(name))
     if (this.#links.size > maxLinks) this.#links.clear()
@@ -73,16 +73,15 @@ export class QueueLinks {
     return link
   }
 
-  /** Closes this handle and releases its resources. */
+  /** Waits for the writes in flight, and closes the job store. */
   async close(): Promise<void> {
-    await Promise.allSettled(
-      [...this.#links.values()].flatMap(({ batcher, lastAdd }) => [batcher.sent(), lastAdd]),
-    )
+    const links = [...this.#links.values()]
+    await Promise.allSettled(links.flatMap(({ batcher, lastAdd }) => [batcher.sent(), lastAdd]))
     await this.jobs.close()
   }
 }
 
-/** For a caller that has nothing to close. */
+/** Opens links for the duration of `use`. */
 export async function withLinks<T>(
   store: Store,
   world: World,
@@ -92,7 +91,7 @@ export async function withLinks<T>(
   return await endingWith(use(links), () => links.close())
 }
 
-/** A process's low-level access to one queue. Job ids must already be escaped for use in store keys. */
+/** A process's connection to one queue in the job store, and the state that its handles share. Ids must be escaped. */
 export class QueueLink {
   readonly store: Store
   readonly world: World
@@ -101,15 +100,21 @@ export class QueueLink {
   /** The name that identifies the queue in the job store. */
   readonly queue: string
   readonly batcher: JobBatcher
+  readonly intake: JobIntake = new JobIntake(this)
   readonly holds: QueueHolds = new QueueHolds(this)
   /** Whether a job that is postponed without using an attempt holds back the later jobs of its key. */
   keepsPlaces = true
-  /** Whether a job that has begun and comes again goes ahead of all others, whatever their priority. */
+  /** Whether a job that has started and is retried goes ahead of all others, whatever their priority. */
   resumesFirst = false
   /** Whether this process has run a debounced job whose id may still be stored. */
   hasDebounced = false
   /** The most recent `add`, which closing waits for. */
   lastAdd: Promise<unknown> = Promise.resolve()
+  /** The pending adds of jobs with `after`, by id. */
+  readonly pendingAdds = new Map<string, Promise<unknown>>()
+  /** When this process put each job into a user's transaction, which may not have committed yet. */
+  readonly promisedAtMs = new Map<string, number>()
+  readonly debounceWrites = new Map<string, DebounceWrite>()
 
   constructor({ store, world, jobs }: Pick<QueueLink, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
     this.store = store
@@ -120,18 +125,14 @@ export class QueueLink {
     this.batcher = new JobBatcher(jobs, world, keys.segment)
   }
 
-  /**
-   * The maximum number of jobs that one atomic operation can change, allowing for a few store writes per job.
-   */
+  /** The maximum number of jobs in one atomic step, allowing for a few store writes per job. */
   get maxStepJobs(): number {
     const { txnOperationsMax } = limitsOf(this.store.capabilities)
     return Math.max(1, Math.floor(Math.min(this.jobs.atomicJobsMax / 2, txnOperationsMax / 4)))
   }
 
-  /**
-   * Runs a group of queue commands. With a fence, they are atomic, and reject with `stale-token` if the
-   * fencing token is stale. A call with a signal or timeout is not batched with others.
-   */
+  // Runs a step: a group of commands. With a fence, the step is atomic, and rejects with `stale-token` if the fencing
+  // token is stale. A call with a signal or timeout is not batched with others.
   async run(step: JobStep, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<StepOutcome> {
     const call = { signal, timeoutMs }
     if (fence !== undefined) {
@@ -151,25 +152,20 @@ export class QueueLink {
     await this.run({ commands: [{ queue: this.queue, type: 'configure', ...change }] }, options)
   }
 
-  /** Combines job updates into one group of commands that commit atomically. */
+  /** Combines job updates into one atomic step. */
   stepOf(updates: readonly JobUpdate[]): JobStep {
     const changes = updates.map(({ change }) => change)
     const compare = updates.flatMap(({ txn }) => txn?.compare ?? [])
     const then = updates.flatMap(({ txn }) => txn?.then ?? [])
+    const otherCommands = updates.flatMap(({ commands = [] }) => commands)
     return {
-      commands: [
-        { queue: this.queue, type: 'change', changes },
-        ...updates.flatMap(({ commands = [] }) => commands),
-      ],
+      commands: [{ queue: this.queue, type: 'change', changes }, ...otherCommands],
       isAtomic: true,
       txn: compare.length + then.length === 0 ? undefined : { compare, then },
     }
   }
 
-  /**
-   * Applies an update. Returns the job's new version, `undefined` if a job's precondition fails, or
-   * `'compare'` if a condition of `txn` fails.
-   */
+  /** Returns the job's new version, `undefined` if a job's precondition fails, or `'compare'` if one of `txn` fails. */
   update(update: JobUpdate): Promise<number | 'compare' | undefined> {
     if (update.txn === undefined && update.commands === undefined) return this.batcher.change(update.change)
     return this.batcher.run(this.stepOf([update])).then((outcome) => {
@@ -178,12 +174,10 @@ export class QueueLink {
     })
   }
 
-  /** Reads a job. Returns `undefined` if it does not exist. */
   async get(id: string, call?: CallOptions): Promise<StoredJob | undefined> {
     return (await this.jobs.get(this.queue, [id], call))[0]
   }
 
-  /** Reads the queue's job counts and settings. */
   status(call?: CallOptions): Promise<QueueStatus> {
     return this.jobs.status(this.queue, call)
   }
@@ -204,11 +198,9 @@ export class QueueLink {
     options: WriteOptions = {},
   ): Promise<number> {
     const most = options.fence === undefined ? maxTrim : this.maxStepJobs
+    const command = { queue: this.queue, type: 'trim', state, most, ...bounds } as const
     for (let count = 0; ; ) {
-      const outcome = await this.run(
-        { commands: [{ queue: this.queue, type: 'trim', state, most, ...bounds }] },
-        options,
-      )
+      const outcome = await this.run({ commands: [command] }, options)
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
       const trimmed = reply?.type === 'trim' ? reply.ids.length : 0
       count += trimmed

@@ -5,7 +5,7 @@ describe('the meter of a queue', () => {
   test('tells the rates of the last ten seconds', () => {
     const meter = new QueueMeter()
     const rates = Array.from({ length: 21 }, (_, second) =>
-      meter.look(second * 1_000, {
+      meter.sample(second * 1_000, {
         added: 5 + second + 2 * Math.min(second, 10),
         completed: 4,
         failed: second < 20 ? 1 : 2,
@@ -18,7 +18,7 @@ describe('the meter of a queue', () => {
   test('has nothing to report while nothing changes', () => {
     const meter = new QueueMeter()
     const total = { added: 5, completed: 4, failed: 1 }
-    for (const atMs of [0, 10_000]) expect(meter.isNews(meter.look(atMs, total))).toBe(false)
-    expect(meter.isNews(meter.look(11_000, { ...total, added: 6 }))).toBe(true)
+    for (const atMs of [0, 10_000]) expect(meter.isNews(meter.sample(atMs, total))).toBe(false)
+    expect(meter.isNews(meter.sample(11_000, { ...total, added: 6 }))).toBe(true)
   })
 })

@@ -1,4 +1,6 @@
-import { type Ending, type EndingHook, ownershipIn, workPorts } from '../../core/block/owned-work.ts'
+// // The `Queue` handle that `queues.open` returns. It checks each call's options and encodes its data. `JobIntake`
+// then adds the jobs, `JobWorker` runs them, `JobResults` waits for them, and `QueueOverview` changes stored jobs.
+import { type Ending, type EndingHook, ownershipIn, type WorkPort } from '../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../core/block/pending-starts.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
@@ -39,7 +41,7 @@ import { type Addition, additionOf } from './job-addition.ts'
 import { type BatchHandler, JobBatches, type JobBatchOptions } from './job-batches.ts'
 import { debounceJob, type DebounceOptions, debounceRule } from './job-debouncer.ts'
 import { jobEndings } from './job-endings.ts'
-import { JobIntake } from './job-intake.ts'
+import type { JobIntake } from './job-intake.ts'
 import { headerFrom, jobOptionNames, type JobOptions } from './job-options.ts'
 import { liftHold } from './job-postponement.ts'
 import { assertFits, encodeRecord, jobBody, type JobHeader } from './job-record.ts'
@@ -162,12 +164,14 @@ export interface TypedQueue<Payload, Result> extends Queue<Payload, Result> {
   processBatch(handler: BatchHandler<Payload, Result>, options?: JobBatchOptions): JobWorker<Payload>
 }
 
+/** A payload as JSON, with the header fields that say how it was checked and under which settings. */
 interface Encoded {
   readonly text: string
   readonly typed?: { readonly type: string; readonly version: number }
   readonly marks: Pick<JobHeader, 'isInput' | 'checkedBy' | 'statedBy' | 'queueAttempts' | 'unseenAfter'>
 }
 
+/** What the queue service gives each handle. */
 export interface QueueParts {
   readonly link: QueueLink
   /** The settings that this handle was opened with, if any. */
@@ -175,41 +179,43 @@ export interface QueueParts {
   readonly producers: ProducerSettings
   readonly overview: QueueOverview
   newId(): string
-  /** Of the service. */
+  /** Fires when the queue service closes. */
   readonly closing: AbortSignal
   readonly openQueue: OpenNotices
-  /** Declares this process's repeats on the queue. It starts with the first. */
+  /** Returns what declares this process's repeats on the queue. The first call starts it. */
   declarer(): Declarer
+  /** Stops declaring the repeat with this id. */
   withdraw(id: string): void
   work<Payload>(handler: JobHandler<Payload>, options: WorkerOptions<Payload>): JobWorker<Payload>
 }
 
 const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs', 'waitTimeout']
 const maxHoldMs = 30 * 86_400_000
-const lookMs = 50
-/** Without counting again a tenth of the free places is filled, for a second at most. */
+const pollMs = 50
+/** After counting the jobs, a handle may fill this share of the free places for this long without a new count. */
 const freeShare = 0.1
 const countedForMs = 1_000
 
 /**
- * A durable job queue. Each job runs at least once and is owned by one worker at a time, so make handlers
- * idempotent.
+ * A durable job queue. Each job runs at least once and is owned by one worker at a time, so make handlers idempotent.
  */
 export class Queue<Payload = unknown, Result = unknown> {
   readonly #parts: QueueParts
   readonly #world: World
   readonly #workers = new Set<JobWorker<Payload>>()
   readonly #options: QueueOptions<Payload>
-  #declared: Promise<void> | undefined
-  #isDeclared = false
+  #declaringType: Promise<void> | undefined
+  #isTypeDeclared = false
   readonly #maxJobs: number | undefined
   readonly #waitTimeoutMs: number
   readonly #intake: JobIntake
   readonly #results: JobResults
   readonly #endings: Endings
   readonly #overview: QueueOverview
+  /** Rejects the pending waits when this handle closes. */
   #waits = new AbortController()
   #receiver: Receiver<Payload> | undefined
+  /** How many more jobs may be added without counting the queue again, and until when. */
   #room = { places: 0, untilMs: 0 }
 
   constructor(parts: QueueParts, options: QueueOptions<Payload>) {
@@ -220,14 +226,18 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#options = options
     this.#maxJobs = maxJobs === undefined ? undefined : wholeNumber('maxJobs', maxJobs, 1, 100_000_000)
     this.#waitTimeoutMs = durationArgument('waitTimeout', waitTimeout)
-    this.#intake = JobIntake.of(parts.link)
+    this.#intake = parts.link.intake
     this.#results = new JobResults(parts.link)
     this.#overview = parts.overview
     const erase = async (id: string) =>
       (await this.cancel(id)) || (await this.dropDeadLetter(id).catch(ifError('not-found')))
     const isBusy = (): boolean => [...this.#workers].some((worker) => worker.hasBacklog)
     this.#endings = jobEndings(parts.link, parts.openQueue, { erase, isBusy })
-    workPorts.set(this, this.#endings)
+  }
+
+  /** @internal The interface through which an actor controls the work that it starts here. */
+  get workPort(): WorkPort {
+    return this.#endings
   }
 
   /** The queue's name. */
@@ -249,8 +259,8 @@ export class Queue<Payload = unknown, Result = unknown> {
   async add(data: Payload, options: JobOptions & InTransaction = {}): Promise<AddedJob<Result>> {
     const { signal, timeoutMs, fence, transaction } = options
     if (signal !== undefined || timeoutMs !== undefined || fence !== undefined || transaction !== undefined) {
-      const one = { data, ...options, transaction: undefined }
-      const [job] = await this.addMany([one], { signal, timeoutMs, fence, transaction })
+      const entry = { data, ...options, transaction: undefined }
+      const [job] = await this.addMany([entry], { signal, timeoutMs, fence, transaction })
       return job as AddedJob<Result>
     }
     const add = () => this.#add(data, options)
@@ -258,15 +268,15 @@ export class Queue<Payload = unknown, Result = unknown> {
   }
 
   async #add(data: Payload, options: JobOptions): Promise<AddedJob<Result>> {
-    const addition = this.#prepared(await this.#encoded(data), options)
-    const ready = this.#ready([options], {})
+    const addition = this.#toAddition(await this.#encode(data), options)
+    const ready = this.#beforeAdd([options], {})
     if (ready !== undefined) await ready
-    await this.#takePlaces(1, undefined)
-    const isNew =
-      (await this.#intake.add(addition)) ||
-      ((await this.#freeIds([options], {})).size > 0 && (await this.#intake.add(addition)))
+    await this.#waitForRoom(1, undefined)
+    let isNew = await this.#intake.add(addition)
+    if (!isNew && (await this.#freeCancelledIds([options], {})).size > 0)
+      isNew = await this.#intake.add(addition)
     if (this.#world.shifts) await this.#world.shifts.tell()
-    return this.#added(options.id ?? addition.job.id, isNew)
+    return this.#addedJob(options.id ?? addition.job.id, isNew)
   }
 
   /**
@@ -284,63 +294,60 @@ export class Queue<Payload = unknown, Result = unknown> {
   ): Promise<readonly AddedJob<Result>[]> {
     call = callOptions(call, ['transaction', ...writeNames])
     const { signal, timeoutMs, transaction } = call
-    const fences = [
-      ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
-    ]
-    const fence = fences.length === 0 ? undefined : fences
-    if (transaction !== undefined) await this.#declareIn(transaction)
+    const fences = [call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))
+    const fence = fences.length === 0 ? undefined : [...new Set(fences)]
+    if (transaction !== undefined) await this.#declareTypeIn(transaction)
     const additions: Addition[] = []
     const isOneOfMany = jobs.length > 1 && isTraced()
-    for (const { data, ...options } of jobs)
-      additions.push(
-        this.#prepared(await this.#encoded(data, transaction === undefined), options, isOneOfMany),
-      )
-    const ready = this.#ready(jobs, { signal, timeoutMs })
-    // The user's transactions may hold all connections.
+    for (const { data, ...options } of jobs) {
+      const encoded = await this.#encode(data, transaction === undefined)
+      additions.push(this.#toAddition(encoded, options, isOneOfMany))
+    }
+    const ready = this.#beforeAdd(jobs, { signal, timeoutMs })
+    // The user's transactions may hold all connections of the pool, so `ready` may never get one.
     if (ready !== undefined)
       await (transaction === undefined ? ready : withinSecondConnection(this.#world, ready))
-    if (transaction === undefined) await this.#takePlaces(additions.length, signal)
+    if (transaction === undefined) await this.#waitForRoom(additions.length, signal)
     else {
       this.#assertOpen()
       for (const { job } of additions) notePromised(this.#parts.link, job.id)
     }
     const added = new Set<Addition>()
-    const store = async (some: readonly Addition[]): Promise<void> => {
+    const store = async (batch: readonly Addition[]): Promise<void> => {
       const areNew = await (transaction === undefined
-        ? this.#intake.addMany(some, { signal, timeoutMs, fence })
-        : this.#intake.addIn(transaction, some, { signal, fence }))
-      for (const [i, each] of some.entries()) if (areNew[i] === true) added.add(each)
+        ? this.#intake.addMany(batch, { signal, timeoutMs, fence })
+        : this.#intake.addIn(transaction, batch, { signal, fence }))
+      for (const [i, each] of batch.entries()) if (areNew[i] === true) added.add(each)
     }
     await store(additions)
     if (added.size < additions.length) {
-      const free = await this.#freeIds(
-        jobs.filter((_, i) => !added.has(additions[i] as Addition)),
-        call,
-      )
+      const notAdded = jobs.filter((_, i) => !added.has(additions[i] as Addition))
+      const free = await this.#freeCancelledIds(notAdded, call)
       if (free.size > 0) await store(additions.filter((each) => !added.has(each) && free.has(each.job.id)))
     }
     if (this.#world.shifts) await this.#world.shifts.tell()
-    return additions.map((each, i) => this.#added(jobs[i]?.id ?? each.job.id, added.has(each)))
+    return additions.map((each, i) => this.#addedJob(jobs[i]?.id ?? each.job.id, added.has(each)))
   }
 
-  /** States this handle's settings, and checks the jobs' dependencies. Usually there is nothing to wait for. */
-  #ready(jobs: readonly JobOptions[], { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
+  /** Publishes this handle's settings to the workers, and checks the jobs' dependencies. Usually no wait is needed. */
+  #beforeAdd(jobs: readonly JobOptions[], { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
     this.#assertOpen()
-    const { link, own, producers } = this.#parts
-    const stated = own && producers.state(own, { signal, timeoutMs })
+    const { link, own: ownSettings, producers } = this.#parts
+    const stated = ownSettings && producers.state(ownSettings, { signal, timeoutMs })
     if (jobs.every(({ after }) => after === undefined)) return stated
     return Promise.resolve(stated).then(() => assertDependenciesKnown(link, jobs, { signal, timeoutMs }))
   }
 
-  async #freeIds(
+  /** Frees the ids that cancelled jobs still hold. Returns the ids that may be free now. */
+  async #freeCancelledIds(
     jobs: readonly JobOptions[],
     call: WriteOptions & InTransaction,
   ): Promise<ReadonlySet<string>> {
     const { link } = this.#parts
     const ids = jobs.filter((job) => replacesCancelled(job)).map(({ id = '' }) => keySegment('id', id))
     if (call.transaction === undefined) return await freeCancelledIds(link, ids, call)
-    const briefly = { ...call, timeoutMs: secondConnectionMs }
-    return await freeCancelledIds(link, ids, briefly).catch(ifError('timeout', new Set<string>()))
+    const withShortTimeout = { ...call, timeoutMs: secondConnectionMs }
+    return await freeCancelledIds(link, ids, withShortTimeout).catch(ifError('timeout', new Set<string>()))
   }
 
   /**
@@ -354,33 +361,37 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
-    const encoded = await this.#encoded(data)
-    let addition = this.#prepared(encoded, options)
-    await this.#ready([], options)
-    // These may still join the same transaction.
+    const encoded = await this.#encode(data)
+    let addition = this.#toAddition(encoded, options)
+    await this.#beforeAdd([], options)
+    // Unknown dependencies are no error yet, because they may still join the same transaction.
     const unseenAfter = await unknownDependencies(this.#parts.link, [options], { signal: options.signal })
     if (unseenAfter.length > 0)
-      addition = this.#prepared({ ...encoded, marks: { ...encoded.marks, unseenAfter } }, options)
-    await this.#freeIds([options], options)
+      addition = this.#toAddition({ ...encoded, marks: { ...encoded.marks, unseenAfter } }, options)
+    await this.#freeCancelledIds([options], options)
     notePromised(this.#parts.link, addition.job.id)
     const writes = { id: options.id ?? addition.job.id, ...(await this.#intake.writes(addition)) }
     if (options.fence === undefined) return writes
     return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }
   }
 
-  #prepared({ text, typed, marks }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
+  #toAddition({ text, typed, marks }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
     assertKnownOptions(options, jobOptionNames)
     const { keys, store, world } = this.#parts.link
     const atMs = world.clock.wallMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
-    const said = Object.assign(headerFrom({ ...options, ...typed }, atMs), ownershipIn(world, options), marks)
+    const baseHeader = Object.assign(
+      headerFrom({ ...options, ...typed }, atMs),
+      ownershipIn(world, options),
+      marks,
+    )
     for (const job of options.after ?? []) {
-      // Its id is unknown here, so it would count as done.
+      // A job of another queue is unknown in this one, so it would count as completed.
       const { queue = this.name } = job as Partial<AddedJob>
       if (queue !== this.name)
         throw invalidArgument('after', `a job of ${queue}`, `jobs of the queue ${this.name}`)
     }
-    const header = isOneOfMany ? { ...said, isOneOfMany } : said
+    const header = isOneOfMany ? { ...baseHeader, isOneOfMany } : baseHeader
     const body = jobBody(header, text)
     assertFits('data', Buffer.byteLength(body), limitsOf(store.capabilities))
     return additionOf(keys, id, body, atMs, true, header)
@@ -399,12 +410,12 @@ export class Queue<Payload = unknown, Result = unknown> {
   async debounce(id: string, data: Payload, options: DebounceOptions): Promise<AddedJob<Result>> {
     this.#assertOpen()
     const { job, ...rule } = debounceRule(id, options)
-    const addition = this.#prepared(await this.#encoded(data), job)
-    await this.#ready([], job)
-    const makeRoom = () => this.#takePlaces(1, job.signal)
+    const addition = this.#toAddition(await this.#encode(data), job)
+    await this.#beforeAdd([], job)
+    const makeRoom = () => this.#waitForRoom(1, job.signal)
     const added = await debounceJob(this.#parts.link, { ...rule, job: addition.job, makeRoom })
     if (this.#world.shifts) await this.#world.shifts.tell()
-    return this.#added(added.id, added.isNew)
+    return this.#addedJob(added.id, added.isNew)
   }
 
   /**
@@ -423,8 +434,8 @@ export class Queue<Payload = unknown, Result = unknown> {
     if (typeof standalone !== 'boolean') throw invalidArgument('standalone', standalone, 'true or false')
     refuseOption('queue.repeat', options, 'id')
     const { keys, store, world } = this.#parts.link
-    const { text, typed, marks } = await this.#encoded(data)
-    // Each begins a trace of its own: that of this call would never end.
+    const { text, typed, marks } = await this.#encode(data)
+    // Each occurrence begins its own trace. Otherwise the trace of this call would never end.
     const header = {
       ...headerFrom({ ...options, ...typed }, world.clock.wallMs()),
       ...ownershipIn(world, options),
@@ -435,7 +446,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     assertFits('data', encodeRecord(header, text).length, limitsOf(store.capabilities))
     const code = { declarer: () => this.#parts.declarer(), nowMs: () => world.clock.wallMs() }
     // A declaration lasts as long as its process's lease, and a serverless process holds none.
-    const isData = standalone || options.fence !== undefined || world.isServerless === true
+    const isStandalone = standalone || options.fence !== undefined || world.isServerless === true
     const key = keys.of('repeats', keySegment('id', id))
     const { cron, timeZone, every, missed, maxMissed } = options
     const schedule: RepeatOption = { cron, timeZone, every, missed, maxMissed }
@@ -443,9 +454,9 @@ export class Queue<Payload = unknown, Result = unknown> {
       repeatTimes(schedule)
       await addOverdue(this.#parts.link, key, { signal: options.signal, timeoutMs: options.timeoutMs })
     }
-    await this.#ready([], options)
-    await setRepeat(store, key, schedule, header, text, options, isData ? undefined : code)
-    if (isData) this.#parts.withdraw(id)
+    await this.#beforeAdd([], options)
+    await setRepeat(store, key, schedule, header, text, options, isStandalone ? undefined : code)
+    if (isStandalone) this.#parts.withdraw(id)
     if (world.shifts === undefined) return
     const nowMs = world.clock.wallMs()
     world.shifts.due(timesOf(repeatTimes(schedule)).next(nowMs) - nowMs, keys.name)
@@ -489,7 +500,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     assertKnownOptions(options, ['concurrency', 'prefetch', 'timeout', 'replace'])
     const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
-    return this.#work(inHandlerContext(this.#world, handler), {
+    return this.#startWorker(inHandlerContext(this.#world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
       sizesClaims: options.prefetch === undefined,
@@ -516,10 +527,16 @@ export class Queue<Payload = unknown, Result = unknown> {
     const batches = new JobBatches(this.#world, handler, options)
     const { slots: concurrency, timeoutMs } = batches
     const replace = replaces(options)
-    return this.#work((job) => batches.add(job), { concurrency, prefetch: 0, timeoutMs, replace, batches })
+    return this.#startWorker((job) => batches.add(job), {
+      concurrency,
+      prefetch: 0,
+      timeoutMs,
+      replace,
+      batches,
+    })
   }
 
-  #work(
+  #startWorker(
     handler: JobHandler<Payload>,
     options: Omit<WorkerOptions<Payload>, 'type' | 'schema'>,
   ): JobWorker<Payload> {
@@ -613,13 +630,8 @@ export class Queue<Payload = unknown, Result = unknown> {
     const { delay: _, at: __, ...call } = callOptions(options, ['delay', 'at', ...writeNames])
     const { notBeforeMs, delayMs } = headerFrom({ delay, at }, this.#world.clock.wallMs())
     const move = () => this.#overview.reschedule(this.name, id, { notBeforeMs, delayMs }, call)
-    return await reachingPendingStarts(
-      this.#parts.link,
-      { kind: 'job', name: this.name, id },
-      call,
-      move,
-      'wait',
-    )
+    const work = { kind: 'job', name: this.name, id } as const
+    return await reachingPendingStarts(this.#parts.link, work, call, move, 'wait')
   }
 
   /**
@@ -667,7 +679,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     assertKnownOptions(options, ['signal'])
     const { link } = this.#parts
     await this.#whileOpen(options.signal, async (signal) => {
-      while (!(await isEmpty(link, { signal }))) await pause(link.world, lookMs, signal, true)
+      while (!(await isEmpty(link, { signal }))) await pause(link.world, pollMs, signal, true)
     })
   }
 
@@ -719,10 +731,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   async #changeDead(action: 'replay' | 'purge', id: string, options: WriteOptions): Promise<boolean> {
     this.#assertOpen()
-    const selection = {
-      ...callOptions(options, writeNames),
-      id: checkedName('id', id),
-    }
+    const selection = { ...callOptions(options, writeNames), id: checkedName('id', id) }
     const ids = await this.#overview[action](this.name, selection)
       .catch(ifError('not-found', []))
       .catch(ifError('conflict', []))
@@ -736,8 +745,8 @@ export class Queue<Payload = unknown, Result = unknown> {
   async close(): Promise<void> {
     this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
     this.#waits = new AbortController()
-    const { own, producers } = this.#parts
-    if (own !== undefined) producers.withdraw(own)
+    const { own: ownSettings, producers } = this.#parts
+    if (ownSettings !== undefined) producers.withdraw(ownSettings)
     const receiver = this.#receiver
     this.#receiver = undefined
     await receiver?.close()
@@ -766,34 +775,33 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
   }
 
-  #added(segment: string, isNew: boolean): AddedJob<Result> {
-    return { id: segment, queue: this.name, isNew, result: (options) => this.result(segment, options) }
+  #addedJob(id: string, isNew: boolean): AddedJob<Result> {
+    return { id, queue: this.name, isNew, result: (options) => this.result(id, options) }
   }
 
-  async #declareIn(transaction: SqlTransaction): Promise<void> {
+  async #declareTypeIn(transaction: SqlTransaction): Promise<void> {
     const { type } = this.#options
-    if (type === undefined || this.#isDeclared) return
+    if (type === undefined || this.#isTypeDeclared) return
     const { link } = this.#parts
-    this.#isDeclared = await declareInTransaction(link, type, (key) =>
-      link.jobs.sql.readKey(transaction, key),
-    )
+    const readKey = (key: string) => link.jobs.sql.readKey(transaction, key)
+    this.#isTypeDeclared = await declareInTransaction(link, type, readKey)
   }
 
-  /** Checked, and with its type and version. */
-  async #encoded(payload: Payload, declares = true): Promise<Encoded> {
-    const { own, producers } = this.#parts
+  /** Validates and serializes a payload. With `declares`, it first registers the queue's message type in the store. */
+  async #encode(payload: Payload, declares = true): Promise<Encoded> {
+    const { own: ownSettings, producers } = this.#parts
     const { type, schema } = this.#options
     const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
     checkLoss('data', checked)
     const marks = {
       ...(type === undefined && senderMarks(schema, payload, checked)),
-      ...(own && producers.markOf(own)),
+      ...(ownSettings && producers.markOf(ownSettings)),
     }
     if (type === undefined) return { text: dataText(checked, 'data', valueDialects.internal), marks }
     if (declares) {
-      this.#declared ??= declareType(this.#parts.link.store, type)
-      await this.#declared.catch((error: unknown) => {
-        this.#declared = undefined
+      this.#declaringType ??= declareType(this.#parts.link.store, type)
+      await this.#declaringType.catch((error: unknown) => {
+        this.#declaringType = undefined
         throw error
       })
     }
@@ -801,8 +809,8 @@ export class Queue<Payload = unknown, Result = unknown> {
     return { text: dataText(data, 'data', valueDialects.internal), typed, marks }
   }
 
-  /** Waits while the queue is full. */
-  async #takePlaces(count: number, signal: AbortSignal | undefined): Promise<void> {
+  /** Waits until `maxJobs` leaves room for `count` more jobs. Rejects with `overloaded` after `waitTimeout`. */
+  async #waitForRoom(count: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#maxJobs === undefined) return this.#assertOpen()
     const { world } = this.#parts.link
     const endMs = world.clock.monotonicMs() + this.#waitTimeoutMs
@@ -816,18 +824,13 @@ export class Queue<Payload = unknown, Result = unknown> {
       const jobs = await this.#intake.length({ signal })
       const free = this.#maxJobs - jobs
       if (free >= count) {
-        this.#room = {
-          places: Math.max(count, Math.floor(free * freeShare)) - count,
-          untilMs: nowMs + countedForMs,
-        }
+        const places = Math.max(0, Math.floor(free * freeShare) - count)
+        this.#room = { places, untilMs: nowMs + countedForMs }
         return
       }
-      if (nowMs >= endMs)
-        throw refusal(
-          'overloaded',
-          `queue ${this.name} is full: ${jobs} jobs, and ${this.#maxJobs} are allowed`,
-        )
-      await pause(world, lookMs, signal, true)
+      const message = `queue ${this.name} is full: ${jobs} jobs, and ${this.#maxJobs} are allowed`
+      if (nowMs >= endMs) throw refusal('overloaded', message)
+      await pause(world, pollMs, signal, true)
       if (signal?.aborted === true) throw abortedError(signal)
     }
   }

@@ -6,20 +6,19 @@ import type { QueueLink } from './queue-link.ts'
 
 const maxReports = 5
 
-/** Reports the handlers of one worker that show no sign of life. It only samples them, so a job costs it nothing. */
+/** Reports a worker's handlers that show no sign of life, such as progress. It samples them, at no cost to a job. */
 export class SilentJobs {
   readonly #link: QueueLink
   readonly #program: string
   readonly #reports = new Map<Claim, AbortController>()
 
-  /** `over` fires when the worker's membership ends. */
-  constructor(link: QueueLink, program: string, over: AbortSignal) {
+  constructor(link: QueueLink, program: string, membershipEnded: AbortSignal) {
     this.#link = link
     this.#program = program
-    over.addEventListener('abort', () => this.look(new Set()), { once: true })
+    membershipEnded.addEventListener('abort', () => this.check(new Set()), { once: true })
   }
 
-  look(running: ReadonlySet<Claim>, isWaiting?: (claim: Claim) => boolean): void {
+  check(running: ReadonlySet<Claim>, isWaiting?: (claim: Claim) => boolean): void {
     const nowMs = this.#link.world.clock.monotonicMs()
     for (const [claim, report] of this.#reports)
       if (!running.has(claim) || claim.silentSinceMs === undefined) {

@@ -7,18 +7,21 @@ import type { Chore } from './claims/chore.ts'
 import type { Membership } from './claims/membership.ts'
 import { emptyInbox, openJobsIn } from './inbox.ts'
 import { hasEnded } from './job-end.ts'
-import { headerIn } from './job-record.ts'
+import type { RetryPolicy } from '../../core/retries/retry-policy.ts'
+import { type JobHeader, headerIn } from './job-record.ts'
 import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 import { type QueueSettings, type StatedSettings, settingsFrom } from './queue-settings.ts'
 import { limitsChange, mergedSettings, readStatements, type StoredStatement } from './stored-statements.ts'
 
-const ordering = 'perKey.concurrency'
-/** In the order in which a job passes them, so that a search misses none that moves on. */
+const orderOption = 'perKey.concurrency'
+/** The states in the order in which a job passes them, so that a search misses no job that moves on. */
 const searchedStates = ['blocked', 'delayed', 'waiting', 'active', 'delayed'] as const
 
-/** A worker's view of the settings that all processes state. It keeps the queue's limits in line with them. */
+// A worker's view of its queue's settings. Each process stores the options that it has set as a statement (see
+// `stored-statements.ts`). This merges the statements, and writes the resulting limits to the job store.
 export class WorkerSettings {
+  /** The merged options of all processes. `current` has the defaults filled in. */
   stated: StatedSettings
   current: QueueSettings
   readonly #link: QueueLink
@@ -26,11 +29,11 @@ export class WorkerSettings {
   #statements: readonly StoredStatement[] = []
   #conflicts: readonly OptionConflict[] = []
   #conflict: { readonly sinceMs: number; report?: AbortController } | undefined
-  /** Limits that were stated, and are no longer. Others may be set by a BullMQ client, and stay. */
+  /** The options that no process states any more. Other limits may come from a BullMQ client, and must stay. */
   readonly #withdrawn = new Set<string>()
-  /** How many jobs had been added when the last process that orders them left. It may only be restarting. */
+  /** How many jobs had been added when the last process that orders jobs by key left. It may only be restarting. */
   #orderedJobs: number | undefined
-  /** By the key of each statement whose producers have left: an unfinished job that was added under it. */
+  /** For each statement whose producers have left, by its key: an unfinished job that was added under it. */
   readonly #witnesses = new Map<string, string>()
   #applying: Chore | undefined
 
@@ -41,27 +44,35 @@ export class WorkerSettings {
     this.current = settingsFrom(own)
   }
 
-  /** Takes the statements at the join and after each change. */
+  /** Takes all statements. The worker calls this when it joins, and after each change. */
   see(statements: readonly StoredStatement[]): void {
-    if (this.#take(statements)) this.#applying?.request()
+    if (this.#merge(statements)) this.#applying?.request()
   }
 
-  /** Comes before the worker's first claim, and lifts every limit that nobody states. */
+  /** Runs before the worker's first claim, and lifts every limit that no process states. */
   async join(member: Membership, status: QueueStatus): Promise<void> {
     const link = this.#link
     const call = { signal: member.signal }
     const liftsAll = (): boolean => true
     this.#applying = member.chore(() => this.#apply(call))
     member.signal.addEventListener('abort', () => this.#endConflict(), { once: true })
-    if (this.#spent().length > 0 || limitsChange(status, this.stated, liftsAll) !== undefined)
+    if (this.#obsolete().length > 0 || limitsChange(status, this.stated, liftsAll) !== undefined)
       await this.#apply(call, liftsAll)
-    // The command creates the queue.
+    // Even an empty `configure` command creates the queue.
     else if (status.counts.waiting === 0) await link.configure({})
   }
 
-  look(member: Membership, status: QueueStatus): void {
+  /** Returns a job's retry policy, in which its own options outrank its queue's. `isDefault`: none sets `attempts`. */
+  retriesOf(header: JobHeader): RetryPolicy & { readonly isDefault: boolean } {
+    const { attemptsMax = this.stated.attempts ?? header.queueAttempts, backoff = this.current.backoff } =
+      header
+    return { attempts: attemptsMax ?? this.current.attempts, backoff, isDefault: attemptsMax === undefined }
+  }
+
+  /** Repairs the queue's limits if they differ. The oldest worker also reports options that conflict for long. */
+  check(member: Membership, status: QueueStatus): void {
     const isOldest = member.rank === 0
-    const isDue = this.#withdrawn.size > 0 || (isOldest && this.#spent().length > 0)
+    const isDue = this.#withdrawn.size > 0 || (isOldest && this.#obsolete().length > 0)
     if (isDue || limitsChange(status, this.stated) !== undefined) this.#applying?.request()
     if (!isOldest || this.#conflicts.length === 0) return this.#endConflict()
     const { store, world, keys } = this.#link
@@ -78,22 +89,22 @@ export class WorkerSettings {
     this.#conflict = undefined
   }
 
-  /** Returns whether there is anything to apply. */
-  #take(statements: readonly StoredStatement[]): boolean {
+  /** Merges the statements. Returns whether there is anything to apply. */
+  #merge(statements: readonly StoredStatement[]): boolean {
     const { stated, conflicts } = mergedSettings(statements)
     const isChanged = JSON.stringify(stated) !== JSON.stringify(this.stated)
     for (const name of Object.keys(this.stated)) this.#withdrawn.add(name)
     for (const name of Object.keys(stated)) this.#withdrawn.delete(name)
-    if (ordering in stated) this.#orderedJobs = undefined
+    if (orderOption in stated) this.#orderedJobs = undefined
     this.#statements = statements
     this.#conflicts = conflicts
     this.stated = stated
     this.current = settingsFrom(stated)
-    return isChanged || this.#spent().length > 0
+    return isChanged || this.#obsolete().length > 0
   }
 
-  /** The statements without a lease that may have served their purpose. */
-  #spent(statements = this.#statements): StoredStatement[] {
+  /** Returns the statements of departed producers that can go, unless one of their jobs is unfinished. */
+  #obsolete(statements = this.#statements): StoredStatement[] {
     const nowMs = this.#link.world.clock.wallMs()
     const isRunning = ({ kv, untilMs }: StoredStatement): boolean =>
       nowMs < untilMs || statements.some((other) => other.kv.key.startsWith(`${kv.key}/`))
@@ -102,25 +113,26 @@ export class WorkerSettings {
     )
   }
 
-  /** Works from a fresh read, since the watch may lag behind the limits. */
+  /** Deletes obsolete statements and updates the limits. It reads again, since the watch may lag behind. */
   async #apply(call: CallOptions, mayLift?: (name: string) => boolean): Promise<void> {
     const link = this.#link
     let { status, statements } = await readStatements(link, call)
-    for (const spent of this.#spent(statements)) {
-      const { key, modRevision } = spent.kv
-      if (!isCovered(spent, statements) && (await this.#hasJobsOf(key, call))) continue
+    for (const obsolete of this.#obsolete(statements)) {
+      const { key, modRevision } = obsolete.kv
+      if (!isCovered(obsolete, statements) && (await this.#hasJobsOf(key, call))) continue
       await link.store.txn({ compare: [writtenAt(key, modRevision)], then: [deleteKey(key)] }, call)
       ;({ status, statements } = await readStatements(link, call))
     }
     const { stated } = mergedSettings(statements)
-    // The watch brings a later state in its turn.
-    if (mayLift !== undefined) this.#take(statements)
-    const lifted = [...this.#withdrawn].filter((name) => name !== ordering || !this.#keepsOrder(status))
+    // Only a join adopts this reading. Later ones could overtake the watch.
+    if (mayLift !== undefined) this.#merge(statements)
+    const lifted = [...this.#withdrawn].filter((name) => name !== orderOption || !this.#keepsOrder(status))
     const change = limitsChange(status, stated, mayLift ?? ((name) => lifted.includes(name)))
     if (change !== undefined) await link.configure(change)
     for (const name of lifted) this.#withdrawn.delete(name)
   }
 
+  /** Whether the order by key must stay, because jobs that were added under it may be unfinished. */
   #keepsOrder(status: QueueStatus): boolean {
     const { limits, totals, counts, retrying } = status
     this.#orderedJobs ??= totals.added
@@ -130,17 +142,17 @@ export class WorkerSettings {
     )
   }
 
-  /** Searches from the back, and then reads only the job that it has found, for as long as that is unfinished. */
+  /** Whether an unfinished job was added under this statement. Later calls first read the job that was found. */
   async #hasJobsOf(key: string, call: CallOptions): Promise<boolean> {
     const link = this.#link
-    const isOne = (job: StoredJob | undefined): boolean =>
+    const isAddedUnderIt = (job: StoredJob | undefined): boolean =>
       job !== undefined && !hasEnded(job) && String(headerIn(job.body).statedBy) === lastSegment(key)
     const witness = this.#witnesses.get(key)
-    if (witness !== undefined && isOne(await link.get(witness, call))) return true
+    if (witness !== undefined && isAddedUnderIt(await link.get(witness, call))) return true
     await emptyInbox(link, call)
     for (const state of searchedStates)
       for await (const jobs of link.pages({ state, limit: 500, isDescending: true }, call)) {
-        const found = jobs.find(isOne)
+        const found = jobs.find(isAddedUnderIt)
         if (found === undefined) continue
         this.#witnesses.set(key, found.id)
         return true
@@ -150,7 +162,7 @@ export class WorkerSettings {
   }
 }
 
-/** Once workers state all its options, a deploy of the workers decides about them. */
+/** Whether workers state all of this statement's options. A deploy of the workers then decides about them. */
 function isCovered({ options }: StoredStatement, statements: readonly StoredStatement[]): boolean {
   return Object.keys(options).every((name) =>
     statements.some((each) => each.kind === 'worker' && name in each.options),

@@ -50,7 +50,7 @@ export class JobSource {
   /** The limiter of the running workers. */
   #limiter: RateLimit | undefined
   #limiting: Chore | undefined
-  #onLook: ((status: QueueStatus) => void) | undefined
+  #onStatus: ((status: QueueStatus) => void) | undefined
 
   constructor(worker: QueueBase<WorkerOptions>, data: QueueData, sink: JobSink) {
     const { link, works } = data
@@ -81,8 +81,8 @@ export class JobSource {
       ownSettings: () => ({ limiter }),
       onStatements: (kvs) => this.#seeLimiters(statementsIn(link.keys, kvs)),
       onJoin: (member) => this.#join(member),
-      onLook: (status) => this.#onLook?.(status),
-      onShort: (reply) => {
+      onStatus: (status) => this.#onStatus?.(status),
+      onShortClaim: (reply) => {
         this.#turn = undefined
         sink.onShort(reply)
       },
@@ -143,7 +143,7 @@ export class JobSource {
         .run({ commands: [{ queue: data.link.queue, type: 'configure', meta }] })
         .catch(ifError('no-space'))
     })
-    this.#onLook = (status) => {
+    this.#onStatus = (status) => {
       if (data.world.clock.monotonicMs() < dueMs) return
       dueMs = data.world.clock.monotonicMs() + sweepMs
       sweeping.request()
@@ -157,7 +157,7 @@ export class JobSource {
   }
 
   async #work(claim: Claim): Promise<void> {
-    const hold = new Hold(this.loop, claim)
+    const hold = new Hold(this.loop.slots, claim)
     const job = Job.fromEntry(this.#worker, Entry.of(this.#data.name, claim.job), hold)
     const registers = [this.holds, this.#data.holds]
     job.token = tokenOf(claim.job)

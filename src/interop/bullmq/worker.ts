@@ -142,7 +142,9 @@ export class Worker<
     if (this.#isPaused) return
     this.#isPaused = true
     this.#allow()
-    const stopped = Promise.resolve(this.#source?.loop.idle()).then(() => this.#isPaused && this.#stop())
+    const stopped = Promise.resolve(this.#source?.loop.slots.idle()).then(
+      () => this.#isPaused && this.#stop(),
+    )
     if (!doNotWaitActive) await stopped
     this.emit('paused')
   }

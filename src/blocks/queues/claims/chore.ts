@@ -8,7 +8,7 @@ import type { QueueLink } from '../queue-link.ts'
 
 const retryMs = 500
 
-/** Background work that runs after each request, one run at a time, and again after a failure. */
+/** A queue's background task. It runs after each `request`, never twice at once, and again after a failure. */
 export class Chore {
   readonly #link: QueueLink
   readonly #signal: AbortSignal

@@ -1,17 +1,17 @@
 import type { Clock } from '../../../core/contracts/world.ts'
 
 /** A job that was claimed in advance goes back to the queue if it has not started within this time. */
-export const holdMs = 100
-/** Half of that is planned, so jobs go back only if the handlers have really slowed down. */
-const plannedMs = holdMs / 2
+export const maxBufferedMs = 100
+/** The sizer plans for half of that time, so jobs go back only if the handlers have really slowed down. */
+const plannedMs = maxBufferedMs / 2
 const maxPrefetch = 1_000
-/** A few quick jobs prove little. So a wrong guess returns at most `maxGrowth` jobs for each one that ran. */
+/** A few quick jobs prove little. With these bounds, a wrong guess returns at most `maxGrowth` jobs per job run. */
 const minJobs = 20
 const maxGrowth = 16
-/** Beyond either, the past counts half. */
-const memory = { jobs: 2_000, busyMs: 1_000 }
+/** When the sample reaches either size, it is halved, so that recent jobs count more. */
+const maxSample = { jobs: 2_000, busyMs: 1_000 }
 
-/** Measures how fast a worker's handlers finish jobs, leaving out the time that they wait for the store. */
+/** Chooses a worker's prefetch by how fast its handlers finish jobs. Time spent waiting for jobs does not count. */
 export class ClaimSizer {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   #jobs = 0
@@ -23,7 +23,7 @@ export class ClaimSizer {
     this.#clock = clock
   }
 
-  /** Jobs arrive while the worker has none. */
+  /** Call this when jobs arrive while the worker has none. */
   becameBusy(): void {
     this.#countedAtMs = this.#clock.monotonicMs()
   }
@@ -33,7 +33,7 @@ export class ClaimSizer {
     this.#jobs += 1
     this.#busyMs += nowMs - this.#countedAtMs
     this.#countedAtMs = this.#finishedAtMs = nowMs
-    if (this.#jobs < memory.jobs && this.#busyMs < memory.busyMs) return
+    if (this.#jobs < maxSample.jobs && this.#busyMs < maxSample.busyMs) return
     this.#jobs /= 2
     this.#busyMs /= 2
   }
@@ -42,9 +42,9 @@ export class ClaimSizer {
     this.#jobs = this.#busyMs = 0
   }
 
-  /** How many jobs to hold beyond the slots. None unless a job has just finished, since the next ones may be slow. */
+  /** Returns how many jobs to prefetch: none unless a job has just finished, since the next ones may be slow. */
   prefetch(concurrency: number): number {
-    if (this.#jobs < minJobs || this.#clock.monotonicMs() - this.#finishedAtMs > holdMs) return 0
+    if (this.#jobs < minJobs || this.#clock.monotonicMs() - this.#finishedAtMs > maxBufferedMs) return 0
     const startable = Math.floor(this.#jobs * Math.min(maxGrowth, plannedMs / this.#busyMs))
     return Math.max(0, Math.min(maxPrefetch, startable - concurrency))
   }

@@ -6,12 +6,11 @@ import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import { retry } from '../../../core/contracts/waiting.ts'
 import type { JobUpdate, QueueLink } from '../queue-link.ts'
 
-/**
- * A function that computes an update from a job's stored state, and runs again after a conflicting write. The
- * update must set `ifDelivery`, and also `ifVersion` if it depends on the job's progress or payload.
- */
+// Computes an update from a job's stored state, and runs again after a conflicting write. The update must set
+// `ifDelivery`, and also `ifVersion` if it depends on the job's progress or payload.
 export type Decide = (job: StoredJob) => JobUpdate | Promise<JobUpdate>
 
+/** The worker, as its claims see it. */
 export interface ClaimOwner {
   readonly link: QueueLink
   readonly closing: AbortSignal
@@ -25,26 +24,25 @@ export interface ClaimOwner {
 
 const endTimeoutMs = 60_000
 
-/**
- * One delivery of a job to this process. Its writes run in order, and reject with `stale-token` after the
- * delivery ends.
- */
+// A worker's hold on one delivery of a job: the time from the claim until the job's outcome is stored. It writes the
+// job's changes in order. After the delivery has ended, writes reject with `stale-token`.
 export class Claim {
   /** The job as this process last saw it. */
   job: ClaimedJob
+  /** Whether a rate limit applies to the job. */
   readonly isRated: boolean
   /** Fires when the job was taken away, or the worker has lost its lease or was closed. */
   readonly lost = new LazySignal()
   /** Whether the store has confirmed that this delivery of the job has ended. */
   isOver = false
-  /** A job that has not started by then, on the monotonic clock, goes back to the queue. */
+  /** If the job has not started by this time, on the monotonic clock, it goes back to the queue. */
   readonly startByMs: number | undefined
-  /** When a look at the running jobs first missed a sign of life, on the monotonic clock. Each sign clears it. */
+  /** Since when the job has shown no sign of life, such as progress, on the monotonic clock. See `silent-jobs.ts`. */
   silentSinceMs: number | undefined
-  /** When its handler began, on the monotonic clock. Only a serverless client notes it. */
-  beganMs = 0
+  /** When the handler started, on the monotonic clock. Only a serverless client sets it. */
+  startedAtMs = 0
   readonly #owner: ClaimOwner
-  #changing: Promise<unknown> | undefined
+  #lastChange: Promise<unknown> | undefined
 
   constructor(owner: ClaimOwner, job: ClaimedJob, isRated: boolean, startByMs?: number) {
     this.#owner = owner
@@ -53,7 +51,7 @@ export class Claim {
     this.startByMs = startByMs
   }
 
-  /** Reads the clock, since a process that was frozen runs pending callbacks before the timer that fires `lost`. */
+  /** Whether the worker still has the job. It checks the lease, since after a freeze `lost` may fire too late. */
   get isHeld(): boolean {
     return this.lost.fired === undefined && this.#owner.hasLeaseOf(this)
   }
@@ -61,8 +59,8 @@ export class Claim {
   /** Updates the job and keeps it active. Returns false if a condition of `txn` fails. */
   change(decide: Decide): Promise<boolean> {
     this.silentSinceMs = undefined
-    const changed = this.#changing?.then(() => this.#write(decide)) ?? this.#write(decide)
-    this.#changing = changed.catch(() => {})
+    const changed = this.#lastChange?.then(() => this.#write(decide)) ?? this.#write(decide)
+    this.#lastChange = changed.catch(() => {})
     return changed
   }
 
@@ -72,32 +70,32 @@ export class Claim {
    * condition of `txn` fails.
    */
   async end(decide: Decide): Promise<boolean> {
-    if (this.#changing !== undefined) await this.#changing
+    if (this.#lastChange !== undefined) await this.#lastChange
     const written = this.#write(decide)
     this.#owner.free(this)
     try {
       return await written
     } catch (error) {
-      if (!isStoreFull(error) && !this.#mayRepeat(error)) throw error
+      if (!isStoreFull(error) && !this.#mayRetry(error)) throw error
       const { link, closing: signal } = this.#owner
-      const again = (): Promise<boolean> =>
+      const writeWithRetries = (): Promise<boolean> =>
         retry(link.world, () => this.#write(decide), {
           timeoutMs: endTimeoutMs + (link.world.maxOutageMs ?? 0),
           backoff: { minMs: 50, maxMs: 2_000 },
-          mayRepeat: (failure) => this.#mayRepeat(failure),
+          mayRepeat: (failure) => this.#mayRetry(failure),
           signal,
         })
-      const whenFull = (failure: unknown): Promise<boolean> => {
+      const waitIfFull = (failure: unknown): Promise<boolean> => {
         if (!isStoreFull(failure)) throw failure
-        return this.#owner.untilRoom(this, again)
+        return this.#owner.untilRoom(this, writeWithRetries)
       }
-      return await (isStoreFull(error) ? whenFull(error) : again().catch(whenFull))
+      return await (isStoreFull(error) ? waitIfFull(error) : writeWithRetries().catch(waitIfFull))
     }
   }
 
-  #mayRepeat(error: unknown): boolean {
-    const mayPass = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
-    return mayPass && !isStoreFull(error) && !this.#owner.closing.aborted
+  #mayRetry(error: unknown): boolean {
+    const isTransient = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
+    return isTransient && !isStoreFull(error) && !this.#owner.closing.aborted
   }
 
   async #write(decide: Decide): Promise<boolean> {
@@ -108,9 +106,10 @@ export class Claim {
       const version = await link.update(update)
       if (version === 'compare') return false
       if (version !== undefined) {
-        this.#changed(update.change, version)
+        this.#applyLocally(update.change, version)
         return true
       }
+      // A precondition has failed: either the job has changed, or this delivery is over.
       const stored = await link.get(this.job.id)
       if (isSameDelivery(this.job, stored)) this.job = { ...this.job, ...stored }
       else this.isOver = true
@@ -118,9 +117,9 @@ export class Claim {
     throw staleToken(this.job.fence)
   }
 
-  #changed(change: JobChange, version: number): void {
+  #applyLocally(change: JobChange, version: number): void {
     if (change.state !== undefined) this.isOver = true
-    // A change without `ifVersion` may have followed another's, which this process has not seen.
+    // Without `ifVersion`, the change may have followed another process's change, so `this.job` cannot be updated.
     else if (change.ifVersion !== undefined) {
       const { job } = this
       const { note = job.note, body = job.body, attempts = job.attempts, priority = job.priority } = change
@@ -133,12 +132,12 @@ export function isSameDelivery(job: StoredJob, other: StoredJob | undefined): bo
   return other?.delivery === job.delivery && other.worker === job.worker
 }
 
-/** Puts a claimed job back without costing it an attempt. */
+/** The change that puts a claimed job back without costing it an attempt. */
 export function unclaimed({ id, delivery, attempts }: StoredJob): JobChange {
   return { id, ifDelivery: delivery, state: 'waiting', attempts: attempts - 1 }
 }
 
-/** The conditions that an active job is still exactly as given. */
+/** A change that sets nothing, and holds only if the active job is still exactly as given. */
 export function unchanged({ id, delivery, version }: StoredJob): JobChange {
   return { id, ifDelivery: delivery, ifVersion: version }
 }

@@ -1,4 +1,4 @@
-import type { ProcessRecord } from '../../../core/base/version.ts'
+import { type ProcessRecord, version } from '../../../core/base/version.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
@@ -17,12 +17,11 @@ import type { QueueLink } from '../queue-link.ts'
 import { Chore } from './chore.ts'
 import type { Decide } from './claim.ts'
 import { statementRange } from '../stored-statements.ts'
-import { version } from '../../../core/base/version.ts'
 
-/** In `members/WORKER`. */
+/** A worker's record, stored on its lease in the key `members/WORKER`. */
 export interface MemberRecord extends ProcessRecord {
   readonly program: string
-  /** Of the whole queue. Only the oldest worker reports them. */
+  /** The rates of the whole queue. Only the oldest worker reports them. */
   readonly perSecond?: QueueCounts
 }
 
@@ -32,34 +31,36 @@ export interface MemberParts {
   readonly nameSuffix?: string
   /** This worker's settings for the queue, which go into its record. */
   readonly ownSettings?: () => object
-  /** Gets the keys of `statementRange`, at the join and after each change. */
+  /** Gets the keys in which all processes state their options, at the join and after each change. */
   readonly onStatements?: (kvs: Iterable<KeyValue>) => void
   /** Ends the delivery of a job whose worker is gone. */
   readonly recover: Decide
 }
 
 const tickMs = 1_000
-const idleTicks = 10
-const turnMs = 100
-const maxTurns = 5
+const ticksPerIdlePoll = 10
+/** Before a chore, a worker waits this long for each older worker, up to `seniorWorkers` of them. */
+const staggerMs = 100
+const seniorWorkers = 5
 const maxLoggedIds = 20
 const clockStepMs = 500
 /** Every worker sees each report of the queue's rates, so a larger fleet gets them less often. */
 const reportMsPerMember = 250
 
-/** A worker's name for the time of one lease. It watches the other workers, and takes back the jobs of those that are gone. */
+// A worker's membership in its queue: a random name, registered under one lease. While it lasts, the worker watches
+// the other members, polls the queue's status, and takes back the jobs of workers that are gone.
 export class Membership {
   readonly name: string
   readonly lease: KeptLease
   /** Fires when the membership ends. */
   readonly signal: AbortSignal
-  /** Set when something happens in the queue. An idle queue is looked at less often. */
+  /** Set when something happens in the queue. An idle queue's status is polled less often. */
   isActive = true
   /** The number of older workers. */
   rank = 0
   readonly #parts: MemberParts
   readonly #meter = new QueueMeter()
-  /** The oldest first. */
+  /** The names of all members, oldest first. */
   #members: readonly string[] = []
   readonly #senior = createDeferred<void>()
   #reportAtMs = -Infinity
@@ -76,59 +77,58 @@ export class Membership {
     return this.#members.length
   }
 
-  /** Whether this is one of the few oldest workers, which watch for chores. */
+  /** Whether this is one of the few oldest workers, which watch the store for maintenance work. */
   get isSenior(): boolean {
-    return this.rank < maxTurns
+    return this.rank < seniorWorkers
   }
 
   untilSenior(): Promise<void> {
     return this.#senior.promise
   }
 
-  /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
+  /** Registers the worker. This precedes its first claim, so a worker that has jobs and no key is gone for good. */
   async join(): Promise<QueueStatus> {
     const { link, program, ownSettings, onStatements } = this.#parts
     const call = { signal: this.signal }
     await untilOlderProcessesLeave(link, link.keys.of('members', ''), this.signal)
     const record = { althing: version, program, ...ownSettings?.() }
     const put = putJson(link.keys.of('members', this.name), record, this.lease.id)
-    const { replies } = await link.store.txn(
-      { then: [put, { op: 'range', ...statementRange(link.keys) }] },
-      call,
-    )
+    const readStatements = { op: 'range', ...statementRange(link.keys) } as const
+    const { replies } = await link.store.txn({ then: [put, readStatements] }, call)
     if (replies[1]?.op === 'range') onStatements?.(replies[1].kvs)
-    // The stored format can change until the queue has a member. In a full store, the upkeep completes the migration.
+    // The stored format can change until the queue has a member. If the store is full, the upkeep migrates later.
     await link.jobs.migrate(link.queue, call).catch((error: unknown) => {
       if (!isStoreFull(error)) throw error
     })
     const status = await link.status(call)
-    this.#meter.look(link.world.clock.monotonicMs(), status.totals)
+    this.#meter.sample(link.world.clock.monotonicMs(), status.totals)
     return status
   }
 
-  /** Work that any worker may do. Younger ones wait a moment, so they seldom collide with the oldest and never depend on it. */
+  // Wraps a task that any worker may do. Younger workers wait a moment first, so they seldom collide with the oldest,
+  // and never depend on it.
   chore(work: () => Promise<unknown>): Chore {
     const { link } = this.#parts
     return new Chore(link, this.signal, async () => {
-      const rank = Math.min(maxTurns, this.rank)
-      if (rank > 0) await pause(link.world, rank * turnMs, this.signal)
+      const rank = Math.min(seniorWorkers, this.rank)
+      if (rank > 0) await pause(link.world, rank * staggerMs, this.signal)
       if (!this.signal.aborted) await work()
     })
   }
 
-  /** Runs until the membership ends or its key is gone. Calls `onLook` each second while the queue is active, and otherwise every ten. */
+  /** Runs until the membership ends or its key is gone. `onStatus` runs each second, or every ten in an idle queue. */
   async serve(
-    onLook: (status: QueueStatus) => void,
+    onStatus: (status: QueueStatus) => void,
     onMembers: (countBefore: number) => void,
   ): Promise<void> {
     const { link } = this.#parts
-    const looking = new Chore(link, this.signal, async () => {
+    const polling = new Chore(link, this.signal, async () => {
       const status = await link.status({ signal: this.signal })
-      onLook(status)
+      onStatus(status)
       await this.recoverLost(status)
-      await this.#report(status)
+      await this.#reportRates(status)
     })
-    void this.#tick(looking)
+    void this.#tick(polling)
     await new Promise<void>((resolve, reject) => {
       const onState = ({ kvs, changed }: RangeState): void => {
         const { count } = this
@@ -139,13 +139,12 @@ export class Membership {
         if (this.isSenior) this.#senior.resolve()
         this.#parts.onStatements?.(kvs.values())
         onMembers(count)
-        if (changed?.every((key) => kvs.has(key)) !== true) looking.request()
+        const mayHaveLostMember = changed === undefined || changed.some((key) => !kvs.has(key))
+        if (mayHaveLostMember) polling.request()
       }
       const { store, world, keys } = link
-      followRange({ store, world, range: statementRange(keys), signal: this.signal, onState }).then(
-        resolve,
-        reject,
-      )
+      const range = statementRange(keys)
+      followRange({ store, world, range, signal: this.signal, onState }).then(resolve, reject)
     })
   }
 
@@ -159,7 +158,7 @@ export class Membership {
   async takeBack(worker: string): Promise<void> {
     const { link, recover } = this.#parts
     const end = async (job: StoredJob): Promise<unknown> => await link.update(await recover(job))
-    // The next look finds those that have changed meanwhile.
+    // If a job changes meanwhile, its update fails, and the next poll finds it again.
     this.isActive = true
     for await (const jobs of link.pages({ state: 'active', worker, limit: 500 }))
       await Promise.all(jobs.map(end))
@@ -169,20 +168,20 @@ export class Membership {
     const { link } = this.#parts
     const { store, world, keys } = link
     if ((await store.range({ key: keys.of('members', worker), countOnly: true })).count > 0) return
-    const first = await link.jobs.list(link.queue, { state: 'active', worker, limit: maxLoggedIds })
+    const firstPage = await link.jobs.list(link.queue, { state: 'active', worker, limit: maxLoggedIds })
     world.logger.log('warn', 'a worker has disappeared; recovering its jobs', {
       queue: keys.prefix,
       worker,
       jobs,
-      ids: first.jobs.map(({ id }) => nameOfSegment(id)),
+      ids: firstPage.jobs.map(({ id }) => nameOfSegment(id)),
     })
     await this.takeBack(worker)
   }
 
-  async #report({ totals }: QueueStatus): Promise<void> {
+  async #reportRates({ totals }: QueueStatus): Promise<void> {
     const { link, program, ownSettings } = this.#parts
     const nowMs = link.world.clock.monotonicMs()
-    const perSecond = this.#meter.look(nowMs, totals)
+    const perSecond = this.#meter.sample(nowMs, totals)
     if (this.#members[0] !== this.name) return
     if (Object.values(perSecond).some((rate) => rate > 0)) this.isActive = true
     if (!this.#meter.isNews(perSecond) || nowMs < this.#reportAtMs) return
@@ -192,20 +191,21 @@ export class Membership {
       then: [putJson(key, { althing: version, program, ...ownSettings?.(), perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
-    this.#reportAtMs = nowMs + Math.min(idleTicks * tickMs, (this.count - 1) * reportMsPerMember)
+    this.#reportAtMs = nowMs + Math.min(ticksPerIdlePoll * tickMs, (this.count - 1) * reportMsPerMember)
   }
 
-  async #tick(looking: Chore): Promise<void> {
+  async #tick(polling: Chore): Promise<void> {
     const { world } = this.#parts.link
     const offsetMs = (): number => world.clock.wallMs() - world.clock.monotonicMs()
     for (let ticks = 1; !this.signal.aborted; ticks++) {
       const beforeMs = offsetMs()
       await pause(forUpkeep(world), untilTickMs(world.clock, tickMs), this.signal)
-      // A step of the clock may have made jobs due.
+      // If the wall clock was set, jobs may have become due.
       const hasStepped = Math.abs(offsetMs() - beforeMs) > clockStepMs
-      if (!this.isActive && !hasStepped && ticks % idleTicks !== 0 && !world.clock.isFake) continue
+      const isPollDue = this.isActive || hasStepped || ticks % ticksPerIdlePoll === 0 || world.clock.isFake
+      if (!isPollDue) continue
       this.isActive = false
-      looking.request()
+      polling.request()
     }
   }
 }

@@ -4,35 +4,37 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import type { QueueLink } from '../queue-link.ts'
 import type { Membership } from './membership.ts'
 
-/** How long each backup waits after a notice, before it checks that the work was taken. */
+/** How long each backup worker waits after a notice, before it checks that the work was taken. */
 const backupDelaysMs = [50, 250]
 
-interface Sleeper {
+interface IdleWorker {
   wake(): void
-  /** A job may have been taken from this worker. `isUnlikely`: a subscription has merely begun. */
-  check(isUnlikely: boolean): void
+  /** A job may have been taken from this worker. That is unlikely if a subscription has merely begun. */
+  checkForLoss(isUnlikely: boolean): void
 }
 
-/**
- * Decides which notices a worker hears. Normally it hears only the engine's offers to itself. An offer may reach a
- * worker that is dead or blocked, so the two oldest workers are backups: they hear of all work, and claim a little later.
- * Without further workers, or while the engine makes no offers, everyone hears of all work and claims at once.
- */
+// Decides which of the engine's notices wake an idle worker. The engine keeps a list of idle workers, and offers new
+// jobs to one of them. Normally a worker subscribes only to its own offers.
+//
+// An offer may reach a worker that is dead or blocked. So the two oldest workers are backups: they subscribe to all
+// notices, and claim a little later. If there are only two workers, or the engine makes no offers, every worker
+// subscribes to all notices and claims at once.
 export class Wakeups {
   readonly #link: QueueLink
   readonly #member: Membership
-  readonly #sleeper: Sleeper
-  #idle: ClaimReply['idle']
+  readonly #worker: IdleWorker
+  /** The worker's place on the idle list, as of its last claim. `undefined` while the engine makes no offers. */
+  #idlePlace: ClaimReply['idle']
   #isOffered = false
   #isCheckDue = false
-  #delay: Timer | undefined
+  #backupTimer: Timer | undefined
   #stopAll: (() => void) | undefined
   #stopOwn: (() => void) | undefined
 
-  constructor(link: QueueLink, member: Membership, sleeper: Sleeper) {
+  constructor(link: QueueLink, member: Membership, worker: IdleWorker) {
     this.#link = link
     this.#member = member
-    this.#sleeper = sleeper
+    this.#worker = worker
     member.signal.addEventListener('abort', () => this.#subscribe(), { once: true })
     this.#subscribe()
   }
@@ -42,50 +44,56 @@ export class Wakeups {
   }
 
   get hearsAll(): boolean {
-    return this.#idle === undefined || this.#member.rank < backupDelaysMs.length
+    return this.#idlePlace === undefined || this.#member.rank < backupDelaysMs.length
   }
 
   /** Whether the worker must claim even without a free slot, so that the engine offers the work to another. */
   get mustPassOn(): boolean {
-    return this.#idle !== undefined && (this.#isCheckDue || (this.#isOffered && this.#idle !== 'unlisted'))
+    return (
+      this.#idlePlace !== undefined &&
+      (this.#isCheckDue || (this.#isOffered && this.#idlePlace !== 'unlisted'))
+    )
   }
 
+  /** Call this when the worker sends a claim, which answers all earlier notices. */
   claiming(): void {
-    this.#delay?.cancel()
-    this.#delay = undefined
+    this.#backupTimer?.cancel()
+    this.#backupTimer = undefined
     this.#isOffered = this.#isCheckDue = false
   }
 
   claimed({ idle }: ClaimReply): void {
-    if (idle === this.#idle) return
-    this.#idle = idle
+    if (idle === this.#idlePlace) return
+    this.#idlePlace = idle
     this.#subscribe()
   }
 
   membersChanged(countBefore: number): void {
     this.#subscribe()
-    if (this.wantsOffers !== countBefore > backupDelaysMs.length) this.#sleeper.wake()
+    const wantedOffers = countBefore > backupDelaysMs.length
+    if (this.wantsOffers !== wantedOffers) this.#worker.wake()
   }
 
   /** Makes sure that this worker or an idle one looks for jobs. */
   checkForWork(): void {
     this.#isCheckDue = true
-    this.#sleeper.wake()
+    this.#worker.wake()
   }
 
-  /** Each subscription begins with a notice, so none is lost in the change. */
+  /** Starts and stops the two subscriptions as needed. Each begins with a notice, so a switch loses none. */
   #subscribe(): void {
     const { jobs, queue } = this.#link
     const { name, signal } = this.#member
     const needsAll = !signal.aborted && this.hearsAll
-    const needsOwn = !signal.aborted && this.#idle !== undefined
-    if (needsAll) this.#stopAll ??= detached(() => jobs.listen(queue, (...heard) => this.#hearAny(...heard)))
+    const needsOwn = !signal.aborted && this.#idlePlace !== undefined
+    if (needsAll)
+      this.#stopAll ??= detached(() => jobs.listen(queue, (...args) => this.#onQueueNotice(...args)))
     if (needsOwn)
-      this.#stopOwn ??= detached(() => jobs.listen(queue, (...heard) => this.#hearOwn(...heard), name))
+      this.#stopOwn ??= detached(() => jobs.listen(queue, (...args) => this.#onOwnNotice(...args), name))
     if (!needsAll) {
       this.#stopAll?.()
-      this.#delay?.cancel()
-      this.#stopAll = this.#delay = undefined
+      this.#backupTimer?.cancel()
+      this.#stopAll = this.#backupTimer = undefined
     }
     if (!needsOwn) {
       this.#stopOwn?.()
@@ -93,18 +101,18 @@ export class Wakeups {
     }
   }
 
-  #hearAny(notice: QueueNotice, isInitial = false): void {
+  #onQueueNotice(notice: QueueNotice, isInitial = false): void {
     this.#member.isActive = true
-    if (notice === 'taken') this.#sleeper.check(isInitial)
-    const delayMs = this.#idle && backupDelaysMs[this.#member.rank]
+    if (notice === 'taken') this.#worker.checkForLoss(isInitial)
+    const delayMs = this.#idlePlace && backupDelaysMs[this.#member.rank]
     if (delayMs !== undefined)
-      this.#delay ??= this.#link.world.timers.after(delayMs, () => this.checkForWork())
-    else if (notice === 'work') this.#sleeper.wake()
+      this.#backupTimer ??= this.#link.world.timers.after(delayMs, () => this.checkForWork())
+    else if (notice === 'work') this.#worker.wake()
   }
 
-  #hearOwn(notice: QueueNotice, isInitial = false): void {
-    if (notice === 'taken') this.#sleeper.check(isInitial)
+  #onOwnNotice(notice: QueueNotice, isInitial = false): void {
+    if (notice === 'taken') this.#worker.checkForLoss(isInitial)
     this.#isOffered = true
-    this.#sleeper.wake()
+    this.#worker.wake()
   }
 }

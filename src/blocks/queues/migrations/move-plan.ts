@@ -1,3 +1,4 @@
+// Decides how one job of the 0.1 layout (an `OldEntry`) moves into the job store. It makes no calls itself.
 import { deleteKey } from '../../../core/block/key-operations.ts'
 import type { JobChange, JobToAdd, StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
@@ -5,12 +6,13 @@ import { resultJson } from '../../../core/contracts/values.ts'
 import { deadLetterCopy } from '../dead-letter-copy.ts'
 import { additionOf } from '../job-addition.ts'
 import { cancellation, endNotice, hasEnded, isReplaceable, resultEvent } from '../job-end.ts'
+import { workerLost } from '../job-errors.ts'
 import { headerIn, noteOf, noteText } from '../job-record.ts'
 import type { QueueKeys } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
 import { isCopy, jobOf, type OldEntry } from './dispatched-records.ts'
 
-/** The writes that commit together with the deletion of an entry. */
+/** The writes that commit together with the deletion of an entry's old records. */
 export interface Move {
   readonly add?: JobToAdd
   /** The dead letter whose id `add` takes. */
@@ -19,7 +21,7 @@ export interface Move {
   readonly writes?: readonly Operation[] | undefined
 }
 
-/** `current` is the job that the queue already has under the entry's id. */
+/** Plans the move of one entry. `current` is the job that the queue already has under the entry's id. */
 export function moveOf(
   link: QueueLink,
   entry: OldEntry,
@@ -39,14 +41,10 @@ export function moveOf(
   return { ...addition(link.keys, entry, job, nowMs), kept: hasEnded(job) ? [] : deadLetterCopy(current) }
 }
 
-/** Its worker is gone. The worker that claims it next knows whether it has an attempt left. */
+/** Counts the loss of an active job's worker. The worker that claims it next knows whether an attempt is left. */
 function orphaned(job: StoredJob): StoredJob {
   const losses = (noteOf(job).losses ?? 0) + 1
-  const failure = {
-    reason: 'worker-lost',
-    message: 'its worker stopped or lost its lease',
-    worker: job.worker,
-  } as const
+  const failure = { ...workerLost, worker: job.worker }
   const isUncounted = losses <= (headerIn(job.body).lossesMax ?? 0)
   return { ...job, attempts: job.attempts - Number(isUncounted), note: noteText({ failure, losses }) }
 }
@@ -63,18 +61,18 @@ function addition(keys: QueueKeys, entry: OldEntry, job: StoredJob, nowMs: numbe
   }
 }
 
-/** Without a job, its worker has completed it and kept no result. */
+/** Fills in the stand-in that kept the job's place. No `job` means that it has completed, and kept no result. */
 function filledStandIn(keys: QueueKeys, standIn: StoredJob, job: StoredJob | undefined): Move {
-  const same = { id: standIn.id, ifVersion: standIn.version, ifDelivery: standIn.delivery || undefined }
+  const asBefore = { id: standIn.id, ifVersion: standIn.version, ifDelivery: standIn.delivery || undefined }
   const { dependents } = noteOf(standIn)
   if (job !== undefined && !hasEnded(job))
-    return { change: { ...same, ...fieldsOf(job), note: noteText({ ...noteOf(job), dependents }) } }
+    return { change: { ...asBefore, ...fieldsOf(job), note: noteText({ ...noteOf(job), dependents }) } }
   const fields = job === undefined ? ({ state: 'completed', body: '', note: '' } as const) : fieldsOf(job)
   const event = resultEvent(resultJson('result', job && noteOf(job).result))
   return {
-    change: { ...same, ...fields, event },
+    change: { ...asBefore, ...fields, event },
     writes:
-      dependents === undefined ? [] : endNotice(keys, same.id, dependents, fields.state === 'completed'),
+      dependents === undefined ? [] : endNotice(keys, asBefore.id, dependents, fields.state === 'completed'),
   }
 }
 

@@ -1,6 +1,5 @@
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { type CallOptions, limitsOf, type WriteOptions } from '../../../core/contracts/store.ts'
-import { JobIntake } from '../../queues/job-intake.ts'
 import { assertFits, dataTextIn } from '../../queues/job-record.ts'
 import type { QueueLink } from '../../queues/queue-link.ts'
 import { type JobData, jobOf, stagedText, workIn } from './job-data.ts'
@@ -25,7 +24,7 @@ export class JobStaging {
     const data = stagedText(staged)
     assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
     const additions = jobs.map((job) => jobOf(link, job, data))
-    return (await JobIntake.of(link).addIn(transaction, additions, options)).every(Boolean)
+    return (await link.intake.addIn(transaction, additions, options)).every(Boolean)
   }
 
   /** Reads the job that starts this run, if it has committed and no worker has finished it. */
