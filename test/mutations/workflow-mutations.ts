@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts'
 export const workflowMutations: readonly Mutation[] = [
   {
     name: 'slow-step-is-stopped-unasked',
-    file: 'blocks/workflows/engine/run-context.ts',
+    file: 'blocks/workflows/engine/activity-options.ts',
     find: 'limit === undefined ? Infinity :',
     replace: 'limit === undefined ? 300_000 :',
     source: 'a default timeout discards work that is only slow, and repeats it',
@@ -85,7 +85,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'parked-rollback-is-never-replayed',
     file: 'blocks/workflows/engine/compensations.ts',
-    find: 'scheduler.wait(world.clock.wallMs() + replayMs)',
+    find: 'scheduler.wait(world.clock.wallMs() + replayEveryMs)',
     replace: 'void world',
     source: 'a deploy may bring the compensation back',
     test: 'blocks/workflows/parked-retries.test.ts',
@@ -103,7 +103,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'resume-reorders-outcomes',
     file: 'blocks/workflows/engine/calls.ts',
-    find: 'scheduler.reserve(known.order)',
+    find: 'scheduler.reserve(recorded.order)',
     replace: 'void scheduler',
     source: 'repeated names are numbered in the order of their calls',
     test: 'blocks/workflows/repair.test.ts',
@@ -147,8 +147,8 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'accepted-signal-is-dropped',
-    file: 'blocks/workflows/engine/journal.ts',
-    find: 'return first !== -1',
+    file: 'blocks/workflows/engine/next-run.ts',
+    find: 'return hasNextRun',
     replace: 'return false',
     source: 'an accepted signalWithStart must reach a run',
     test: 'blocks/workflows/accounting.test.ts',
@@ -175,7 +175,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'cancellation-is-overtaken',
     file: 'blocks/workflows/engine/journal.ts',
-    find: "if (this.#isRunning) expect.push({ is: 'not-cancelled', path })",
+    find: "if (this.#isStoredAsRunning) expect.push({ is: 'not-cancelled', path })",
     replace: '',
     source: 'a saga must not complete after its cancellation was acknowledged',
     test: 'blocks/workflows/saga.test.ts',
@@ -287,17 +287,17 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-cancel-needs-a-heartbeat',
-    file: 'blocks/workflows/engine/activity.ts',
-    find: 'if (abortsOnCancel)',
-    replace: 'if (false)',
+    file: 'blocks/workflows/engine/attempt-runner.ts',
+    find: 'if (!this.#abortsOnCancel) return',
+    replace: 'return',
     source: 'a stop reaches a step that writes nothing',
     test: 'blocks/workflows/outcomes.test.ts',
     title: 'cancel of the agent',
   },
   {
     name: 'workflow-cancel-is-never-stored',
-    file: 'blocks/workflows/engine/execution.ts',
-    find: 'await this.scheduler.save()',
+    file: 'blocks/workflows/engine/attempt-runner.ts',
+    find: 'await scheduler.save()',
     replace: '',
     source: 'only a write turns a cancellation into a rollback',
     test: 'blocks/workflows/outcomes.test.ts',
@@ -324,7 +324,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-step-draws-in-functions-turn',
     file: 'blocks/workflows/engine/activity.ts',
-    find: 'isOpen() && !scheduler.isAtRest',
+    find: 'isOpen() && !scheduler.isFunctionIdle',
     replace: 'false',
     source: 'a replay gives the values of the first run',
     test: 'blocks/workflows/outcomes.test.ts',
@@ -350,8 +350,8 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-winner-is-undone',
-    file: 'blocks/workflows/engine/calls.ts',
-    find: ' && hasWon !== true',
+    file: 'blocks/workflows/engine/races.ts',
+    find: ' && !hasWon',
     replace: '',
     source: 'the result of a race stands',
     test: 'blocks/workflows/outcomes.test.ts',
@@ -386,7 +386,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-each-child-wakes-parent',
-    file: 'blocks/workflows/engine/run-driver.ts',
+    file: 'blocks/workflows/engine/job-handler.ts',
     find: 'if (id !== job.id)',
     replace: 'if (false)',
     source: 'children that end together wake their parent once',
@@ -396,7 +396,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-token-expires-without-receipt',
     file: 'blocks/workflows/engine/tokens.ts',
-    find: 'await scheduler.busy(journal.throughOutage(close))',
+    find: 'await scheduler.track(journal.throughOutage(close))',
     replace: '',
     source: 'an accepted answer and a timeout exclude each other',
     test: 'blocks/workflows/tokens.test.ts',
@@ -413,7 +413,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-idle-run-takes-turns',
-    file: 'blocks/workflows/engine/run-driver.ts',
+    file: 'blocks/workflows/engine/job-handler.ts',
     find: 'job.id.startsWith(turnCheckPrefix) ||',
     replace: '',
     source: 'a run that only waits must not queue again and again',
@@ -422,8 +422,8 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'misfit-run-is-never-offered',
-    file: 'blocks/workflows/engine/run-driver.ts',
-    find: 'await jobs.offers?.mayOfferToAll(queue, job)',
+    file: 'blocks/workflows/engine/job-handler.ts',
+    find: 'await parts.jobs.offers?.mayOfferToAll(queue, job)',
     replace: 'false',
     source: 'an old worker must not park a run that a new one can replay',
     test: 'blocks/workflows/deploys.test.ts',
@@ -432,7 +432,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'guard-in-a-loop-is-true-from-the-start',
     file: 'blocks/workflows/engine/replay.ts',
-    find: 'earlierCalls >= (known[2] ?? 0)',
+    find: 'earlierCalls >= falseCalls',
     replace: 'true',
     source: 'the rounds before a deploy must replay as they ran',
     test: 'blocks/workflows/deploys.test.ts',
@@ -440,8 +440,8 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'converted-input-is-judged-again',
-    file: 'blocks/workflows/engine/workflow-run.ts',
-    find: ' || (!given && record.isInputUnchecked === true)',
+    file: 'blocks/workflows/engine/function-runner.ts',
+    find: ' || (!checked && record.isInputUnchecked === true)',
     replace: '',
     source: 'a schema that converts values refuses its own result',
     test: 'blocks/workflows/deploys.test.ts',

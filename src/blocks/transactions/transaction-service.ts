@@ -12,7 +12,7 @@ import { Workflow } from '../workflows/api/workflow.ts'
 import { type WorkflowOptions, workflowOptionNames } from '../workflows/engine/workflow-options.ts'
 import { engine, WorkflowService } from '../workflows/api/workflow-service.ts'
 import { queueOf } from '../workflows/model/run-record.ts'
-import type { WorkflowDefinition } from '../workflows/engine/workflow-run.ts'
+import type { WorkflowDefinition } from '../workflows/engine/definition.ts'
 import type { KeyedJobs } from '../workflows/storage/keyed-jobs.ts'
 import { transactionsPrefix } from '../workflows/adapters/keys/run-keys.ts'
 import type { StoreChanges } from '../workflows/storage/store-changes.ts'
@@ -81,11 +81,11 @@ export class TransactionService extends WorkflowService {
   ): Workflow<Input, StepResults> {
     assertKnownOptions(options, workflowOptionNames)
     checkOrder(order, steps)
-    const stops = Object.entries(steps).map(([own, step]) => {
-      const next = order[order.indexOf(own) + 1]
+    const stops = Object.entries(steps).map(([stepName, step]) => {
+      const next = order[order.indexOf(stepName) + 1]
       return this[engine].drive(
-        { name, step: own },
-        choreographed(own, step, next && queueOf(name, next)) as WorkflowDefinition['body'],
+        { name, step: stepName },
+        choreographed(stepName, step, next && queueOf(name, next)) as WorkflowDefinition['body'],
         options,
       )
     })
@@ -116,7 +116,7 @@ export class TransactionService extends WorkflowService {
       check: (input: unknown) => checkPayloads(participants, input),
     }
     if (options.drives === false) return new Workflow(this[engine].parts, name, form)
-    // A party that is away is asked until it is back.
+    // An unreachable participant is retried until it answers, so the transaction never parks.
     const stop = this[engine].drive(
       { name },
       (workflow, input) => new Commit(workflow, participants, input, timeoutMs).run(),
@@ -137,9 +137,9 @@ export class TransactionService extends WorkflowService {
     checkParticipants(participants, '3pc')
     if (participants[party]?.undecided === undefined)
       throw invalidArgument('party', party, 'the name of a store or SQL participant')
-    const patienceMs = durationArgument('patience', patience, 1)
+    const timeoutMs = durationArgument('patience', patience, 1)
     return this[engine].inBackground((signal) =>
-      standIn({ world: this.world, party, participants, patienceMs, signal }),
+      standIn({ world: this.world, party, participants, timeoutMs, signal }),
     )
   }
 
@@ -152,7 +152,7 @@ export class TransactionService extends WorkflowService {
   /** Creates a participant that adds its payload to a queue exactly once, when the transaction commits. */
   queueParticipant<Payload>(queue: Pick<Queue<Payload>, 'writes'>): Participant<Payload> {
     return this.storeParticipant<Payload>({
-      // Data that the queue would refuse must be a no, not a commit that fails.
+      // Data that the queue would refuse must fail the prepare, because a commit may not fail.
       prepare: (_, data) => queue.writes(data),
       commit: async (changes, data) => changes.add(await queue.writes(data)),
     })
@@ -264,9 +264,9 @@ export class TransactionService extends WorkflowService {
     const call = new IdempotentCall(parts, checkedName('operation', operation), options)
     const running = this.whileOpen(options.signal, (signal) => call.run(work, signal))
     // A shutdown waits for the answer to be stored, even if the client that asked has left.
-    const atWork = { drain: () => running.catch(() => {}) }
-    this.held.set(atWork, () => {})
-    return await running.finally(() => this.held.delete(atWork))
+    const inFlight = { drain: () => running.catch(() => {}) }
+    this.held.set(inFlight, () => {})
+    return await running.finally(() => this.held.delete(inFlight))
   }
 
   /**

@@ -18,7 +18,7 @@ import { inputText } from '../model/json-text.ts'
 import { placeOf, queueOf } from '../model/run-record.ts'
 import { resolveToken, type TokenOutcome } from '../engine/tokens.ts'
 import { maxValueBytes } from '../model/values.ts'
-import type { WorkflowDefinition } from '../engine/workflow-run.ts'
+import type { WorkflowDefinition } from '../engine/definition.ts'
 import type { KeyedJobs } from '../storage/keyed-jobs.ts'
 import type {
   ContextWith,

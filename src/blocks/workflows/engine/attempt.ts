@@ -1,3 +1,8 @@
+// One call of a step's code, with its timeout and its heartbeat timeout. JavaScript cannot kill that code, so there
+// are three ways to stop an attempt:
+// - `askToStop` fires the code's abort signal. The attempt's outcome is still whatever the code returns or throws.
+// - `end` fires it too, and fails the attempt once the code has stopped or `stopMs` has passed.
+// - `abandon` fires it, and fails the attempt at once. The code may still take effect afterwards.
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
@@ -8,122 +13,86 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 export interface AttemptLimits {
   readonly timeoutMs: number
   readonly heartbeatMs?: number | undefined
-  /** How long the function may take to stop after a timeout. Absent where a late effect is fenced off. */
+  /** How long the code may take to stop after a timeout. Absent where a late effect is fenced off. */
   readonly stopMs?: number | undefined
 }
 
-type Alarm = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'spared' | 'deadline' | 'ignored' | 'stop'
+/** `answer` is the attempt's own timeout, and `deadline` that of its run. */
+type TimerName = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'grace' | 'deadline' | 'ignored' | 'stop'
+
+/** Reports the attempt as stuck after a while, unless the returned function is called first. */
+type StuckWatch = () => (() => void) | undefined
 
 const heartbeatSaveMs = 1_000
 
-/** One call of a user's step. After a timeout it waits for the function to stop, and abandons one that does not. */
 export class Attempt {
-  /** Firing it asks the step to stop. */
+  /** The abort signal that the step's code gets. */
   readonly stopping = new LazySignal()
   isOver = false
-  /** False after the end: the function was abandoned, and may still take effect. */
+  /** Whether the code has returned or thrown. It stays false for an abandoned attempt that is still running. */
   hasStopped = false
-  /** What the function returned, even after its timeout. */
+  /** What the code returned, even after its timeout. */
   returned: unknown
   readonly #world: World
   readonly #limits: AttemptLimits
   readonly #outcome = createDeferred<unknown>()
   readonly outcome = this.#outcome.promise
   #failure: { readonly reason: unknown } | undefined
-  readonly #alarms = new Map<Alarm, Timer>()
-  #hasUnsavedBeat = false
-  #sparedUntilMs = -Infinity
-  /** The time that the attempt had left when its timeouts last began to run. */
-  #clock: { readonly leftMs: number; readonly sinceMs: number }
-  #stops = 0
-  /** Absent if the user has set a limit. */
-  readonly #watch: (() => (() => void) | undefined) | undefined
-  #unwatch: (() => void) | undefined
+  readonly #timers = new Map<TimerName, Timer>()
+  #hasUnsavedHeartbeat = false
+  #cancelNotBeforeMs = -Infinity
+  /** How much of the timeout was left at `sinceMs`, when it last began to run. */
+  #timeout: { readonly leftMs: number; readonly sinceMs: number }
+  /** The number of `pauseTimeouts` calls that are still in effect. */
+  #pauses = 0
+  /** Absent if the user has set a time limit, which ends a stuck attempt anyway. */
+  readonly #watchIfStuck: StuckWatch | undefined
+  #endStuckWatch: (() => void) | undefined
 
-  /** `watch` names the attempt as stuck after a while, until its result is called. */
-  constructor(world: World, limits: AttemptLimits, watch: () => (() => void) | undefined) {
+  constructor(world: World, limits: AttemptLimits, watchIfStuck: StuckWatch) {
+    const hasLimit = limits.timeoutMs !== Infinity || limits.heartbeatMs !== undefined
     this.#world = world
     this.#limits = limits
-    this.#watch = limits.timeoutMs === Infinity && limits.heartbeatMs === undefined ? watch : undefined
-    this.#clock = { leftMs: limits.timeoutMs, sinceMs: world.clock.monotonicMs() }
-    this.#expect('answer', limits.timeoutMs)
+    this.#watchIfStuck = hasLimit ? undefined : watchIfStuck
+    this.#timeout = { leftMs: limits.timeoutMs, sinceMs: world.clock.monotonicMs() }
+    this.#restartTimeout('answer', limits.timeoutMs)
     this.touch()
   }
 
-  async run<Result>(step: () => Result): Promise<Awaited<Result>> {
-    void this.#follow(step)
+  async run<Result>(code: () => Result): Promise<Awaited<Result>> {
+    void this.#settleWith(code)
     try {
       return (await this.outcome) as Awaited<Result>
     } finally {
       this.isOver = true
-      this.#unwatch?.()
-      for (const timer of this.#alarms.values()) timer.cancel()
+      this.#endStuckWatch?.()
+      for (const timer of this.#timers.values()) timer.cancel()
     }
   }
 
-  /** Sets an alarm, unless it was set before. It ends with the attempt. */
-  after(alarm: Alarm, ms: number, ring: () => void): void {
-    if (ms < Infinity && !this.isOver && !this.#alarms.has(alarm))
-      this.#alarms.set(alarm, this.#world.timers.after(ms, ring))
+  /** Sets a timer, unless one with this name was set before. It ends with the attempt. */
+  after(name: TimerName, ms: number, onDue: () => void): void {
+    if (ms < Infinity && !this.isOver && !this.#timers.has(name))
+      this.#timers.set(name, this.#world.timers.after(ms, onDue))
   }
 
-  /** Delays a cancellation until the attempt has run this long, unless it sends a heartbeat. */
-  spareFor(ms: number): void {
-    this.#sparedUntilMs = this.#world.clock.monotonicMs() + ms
+  /** Makes `cancel` wait until the attempt has run this long, unless the code sends a heartbeat. */
+  delayCancelFor(ms: number): void {
+    this.#cancelNotBeforeMs = this.#world.clock.monotonicMs() + ms
   }
 
   cancel(reason: unknown): void {
-    const leftMs = this.#sparedUntilMs - this.#world.clock.monotonicMs()
-    if (leftMs > 0) this.after('spared', leftMs, () => this.askToStop(reason))
+    const leftMs = this.#cancelNotBeforeMs - this.#world.clock.monotonicMs()
+    if (leftMs > 0) this.after('grace', leftMs, () => this.askToStop(reason))
     else this.askToStop(reason)
   }
 
-  /** For a verdict, such as a cancellation. A step that hangs and has no limit must not hold the rollback for ever. */
   askToStop(reason: unknown): void {
-    if (this.#watch !== undefined) this.after('ignored', stuckAfterMs, () => this.end(reason))
+    // A step that has no time limit and ignores the signal must not hold up the rollback for ever.
+    if (this.#watchIfStuck !== undefined) this.after('ignored', stuckAfterMs, () => this.end(reason))
     this.stopping.abort(reason)
   }
 
-  touch(): void {
-    if (this.#stops > 0 || this.isOver) return
-    this.#expect('heartbeat', this.#limits.heartbeatMs)
-    this.#unwatch?.()
-    this.#unwatch = this.#watch?.()
-  }
-
-  /** Returns what lets them run on. Call that once. */
-  stopTimeouts(): () => void {
-    const { clock } = this.#world
-    if (this.#stops++ === 0) {
-      const { leftMs, sinceMs } = this.#clock
-      this.#clock = { leftMs: Math.max(0, leftMs - (clock.monotonicMs() - sinceMs)), sinceMs }
-      for (const what of ['answer', 'heartbeat'] as const) this.#expect(what)
-      this.#unwatch?.()
-    }
-    return () => {
-      if (--this.#stops > 0) return
-      this.#clock = { ...this.#clock, sinceMs: clock.monotonicMs() }
-      this.#expect('answer', this.#limits.timeoutMs, this.#clock.leftMs)
-      this.touch()
-    }
-  }
-
-  /** Saves the first heartbeat at once, and then at most one each second. */
-  beat(save: () => void): void {
-    this.touch()
-    this.#hasUnsavedBeat = true
-    this.#sparedUntilMs = -Infinity
-    const flush = (): void => {
-      this.#alarms.delete('save')
-      if (!this.#hasUnsavedBeat) return
-      this.#hasUnsavedBeat = false
-      this.after('save', heartbeatSaveMs, flush)
-      save()
-    }
-    if (!this.#alarms.has('save')) flush()
-  }
-
-  /** Fails the attempt once the function has stopped, or has had its time to do so. */
   end(reason: unknown): void {
     if (this.#failure !== undefined || this.isOver) return
     const { stopMs = 0 } = this.#limits
@@ -138,9 +107,49 @@ export class Attempt {
     this.stopping.abort(reason)
   }
 
-  async #follow(step: () => unknown): Promise<void> {
+  /** Notes a sign of life: the heartbeat timeout and the watch for a stuck attempt start again. */
+  touch(): void {
+    if (this.#pauses > 0 || this.isOver) return
+    this.#restartTimeout('heartbeat', this.#limits.heartbeatMs)
+    this.#endStuckWatch?.()
+    this.#endStuckWatch = this.#watchIfStuck?.()
+  }
+
+  /** Calls `save` at once for the first heartbeat, and then at most once each second. */
+  heartbeat(save: () => void): void {
+    this.touch()
+    this.#hasUnsavedHeartbeat = true
+    this.#cancelNotBeforeMs = -Infinity
+    const flush = (): void => {
+      this.#timers.delete('save')
+      if (!this.#hasUnsavedHeartbeat) return
+      this.#hasUnsavedHeartbeat = false
+      this.after('save', heartbeatSaveMs, flush)
+      save()
+    }
+    if (!this.#timers.has('save')) flush()
+  }
+
+  /** Returns a function that resumes the timeouts. Call that once. */
+  pauseTimeouts(): () => void {
+    const { clock } = this.#world
+    if (this.#pauses++ === 0) {
+      const { leftMs, sinceMs } = this.#timeout
+      this.#timeout = { leftMs: Math.max(0, leftMs - (clock.monotonicMs() - sinceMs)), sinceMs }
+      for (const name of ['answer', 'heartbeat'] as const) this.#restartTimeout(name, Infinity)
+      this.#endStuckWatch?.()
+    }
+    return () => {
+      if (--this.#pauses > 0) return
+      this.#timeout = { ...this.#timeout, sinceMs: clock.monotonicMs() }
+      this.#restartTimeout('answer', this.#limits.timeoutMs, this.#timeout.leftMs)
+      this.touch()
+    }
+  }
+
+  async #settleWith(code: () => unknown): Promise<void> {
     try {
-      this.returned = await step()
+      this.returned = await code()
     } catch (reason) {
       this.#failure ??= { reason }
     }
@@ -149,13 +158,12 @@ export class Attempt {
     else this.#outcome.reject(this.#failure.reason)
   }
 
-  #expect(what: 'answer' | 'heartbeat', ms = Infinity, leftMs = ms): void {
-    this.#alarms.get(what)?.cancel()
-    this.#alarms.delete(what)
-    this.after(what, leftMs, () =>
-      this.end(
-        new AlthingError('timeout', `no ${what} within ${formatDurationMs(ms)}`, { retryable: false }),
-      ),
-    )
+  #restartTimeout(name: 'answer' | 'heartbeat', limitMs = Infinity, leftMs = limitMs): void {
+    this.#timers.get(name)?.cancel()
+    this.#timers.delete(name)
+    this.after(name, leftMs, () => {
+      const message = `no ${name} within ${formatDurationMs(limitMs)}`
+      this.end(new AlthingError('timeout', message, { retryable: false }))
+    })
   }
 }

@@ -1,10 +1,13 @@
+// Starts, awaits and cancels the child workflows of a run. The commit that ends a child also puts a message into its
+// parent's inbox, under the id `child.mail`. If another run already has the child's id, the step joins that run: it
+// polls until that has ended, and takes its outcome.
 import { Slots } from '../../../core/admission/slots.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { checkedData } from '../../../core/messages/types/checked-data.ts'
 import type { Call } from './calls.ts'
-import type { Execution } from './execution.ts'
+import type { Components } from './components.ts'
 import type { ChildOptions } from './workflow-context.ts'
 import {
   type Child,
@@ -26,6 +29,8 @@ import { shareKeyOf } from './key-shares.ts'
 import type { RunCommit } from '../storage/run-store.ts'
 import { endText, joined } from '../commits/ending.ts'
 
+type Deps = Pick<Components, 'journal' | 'definition' | 'scheduler' | 'signals' | 'failures'>
+
 interface ChildStart extends Pick<ChildOptions<never>, 'id' | 'key' | 'tags' | 'timeout'> {
   readonly name: string
   readonly form: WorkflowForm
@@ -44,24 +49,23 @@ const joinChecks = { minMs: 250, maxMs: 300_000, share: 0.1 }
 /** A fan-out starts or cancels this many children at a time, so other runs' commits never wait behind more. */
 const maxCalls = 128
 
-/** Starts and cancels the children of a workflow. A child's end and its signal to the parent are one commit. */
 export class Children {
-  readonly #execution: Execution
+  readonly #deps: Deps
   readonly #starting = new WeakMap<StepRecord, Promise<IdInUse | void>>()
   /** What makes each step that waits for an id look again, with the path of that id. */
   readonly #checks = new Map<() => void, string | undefined>()
   #slots: Slots | undefined
 
-  constructor(execution: Execution) {
-    this.#execution = execution
+  constructor(deps: Deps) {
+    this.#deps = deps
   }
 
   async run(call: Call, start: ChildStart): Promise<void> {
-    const execution = this.#execution
-    const { scheduler, lifecycle, signals } = execution
+    const { journal, scheduler, signals, failures } = this.#deps
+    const { lifecycle } = journal
     const { step } = call
     while (step.state === 'open' && (step.child?.state ?? 'new') === 'new') {
-      this.#starting.set(step, scheduler.busy(this.#start(step, start)))
+      this.#starting.set(step, scheduler.track(this.#start(step, start)))
       const inUse = await this.#starting.get(step)
       if (inUse === undefined || step.state !== 'open') break
       await this.#untilCheck(call, inUse)
@@ -72,20 +76,20 @@ export class Children {
     call.stop = signals.wait(step.child.mail, ({ value = '', error, cause }) => {
       lifecycle.moveChild(step, { state: 'ended' })
       if (error === undefined) lifecycle.complete(step, value)
-      else lifecycle.failChild(step, { ...execution.failureOf(`${name} ${id} ${error}`), cause })
+      else lifecycle.failChild(step, { ...failures.describe(`${name} ${id} ${error}`), cause })
       call.finish()
       for (const [check, path] of this.#checks) if (path === step.child?.path) check()
     })
   }
 
   #untilCheck(call: Call, { checkInMs }: IdInUse): Promise<void> {
-    const { scheduler, world } = this.#execution
+    const { journal, scheduler } = this.#deps
     return new Promise((resolve) => {
       const check = (): void => {
         call.stop?.()
         resolve()
       }
-      const endWait = scheduler.wait(world.clock.wallMs() + checkInMs, check)
+      const endWait = scheduler.wait(journal.world.clock.wallMs() + checkInMs, check)
       this.#checks.set(check, call.step.child?.path)
       call.stop = () => void (this.#checks.delete(check) && endWait())
     })
@@ -93,7 +97,8 @@ export class Children {
 
   /** Asks the child to undo itself, unless it has ended or is past its point of no return. */
   async cancel(step: StepRecord): Promise<void> {
-    const { journal, scheduler, lifecycle } = this.#execution
+    const { journal, scheduler } = this.#deps
+    const { lifecycle } = journal
     const { child } = step
     if (child === undefined || child.state === 'cancelled' || child.state === 'ended') return
     const cancelling = async (): Promise<void> => {
@@ -106,16 +111,16 @@ export class Children {
       if (end === undefined) return lifecycle.moveChild(step, { state: 'ended', rollsBack: true })
       lifecycle.moveChild(step, { state: 'cancelled', rollsBack: end.error !== undefined })
     }
-    await scheduler.busy(cancelling())
+    await scheduler.track(cancelling())
   }
 
   /** Waits for a cancelled child. If it has completed after all, the step gets its result. */
   async end(step: StepRecord): Promise<void> {
-    const { lifecycle, signals } = this.#execution
+    const { lifecycle } = this.#deps.journal
     const { child } = step
     if (child === undefined || child.state === 'ended') return
     await new Promise<void>((resolve) => {
-      signals.wait(child.mail, ({ value = '', error }) => {
+      this.#deps.signals.wait(child.mail, ({ value = '', error }) => {
         lifecycle.moveChild(step, { state: 'ended' })
         lifecycle.noteStep(step, { result: error === undefined ? value : undefined })
         resolve()
@@ -124,8 +129,8 @@ export class Children {
   }
 
   async #start(step: StepRecord, start: ChildStart): Promise<IdInUse | void> {
-    const execution = this.#execution
-    const { lifecycle, scheduler, record: parent, world } = execution
+    const { journal, definition, scheduler, failures } = this.#deps
+    const { lifecycle, record: parent, world } = journal
     let record: RunRecord
     try {
       const { timeout, key, tags } = start
@@ -135,16 +140,16 @@ export class Children {
       record = newRecord(world, start.form, input, { timeout, key, tags }, parent)
       if (step.child === undefined) this.#link(step, start)
     } catch (error) {
-      return step.state === 'open' ? execution.refuse(step, error) : undefined
+      return step.state === 'open' ? failures.parkAt(step, error) : undefined
     }
     const child = step.child as Child
     await scheduler.save()
     if (step.state !== 'open' || parent.state !== 'running') return
     const family = {
       parent: {
-        path: execution.journal.path,
+        path: journal.path,
         mail: child.mail,
-        key: shareKeyOf(parent, execution.definition.options.perKey),
+        key: shareKeyOf(parent, definition.options.perKey),
       },
       lineage: lineageOf(parent, step),
     }
@@ -158,18 +163,18 @@ export class Children {
     } catch (error) {
       if (!isAlthingError(error, 'conflict')) throw error
       const cause = storedError(error)
-      lifecycle.failChild(step, { ...execution.failureOf(error), cause })
+      lifecycle.failChild(step, { ...failures.describe(error), cause })
     }
   }
 
   async #inTurn<T>(call: () => Promise<T>): Promise<T> {
-    const { journal, scheduler } = this.#execution
+    const { journal, scheduler } = this.#deps
     const slots = (this.#slots ??= new Slots(maxCalls))
-    const { over } = scheduler
+    const { taskOver } = scheduler
     const turn = slots.enter()
     try {
       if (turn !== undefined) await turn
-      if (turn !== undefined && over.fired !== undefined) throw over.fired.reason
+      if (turn !== undefined && taskOver.fired !== undefined) throw taskOver.fired.reason
       return await journal.throughOutage(call)
     } finally {
       slots.leave()
@@ -178,8 +183,7 @@ export class Children {
 
   /** Takes the outcome of a run that something else has started, once it has one. */
   #join(step: StepRecord, other: RunRecord): IdInUse | void {
-    const execution = this.#execution
-    const { lifecycle, record, world } = execution
+    const { lifecycle, record, world } = this.#deps.journal
     if (step.state !== 'open') return
     // After a resume, the step that started a failed run is about to resume it.
     const isOwner = ({ state, child }: StepRecord): boolean =>
@@ -193,10 +197,8 @@ export class Children {
     const { name, id } = placeOf((step.child as Child).path)
     lifecycle.joinChild(step)
     if (other.state === 'completed') return void lifecycle.complete(step, other.result ?? '')
-    lifecycle.failChild(step, {
-      ...execution.failureOf(`${name} ${id} ${endText(other)}`),
-      cause: other.cause,
-    })
+    const failure = this.#deps.failures.describe(`${name} ${id} ${endText(other)}`)
+    lifecycle.failChild(step, { ...failure, cause: other.cause })
   }
 
   /**
@@ -205,16 +207,16 @@ export class Children {
    */
   async #store(step: StepRecord, record: RunRecord): Promise<string | IdInUse | RunRecord | undefined> {
     const { path, mail } = step.child as Child
-    const { parts, path: own, job } = this.#execution.journal
+    const { parts, path: parentPath, record: parent, job } = this.#deps.journal
     // The child may have run and been forgotten since a crash, and then only its end is left.
-    const guards: RunCommit = { expect: [{ is: 'no-signal', path: own, id: mail }], fence: job.fence }
+    const guards: RunCommit = { expect: [{ is: 'no-signal', path: parentPath, id: mail }], fence: job.fence }
     // After a restore, a run repeats its children with the same keys. After a resume, those may have been compensated.
-    const { isScheduled, resumed, seed = record.seed ?? '' } = this.#execution.record
+    const { isScheduled, resumed, seed = record.seed ?? '' } = parent
     const identity = derivedIdentity(digestOf(mail).slice(0, record.nonce.length), seed)
     const first = resumed === undefined ? { ...record, isScheduled, ...identity } : record
     if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined
     const found = await parts.runs.read(path)
-    if ((await parts.runs.signal(own, mail)) !== undefined) return undefined
+    if ((await parts.runs.signal(parentPath, mail)) !== undefined) return undefined
     if (found === undefined) throw staleToken(job.fence)
     const other = found.record
     const isReplaced = other.parent?.mail !== mail && this.#isFormerChild(step, other)
@@ -222,14 +224,14 @@ export class Children {
     const { name, id } = placeOf(path)
     if (other.parent?.mail !== mail && !isReplaced) {
       // A run that joined itself or an ancestor would wait for ever.
-      if (!isBelow(this.#execution.record, step, other)) return other
+      if (!isBelow(parent, step, other)) return other
       throw refusal('conflict', `the id ${id} is taken by another ${name}`)
     }
     if (!isReplaced && (!hasEnded(other) || other.state === 'completed')) return other.result
     const next =
       isReplaced || startsAfresh(other)
         ? { ...record, checkedFrom: 0 }
-        : await resumedChild(parts, found, choicesWithin(this.#execution.record.choices, step.name))
+        : await resumedChild(parts, found, choicesWithin(parent.choices, step.name))
     if (!(await replaceRun(parts, found, next, guards))) throw staleToken(job.fence)
     return undefined
   }
@@ -237,15 +239,15 @@ export class Children {
   /** A restart, retry or resume runs its step again, so the new child may take its id. */
   #isFormerChild(step: StepRecord, { parent, lineage }: RunRecord): boolean {
     if (step.replaces !== undefined && parent?.mail === step.replaces) return true
-    return originOf(this.#execution.record, step).isForgotten(lineage?.join('>') ?? '')
+    return originOf(this.#deps.journal.record, step).isForgotten(lineage?.join('>') ?? '')
   }
 
   /** An operator's retry starts another child, under another key. */
   #link(step: StepRecord, { name, id }: ChildStart): void {
-    const { record, lifecycle, signals } = this.#execution
+    const { record, lifecycle } = this.#deps.journal
     const key = stepKeyOf(record, step) + (step.attempts === 0 ? '' : `.${step.attempts + 1}`)
     const digest = digestOf(key).slice(0, 32)
     lifecycle.linkChild(step, pathOf(name, id ?? (key.length > 256 ? digest : key)), `child-${digest}`)
-    signals.expected.add(`child-${digest}`)
+    this.#deps.signals.expectChildEnd(`child-${digest}`)
   }
 }

@@ -1,76 +1,103 @@
-import type { AsyncContext } from '../../../core/base/async-context.ts'
-import { Activity, type ActivityOptions } from './activity.ts'
-import type { Execution } from './execution.ts'
+// Undoes steps with the `compensate` functions that the workflow's code has declared for them. Those functions are not
+// stored, so each replay declares them again. A step's `undo` record holds the state of its compensation.
+import { type AsyncContext, captureContext } from '../../../core/base/async-context.ts'
 import { isWorkflow, type StepRecord } from '../model/run-record.ts'
+import type { Undo } from './activity-options.ts'
+import type { Components } from './components.ts'
 
-/** Gives the compensation of a step when it is due; `undefined` if there turns out to be nothing to undo. */
-export type Undo = (step: StepRecord) => ActivityOptions | undefined
+type Deps = Pick<
+  Components,
+  'journal' | 'scheduler' | 'task' | 'draws' | 'children' | 'attempts' | 'failures' | 'newActivity'
+>
 
 const missingCode =
   'the code no longer reaches this step or has dropped its compensate function; restore it and retry, or undo the step by hand and skip it'
 
-const replayMs = 60_000
+/** How often a rollback that lacks a compensation is replayed. */
+const replayEveryMs = 60_000
 
-/** Undoes steps with the compensations that the function has declared. */
 export class Compensations {
-  readonly declared = new Map<StepRecord, Undo>()
-  /** The async context in which the function called each step. */
-  readonly contexts = new Map<StepRecord, AsyncContext>()
-  readonly #execution: Execution
+  readonly #deps: Deps
+  /** `inContext` restores the async context in which the function called the step. */
+  readonly #declared = new Map<StepRecord, { readonly undo: Undo; readonly inContext?: AsyncContext }>()
 
-  constructor(execution: Execution) {
-    this.#execution = execution
+  constructor(deps: Deps) {
+    this.#deps = deps
   }
 
-  /** Newest first. Children are cancelled, and the parties of a commit are told, all at once: one that is away does not block the others. */
+  /** Call it whenever the function reaches a step. */
+  declare(step: StepRecord, kind: StepRecord['kind'], undo: Undo | undefined): void {
+    if (undo !== undefined) {
+      this.#deps.journal.lifecycle.declareCompensation(step)
+      this.#declared.set(step, { undo, inContext: captureContext() })
+    } else if (kind === 'child' && step.hasCompensation !== true)
+      // Every child has an `undo` record, for its cancellation. This one never had a function, so none is missing.
+      this.#declared.set(step, { undo: () => undefined })
+  }
+
+  /** The first step that the rollback has yet to undo, and for which the code has declared nothing. */
+  firstUndeclared(): StepRecord | undefined {
+    const { state, steps } = this.#deps.journal.record
+    if (state !== 'compensating') return undefined
+    const hasRun = (step: StepRecord) =>
+      step.kind === 'child' ? step.result !== undefined : step.attempts > 0
+    return steps.find((step) => step.undo?.state === 'open' && hasRun(step) && !this.#declared.has(step))
+  }
+
+  /** Cancels all children, then undoes the newest step first. */
   async undo(steps: readonly StepRecord[]): Promise<void> {
-    const { record, children } = this.#execution
+    const { journal, children } = this.#deps
     await Promise.all(steps.map((step) => children.cancel(step)))
-    if (isWorkflow(record)) for (const step of steps.toReversed()) await this.#undo(step)
+    if (isWorkflow(journal.record)) for (const step of steps.toReversed()) await this.#undo(step)
+    // A commit protocol tells all its participants at once, so that one that is down does not block the others.
     else await Promise.all(steps.map((step) => this.#undo(step)))
   }
 
-  /** Stores the outcome of their race first, and waits for those that are still running. */
+  /** Undoes the losers of a race. It stores the race's outcome first, and waits for losers that are still running. */
   async undoLosers(steps: readonly StepRecord[]): Promise<void> {
-    const { scheduler, lifecycle, attempts } = this.#execution
+    const { journal, scheduler, attempts } = this.#deps
     // Members that have failed count as losers too.
-    for (const step of steps) lifecycle.noteStep(step, { isUnused: true })
+    for (const step of steps) journal.lifecycle.noteStep(step, { isUnused: true })
     await scheduler.save()
     for (const [{ outcome }, step] of attempts)
       if (step && steps.includes(step)) await outcome.catch(() => {})
-    await scheduler.untilAtRest()
+    await scheduler.untilFunctionIdle()
     await this.undo(steps)
   }
 
   async #undo(step: StepRecord): Promise<void> {
-    const execution = this.#execution
-    const { record, lifecycle, children, draws } = execution
+    const { journal, task, children, draws, newActivity } = this.#deps
+    const { record, lifecycle } = journal
     if (step.undo?.state === 'done') draws.skipPast(step.undo)
     if (step.undo?.state !== 'open') return
     if (step.attempts === 0 && step.state !== 'done') return lifecycle.waiveCompensation(step)
-    if (step.queue !== undefined && step.queue !== record.queue) await execution.handTo(step.queue)
+    // In a choreography, the service that ran a step also undoes it.
+    if (step.queue !== undefined && step.queue !== record.queue) await task.handTo(step.queue)
     await children.end(step)
     if (step.kind === 'child' && step.result === undefined) return lifecycle.waiveCompensation(step)
-    if (!this.declared.has(step)) return await this.#awaitCode(step)
+    const declared = this.#declared.get(step)
+    if (declared === undefined) return await this.#waitForCode(step)
     if (step.undo.error === missingCode)
       lifecycle.noteStep(step, { isOverdue: undefined, error: undefined }, step.undo)
-    const options = this.declared.get(step)?.(step)
+    const options = declared.undo(step)
     if (options === undefined) return lifecycle.waiveCompensation(step)
+    // An attempt was interrupted, so it may still take effect after its compensation.
     if (step.unended !== undefined && options.stopMs !== undefined)
       lifecycle.noteStep(step, { isAbandoned: true })
-    const activity = new Activity(execution, step, options, step.undo)
-    await (this.contexts.get(step)?.(() => activity.run()) ?? activity.run())
+    const activity = newActivity(step, options, step.undo)
+    await (declared.inContext?.(() => activity.run()) ?? activity.run())
   }
 
   /** A later replay may find the compensation, once a bad deploy has been rolled back. */
-  #awaitCode(step: StepRecord): Promise<never> {
-    const { record, lifecycle, scheduler, world } = this.#execution
+  #waitForCode(step: StepRecord): Promise<never> {
+    const { journal, scheduler, failures } = this.#deps
+    const { record, lifecycle, world } = journal
     if (!isWorkflow(record) || record.state === 'running') lifecycle.park(missingCode, step)
     else {
       if (step.undo?.error !== missingCode)
-        this.#execution.log('error', 'the rollback of a workflow is parked', missingCode, { step: step.name })
+        failures.log('error', 'the rollback of a workflow is parked', missingCode, { step: step.name })
       lifecycle.noteStep(step, { isOverdue: true, error: missingCode }, step.undo)
-      scheduler.wait(world.clock.wallMs() + replayMs)
+      scheduler.wait(world.clock.wallMs() + replayEveryMs)
     }
     return scheduler.halt()
   }

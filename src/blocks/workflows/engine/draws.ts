@@ -1,47 +1,67 @@
+// Draws the values of `workflow.random` and `workflow.uuid`. Each is a hash of the run's seed and a counter, so a replay
+// gets the same ones. A replay skips finished steps, so a step stores the counters if its code may have drawn too.
 import { createHash } from 'node:crypto'
-import type { Execution } from './execution.ts'
 import { type Attempts, type DrawCounts, type StepRecord, stepNonceOf } from '../model/run-record.ts'
+import type { Components } from './components.ts'
 
-/** The values of `workflow.random` and `workflow.uuid`. A replay skips finished steps, so it must also skip the values that they drew. */
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'attempts'>
+
 export class Draws {
-  readonly #execution: Execution
+  readonly #deps: Deps
   readonly #counts = { random: 0, uuid: 0 }
   #recent: StepRecord['drawn']
-  mayStepHaveDrawn = false
+  #mayStepHaveDrawn = false
 
-  constructor(execution: Execution) {
-    this.#execution = execution
+  constructor(deps: Deps) {
+    this.#deps = deps
   }
 
-  next(kind: keyof DrawCounts): Buffer {
-    const { record, attempts, scheduler } = this.#execution
+  random(): number {
+    return this.#next('random').readUIntBE(0, 6) / 2 ** 48
+  }
+
+  /** A UUID of version 4. */
+  uuid(): string {
+    const hex = this.#next('uuid').toString('hex')
+    const variant = '89ab'[Number.parseInt(hex.slice(16, 17), 16) % 4]
+    return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20, 32)}`
+  }
+
+  #next(kind: keyof DrawCounts): Buffer {
+    const { journal, attempts, scheduler } = this.#deps
     const position = this.#counts[kind]++
-    this.mayStepHaveDrawn ||= attempts.size > 0 || !scheduler.isFunctionsTurn
-    // A draw in another turn may be a step's, which a replay does not repeat.
+    this.#mayStepHaveDrawn ||= attempts.size > 0 || !scheduler.isFunctionsTurn
+    // A draw in another turn of the event loop may be a step's, which a replay does not repeat.
     this.#recent = { ...this.#recent, [kind]: scheduler.isFunctionsTurn ? position + 1 : undefined }
     return createHash('sha256')
-      .update(`${record.seed ?? stepNonceOf(record)} ${kind} ${position}`)
+      .update(`${journal.record.seed ?? stepNonceOf(journal.record)} ${kind} ${position}`)
       .digest()
   }
 
-  /** How far the function has drawn since its previous call. */
+  /** The counters that the function has advanced since its previous call. A replay compares them. */
   takeRecent(): StepRecord['drawn'] {
     const recent = this.#recent
     this.#recent = undefined
     return recent
   }
 
+  /** An abandoned attempt may draw at any time from now on. */
+  expectStepDraws(): void {
+    this.#mayStepHaveDrawn = true
+  }
+
+  /** Advances the counters to those that a finished step or compensation has stored. */
   skipPast({ draws }: Attempts): void {
     if (draws === undefined) return
-    this.mayStepHaveDrawn = true
+    this.#mayStepHaveDrawn = true
     for (const kind of ['random', 'uuid'] as const)
       this.#counts[kind] = Math.max(this.#counts[kind], draws[kind])
   }
 
-  /** Call it when the function first gets an outcome. Call it when an attempt ends too, since its result may be stored sooner. */
-  record(step: StepRecord, work: Attempts): void {
-    if (!this.mayStepHaveDrawn) return
+  /** Call it when the function first gets an outcome, and when an attempt ends, whose result may be stored sooner. */
+  storeCounts(step: StepRecord, work: Attempts): void {
+    if (!this.#mayStepHaveDrawn) return
     this.#recent = undefined
-    this.#execution.lifecycle.noteStep(step, { draws: { ...this.#counts } }, work)
+    this.#deps.journal.lifecycle.noteStep(step, { draws: { ...this.#counts } }, work)
   }
 }

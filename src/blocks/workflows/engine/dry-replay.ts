@@ -1,27 +1,73 @@
+// Checks whether a workflow's code can replay a stored run. It starts no step, and has no store to write to.
 import type { DryReplay } from '../../../core/block/dry-start.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import type { RunRecord } from '../model/run-record.ts'
-import { unstoredRun } from '../storage/run-store.ts'
+import { type RunHead, unstoredRun } from '../storage/run-store.ts'
+import type { WorkflowDefinition } from './definition.ts'
+import { FunctionRunner } from './function-runner.ts'
 import { Journal } from './journal.ts'
-import { type WorkflowDefinition, WorkflowRun } from './workflow-run.ts'
+import type { Patch } from './replay.ts'
+import type { StateChange } from './state-drift.ts'
 
-/** Its runs get no store and no queue, so nothing can be written. It changes the record that it is given. */
+const maxTrials = 32
+
+/** `problem` is what would park the run. The check changes the record that it is given. */
+export async function checkReplay(
+  world: World,
+  definition: WorkflowDefinition,
+  { path, record }: RunHead,
+  signal: AbortSignal,
+): Promise<{ readonly problem: string | undefined; readonly change: StateChange | undefined }> {
+  const runner = new FunctionRunner(
+    new Journal({ world } as RunParts, unstoredRun(path, record)),
+    definition,
+    true,
+  )
+  const problem = await runner.dryRun(signal)
+  const isFixedByPatches = (await findLatePatches(runner, signal)) !== undefined
+  return { problem: isFixedByPatches ? undefined : problem, change: runner.stateChange }
+}
+
+/** The check behind `althing workflows check`. */
 export function dryReplayOf(world: World, definition: WorkflowDefinition): DryReplay {
-  return async (path, given, signal) => {
-    const record = given as RunRecord
+  return async (path, stored, signal) => {
+    const record = stored as RunRecord
     const version = record.quirks?.neededVersion
     if (version !== undefined) return { problem: `it needs Althing ${version} or later` }
-    const wasUnchecked = record.isInputUnchecked
-    const wasRaw = record.isInputRaw
-    const run = new WorkflowRun(new Journal({ world } as RunParts, unstoredRun(path, record)), definition)
-    const problem = await run.check(signal)
+    const { isInputUnchecked: wasUnchecked, isInputRaw: wasRaw } = record
+    const { problem, change } = await checkReplay(world, definition, { path, record }, signal)
+    if (change !== undefined)
+      return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }
     const warning =
       record.isInputUnchecked === wasUnchecked || wasRaw
         ? undefined
         : 'the schema refuses the stored input, but this run began without that check and goes on with it'
-    const change = run.stateChange
-    if (change === undefined) return { problem, warning }
-    return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }
+    return { problem, warning }
   }
+}
+
+/**
+ * A run may have taken new code before a later deploy guarded that with `workflow.patched`, so its record lacks the
+ * patch. Call this after a replay: it searches, breadth first, for the fewest patches that make the history fit.
+ */
+export async function findLatePatches(
+  runner: Readonly<FunctionRunner>,
+  signal: AbortSignal,
+): Promise<readonly Patch[] | undefined> {
+  const trials = new Map<string, readonly Patch[]>()
+  const addTrials = ({ replay, journal }: FunctionRunner['components']): void => {
+    for (const [name, steps] of replay.unpatched) {
+      const others = journal.record.patches?.filter(([other]) => other !== name) ?? []
+      const patches: Patch[] = [...others, [name, steps]]
+      if (trials.size < maxTrials) trials.set(JSON.stringify(patches.map(([each]) => each).sort()), patches)
+    }
+  }
+  if (!runner.components.replay.hasCaughtUp) addTrials(runner.components)
+  for (const patches of trials.values()) {
+    const trial = runner.dryRunnerFor({ ...structuredClone(runner.components.journal.record), patches })
+    if ((await trial.dryRun(signal)) === undefined) return patches
+    addTrials(trial.components)
+  }
+  return undefined
 }

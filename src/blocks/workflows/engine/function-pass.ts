@@ -3,10 +3,15 @@ import { Ambient } from '../../../core/base/ambient.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { reject } from '../../../core/retries/retry-errors.ts'
+import { limitError } from '../model/bugs.ts'
 import { patientRetries } from '../../../core/retries/retry-policy.ts'
 import { jsonText } from '../model/json-text.ts'
 import { parkedReason } from '../model/lifecycle.ts'
-import type { Execution } from './execution.ts'
+import type { StepRecord } from '../model/run-record.ts'
+import type { Components } from './components.ts'
+import { nestedCall } from './replay.ts'
 
 /** Where a workflow's context keeps its {@link FunctionPass}. */
 export const functionPass: unique symbol = Symbol.for('althing.functionPass')
@@ -32,12 +37,15 @@ interface Scope {
   hasCalled?: boolean
 }
 
+type Deps = Pick<Components, 'journal' | 'definition' | 'scheduler' | 'replay' | 'failures'>
+
 const scopes = new Ambient<Scope>()
 const markChars = 8
 
 /** One call of a workflow's function, from its start to the end of its task. It knows whose code is calling. */
 export class FunctionPass {
   readonly world: World
+  readonly isDry: boolean
   readonly watchers = new Map<string, PassWatcher>()
   /** The code of one of the application's steps has run. */
   hasRunSteps = false
@@ -47,13 +55,14 @@ export class FunctionPass {
   readonly verdicts = new Set<(error: unknown) => boolean>()
   /** How often each event has happened in this pass. A replay counts alike, so the numbers name steps and callbacks. */
   readonly counts = new Map<string, number>()
-  readonly #execution: Execution
+  readonly #deps: Deps
   readonly #open = new Set<Scope>()
   #failure: { readonly error: unknown } | undefined
 
-  constructor(execution: Execution) {
-    this.#execution = execution
-    this.world = execution.journal.parts.world
+  constructor(deps: Deps, isDry: boolean) {
+    this.#deps = deps
+    this.world = deps.journal.world
+    this.isDry = isDry
   }
 
   /** Counts the event, and returns its number, from 1. */
@@ -63,8 +72,22 @@ export class FunctionPass {
     return count
   }
 
-  /** The step from whose code this call comes. */
-  enclosingStep(): string | undefined {
+  /** Where a call of the workflow comes from, unless that is the function's own turn. Throws for a call in a step. */
+  originOfCall(name: string): Pick<StepRecord, 'within' | 'isLate'> {
+    const { journal, scheduler, failures } = this.#deps
+    const { record } = journal
+    const step = this.#enclosingStep()
+    // After `pointOfNoReturn`, the function also continues outside its turn.
+    const mayBeFunction = scheduler.isFunctionsTurn || record.isFinal === true
+    if (step === undefined) return mayBeFunction ? {} : { isLate: true }
+    if (mayBeFunction) return { within: [step] }
+    const problem = nestedCall(name, [step])
+    if (record.quirks?.allowsNesting !== true) throw reject(limitError(refusal('invalid-argument', problem)))
+    failures.log('warn', 'a workflow will be parked at its next replay', problem)
+    return { within: [step] }
+  }
+
+  #enclosingStep(): string | undefined {
     const scope = scopes.value
     if (scope === undefined || !this.#open.has(scope)) return undefined
     scope.hasCalled = true
@@ -80,7 +103,7 @@ export class FunctionPass {
 
   /** Calls back unless an earlier pass has done so before its last commit. A callback that calls the workflow is replayed. */
   async once<Result>(name: string, callback: () => Result): Promise<Awaited<Result> | undefined> {
-    const { record, lifecycle } = this.#execution
+    const { record, lifecycle } = this.#deps.journal
     const mark = ` ${digestOf(name).slice(0, markChars)}`
     if (record.reported?.includes(mark) === true) return undefined
     const scope: Scope = { step: undefined }
@@ -93,19 +116,19 @@ export class FunctionPass {
 
   /** Resolves once every outcome that the function has got is stored. */
   stored(): Promise<void> {
-    const { scheduler, lifecycle } = this.#execution
-    return untilAborted(lifecycle.hasNews ? scheduler.save() : scheduler.saving, this.over)
+    const { journal, scheduler } = this.#deps
+    return untilAborted(journal.lifecycle.hasNews ? scheduler.save() : scheduler.latestSave, this.over)
   }
 
   /** Tells the engine that the function is still at work. */
   touch(): void {
-    this.#execution.scheduler.touch()
+    this.#deps.scheduler.touch()
   }
 
   /** The value, or what `JSON.stringify` makes of it if a step could not store it. */
   storable(value: unknown): unknown {
     try {
-      jsonText('result', value, Infinity, this.#execution.dialect)
+      jsonText('result', value, Infinity, this.#deps.journal.dialect)
       return value
     } catch {
       return JSON.parse(JSON.stringify(value) ?? 'null')
@@ -114,39 +137,35 @@ export class FunctionPass {
 
   /** Fires at the end of the task. */
   get over(): AbortSignal {
-    return this.#execution.scheduler.over.signal
+    return this.#deps.scheduler.taskOver.signal
   }
 
   get token(): number {
-    return this.#execution.journal.job.fence.token
-  }
-
-  get isDry(): boolean {
-    return this.#execution.isDry
+    return this.#deps.journal.job.fence.token
   }
 
   /** No earlier pass can have had an effect. */
   get isFirst(): boolean {
-    return this.#execution.replay.isFirst && this.#execution.journal.job.attempt === 1
+    return this.#deps.replay.beganWithoutSteps && this.#deps.journal.job.attempt === 1
   }
 
   /** An earlier pass got further than this one is now. */
   get isBehind(): boolean {
-    return this.#execution.replay.isBehind
+    return this.#deps.replay.isBehind
   }
 
   /** The limit for a step that must not be retried without end. */
   get attempts(): number {
-    return this.#execution.definition.options.attempts ?? patientRetries.attempts
+    return this.#deps.definition.options.attempts ?? patientRetries.attempts
   }
 
   /** The W3C `traceparent` that the spans of all passes share. It is stored with the next commit. */
   get trace(): string | undefined {
-    return this.#execution.record.trace
+    return this.#deps.journal.record.trace
   }
 
   set trace(trace: string | undefined) {
-    this.#execution.lifecycle.note({ trace })
+    this.#deps.journal.lifecycle.note({ trace })
   }
 
   async rest(): Promise<void> {
@@ -168,7 +187,7 @@ export class FunctionPass {
   }
 
   #trouble(): Trouble | undefined {
-    const { record } = this.#execution
+    const { record } = this.#deps.journal
     const errorOr = (text = ''): unknown => (this.#failure ?? { error: new Error(text) }).error
     if (record.state !== 'running')
       return record.reason === 'failed' ? { state: 'failed', error: errorOr(record.error) } : undefined
@@ -180,7 +199,7 @@ export class FunctionPass {
 
   /** Whether tools and models from the AI SDK's `prepareCall` are steps. The run's history depends on it. */
   get findsLateTools(): boolean {
-    return this.#execution.record.quirks?.skipsLateTools !== true
+    return this.#deps.journal.record.quirks?.skipsLateTools !== true
   }
 
   async #watched(run: () => unknown, isLeaf: boolean): Promise<unknown> {

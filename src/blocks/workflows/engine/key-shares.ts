@@ -20,24 +20,25 @@ export function shareKeyOf({ turn, parent }: RunRecord, takesTurns = false): str
 export class KeyShares {
   /** The worker's tasks in progress. */
   running = 0
-  /** Those of them that wait for a budget. */
-  lent = 0
   readonly #parts: RunParts
   readonly concurrency: number
+  /** How many of the running tasks wait for a resilience budget, and so occupy no slot. */
+  readonly #waiting: () => number
   readonly #tasks = new Map<string, number>()
   #sinceMs = -Infinity
 
-  constructor(parts: RunParts, concurrency: number) {
+  constructor(parts: RunParts, concurrency: number, waiting: () => number) {
+    this.#waiting = waiting
     this.#parts = parts
     this.concurrency = concurrency
   }
 
   get isFull(): boolean {
-    return this.running - this.lent >= this.concurrency
+    return this.running - this.#waiting() >= this.concurrency
   }
 
   /** True: a later job has taken this one's place. That happens once to a task. */
-  async yields(job: RunJob, queue: string, key: string, own = 0): Promise<boolean> {
+  async postpones(job: RunJob, queue: string, key: string, own = 0): Promise<boolean> {
     if (job.id.startsWith(prefix) || job.attempt > 1) return false
     const { runs, world } = this.#parts
     const nowMs = world.clock.monotonicMs()
@@ -47,7 +48,7 @@ export class KeyShares {
     }
     const tasks = (this.#tasks.get(key) ?? 0) + 1
     this.#tasks.set(key, tasks)
-    if (tasks <= this.concurrency || 2 * (this.running - this.lent) <= this.concurrency) return false
+    if (tasks <= this.concurrency || 2 * (this.running - this.#waiting()) <= this.concurrency) return false
     const priority = Math.max(-maxPriority, own - Math.ceil(Math.log2(tasks / this.concurrency)))
     return await runs.commit({ wake: { queue, path: job.data, id: prefix + job.id, priority } })
   }

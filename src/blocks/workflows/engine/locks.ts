@@ -9,7 +9,7 @@ import type { RunRecord, StepRecord } from '../model/run-record.ts'
 const maxSearched = 64
 
 /** Rejects while another workflow holds the lock. */
-export async function takeLock(journal: Journal, key: string, attempt: number): Promise<Fence> {
+export async function takeLock(journal: Readonly<Journal>, key: string, attempt: number): Promise<Fence> {
   const { parts, path, job } = journal
   const lock = await parts.runs.lock(key, path, job.fence)
   if (lock?.holder === path) return { key, token: lock.token }
@@ -24,7 +24,7 @@ export async function takeLock(journal: Journal, key: string, attempt: number): 
  * locks and ends, and none of which gives up sooner.
  */
 async function deadlockOf(
-  { parts: { runs, heldLock }, path, record: own }: Journal,
+  { parts: { runs, heldLock }, path, record: own }: Readonly<Journal>,
   wanted: string,
 ): Promise<string | undefined> {
   const ownEndMs = endOf(

@@ -7,10 +7,12 @@ import {
   type RunStore,
 } from '../storage/run-store.ts'
 import { joined } from '../commits/ending.ts'
-import { RunInbox } from '../commits/run-inbox.ts'
+import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { startAfter } from '../commits/periods.ts'
-import { hasEnded } from '../model/run-record.ts'
+import { withUnreadSignal } from '../model/unresolved.ts'
+import type { Journal } from './journal.ts'
+import { hasEnded, isFailure } from '../model/run-record.ts'
 import { startingAt } from '../commits/run-start.ts'
 
 /** Stores the record with its first signal, unless its id is running. */
@@ -27,6 +29,39 @@ export async function startWithSignal(
   return joined(start, {
     changes: [{ do: 'send', path, id, signal: { ...contentOf(entry), hasStarted: true } }],
   })
+}
+
+/**
+ * Lists the signals that an ending run has not read as unresolved. From the first `signalWithStart` on, they stay for
+ * the next run instead, and the result is true. `save` makes room when the next commit can remove no more.
+ */
+export async function settleUnreadSignals(
+  { inbox, record, lifecycle }: Pick<Journal, 'inbox' | 'record' | 'lifecycle'>,
+  save: () => Promise<void>,
+): Promise<boolean> {
+  const noteUnread = (name?: string): void => lifecycle.note({ unresolved: withUnreadSignal(record, name) })
+  // The signal that has started this run must not start another.
+  for (const [id, entry] of inbox) {
+    if (entry.hasStarted !== true) continue
+    noteUnread(entry.signal)
+    inbox.take(id, entry)
+  }
+  // A cancellation may still overtake this end, and its rollback waits for these. The next run discards them.
+  const childEnds = new Set(record.steps.map(({ child }) => child?.mail))
+  const entries = [...inbox]
+  const firstStart = isFailure(record) ? -1 : entries.findIndex(([, { start }]) => start !== undefined)
+  const hasNextRun = firstStart !== -1
+  for (const [index, [id, entry]] of entries.entries()) {
+    // An update is not listed, since its sender gets an error.
+    const isSignal = entry.signal?.startsWith(updatePrefix) === false
+    if (isSignal && hasNextRun && index >= firstStart) continue
+    if (isSignal) noteUnread(entry.signal)
+    // Without a next run, the end clears the whole inbox.
+    if (!hasNextRun || childEnds.has(id)) continue
+    if (inbox.isFull) await save()
+    inbox.take(id, entry)
+  }
+  return hasNextRun
 }
 
 /** Call it in the job that ended the run, so that a crash in between repeats it. Each signal starts at most one run. */

@@ -3,26 +3,26 @@ import { untilFired } from '../../../core/contracts/waiting.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import type { Attempts, StepRecord } from '../model/run-record.ts'
 import type { Attempt } from './attempt.ts'
-import type { Execution } from './execution.ts'
+import type { Components } from './components.ts'
 import { limitError } from '../model/bugs.ts'
 
 /** Counts the whole calls of `work()` that this step outlasts, and parks the run if it never fits. Returns what stops that. */
 export function countOverruns(
   shifts: Shifts,
-  { world, lifecycle, scheduler }: Execution,
+  { journal: { world, lifecycle }, scheduler }: Pick<Components, 'journal' | 'scheduler'>,
   attempt: Attempt,
   step: StepRecord,
   work: Attempts,
 ): () => void {
   const sinceMs = world.clock.monotonicMs()
   const count = async (): Promise<void> => {
-    if (!shifts.hasHadWholeCall(sinceMs) || scheduler.over.fired !== undefined) return
+    if (!shifts.hasHadWholeCall(sinceMs) || scheduler.taskOver.fired !== undefined) return
     const overruns = (work.overruns ?? 0) + 1
     // An operator's retry begins a new count.
     lifecycle.noteStep(step, { overruns: overruns < maxOverruns ? overruns : undefined }, work)
     if (overruns < maxOverruns) return await scheduler.save()
     attempt.abandon(limitError(reject(neverFits(`the step "${step.name}"`, shifts))))
-    await untilFired(scheduler.over.signal)
+    await untilFired(scheduler.taskOver.signal)
   }
   shifts.beforeHandOver.add(count)
   return () => void shifts.beforeHandOver.delete(count)

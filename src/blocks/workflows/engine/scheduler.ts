@@ -1,165 +1,124 @@
-import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
+// The event loop of a workflow task. It runs the parallel branches of the workflow's function, and ends the task when
+// no I/O is in flight and every branch has finished or waits for a timer, a signal or a later task.
+//
+// The function gets one outcome in each turn of Node.js's event loop, so it has reached its next steps before it gets
+// another. Its course then depends only on the order of outcomes, which the history records. Steps run in other turns,
+// while the function is idle, so the random values that they draw never mix with the function's.
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { Heap } from '../../../core/base/heap.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
+import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
-import type { Execution } from './execution.ts'
+import type { Components } from './components.ts'
 
+type Deps = Pick<Components, 'journal' | 'turns'>
+/** The components that the loop asks whether the function can get any further. */
+type Polled = Pick<Components, 'signals' | 'replay' | 'awaited' | 'pass'>
+
+/** A queued outcome or timer. */
 interface Entry {
+  /** An outcome's recorded order, or a timer's wall time. `sequence` breaks ties. */
   readonly rank: number
   readonly sequence: number
-  /** Absent once it has run or was cancelled. */
+  /** Absent for a reserved place that is still empty, and for a timer that has fired or was cancelled. */
   run: (() => void) | undefined
 }
 
-const soonMs = 20
-/** How long a task waits for a sign of a function that may be awaiting a timer or I/O. */
+const saveSoonMs = 20
+const minTimerMs = 10
+/** How long a task stays open for a function that may be awaiting a timer or I/O of its own. */
 const lingerMs = { lateCall: 60_000, streamedReplay: 5_000, stream: 50 }
 
 const isBefore = (a: Entry, b: Entry): boolean =>
   a.rank === b.rank ? a.sequence < b.sequence : a.rank < b.rank
 
-/**
- * Schedules the parallel branches of a saga's function, and knows when all have come to rest.
- *
- * The function gets one outcome in each turn of the event loop, so it has reached its next steps before it gets another. That makes its course depend only on the
- * order of outcomes, which the history records. Steps run in other turns, so the values that they draw never mix with the function's.
- *
- * A branch that has to stop gets a promise that never settles. An error would run its `catch` and `finally` blocks, as if a step had failed.
- */
 export class Scheduler {
-  /** Fires when this workflow task is over. */
-  over = new LazySignal()
-  /** The function has begun, or has got an outcome, in this turn of the event loop. */
+  /** Fires when the current task ends. */
+  taskOver = new LazySignal()
+  /** True if the function has begun, or has got an outcome, in this turn of the event loop. */
   isFunctionsTurn = true
-  /** The latest write. */
-  saving: Promise<void> = Promise.resolve()
-  readonly #execution: Execution
-  readonly #onRest: (() => void)[] = []
+  latestSave: Promise<void> = Promise.resolve()
+  readonly #deps: Deps
+  readonly #onTaskEnd: (reason: unknown) => void
+  readonly #onFunctionIdle: (() => void)[] = []
   readonly #outcomes = new Heap(isBefore)
   readonly #timers = new Heap(isBefore)
-  /** Places among the outcomes that are still empty, by their order. */
+  /** The places in `#outcomes` that are still empty, by their order. */
   readonly #reserved = new Map<number | undefined, Entry>()
   #sequence = 0
-  #waits = 0
-  #busy = 0
-  #changed = createDeferred<void>()
-  #soon: Timer | undefined
+  #waitingBranches = 0
+  #inFlight = 0
+  #wakeUp = createDeferred<void>()
+  #saveTimer: Timer | undefined
   #isLingering = false
 
-  constructor(execution: Execution) {
-    this.#execution = execution
+  constructor(deps: Deps, onTaskEnd: (reason: unknown) => void) {
+    this.#deps = deps
+    this.#onTaskEnd = onTaskEnd
   }
 
-  get isAtRest(): boolean {
-    return !this.isFunctionsTurn && !this.#hasOutcome && !this.over.fired
-  }
-
-  get #hasOutcome(): boolean {
-    return this.#outcomes.peek()?.run !== undefined
-  }
-
-  untilAtRest(): Promise<void> {
-    this.notify()
-    return this.busy(new Promise((resolve) => this.#onRest.push(resolve)))
-  }
-
-  /** The wall time at which the first branch can go on. */
-  get dueMs(): number {
-    while (this.#timers.size > 0 && this.#timers.peek()?.run === undefined) this.#timers.pop()
-    return this.#timers.peek()?.rank ?? Infinity
-  }
-
-  /** Outcomes of earlier tasks are still to be given. */
-  get isReplaying(): boolean {
-    return this.#hasOutcome && (this.#outcomes.peek()?.rank ?? Infinity) < Infinity
-  }
-
-  /** Begins a task. Returns what ends it. */
-  begin(signal: AbortSignal): () => void {
-    this.over = new LazySignal()
-    const lose = (): void => this.break(signal.reason)
-    if (signal.aborted) lose()
-    signal.addEventListener('abort', lose)
+  /** The task ends when the job's signal fires, or when the returned function is called. */
+  beginTask(signal: AbortSignal): () => void {
+    this.taskOver = new LazySignal()
+    const onJobLost = (): void => this.endTask(signal.reason)
+    if (signal.aborted) onJobLost()
+    signal.addEventListener('abort', onJobLost)
     return () => {
-      signal.removeEventListener('abort', lose)
-      this.break('the task is over')
+      signal.removeEventListener('abort', onJobLost)
+      this.endTask('the task is over')
     }
   }
 
-  /** Resolves once nothing is busy any more, and the work is done or waits. */
-  async follow(isDone: () => boolean): Promise<void> {
-    const { world, lifecycle, signals, replay, turns, calls } = this.#execution
-    const { timers, clock } = world
+  endTask(reason: unknown): void {
+    if (this.taskOver.fired !== undefined) return
+    this.#saveTimer?.cancel()
+    this.taskOver.abort(reason)
+    this.#onTaskEnd(reason)
+    this.notify()
+  }
+
+  throwIfTaskOver(): void {
+    if (this.taskOver.fired !== undefined) throw this.taskOver.fired.reason
+  }
+
+  /** Runs the loop until nothing is in flight, and either `isDone()` holds or the function has to wait. */
+  async runUntil(isDone: () => boolean, polled: Polled): Promise<void> {
+    const { journal, turns } = this.#deps
+    const { signals, replay, awaited } = polled
     for (;;) {
-      // By the next turn of the loop, each branch has reached its next step.
+      // By the next turn, each branch has reached its next step.
       await turns.next()
-      if (calls.unprobed.length > 0) await calls.probeWaits()
-      this.throwIfOver()
+      if (awaited.needsProbe) await awaited.probe()
+      this.throwIfTaskOver()
       this.isFunctionsTurn = false
-      if (this.#giveOutcome()) continue
-      const starting = this.#onRest.splice(0)
-      for (const start of starting) start()
-      if (starting.length > 0 || (!isDone() && this.#endWait())) continue
-      if (this.#busy === 0 && (isDone() || this.#waits > 0 || replay.isHolding)) {
-        const waitMs = isDone() ? 0 : this.#lingerMs
-        if (waitMs > 0 && (await this.#changesWithin(waitMs))) continue
-        return this.#soon?.cancel()
+      if (this.#giveOutcome() || this.#announceIdle() || (!isDone() && this.#endOneWait(polled))) continue
+      const hasToWait = this.#waitingBranches > 0 || replay.isHolding
+      if (this.#inFlight === 0 && (isDone() || hasToWait)) {
+        const waitMs = isDone() ? 0 : this.#lingerMs(polled)
+        if (waitMs > 0 && (await this.#isNotifiedWithin(waitMs))) continue
+        return this.#saveTimer?.cancel()
       }
-      this.#changed = createDeferred()
-      if (lifecycle.hasNews) void this.save()
-      let alarm: Timer | undefined
-      if (!isDone() && this.#waits > 0) {
-        signals.watch()
-        const leftMs = this.dueMs - clock.wallMs()
-        // A wait that is already due only needs another look, and no more time.
-        const source = leftMs > 0 ? timers : housekeepingTimers(world)
-        if (leftMs < Infinity) alarm = source.after(Math.max(10, leftMs), () => this.notify())
-      }
-      await this.#changed.promise
-      alarm?.cancel()
+      this.#wakeUp = createDeferred()
+      if (journal.lifecycle.hasNews) void this.save()
+      const mayEndWait = !isDone() && this.#waitingBranches > 0
+      if (mayEndWait) signals.watch()
+      const timer = mayEndWait ? this.#notifyWhenDue() : undefined
+      await this.#wakeUp.promise
+      timer?.cancel()
     }
   }
 
+  /** Makes the loop look again at what it can do. */
   notify(): void {
-    this.#changed.resolve()
+    this.#wakeUp.resolve()
   }
 
+  /** Keeps a lingering task open, because the function has shown a sign of life. */
   touch(): void {
     if (this.#isLingering) this.notify()
   }
 
-  get #lingerMs(): number {
-    const { replay, pass, lifecycle } = this.#execution
-    // A page is waiting, and must soon hear that the run is parked.
-    const isMisfit = pass.watchers.size > 0 && replay.hasPassedOver
-    if (replay.expectsLateCall && !isMisfit) return lingerMs.lateCall
-    if (pass.watchers.size === 0 || lifecycle.phase !== 'running') return 0
-    return replay.isOver ? lingerMs.stream : lingerMs.streamedReplay
-  }
-
-  async #changesWithin(ms: number): Promise<boolean> {
-    let isQuiet = false
-    this.#changed = createDeferred()
-    this.#isLingering = true
-    const alarm = housekeepingTimers(this.#execution.world).after(ms, () => {
-      isQuiet = true
-      this.notify()
-    })
-    await this.#changed.promise
-    alarm.cancel()
-    this.#isLingering = false
-    return !isQuiet
-  }
-
-  /** Later outcomes wait for a step that a resume repeats, so the function takes the same course as before. */
-  reserve(order: number): void {
-    const place = { rank: order, sequence: this.#sequence++, run: undefined }
-    this.#reserved.set(order, place)
-    this.#outcomes.push(place)
-  }
-
-  /** Has `run` give the function an outcome. Those with a recorded order come first. */
+  /** Queues `run`, which gives the function an outcome. Outcomes with a recorded order come first. */
   deliver(order: number | undefined, run: () => void): void {
     const place = this.#reserved.get(order)
     if (place === undefined) this.#outcomes.push({ rank: order ?? Infinity, sequence: this.#sequence++, run })
@@ -168,33 +127,56 @@ export class Scheduler {
     this.notify()
   }
 
+  /** Holds back later outcomes until the one with this order is delivered. */
+  reserve(order: number): void {
+    const place = { rank: order, sequence: this.#sequence++, run: undefined }
+    this.#reserved.set(order, place)
+    this.#outcomes.push(place)
+  }
+
+  /** True while outcomes of earlier tasks are queued. */
+  get isReplaying(): boolean {
+    return this.#hasOutcome && (this.#outcomes.peek()?.rank ?? Infinity) < Infinity
+  }
+
+  get isFunctionIdle(): boolean {
+    return !this.isFunctionsTurn && !this.#hasOutcome && !this.taskOver.fired
+  }
+
+  untilFunctionIdle(): Promise<void> {
+    this.notify()
+    return this.track(new Promise((resolve) => this.#onFunctionIdle.push(resolve)))
+  }
+
   save(): Promise<void> {
-    this.#execution.lifecycle.hasNews = false
-    this.#soon?.cancel()
-    return (this.saving = this.busy(this.#execution.journal.save()))
+    const { journal } = this.#deps
+    journal.lifecycle.hasNews = false
+    this.#saveTimer?.cancel()
+    return (this.latestSave = this.track(journal.save()))
   }
 
   /** Saves unless something else does so first, so that operators see a step that takes a while. */
   saveSoon(): void {
-    this.#soon ??= housekeepingTimers(this.#execution.world).after(soonMs, () => void this.save())
+    this.#saveTimer ??= housekeepingTimers(this.#deps.journal.world).after(saveSoonMs, () => void this.save())
   }
 
-  /** If the work fails, the whole task does. */
-  async busy<T>(work: Promise<T>): Promise<T> {
-    const { over } = this
-    this.#busy += 1
+  /** Keeps the task open while `work` is in flight. If that fails, the task does. After the task's end, it halts. */
+  async track<T>(work: Promise<T>): Promise<T> {
+    const { taskOver } = this
+    this.#inFlight += 1
     try {
       const result = await work
-      if (over.fired === undefined) return result
+      if (taskOver.fired === undefined) return result
     } catch (error) {
-      this.break(error)
+      this.endTask(error)
     } finally {
-      this.#busy -= 1
+      this.#inFlight -= 1
       this.notify()
     }
     return await this.halt()
   }
 
+  /** Stops a branch with a promise that never settles. An error would run its `catch` and `finally` blocks. */
   halt(): Promise<never> {
     this.wait()
     return new Promise(() => {})
@@ -204,52 +186,86 @@ export class Scheduler {
   wait(dueMs = Infinity, onDue?: () => void): () => void {
     const entry: Entry = { rank: dueMs, sequence: this.#sequence++, run: undefined }
     const end = (): void => {
-      if (entry.run !== undefined) this.#waits -= 1
+      if (entry.run !== undefined) this.#waitingBranches -= 1
       entry.run = undefined
     }
     entry.run = () => {
       end()
       onDue?.()
     }
-    this.#waits += 1
+    this.#waitingBranches += 1
     if (dueMs < Infinity) this.#timers.push(entry)
     this.notify()
     return end
   }
 
-  /** The branches that wait now never go on. */
+  /** The wall time at which the first waiting branch can continue. */
+  get dueMs(): number {
+    while (this.#timers.size > 0 && this.#timers.peek()?.run === undefined) this.#timers.pop()
+    return this.#timers.peek()?.rank ?? Infinity
+  }
+
+  /** For a rollback: the branches that wait now never continue. */
   forgetWaits(): void {
     this.#timers.clear()
-    this.#waits = 0
+    this.#waitingBranches = 0
   }
 
-  throwIfOver(): void {
-    if (this.over.fired !== undefined) throw this.over.fired.reason
-  }
-
-  break(reason: unknown): void {
-    if (this.over.fired !== undefined) return
-    this.#soon?.cancel()
-    this.over.abort(reason)
-    this.#execution.pass.endTask()
-    for (const attempt of this.#execution.attempts.keys()) attempt.end(reason)
-    this.notify()
+  get #hasOutcome(): boolean {
+    return this.#outcomes.peek()?.run !== undefined
   }
 
   #giveOutcome(): boolean {
     if (!this.#hasOutcome) return false
     this.isFunctionsTurn = true
-    this.#execution.turns.enter()
+    this.#deps.turns.enter()
     this.#outcomes.pop()?.run?.()
     return true
   }
 
-  /** One at a time: the winner of a race must end the other waits before they take a signal. */
-  #endWait(): boolean {
-    const signal = this.#execution.signals.take()
+  #announceIdle(): boolean {
+    const listeners = this.#onFunctionIdle.splice(0)
+    for (const listener of listeners) listener()
+    return listeners.length > 0
+  }
+
+  /** Only one at a time: the winner of a race must end the other waits before they take a signal. */
+  #endOneWait({ signals }: Polled): boolean {
+    const signal = signals.take()
     if (signal !== 'none') return signal !== 'wait'
-    if (this.dueMs > this.#execution.world.clock.wallMs()) return false
+    if (this.dueMs > this.#deps.journal.world.clock.wallMs()) return false
     this.#timers.pop()?.run?.()
     return true
+  }
+
+  #notifyWhenDue(): Timer | undefined {
+    const { world } = this.#deps.journal
+    const leftMs = this.dueMs - world.clock.wallMs()
+    // A wait that is already due only needs another look, so a test clock need not advance for it.
+    const timers = leftMs > 0 ? world.timers : housekeepingTimers(world)
+    return leftMs < Infinity ? timers.after(Math.max(minTimerMs, leftMs), () => this.notify()) : undefined
+  }
+
+  #lingerMs({ replay, pass }: Polled): number {
+    const isStreaming = pass.watchers.size > 0
+    // A page that follows the stream must soon hear that the run is parked.
+    const mustParkSoon = isStreaming && replay.hasSkippedStep
+    if (replay.expectsLateCall && !mustParkSoon) return lingerMs.lateCall
+    if (!isStreaming || this.#deps.journal.lifecycle.phase !== 'running') return 0
+    return replay.hasCaughtUp ? lingerMs.stream : lingerMs.streamedReplay
+  }
+
+  async #isNotifiedWithin(ms: number): Promise<boolean> {
+    let hasTimedOut = false
+    this.#wakeUp = createDeferred()
+    this.#isLingering = true
+    const timer = housekeepingTimers(this.#deps.journal.world).after(ms, () => {
+      hasTimedOut = true
+      this.notify()
+    })
+    await this.#wakeUp.promise
+    timer.cancel()
+    this.#isLingering = false
+    return !hasTimedOut
   }
 }

@@ -13,7 +13,7 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import type { UncountedState } from './turns.ts'
 import { workflowDefaults, type WorkflowDefaults, type WorkflowOptions } from './workflow-options.ts'
-import type { WorkflowDefinition } from './workflow-run.ts'
+import type { WorkflowDefinition } from './definition.ts'
 
 /** The queue of turns merges the limits of `perKey`. */
 export interface StatedOptions extends WorkflowDefaults {

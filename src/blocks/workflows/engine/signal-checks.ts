@@ -7,7 +7,7 @@ import { inputText } from '../model/json-text.ts'
 import { valueIn } from '../model/values.ts'
 import type { StoredSignal } from '../storage/run-store.ts'
 import type { ReceivedUpdate } from './updates.ts'
-import type { WorkflowDefinition } from './workflow-run.ts'
+import type { WorkflowDefinition } from './definition.ts'
 
 /** `value` is the JSON text for the wait. */
 export type CheckedSignal = { readonly value: string | undefined } | { readonly refusal: unknown }

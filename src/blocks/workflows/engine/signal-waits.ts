@@ -4,10 +4,15 @@ import { updateIdIn } from '../model/values.ts'
 import type { StepRecord } from '../model/run-record.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import type { InboxEntry, StoredSignal } from '../storage/run-store.ts'
-import type { Execution } from './execution.ts'
+import type { Components } from './components.ts'
 import { type CourseOf, isNoticed } from './loser-trial.ts'
 import type { Interest } from './promise-interest.ts'
 import { type CheckedSignal, checkSignal, schemaOf } from './signal-checks.ts'
+
+type Deps = Pick<
+  Components,
+  'journal' | 'definition' | 'scheduler' | 'attempts' | 'outcomes' | 'awaited' | 'failures'
+>
 
 interface Wait {
   /** Of a wait for a signal or update. */
@@ -30,11 +35,11 @@ const maxSparedOutcomes = 5
 
 /** The branches of a workflow that wait for a signal or for a child. */
 export class SignalWaits {
-  readonly #execution: Execution
+  readonly #deps: Deps
   /** By `signal NAME`, or by the id of a child's end. */
   readonly #waiters = new Map<string, Set<Waiter>>()
   /** Ends of children that the history knows. Others are from before `continueAsNew` or a restart. */
-  readonly expected = new Set<string>()
+  readonly #expectedEnds = new Set<string>()
   /** By entry: false if the update was withdrawn. */
   readonly #claims = new Map<string, boolean>()
   /** By entry: what the schema has said. */
@@ -44,12 +49,14 @@ export class SignalWaits {
   #isDeciding = false
   #isStale = true
   #isReading = false
+  /** The end of the task that already watches the inbox. */
+  #watchingUntil: AbortSignal | undefined
 
-  constructor(execution: Execution, courseOf: CourseOf) {
-    this.#execution = execution
+  constructor(deps: Deps, courseOf: CourseOf) {
+    this.#deps = deps
     this.#courseOf = courseOf
-    for (const { child } of execution.record.steps)
-      if (child && child.state !== 'ended') this.expected.add(child.mail)
+    for (const { child } of deps.journal.record.steps)
+      if (child && child.state !== 'ended') this.#expectedEnds.add(child.mail)
   }
 
   /** Calls `onSignal` or `onDue`, unless the returned function is called first. */
@@ -68,7 +75,7 @@ export class SignalWaits {
         onSignal(signal)
       },
     }
-    const endTimer = this.#execution.scheduler.wait(dueMs, () => {
+    const endTimer = this.#deps.scheduler.wait(dueMs, () => {
       end()
       onDue?.()
     })
@@ -80,16 +87,20 @@ export class SignalWaits {
   /** A signal may have come. */
   refresh(): void {
     this.#isStale = true
-    this.#execution.scheduler.notify()
+    this.#deps.scheduler.notify()
   }
 
-  forget(): void {
+  expectChildEnd(id: string): void {
+    this.#expectedEnds.add(id)
+  }
+
+  forgetWaits(): void {
     this.#waiters.clear()
   }
 
   /** Ends one wait. `wait`: timers must not fire yet, since a signal may be there. `again`: in the next turn. */
   take(): 'taken' | 'none' | 'wait' | 'again' {
-    const { inbox, run, record } = this.#execution.journal
+    const { inbox, run, record } = this.#deps.journal
     if (this.#waiters.size === 0) return 'none'
     if (this.#isDeciding) return 'wait'
     for (const [id, entry] of inbox) {
@@ -99,9 +110,9 @@ export class SignalWaits {
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
       const waiter = isDropped ? undefined : this.#waiterFor(topic, entry)
       if (waiter === 'again' || waiter === 'wait') return waiter
-      if (!isDropped && !waiter && (entry.signal !== undefined || this.expected.has(id))) continue
+      if (!isDropped && !waiter && (entry.signal !== undefined || this.#expectedEnds.has(id))) continue
       if (inbox.isFull) {
-        void this.#execution.scheduler.save()
+        void this.#deps.scheduler.save()
         return 'wait'
       }
       const update = entry.untilMs === undefined ? undefined : updateIdIn(entry.value)
@@ -110,24 +121,29 @@ export class SignalWaits {
       return this.#hand([id, entry], waiter)
     }
     if (!this.#isStale && !this.#isReading) return 'none'
-    if (!this.#isReading) void this.#execution.scheduler.busy(this.#read())
+    if (!this.#isReading) void this.#deps.scheduler.track(this.#read())
     return 'wait'
   }
 
+  /** A signal's job waits for this task to end. So while a step keeps the task open, it must watch the inbox itself. */
   watch(): void {
-    const { attempts } = this.#execution
-    if (this.#waiters.size > 0 && attempts.size > 0) this.#execution.listen('signal', () => this.refresh())
+    const { journal, scheduler, attempts } = this.#deps
+    if (this.#waiters.size === 0 || attempts.size === 0 || this.#watchingUntil === scheduler.taskOver.signal)
+      return
+    this.#watchingUntil = scheduler.taskOver.signal
+    journal.parts.runs.listen(journal.path, 'signal', () => this.refresh(), this.#watchingUntil)
   }
 
   #decide(work: Promise<unknown>): 'wait' {
     this.#isDeciding = true
-    void this.#execution.scheduler.busy(work.then(() => (this.#isDeciding = false)))
+    void this.#deps.scheduler.track(work.then(() => (this.#isDeciding = false)))
     return 'wait'
   }
 
   /** The sender of a refused update gets the error. A refused signal stays, and parks the run. */
   #hand([id, entry]: InboxEntry, waiter: Waiter | undefined): 'taken' | 'wait' {
-    const { journal, definition, record } = this.#execution
+    const { journal, definition } = this.#deps
+    const { record } = journal
     const schema = waiter && schemaOf(definition, entry)
     const checked = this.#checks.get(id)
     if (schema !== undefined && checked === undefined)
@@ -152,32 +168,33 @@ export class SignalWaits {
 
   /** No timer fires meanwhile, since the signal has come in time. */
   #park(refusedSignal: string, signalWait: string | undefined, refusal: unknown): 'wait' {
-    const { lifecycle } = this.#execution
+    const { journal, failures } = this.#deps
+    const { lifecycle } = journal
     if (lifecycle.phase !== 'running') return 'wait'
-    const { error } = this.#execution.failureOf(refusal)
+    const { error } = failures.describe(refusal)
     const text = `the schema refuses the signal "${signalWait}": ${error}. Let the schema accept it, or skip to drop it`
     lifecycle.suspend(text, { signalWait, refusedSignal })
     if (text !== lifecycle.earlierBug?.text)
-      this.#execution.log('error', 'a workflow is parked because its schema refuses a signal', text)
+      failures.log('error', 'a workflow is parked because its schema refuses a signal', text)
     return 'wait'
   }
 
   #hasExpired({ untilMs }: StoredSignal): boolean {
-    const { world } = this.#execution
+    const { world } = this.#deps.journal
     return untilMs !== undefined && world.clock.wallMs() > untilMs + updateGraceMs
   }
 
   /** An expired update is withdrawn in its caller's place, unless an earlier task has claimed it. */
   async #claim(update: QueuedUpdate, hasExpired: boolean): Promise<void> {
-    const { journal, world } = this.#execution
-    const commit = (hasExpired ? withdrawalOf : claimOf)(update, world.clock.wallMs())
+    const { journal } = this.#deps
+    const commit = (hasExpired ? withdrawalOf : claimOf)(update, journal.world.clock.wallMs())
     const isWritten = await journal.throughOutage(() => journal.parts.runs.commit(commit))
     this.#claims.set(update.entry[0], isWritten !== hasExpired)
   }
 
   /** The oldest that is wanted. A race's loser gets a signal only for its callbacks, or instead of a timeout. */
   #waiterFor(topic: string, { value }: StoredSignal): Waiter | 'again' | 'wait' | undefined {
-    const { calls, record, world } = this.#execution
+    const { record, world } = this.#deps.journal
     const losers: Waiter[] = []
     const isDue = ({ dueMs = Infinity }: Waiter): boolean => dueMs <= world.clock.wallMs()
     for (const waiter of this.#waiters.get(topic) ?? []) {
@@ -186,7 +203,7 @@ export class SignalWaits {
       if (interest === 'wanted') return waiter
       if (isDue(waiter) || (interest === 'callbacks' && !this.#spares(waiter))) losers.push(waiter)
     }
-    const { outcomes } = calls
+    const outcomes = this.#deps.outcomes.count
     for (const loser of losers) {
       if (isDue(loser) || loser.step === undefined) return loser
       if (loser.trial?.outcomes !== outcomes) {
@@ -200,17 +217,17 @@ export class SignalWaits {
 
   /** The answer to a step may come before the step's own result, and so before the wait that it is meant for. */
   #spares(loser: Waiter): boolean {
-    const { calls } = this.#execution
-    if (!calls.awaitsStep) return false
-    return calls.outcomes - (loser.sparedAt ??= calls.outcomes) < maxSparedOutcomes
+    const { awaited, outcomes } = this.#deps
+    if (!awaited.awaitsStep) return false
+    return outcomes.count - (loser.sparedAt ??= outcomes.count) < maxSparedOutcomes
   }
 
   async #read(): Promise<void> {
-    const { journal, lifecycle, scheduler } = this.#execution
+    const { journal, scheduler } = this.#deps
     this.#isStale = false
     this.#isReading = true
     // The end of the workflow is given up if a signal overtakes a timeout. No result may be lost with it.
-    await Promise.all([journal.inbox.read(), lifecycle.hasNews && scheduler.save()])
+    await Promise.all([journal.inbox.read(), journal.lifecycle.hasNews && scheduler.save()])
     this.#isReading = false
   }
 }

@@ -5,7 +5,7 @@ import type { Journal } from './journal.ts'
 
 /** A step without a limit runs for as long as it takes, and is only named. Call the result when it ends. */
 export function nameIfSlow(
-  { parts, path }: Journal,
+  { parts, path }: Pick<Journal, 'parts' | 'path'>,
   step: StepRecord,
   isUndo: boolean,
 ): (() => void) | undefined {

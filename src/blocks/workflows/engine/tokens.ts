@@ -5,7 +5,7 @@ import { randomId } from '../../../core/block/names.ts'
 import { ifError } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { Call } from './calls.ts'
-import type { Execution } from './execution.ts'
+import type { Components } from './components.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { pathOf, placeOf, type RunRecord } from '../model/run-record.ts'
 import { sendSignal, sentIdOf } from './signals.ts'
@@ -27,11 +27,13 @@ export interface IssuedToken {
   readonly expiresAtMs: number
 }
 
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'calls' | 'signals'>
+
 const tokenForm = /^[\da-f]{32}([\w-]{1,8192})$/
 
 /** 128 random bits, and the path by which any process finds the run. */
-export function newToken({ world, journal }: Execution, forMs: number): IssuedToken {
-  const token = randomId(world, 16) + Buffer.from(journal.path).toString('base64url')
+export function newToken({ world, path }: Components['journal'], forMs: number): IssuedToken {
+  const token = randomId(world, 16) + Buffer.from(path).toString('base64url')
   return { token, expiresAtMs: world.clock.wallMs() + forMs }
 }
 
@@ -89,19 +91,19 @@ export async function resolveToken(
 
 /** The waits for one token. All of them get its one answer. */
 export class TokenWaits {
-  readonly #execution: Execution
+  readonly #deps: Deps
   readonly #expiresAtMs: number
   readonly #names: ReturnType<typeof namesOf>
   readonly #open = new Set<Call>()
 
-  constructor(execution: Execution, { token, expiresAtMs }: IssuedToken) {
-    this.#execution = execution
+  constructor(deps: Deps, { token, expiresAtMs }: IssuedToken) {
+    this.#deps = deps
     this.#expiresAtMs = expiresAtMs
-    this.#names = namesOf(execution.journal.path, token)
+    this.#names = namesOf(deps.journal.path, token)
   }
 
   wait<Value>(name: string, hasDefaultLimit: boolean): Promise<Value> {
-    const { calls, lifecycle, record } = this.#execution
+    const { lifecycle, record } = this.#deps.journal
     const { signal } = this.#names
     const begin = (call: Call): void => {
       const answered = answeredWait(record, signal)
@@ -110,20 +112,20 @@ export class TokenWaits {
       lifecycle.startTimer(call.step, this.#expiresAtMs - call.step.atMs)
       this.#listen(call, () => void this.#expire(call))
     }
-    return calls.make(name, { kind: 'wait', traits: { token: signal }, hasDefaultLimit, begin })
+    return this.#deps.calls.make(name, { kind: 'wait', traits: { token: signal }, hasDefaultLimit, begin })
   }
 
   #listen(call: Call, onDue: () => void): void {
     const wait = { dueMs: call.step.dueMs, onDue }
     const topic = `signal ${this.#names.signal}`
-    call.stop = this.#execution.signals.wait(topic, ({ value }) => this.#answer(value), wait)
+    call.stop = this.#deps.signals.wait(topic, ({ value }) => this.#answer(value), wait)
   }
 
   #answer(value = ''): void {
     for (const call of this.#open) {
       if (call.step.state !== 'open') continue
       call.stop?.()
-      this.#execution.lifecycle.complete(call.step, value)
+      this.#deps.journal.lifecycle.complete(call.step, value)
       call.finish()
     }
     this.#open.clear()
@@ -131,12 +133,13 @@ export class TokenWaits {
 
   /** Takes the receipt, so that no answer can follow. An answer that took it first is in the inbox, which a new wait reads. */
   async #expire(call: Call): Promise<void> {
-    const { journal, scheduler, lifecycle, world, record } = this.#execution
+    const { journal, scheduler } = this.#deps
+    const { lifecycle, world, record } = journal
     const { used, expired } = this.#names
     const untilMs = world.clock.wallMs() + record.keepMs
     const changes = [used, expired].map((id) => ({ do: 'receipt', id, untilMs }) as const)
     const close = () => journal.parts.runs.commit({ expect: [{ is: 'no-receipt', id: used }], changes })
-    await scheduler.busy(journal.throughOutage(close))
+    await scheduler.track(journal.throughOutage(close))
     if (call.step.state !== 'open') return
     this.#listen(call, () => {
       lifecycle.fail(call.step, { error: 'its token has expired' })

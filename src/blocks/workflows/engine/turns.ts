@@ -2,9 +2,10 @@
 // (docs/decisions/0188-tokens-turns-and-schemas.md).
 import { maxPriority } from '../../../core/messages/message.ts'
 import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
+import { type RunJob, signalOfJob, turnQueueOf } from '../storage/run-jobs.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { lostSteps, queuedJob, type RunRecord, type StepRecord } from '../model/run-record.ts'
+import { deadlineOf, lostSteps, queuedJob, type RunRecord, type StepRecord } from '../model/run-record.ts'
 import { newTurn } from '../commits/run-start.ts'
 
 export const uncountedStates = ['waiting', 'children', 'parked'] as const
@@ -16,8 +17,10 @@ const noTurn = 'none'
 /** Begins the id of a job that only asks whether a queued run still needs its turn. It brings no news. */
 export const turnCheckPrefix = 'check-'
 
+const turnChecks = { minMs: 30_000, maxMs: 3_600_000 }
+
 /** The `turn` of a run that comes to rest. A step that waits for its next attempt is still at work. */
-export function restingTurn(record: RunRecord, exclude: readonly UncountedState[] = []): RunRecord['turn'] {
+export function turnAfterTask(record: RunRecord, exclude: readonly UncountedState[] = []): RunRecord['turn'] {
   const { turn, state, steps } = record
   if (turn === undefined || exclude.length === 0) return turn
   const has = (kind: StepRecord['kind']): boolean =>
@@ -43,6 +46,28 @@ export function holdsTurn({ turn, job }: RunRecord): boolean {
 /** A rollback needs no turn, and a parked run cannot use one. */
 export function lacksTurn({ turn, state, parked, job }: RunRecord): boolean {
   return turn?.job === noTurn && state === 'running' && (parked ?? job) === undefined
+}
+
+/** For a job of a queued run. Resolves with true if the job is not the run's turn, and the run still needs one. */
+export async function staysQueued(
+  { runs, jobs, world }: RunParts,
+  job: RunJob,
+  record: RunRecord,
+  needsTurn: boolean,
+): Promise<boolean> {
+  const { queue, turn, priority } = record
+  if (turn === undefined || job.id === turn.job) return false
+  if (!needsTurn) {
+    await jobs.remove(turnQueueOf(queue), turn.job)
+    return false
+  }
+  // A deploy may remove `perKey`, and with it the workers that give out turns. So a job checks again later.
+  const nowMs = world.clock.wallMs()
+  const ageMs = nowMs - (record.run ?? record).atMs
+  const delayMs = Math.min(deadlineOf(record) - nowMs, turnChecks.maxMs, Math.max(turnChecks.minMs, ageMs))
+  const wake = { queue, path: job.data, id: turnCheckPrefix + jobs.newId(), delayMs, priority }
+  if (signalOfJob(job.id) === undefined) await runs.commit({ wake })
+  return true
 }
 
 /** False: the run has changed meanwhile, so look again. */

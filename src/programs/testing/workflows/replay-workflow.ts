@@ -1,9 +1,6 @@
-import { unstoredRun } from '../../../blocks/workflows/storage/run-store.ts'
-import { Journal } from '../../../blocks/workflows/engine/journal.ts'
 import type { WorkflowContext } from '../../../blocks/workflows/engine/workflow-context.ts'
-import type { RunParts } from '../../../blocks/workflows/commits/run-parts.ts'
 import { pathOf } from '../../../blocks/workflows/model/run-record.ts'
-import { WorkflowRun } from '../../../blocks/workflows/engine/workflow-run.ts'
+import { checkReplay } from '../../../blocks/workflows/engine/dry-replay.ts'
 import { recordOf, type SavedHistory } from '../../../blocks/workflows/api/workflow-history.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { warnOnce } from '../../../core/contracts/known-options.ts'
@@ -27,7 +24,7 @@ export async function replayWorkflow<Input>(
 ): Promise<void> {
   const schema = options?.schema === undefined ? undefined : checkedSchema('schema', options.schema)
   if (typeof body !== 'function') throw invalidArgument('body', body, 'the function of a workflow')
-  const parts = { world: withFakeableTime(createNodeWorld({ dataFolder: '.' }), true) } as RunParts
+  const world = withFakeableTime(createNodeWorld({ dataFolder: '.' }), true)
   const all = [histories].flat()
   const problems: string[] = []
   for (const history of all) {
@@ -39,15 +36,13 @@ export async function replayWorkflow<Input>(
       options: { parkAfter: 1 },
       isChecked: true,
     }
-    const journal = new Journal(parts, unstoredRun(pathOf(history.name, history.id), record))
-    const run = new WorkflowRun(journal, definition)
-    const problem =
+    const run = { path: pathOf(history.name, history.id), record }
+    const { problem, change } =
       input?.refusal !== undefined
-        ? `the schema refuses the stored input: ${input.refusal}`
-        : await run.check(new AbortController().signal)
+        ? { problem: `the schema refuses the stored input: ${input.refusal}` }
+        : await checkReplay(world, definition, run, new AbortController().signal)
     if (problem !== undefined) problems.push(`${history.name} ${history.id}: ${problem}`)
-    const change = problem === undefined ? run.stateChange : undefined
-    if (change !== undefined)
+    else if (change !== undefined)
       warnOnce(
         'ALTHING_CHANGED_STATE',
         `${history.name} ${change.field}`,

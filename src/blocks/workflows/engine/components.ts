@@ -1,0 +1,91 @@
+// Builds the components that serve one call of a workflow's function. Each gets only the others that it uses, and
+// owns its mutable state: the others see it as `Readonly`. A component's file says what it does.
+import type { StepRecord } from '../model/run-record.ts'
+import { Activity } from './activity.ts'
+import type { ActivityOptions } from './activity-options.ts'
+import type { Attempt } from './attempt.ts'
+import { AttemptRunner } from './attempt-runner.ts'
+import { AwaitedCalls } from './awaited-calls.ts'
+import { Calls } from './calls.ts'
+import { Children } from './children.ts'
+import { Compensations } from './compensations.ts'
+import type { WorkflowDefinition } from './definition.ts'
+import { Draws } from './draws.ts'
+import { FailureLog } from './failure-log.ts'
+import { FunctionPass } from './function-pass.ts'
+import { FunctionTurns } from './function-turns.ts'
+import type { Journal } from './journal.ts'
+import type { CourseOf } from './loser-trial.ts'
+import { Outcomes } from './outcomes.ts'
+import { PublishedState } from './published-state.ts'
+import { Races } from './races.ts'
+import { Replay } from './replay.ts'
+import { Scheduler } from './scheduler.ts'
+import { SignalWaits } from './signal-waits.ts'
+import { TaskControl } from './task-control.ts'
+
+export interface Components {
+  readonly journal: Readonly<Journal>
+  readonly definition: Readonly<WorkflowDefinition>
+  /** The attempts that are running, each with its step unless it is a compensation. */
+  readonly attempts: ReadonlyMap<Attempt, StepRecord | undefined>
+  readonly failures: FailureLog
+  readonly turns: FunctionTurns
+  readonly scheduler: Readonly<Scheduler>
+  readonly replay: Replay
+  readonly pass: FunctionPass
+  readonly task: Readonly<TaskControl>
+  readonly draws: Draws
+  readonly outcomes: Readonly<Outcomes>
+  readonly awaited: AwaitedCalls
+  readonly signals: SignalWaits
+  readonly children: Children
+  readonly newActivity: (step: StepRecord, options: ActivityOptions, work?: StepRecord['undo']) => Activity
+  readonly compensations: Compensations
+  readonly calls: Calls
+  readonly races: Races
+  readonly state: PublishedState
+}
+
+/** `isDry`: the function is only replayed, and nothing is started, stored or logged. */
+export function createComponents(
+  journal: Journal,
+  definition: WorkflowDefinition,
+  isDry: boolean,
+  courseOf: CourseOf,
+): Components {
+  const attempts = new Map<Attempt, StepRecord | undefined>()
+  const failures = new FailureLog(journal, isDry)
+  const turns = new FunctionTurns(journal.world, journal.path)
+  const scheduler = new Scheduler({ journal, turns }, (reason) => {
+    pass.endTask()
+    for (const attempt of attempts.keys()) attempt.end(reason)
+  })
+  const replay = new Replay(journal, definition.isChecked, () => {
+    // A held call may be the last thing that the function does, so the scheduler must look at it. But if the history
+    // does not mark late calls, the function may still be on its way to a recorded step.
+    if (journal.record.quirks?.hasUnmarkedLateCalls !== true || pass.watchers.size > 0) scheduler.notify()
+  })
+  const pass: FunctionPass = new FunctionPass({ journal, definition, scheduler, replay, failures }, isDry)
+  const task = new TaskControl({ journal, scheduler, pass }, isDry)
+  const draws = new Draws({ journal, scheduler, attempts })
+  const outcomes = new Outcomes({ journal, scheduler, replay, draws }, (loser) => {
+    if (!isDry) void children.cancel(loser)
+  })
+  const awaited = new AwaitedCalls(outcomes)
+  const signalDeps = { journal, definition, scheduler, attempts, outcomes, awaited, failures }
+  const signals = new SignalWaits(signalDeps, courseOf)
+  const children: Children = new Children({ journal, definition, scheduler, signals, failures })
+  const runner = new AttemptRunner({ journal, definition, scheduler, task, draws, children }, attempts)
+  const activityDeps = { journal, definition, scheduler, task, failures, runner }
+  const newActivity: Components['newActivity'] = (step, options, work = step) =>
+    new Activity(activityDeps, step, options, work)
+  const undoDeps = { journal, scheduler, task, draws, children, attempts, failures, newActivity }
+  const compensations = new Compensations(undoDeps)
+  const calls = new Calls({ journal, scheduler, replay, draws, task, pass, outcomes, awaited, compensations })
+  const races = new Races({ journal, scheduler, replay, calls, compensations })
+  const state = new PublishedState({ journal, scheduler, replay, outcomes, attempts })
+  // biome-ignore format: the interface above lists them one by one
+  return { journal, definition, attempts, failures, turns, scheduler, replay, pass, task, draws, outcomes, awaited,
+    signals, children, newActivity, compensations, calls, races, state }
+}

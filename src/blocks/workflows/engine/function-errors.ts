@@ -1,0 +1,159 @@
+// Decides what an error of a workflow's function does to its run. There are three cases:
+// - It follows directly on an update: only that update fails, and the function is replayed without it.
+// - It may be a bug: the run is suspended. It shows as parked, and is replayed until a deploy fixes the code.
+// - It is a decision, such as `reject` or an uncaught failure of a step: the run fails, and rolls back.
+import { type AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import { retryHintOf } from '../../../core/retries/retry-errors.ts'
+import { storedError } from '../../../core/retries/stored-error.ts'
+import { isBug, isMistake } from '../model/bugs.ts'
+import { isWorkflow } from '../model/run-record.ts'
+import { updateIdIn } from '../model/values.ts'
+import type { Components } from './components.ts'
+import { isStepFailure } from './unawaited-failures.ts'
+
+type Deps = Pick<
+  Components,
+  'journal' | 'replay' | 'outcomes' | 'pass' | 'task' | 'turns' | 'state' | 'failures'
+>
+
+export class RefusedInput extends Error {}
+
+const parkedMessages = {
+  mismatch: 'a workflow is parked because its code does not match its history',
+  input: 'a workflow is parked because its schema refuses its stored input',
+  bug: 'a workflow is parked by an error in its code; deploy a fix to resume it',
+}
+
+export class FunctionErrors {
+  readonly #deps: Deps
+  #logMisfit: (() => void) | undefined
+
+  constructor(deps: Deps) {
+    this.#deps = deps
+  }
+
+  handle(error: unknown): void {
+    if (!this.#refuseUpdate(error)) this.#suspendOrFail(error)
+  }
+
+  /** The error of an async helper that the function never awaited counts as its own. */
+  handleUnawaited(): void {
+    const { record, lifecycle } = this.#deps.journal
+    const unawaited = record.quirks?.ignoresUnawaitedErrors ? undefined : this.#deps.turns.unawaited
+    if (unawaited !== undefined && lifecycle.phase === 'running') this.#suspendOrFail(unawaited.error)
+  }
+
+  /** Suspends the run because its code does not match its history. */
+  handleMismatch(mismatch: string): void {
+    const { journal, replay, failures } = this.#deps
+    const error = new Error(mismatch)
+    const { gap } = replay
+    // A step that the code asks for in place of a recorded one may be that step, under a new name.
+    const isSkipUnsafe = gap?.added.length !== 0 || undefined
+    journal.lifecycle.suspend(failures.describe(error).error, { isMismatch: true, gap, isSkipUnsafe })
+    this.#logSuspension('mismatch', error)
+  }
+
+  /** True if the function has stopped within its history, or at its input. Another worker's code may fit the run. */
+  get hasMisfit(): boolean {
+    return this.#logMisfit !== undefined
+  }
+
+  /** Call it once no other worker has taken the run. */
+  logMisfit(): void {
+    this.#logMisfit?.()
+    this.#logMisfit = undefined
+  }
+
+  /** The signal or update that the function has just got, if that can be taken back. */
+  get #revocableMessage(): Components['outcomes']['lastMessage'] {
+    const { lifecycle } = this.#deps.journal
+    const last = lifecycle.phase === 'running' ? this.#deps.outcomes.lastMessage : undefined
+    return last && lifecycle.mayWaitAgain(last.step) ? last : undefined
+  }
+
+  #refuseUpdate(error: unknown): boolean {
+    const { journal, task, state, failures } = this.#deps
+    const last = this.#revocableMessage
+    const updateId = updateIdIn(last?.step.result)
+    if (last === undefined || updateId === undefined || isStepError(error) || isRejection(error)) return false
+    failures.log('error', 'a workflow refused an update that made it throw', error, { step: last.step.name })
+    journal.inbox.reply(updateId, { error: storedError(error) }, journal.record.keepMs)
+    journal.lifecycle.waitAgain(last.step)
+    state.restore(last.stateBefore)
+    task.yield()
+    return true
+  }
+
+  #suspendOrFail(error: unknown): void {
+    const { journal, replay, outcomes, pass, failures } = this.#deps
+    if (error instanceof RefusedInput) {
+      journal.lifecycle.suspend(failures.describe(error).error, { isOfInput: true })
+      return this.#logSuspension('input', error)
+    }
+    const isRunning = journal.record.state === 'running'
+    const isReplaying = isRunning && !outcomes.hasAdvanced && replay.isBehind
+    const followsVerdict =
+      !isRunning || outcomes.hasNewFailure || isStepFailure(error) || pass.isVerdict(error)
+    if (isBug(error, { isReplaying, followsVerdict })) this.#suspendForBug(error)
+    else if (isRunning && isStepError(error)) this.#failAtStep(error)
+    else if (isRunning) {
+      if (!isRejection(error)) failures.log('error', 'a workflow function threw an error', error)
+      journal.lifecycle.failFunction({ ...failures.describe(error), cause: storedError(error) })
+    }
+  }
+
+  #suspendForBug(error: unknown): void {
+    const { journal, replay, failures } = this.#deps
+    const { error: text, stack } = failures.describe(error)
+    const mayBeIntended = !isMistake(error) && !replay.isBehind
+    const rejectAdvice = mayBeIntended ? '. To roll the run back instead, throw reject(error)' : ''
+    const wait = this.#revocableMessage?.step
+    const signalWait = updateIdIn(wait?.result) === undefined ? wait?.name : undefined
+    const skipAdvice = signalWait ? `. If the signal "${signalWait}" was malformed, skip drops it` : ''
+    const isPastWait = replay.isPastWaitError(error) || undefined
+    journal.lifecycle.suspend(text + rejectAdvice + skipAdvice, { stack, isPastWait, signalWait })
+    this.#logSuspension('bug', error)
+  }
+
+  #logSuspension(cause: keyof typeof parkedMessages, error: unknown): void {
+    const { journal, replay, failures } = this.#deps
+    const isRepeat = journal.record.bug?.text === journal.lifecycle.earlierBug?.text
+    const log = (): void => {
+      if (!isRepeat) failures.log('error', parkedMessages[cause], error)
+    }
+    if (cause === 'input' || !replay.hasCaughtUp) this.#logMisfit = log
+    else log()
+  }
+
+  /** The function has not caught a step's failure. Some steps are then retried, and the function is replayed. */
+  #failAtStep(error: AlthingError): void {
+    const { journal, task, failures } = this.#deps
+    const { lifecycle, record } = journal
+    const name = String(error.details?.['step'])
+    const isRetried = lifecycle.retryUncaught(name)
+    if (!isRetried || record.isFinal === true) this.#logUncaught(name)
+    if (isRetried) return task.yield()
+    const cause = storedError(error.cause ?? error)
+    lifecycle.failFunction({ error: failures.describe(error).error, stack: undefined, cause }, name)
+  }
+
+  /** Only for ordinary steps. A child logs its own failure, and a wait's timeout is the code's decision. */
+  #logUncaught(name: string): void {
+    const { record, history } = this.#deps.journal
+    const step = history.get(name)
+    if (!isWorkflow(record) || step?.kind !== 'step') return
+    if (step.isDeclined === true && record.isFinal !== true) return
+    const error = Object.assign(new Error(step.error), { stack: step.stack })
+    this.#deps.failures.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
+  }
+}
+
+/** True for the error that a failed step, wait or child gives to the function. */
+function isStepError(error: unknown): error is AlthingError {
+  return isAlthingError(error) && error.details?.['step'] !== undefined
+}
+
+function isRejection(error: unknown): boolean {
+  return retryHintOf(error).reason === 'rejected'
+}

@@ -1,0 +1,148 @@
+// Calls a workflow's function once, from its start, and lets it advance as far as it can in each task. The call may
+// last through several tasks of one worker. A dry run only replays the history: it starts, stores and logs nothing.
+import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
+import { jsonText } from '../model/json-text.ts'
+import type { RunRecord } from '../model/run-record.ts'
+import { rawInput, type StoredInput, storedInput } from '../model/stored-input.ts'
+import { payloadBytesMax, valueIn } from '../model/values.ts'
+import { unstoredRun } from '../storage/run-store.ts'
+import { type Components, createComponents } from './components.ts'
+import type { WorkflowDefinition } from './definition.ts'
+import { FunctionErrors, RefusedInput } from './function-errors.ts'
+import { Journal } from './journal.ts'
+import { awaitWorkflowFunction } from './probed-wait.ts'
+import { RunContext } from './run-context.ts'
+import type { StateChange } from './state-drift.ts'
+
+export class FunctionRunner {
+  readonly components: Components
+  readonly errors: FunctionErrors
+  /** What the function has returned, as JSON text. */
+  result: string | undefined
+  readonly #context: RunContext
+  #hasBegun = false
+  #hasSettled = false
+
+  constructor(journal: Journal, definition: WorkflowDefinition, isDry = false) {
+    journal.lifecycle.replay(definition.options.keepFor)
+    this.components = createComponents(journal, definition, isDry, (record) => this.courseOf(record))
+    this.errors = new FunctionErrors(this.components)
+    this.#context = new RunContext(this.components)
+  }
+
+  /** The input that the function has passed to `continueAsNew`, as JSON text. */
+  get nextInput(): string | undefined {
+    return this.#context.nextInput
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasSettled || this.nextInput !== undefined
+  }
+
+  /** How the replay has changed the run's published state, if it has. */
+  get stateChange(): StateChange | undefined {
+    const { replay, journal, state } = this.components
+    return replay.hasCaughtUp && journal.record.bug === undefined ? state.drift.change : undefined
+  }
+
+  /** Resolves once the function has ended or has to wait. */
+  async advance(): Promise<void> {
+    const { journal, definition, scheduler, task, turns, signals, state } = this.components
+    task.enforceDeadline()
+    if (this.#hasBegun) signals.refresh()
+    else {
+      this.#hasBegun = true
+      const { schema } = definition
+      const checkedInput = schema && journal.record.isInputRaw && (await this.#checkRawInput(schema))
+      await turns.next()
+      turns.enter()
+      void this.#call(checkedInput)
+    }
+    await scheduler.runUntil(() => this.hasEnded, this.components)
+    // Node.js reports the rejections of the last turn only after the function has returned.
+    if (this.hasEnded) this.errors.handleUnawaited()
+    state.publish()
+  }
+
+  /** For a runner that was created as dry. Resolves with the problem that would park the run, if there is one. */
+  async dryRun(signal: AbortSignal): Promise<string | undefined> {
+    const { journal, scheduler, replay } = this.components
+    const endTask = scheduler.beginTask(signal)
+    await this.advance().finally(endTask)
+    const step = this.stepWithoutCompensation
+    const problem = journal.record.bug?.text ?? replay.mismatch
+    return problem ?? (step && `the rollback needs the compensate function of step "${step}"`)
+  }
+
+  /** The name of a step that the rollback has yet to undo, and for which the code has no compensation. */
+  get stepWithoutCompensation(): string | undefined {
+    const { definition, compensations } = this.components
+    return definition.isChecked ? compensations.firstUndeclared()?.name : undefined
+  }
+
+  /** A dry runner of the same function, for another history of this run. It changes the record that it is given. */
+  dryRunnerFor(record: RunRecord): FunctionRunner {
+    const { journal, definition } = this.components
+    return new FunctionRunner(new Journal(journal.parts, unstoredRun(journal.path, record)), definition, true)
+  }
+
+  /** What the function does with this history: the calls that it makes, and how it ends. */
+  async courseOf(record: RunRecord): Promise<string> {
+    const trial = this.dryRunnerFor(record)
+    await trial.dryRun(this.components.journal.job.signal)
+    const calls = trial.components.replay.reachedNames
+    return JSON.stringify([
+      calls,
+      trial.result,
+      trial.nextInput,
+      record.error,
+      record.shared,
+      record.bug?.text,
+    ])
+  }
+
+  async #call(checkedInput: StoredInput | undefined): Promise<void> {
+    const { journal, definition, scheduler } = this.components
+    try {
+      const result = await awaitWorkflowFunction(definition.body(this.#context, this.#input(checkedInput)))
+      this.result = jsonText('result', result, payloadBytesMax, journal.dialect)
+      this.errors.handleUnawaited()
+    } catch (error) {
+      this.errors.handle(error)
+    }
+    this.#hasSettled = true
+    scheduler.notify()
+    await this.#abandonLosers()
+  }
+
+  /** The run's starter had no schema. After this check, the run is like one whose starter had this one. */
+  async #checkRawInput(schema: StandardSchema): Promise<StoredInput> {
+    const { record, lifecycle } = this.components.journal
+    const { marks, ...checked } = await rawInput(schema, record.input)
+    if (marks !== undefined) lifecycle.note(marks)
+    return checked
+  }
+
+  #input(checked: StoredInput | undefined): unknown {
+    const { schema } = this.components.definition
+    const { record, lifecycle } = this.components.journal
+    if (schema === undefined || (!checked && record.isInputUnchecked === true)) return valueIn(record.input)
+    const { value, refusal } = checked ?? storedInput(schema, record.input)
+    if (record.quirks?.toleratesRefusedInput === true) {
+      // Its starter has not noted whether the schema converts values, and the run may continue as new.
+      if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
+      return valueIn(record.input)
+    }
+    if (refusal === undefined) return value
+    throw new RefusedInput(`the schema refuses the stored input: ${refusal}. Let the schema accept it again`)
+  }
+
+  /** Only a rollback must wait for steps that have lost a race. The save finds out whether one was requested. */
+  async #abandonLosers(): Promise<void> {
+    const { attempts, scheduler, task } = this.components
+    const losers = [...attempts].filter(([, step]) => step?.isLost === true)
+    if (losers.length === 0 || !task.mayContinue()) return
+    await scheduler.save()
+    if (task.mayContinue()) for (const [attempt] of losers) attempt.abandon('the workflow has completed')
+  }
+}

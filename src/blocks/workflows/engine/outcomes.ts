@@ -1,0 +1,101 @@
+// Gives a workflow's function the outcomes of its calls: a step's result, or its failure as an error. It records the
+// order in which the function gets them, which every replay must repeat.
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import { reject } from '../../../core/retries/retry-errors.ts'
+import { revivedError } from '../../../core/retries/stored-error.ts'
+import { limitError } from '../model/bugs.ts'
+import type { StepRecord } from '../model/run-record.ts'
+import { valueIn } from '../model/values.ts'
+import type { CallState } from './calls.ts'
+import type { Components } from './components.ts'
+import { markFailure, tolerateFailures } from './unawaited-failures.ts'
+
+type Deps = Pick<Components, 'journal' | 'scheduler' | 'replay' | 'draws'>
+
+const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of workflow.race'
+
+export class Outcomes {
+  /** How many outcomes the function has got. */
+  count = 0
+  /** The value of `workflow.now()`: the end of the latest step whose outcome the function has got. */
+  nowMs: number
+  /** True once the function has got an outcome that was not replayed from the history. */
+  hasAdvanced = false
+  /** True if the function has got a failure since its last call. */
+  hasNewFailure = false
+  /** The signal or update that the function has got since its last call, and the state that it had published before. */
+  lastMessage: { readonly step: StepRecord; readonly stateBefore: string | undefined } | undefined
+  readonly #deps: Deps
+  readonly #onLoser: (step: StepRecord) => void
+  #nextOrder = 0
+  #hasEverFailed = false
+
+  /** `onLoser` is called for each step that has lost a race, in replays too. */
+  constructor(deps: Deps, onLoser: (step: StepRecord) => void) {
+    const { steps, run, atMs } = deps.journal.record
+    this.#deps = deps
+    this.#onLoser = onLoser
+    this.nowMs = run?.atMs ?? atMs
+    for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
+  }
+
+  /** The function makes another call, so it has handled its last failure or message. */
+  noteCall(): void {
+    this.lastMessage = undefined
+    this.hasNewFailure = false
+  }
+
+  /** Past the point of no return, the last message can no longer be taken back. */
+  forgetMessage(): void {
+    this.lastMessage = undefined
+  }
+
+  /** Settles the call's promise, in a turn of the event loop of its own. `isNew` is false for a replayed outcome. */
+  deliver(call: CallState, step: StepRecord, isNew: boolean): void {
+    this.#deps.scheduler.deliver(step.order, () => {
+      // The function has ended meanwhile, and its step was reopened for the next replay.
+      if (step.state === 'open') return
+      this.#record(step, isNew)
+      if (step.state === 'failed') return this.#reject(call, step)
+      call.outcome.resolve(call.plan.present?.(valueIn(step.result)) ?? valueIn(step.result))
+    })
+  }
+
+  #record(step: StepRecord, isNew: boolean): void {
+    const { journal, replay, draws } = this.#deps
+    const { record, lifecycle, world } = journal
+    const isFirstDelivery = isNew || step.order === undefined
+    this.count += 1
+    draws.skipPast(step)
+    if (isFirstDelivery) draws.storeCounts(step, step)
+    // A `finally` block may pass a failure on only after further steps, so any later turn may leave it unhandled.
+    this.#hasEverFailed ||= step.state === 'failed'
+    if (this.#hasEverFailed) tolerateFailures(world)
+    if (step.state === 'failed' && step.isLost !== true && isFirstDelivery) {
+      lifecycle.noteStep(step, { failedAt: record.steps.length })
+      replay.noteNewFailure()
+    }
+    if (step.order === undefined) lifecycle.noteStep(step, { order: this.#nextOrder++ })
+    this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
+    this.hasAdvanced ||= isNew
+    if (step.kind === 'wait' && step.state === 'done' && !replay.isBehind)
+      this.lastMessage = { step, stateBefore: record.shared }
+  }
+
+  #reject({ stepName, plan, outcome }: CallState, step: StepRecord): void {
+    const isLoser = step.isLost === true
+    if (isLoser) this.#onLoser(step)
+    const failureCode = step.kind === 'wait' ? 'timeout' : 'failed'
+    // The function may rethrow the cause. `reject` marks that as a failed step, and no bug, even if it is a TypeError.
+    const cause = step.cause && reject(revivedError(step.cause))
+    const message = `${stepName}: ${step.error}${isLoser ? adviceForLosers : ''}`
+    const error = new AlthingError(isLoser ? 'aborted' : failureCode, message, {
+      cause,
+      details: { step: stepName },
+    })
+    markFailure(error)
+    if (plan.hasDefaultLimit === true) limitError(error)
+    else this.hasNewFailure ||= !isLoser
+    outcome.reject(error)
+  }
+}
