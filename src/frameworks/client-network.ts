@@ -2,12 +2,12 @@ import { clientAddress, withoutPort } from '../blocks/gateway/clients/client-ide
 import { type IpNetworks, networkOf, normalIpAddress } from '../blocks/gateway/clients/ip-address.ts'
 import type { WebRequest } from './visit.ts'
 
-/** The client that limits count a request for. Without `trustedProxies`, the framework's own trust in proxies holds. */
+/** The network that limits count a request for. Without `trustedProxies`, the framework's proxy settings apply. */
 export function clientNetwork(request: WebRequest, trustedProxies: IpNetworks): string {
   const { frameworkIp } = request
-  const told =
+  const forwarded =
     frameworkIp !== undefined && trustedProxies.isEmpty
       ? normalIpAddress(withoutPort(frameworkIp))
       : undefined
-  return networkOf(told ?? clientAddress(request, trustedProxies))
+  return networkOf(forwarded ?? clientAddress(request, trustedProxies))
 }

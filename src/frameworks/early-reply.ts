@@ -1,19 +1,20 @@
-// A deadline answers the client while the handler still runs. The handler's own answer must still be stored under its
-// idempotency key. The two middlewares come in either order, and meet here, by Node's response or Hono's context.
+// Connects the deadline middleware to the idempotency middleware. A deadline answers the client early, while the
+// handler still runs, but the handler's own answer must still be stored under its idempotency key. The two come in
+// either order, so they meet in these maps, keyed by the framework's object: Node's response or Hono's context.
 import type { WebReply } from './visit.ts'
 
-/** Lets the client have `reply`, and keeps recording the handler. */
+/** Sends `reply` to the client, and keeps recording the handler's answer. */
 type Divert = (reply: WebReply) => void
 
 const diverts = new WeakMap<object, Divert>()
 const answered = new WeakSet<object>()
 
-/** The outermost recorder counts: the others write through it. */
+/** Registers a recorder. Only the outermost one counts, since the others write through it. */
 export function onEarlyReply(exchange: object, divert: Divert): void {
   if (!diverts.has(exchange)) diverts.set(exchange, divert)
 }
 
-/** Says that the client gets `reply` in place of the handler's answer. False: nobody records that answer. */
+/** Sends `reply` in place of the handler's answer. Returns false if nothing records, so the caller must send it. */
 export function replyEarly(exchange: object, reply: WebReply): boolean {
   const divert = diverts.get(exchange)
   if (!answered.has(exchange)) divert?.(reply)

@@ -19,10 +19,10 @@ export interface HealthParts {
   readonly resilience: Pick<ResilienceService, 'views'>
 }
 
-/** A probe of Kubernetes waits for a second. */
+/** Kubernetes probes time out after one second. */
 const storeTimeoutMs = 800
-/** So long one look at the store serves all who ask. */
-const storeSeenMs = 1_000
+/** One check of the store serves all probes for this long. */
+const storeCheckTtlMs = 1_000
 
 /** Answers `/livez` and `/readyz`. */
 export class Health<Native> implements RequestStep<Native> {
@@ -42,7 +42,7 @@ export class Health<Native> implements RequestStep<Native> {
     const { method, target } = visit.request
     if (method !== 'GET' && method !== 'HEAD') return undefined
     const [path, query = ''] = target.split('?', 2)
-    // Restarting the process helps against none of the problems that /readyz tells of.
+    // Always alive: a restart would fix none of the problems that /readyz reports.
     if (path === '/livez') return textReply(200, 'ok\n', 'text/plain')
     return path === '/readyz' ? this.#readiness(visit, new URLSearchParams(query)) : undefined
   }
@@ -61,7 +61,7 @@ export class Health<Native> implements RequestStep<Native> {
     const status = isReady ? 200 : 503
     if (this.#rules.details?.(native) !== true)
       return textReply(status, isReady ? 'ok\n' : 'not ready\n', 'text/plain')
-    // A dependency that fails is no reason to send requests elsewhere: the other instances have the same one.
+    // Open circuit breakers do not affect readiness, since the other instances have the same dependencies.
     const breakers = Object.fromEntries(this.#parts.resilience.views.map(({ name, state }) => [name, state]))
     const details = { isReady, problems, breakers, store: health.state }
     return textReply(status, `${JSON.stringify(details)}\n`, 'application/json')
@@ -70,7 +70,7 @@ export class Health<Native> implements RequestStep<Native> {
   #storeProblem(): Promise<string | undefined> {
     const nowMs = this.#parts.world.clock.monotonicMs()
     if (this.#store === undefined || this.#store.untilMs <= nowMs)
-      this.#store = { problem: detached(() => this.#askStore()), untilMs: nowMs + storeSeenMs }
+      this.#store = { problem: detached(() => this.#askStore()), untilMs: nowMs + storeCheckTtlMs }
     return this.#store.problem
   }
 
@@ -79,7 +79,7 @@ export class Health<Native> implements RequestStep<Native> {
       await this.#parts.raw.range({ key: '/althing/', countOnly: true }, { timeoutMs: storeTimeoutMs })
       return undefined
     } catch (error) {
-      // It has answered.
+      // A refusal shows that the store is reachable.
       return isAlthingError(error, 'permission-denied') ? undefined : errorText(error)
     }
   }

@@ -34,7 +34,7 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
       replaceResponse(response, admission)
       return
     }
-    // Another limit may have said something in the same fields already.
+    // Append, since another rate limit may have set the same headers.
     for (const [name, value] of Object.entries(admission.headers)) response.appendHeader(name, value)
     endWith(response, admission, () => routeOf(request, response.statusCode >= 400))
     admission.run(
@@ -54,7 +54,7 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
   return Object.assign(middleware, guard.drainable)
 }
 
-/** `native`: the framework's request, if that is another object. */
+/** `native` is the framework's request, if that is a different object. */
 export function webRequestOf(
   request: IncomingMessage & { readonly originalUrl?: string },
   native: object = request,
@@ -82,7 +82,7 @@ export function webClientOf(response: ServerResponse): WebClient {
   }
 }
 
-/** As Express tells it, once its handler has been found. */
+/** The route pattern that Express has matched, with the path of its router. */
 function routeOf(request: ExpressRequest, hasFailed: boolean): string | undefined {
   const { baseUrl = '', url = '', route } = request
   if (typeof route?.path !== 'string')
@@ -104,7 +104,7 @@ interface ExpressRequest {
   readonly route?: { readonly path?: unknown }
 }
 
-/** Ends the visit with the response or with its connection. */
+/** Ends the visit, our record of the request, when the response or its connection closes. */
 export function endWith(
   response: ServerResponse,
   visit: Pick<Visit<unknown>, 'end'>,
@@ -136,8 +136,8 @@ const writers = [
 ] as const
 
 /**
- * The client has its answer, so what the handler still writes goes nowhere. Without this it would get errors, and frameworks then close a connection that serves other requests
- * too.
+ * Discards what a handler writes after the client has its answer. The writes would otherwise throw, and frameworks
+ * then close a connection that serves other requests too.
  */
 export function detach(response: ServerResponse): void {
   for (const name of writers) Object.defineProperty(response, name, { value: () => response, writable: true })

@@ -4,7 +4,7 @@ import { errorReply, type WebReply } from './visit.ts'
 
 const codes = ['unavailable', 'timeout', 'overloaded', 'no-space']
 
-/** The 503 for a handler that an outage or overload has failed. The error's own message names servers, so clients get another. */
+/** The 503 for a handler that failed in an outage or overload. The error's message names servers, so it is replaced. */
 export function outageReply(error: unknown): WebReply | undefined {
   if (!isAlthingError(error) || !codes.includes(error.code)) return undefined
   // The handler may have done something before the call that failed.

@@ -11,7 +11,7 @@ export interface WebClient {
   readonly onGone: (cancel: () => void) => void
 }
 
-/** Makes requests wait their turn, and answers 503 during overload. */
+/** Load shedding: queues requests while the process is busy, and answers 503 during overload. */
 export class RequestAdmission {
   readonly #gate: RequestGate
   readonly #trustedProxies: IpNetworks

@@ -19,7 +19,7 @@ export interface DeadlineRules {
   readonly retries?: number
 }
 
-/** Takes over the time and the retries that the caller has left, within this server's own bounds. */
+/** Sets a request's deadline and retry budget from its headers, within this server's own limits. */
 export class RequestDeadline implements RequestStep<unknown> {
   readonly #clock: World['clock']
   readonly #deadlineMs: number
@@ -37,7 +37,7 @@ export class RequestDeadline implements RequestStep<unknown> {
   enter(visit: Visit<unknown>): WebReply | undefined {
     const { leftMs, retriesLeft } = limitsInHeaders(visit.request.headers)
     if (leftMs === 0) return visit.refuse(504, tooLate())
-    // The same middleware may be there twice: for all routes, and with a shorter deadline for some.
+    // The middleware may run twice: for all routes, and with a shorter deadline for some.
     const outer = currentScope()
     const endMs = this.#clock.monotonicMs() + Math.min(leftMs, this.#deadlineMs)
     visit.deadlineMs = Math.min(endMs, outer?.deadlineMs ?? endMs)

@@ -54,11 +54,11 @@ export interface Drainable {
   drain(within?: Duration): Promise<void>
 }
 
-/** What the middleware of all frameworks does. Each framework has an adapter that asks it. */
+/** The middleware's logic: health checks, rate limits, deadlines and load shedding. Each framework has an adapter. */
 export class RequestGuard<Native> {
   readonly world: Althing['world']
   readonly #options: MiddlewareOptions<Native>
-  /** In their order. Something new that the middleware does for requests is one more. */
+  /** The checks that each request passes, in order. */
   readonly #steps: readonly RequestStep<Native>[]
   readonly #admission: RequestAdmission | undefined
   readonly #visits = new TransientSet<Visit<Native>>()
@@ -84,7 +84,7 @@ export class RequestGuard<Native> {
     ]
   }
 
-  /** The reply, or how the handler is to be run. */
+  /** Returns the reply for a request that is answered here, or else the `Visit` in which its handler runs. */
   async enter(request: WebRequest, native: Native, client: WebClient): Promise<WebReply | Visit<Native>> {
     const visit = new Visit(this.world, request, native, (isAbandoned) => this.#ended(visit, isAbandoned))
     for (const step of this.#steps) {
@@ -105,7 +105,7 @@ export class RequestGuard<Native> {
     return refusal ?? visit
   }
 
-  /** For the functions that the adapters make. */
+  /** The `drain` method, which adapters attach to their middleware function. */
   get drainable(): Drainable {
     return { drain: (within) => this.#drain(within) }
   }

@@ -21,7 +21,7 @@ export interface RequestLimitRules<Native> extends Omit<LimitRules, 'wait'> {
   readonly name?: string
 }
 
-/** Answers 429 to clients that ask too often. */
+/** Answers 429 to clients that exceed a rate limit. */
 export class RequestLimit<Native> implements RequestStep<Native> {
   readonly #limit: CallLimit
   readonly #by: RequestLimitRules<Native>['by']
@@ -29,7 +29,7 @@ export class RequestLimit<Native> implements RequestStep<Native> {
   readonly #name: string
   readonly #logger: Logger
   #hasWarned = false
-  /** `by` has named a client, or the log has said that it never did. */
+  /** True once `by` has returned a key, or we have warned that it never did. */
   #isByChecked = false
 
   /** Throws `invalid-argument`. */

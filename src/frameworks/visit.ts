@@ -14,13 +14,13 @@ import { BoundedScope, type CallScope, currentScope, withinScope } from '../core
 import { type TraceContext, traceContextIn } from '../core/contracts/trace-context.ts'
 import { countSince, workStart } from '../core/contracts/work-meter.ts'
 
-/** A request as every framework has it. */
+/** A request, independent of the framework. */
 export interface WebRequest {
   readonly method: string
   /** Path and query, as the client sent them. */
   readonly target: string
   readonly headers: HttpHeaders
-  /** Of the connection's other end. `''`: not known. */
+  /** The address of the connection's other end, or `''` if unknown. */
   readonly remoteAddress: string
   /** The client's address according to the framework, which may trust a proxy. Only a forwarded request has it. */
   readonly frameworkIp?: string | undefined
@@ -40,18 +40,20 @@ export interface VisitEnd {
   readonly hasBegun?: boolean
 }
 
-/** One thing that the middleware does for a request before its handler. `request-guard.ts` has them all, in their order. */
+/** One check that the middleware runs before a request's handler. `request-guard.ts` lists them in order. */
 export interface RequestStep<Native> {
-  /** With a reply the request is answered: neither later steps nor the handler see it. */
+  /** Returning a reply answers the request, so neither later steps nor the handler see it. */
   enter(visit: Visit<Native>): WebReply | undefined | Promise<WebReply | undefined>
 }
 
-/** One request on its way through the steps, and then the scope of all calls that its handler makes. */
+/**
+ * The state of one request. It passes through the checks, and is then the scope of all calls that its handler makes.
+ */
 export class Visit<Native> implements CallScope {
   readonly request: WebRequest
-  /** The request as the framework has it, for functions of users. */
+  /** The framework's own request, which the user's functions get. */
   readonly native: Native
-  /** Added to the response, whoever gives it. */
+  /** Headers to add to the response, whether the middleware or the handler sends it. */
   readonly headers: Record<string, string> = {}
   deadlineMs = Number.POSITIVE_INFINITY
   retriesLeft = Number.POSITIVE_INFINITY
@@ -63,7 +65,7 @@ export class Visit<Native> implements CallScope {
   #operation: Operation | undefined
   #bounded: BoundedScope | undefined
   #hasEnded = false
-  /** Absent where the request is not counted. */
+  /** The start time, for metrics. Absent if the request is not counted. */
   #startMs = workStart()
 
   constructor(
@@ -147,7 +149,7 @@ function isNested(): boolean {
   return currentOperation()?.kind === 'server' || currentScope() instanceof Visit
 }
 
-/** A handler may have set these for an answer that never came. They would misdescribe the reply that is sent in its place. */
+/** Headers that describe a body. They are removed when a reply is sent in place of the handler's. */
 export const bodyFields = [
   'content-disposition',
   'content-encoding',
@@ -159,7 +161,7 @@ export const bodyFields = [
   'transfer-encoding',
 ] as const
 
-/** `unknown`: the handler has begun and may still succeed, so clients must not repeat the request blindly. */
+/** The outcome is `unknown` if the handler has begun and may still succeed. Clients must not retry that blindly. */
 export function tooLate(outcome: 'none' | 'unknown' = 'none'): AlthingError {
   return new AlthingError('timeout', 'the request exceeded its deadline', { outcome })
 }

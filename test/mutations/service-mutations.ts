@@ -174,7 +174,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'task-ends-without-its-fence',
     file: 'blocks/compute/workers/attempt.ts',
-    find: '[writtenAt(key, token), isSame, ...compare]',
+    find: '[writtenAt(key, token), isUnchanged, ...compare]',
     replace: '[]',
     source: 'an attempt whose task has gone to another worker must not count',
     expected: ['scheduler-rules'],
@@ -395,7 +395,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'failed-answer-is-replayed',
     file: 'frameworks/idempotency/idempotent-requests.ts',
-    find: 'if (isFailure(answer)) throw unsuccessful',
+    find: 'if (isFailure(answer)) throw notStoredError',
     replace: '',
     source: 'failures are not stored',
     test: 'frameworks/idempotency/idempotency.test.ts',

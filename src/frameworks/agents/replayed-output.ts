@@ -11,16 +11,18 @@ interface Writer<Chunk> {
 }
 
 /**
- * The live output of one pass of a workflow's function. It continues what earlier passes have written.
- * A chunk is written only once the outcomes before it are stored, so a crash never contradicts what a reader has seen.
+ * Writes a workflow's output to a live stream without repeating it. A "pass" is one call of the workflow's function,
+ * and each replay is a new pass that continues what earlier ones wrote. A chunk is written only once the step results
+ * before it are stored, so a crash never contradicts what a reader has seen.
  */
 export class ReplayedOutput<Chunk> {
   readonly #pass: FunctionPass
   readonly #live: LiveStream<Chunk>
   readonly #join: (first: Chunk, second: Chunk) => Chunk | undefined
+  /** The chunks of earlier passes. `#added` holds those of this pass. */
   #kept: readonly Chunk[] = []
   readonly #added: Chunk[] = []
-  /** How many of the added chunks are written, or on their way. */
+  /** How many of `#added` are written or being written. */
   #sent = 0
   #isRevised = false
   #writer: Writer<Chunk> | undefined
@@ -28,7 +30,7 @@ export class ReplayedOutput<Chunk> {
   #isOver: boolean
   #failure: { readonly error: unknown } | undefined
 
-  /** `join` makes one chunk of two neighbours, if it can. */
+  /** `join` merges two adjacent chunks, or returns `undefined` if they must stay apart. */
   constructor(
     pass: FunctionPass,
     live: LiveStream<Chunk>,
@@ -65,7 +67,7 @@ export class ReplayedOutput<Chunk> {
     this.#startWriting()
   }
 
-  /** Never rejects. */
+  /** Waits until the added chunks are written. Never rejects. */
   async flush(): Promise<void> {
     await this.#writing
   }
@@ -82,7 +84,7 @@ export class ReplayedOutput<Chunk> {
     if (!this.#isOver) this.#writing ??= this.#writeAll()
   }
 
-  /** The stream paces its writes, and the chunks that come meanwhile are joined. */
+  /** Writes until nothing is left. The stream paces its writes, and `add` joins the chunks that arrive meanwhile. */
   async #writeAll(): Promise<void> {
     try {
       do {

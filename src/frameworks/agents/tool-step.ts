@@ -1,4 +1,4 @@
-// The parts in this folder depend on no agent framework. Each binding builds on them.
+// Runs an agent's tool call as a workflow step. It depends on no agent framework, and each binding builds on it.
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type {
   RunningStep,
@@ -24,16 +24,16 @@ export interface ToolStep extends Omit<ToolCall, 'input'> {
   readonly options?: WorkflowStepOptions | undefined
 }
 
-/** For a tool that asks for retries without a number. The model then hears of its failure within 30 s. */
+/** Applies if a tool sets `backoff` or `retryFor` without `attempts`. The model learns of a failure within 30 s. */
 const toolRetries = { attempts: 3, retryFor: '15s', backoff: { first: '1s', max: '4s' } }
 
-/** Names the steps of a call by its id, so parallel calls replay in any order. Some providers' ids are very long. */
+/** Names a call's steps by its id, so parallel calls replay in any order. Long or odd ids are hashed. */
 export function nameOf({ toolName, toolCallId }: Omit<ToolCall, 'input'>): string {
   const short = (text: string): string => (/^[ -~]{1,100}$/.test(text) ? text : digestOf(text).slice(0, 16))
   return `${short(toolName)} ${short(toolCallId)}`
 }
 
-/** Runs a tool as a step, whose `key` is the same in every attempt. A result that a step cannot store becomes its JSON. */
+/** Runs a tool as a step, whose `key` is the same in every attempt. An unstorable result is converted to JSON. */
 export function toolStep(
   workflow: WorkflowContext,
   call: ToolStep,
@@ -48,7 +48,7 @@ export function toolStep(
         const refused = responseError(output)
         if (refused !== undefined) throw refused
       } catch (error) {
-        // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
+        // A 401 or 403 would park the turn, although the model may only have asked for a forbidden page.
         const isFinal = call.signal?.aborted === true || retryHintFor(error).needsRepair === true
         throw isFinal ? reject(error as Error) : error
       }
@@ -56,12 +56,14 @@ export function toolStep(
     })
   // The frameworks do not retry a tool, which may have had its effect before it threw.
   const { attempts, backoff, retryFor } = call.options ?? {}
-  const isPaced = attempts === undefined && (backoff ?? retryFor) !== undefined
-  const limits = isPaced ? { ...toolRetries, ...call.options } : { ...call.options, attempts: attempts ?? 1 }
+  const asksForRetries = attempts === undefined && (backoff ?? retryFor) !== undefined
+  const limits = asksForRetries
+    ? { ...toolRetries, ...call.options }
+    : { ...call.options, attempts: attempts ?? 1 }
   return workflow.step(nameOf(call), run, withEffect('external', limits))
 }
 
-/** The stored copy of the error with which a step has failed. */
+/** Unwraps a step's `failed` error, and returns the stored copy of the error that the step threw. */
 export function thrownBy(failure: unknown): unknown {
   let error = failure
   while (isAlthingError(error, 'failed') && error.cause) error = error.cause

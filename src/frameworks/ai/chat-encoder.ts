@@ -10,26 +10,27 @@ export const isTransient = (chunk: UIMessageChunk): boolean =>
 
 const stopReasons: unknown[] = ['terminated', 'cancelled', 'erased']
 
-/** One response of a chat. It sends each transient part at most once. */
+/** Encodes a turn's live stream as one HTTP response for `useChat`. It sends each transient part at most once. */
 export class ChatEncoder implements LiveEncoder {
   readonly #encoder: UiMessageEncoder
   readonly #messageId: string
   readonly #messages: readonly UIMessage[]
   #approvals: OpenApprovals
   #hasStarted = false
-  #first: string
-  /** How many transient parts the stream has had since its last reset, and how many need no sending. */
+  #preamble: string
+  /** How many transient parts the stream has had since its last reset. */
   #transients = 0
+  /** How many of the first transient parts are not sent, because the page has had them or came later. */
   #skipped: number
 
-  /** A page that has `resumed` gets the continued message first, and no transient part from before. */
+  /** A page that has `resumed` first gets the message that the turn continues, and skips earlier transient parts. */
   constructor(turnId: string, messages: readonly UIMessage[], resumed?: { readonly skipped: number }) {
-    const continued = resumed && continuedBy(messages)
+    const continuedMessage = resumed && continuedBy(messages)
     this.#messageId = messageIdOf(turnId, messages)
     this.#encoder = new UiMessageEncoder(this.#messageId)
     this.#messages = messages.slice(-1)
     this.#approvals = new OpenApprovals(messages)
-    this.#first = continued === undefined ? '' : chunksOf(continued).map(lineOf).join('')
+    this.#preamble = continuedMessage === undefined ? '' : chunksOf(continuedMessage).map(lineOf).join('')
     this.#skipped = resumed?.skipped ?? 0
   }
 
@@ -38,8 +39,8 @@ export class ChatEncoder implements LiveEncoder {
   }
 
   encode(event: LiveEvent<unknown>): string {
-    const text = this.isOver ? '' : this.#first + this.#encode(event as LiveEvent<UIMessageChunk>)
-    this.#first = ''
+    const text = this.isOver ? '' : this.#preamble + this.#encode(event as LiveEvent<UIMessageChunk>)
+    this.#preamble = ''
     return text
   }
 
@@ -48,7 +49,10 @@ export class ChatEncoder implements LiveEncoder {
   }
 
   #encode(event: LiveEvent<UIMessageChunk>): string {
-    if (event.type === 'reset') [this.#transients, this.#approvals] = [0, new OpenApprovals(this.#messages)]
+    if (event.type === 'reset') {
+      this.#transients = 0
+      this.#approvals = new OpenApprovals(this.#messages)
+    }
     if (event.type === 'end' && stopReasons.includes(event.error)) return this.#stop()
     if (event.type !== 'chunk') return this.#encoder.encode(event)
     if (event.data.type === 'error') return this.#end(event.data)
@@ -60,7 +64,7 @@ export class ChatEncoder implements LiveEncoder {
     return lineOf(event.data)
   }
 
-  /** The client ignores `abort`. After `interrupted`, it sends nothing by itself, as after its own `stop()`. */
+  /** Ends a stopped turn. `useChat` ignores `abort`, but after `interrupted` it sends no follow-up request. */
   #stop(): string {
     const start = this.#hasStarted ? [] : [{ type: 'start', messageId: this.#messageId } as const]
     const finish = { type: 'finish', finishReason: 'interrupted' } as const

@@ -1,4 +1,4 @@
-// Reads the requests of `useChat`, and keeps them for their turns.
+// Parses the requests of `useChat`, and stores their messages so that any process can run the turn.
 import type { UIMessage } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
@@ -10,16 +10,16 @@ export type Sent<Message extends UIMessage = UIMessage> = Pick<
   'chatId' | 'messages' | 'body'
 >
 
-/** The input of a turn's run. The messages are JSON text, unless they are in so many streams of their own. */
+/** The input of a turn's workflow. `messages` is JSON text, or the number of streams that hold a longer text. */
 export interface TurnInput extends Omit<ChatRequest<UIMessage, unknown>, 'messages'> {
   readonly messages: string | number
-  /** The span of the request. */
+  /** The request's W3C `traceparent`. */
   readonly trace?: string | undefined
 }
 
 const maxRequestBytes = 64 * 1024 * 1024
 export const maxIdChars = 200
-/** At three bytes for a character, a slice fits in a chunk, and these slices fit in a stream or an input. */
+/** A slice fits in one chunk at three bytes a character. `slicesPerStream` slices fit in a stream or an input. */
 const sliceChars = 512 * 1024
 const slicesPerStream = 8
 
@@ -46,6 +46,7 @@ export function checkedChatId(id: unknown): string {
   throw invalidArgument('id', typeof id, `the chat's id, of 1 to ${maxIdChars} characters`)
 }
 
+/** Checks the body of a POST from `useChat`. */
 export function sentIn(given: unknown): Sent {
   const {
     id,
@@ -57,7 +58,7 @@ export function sentIn(given: unknown): Sent {
   return { chatId: checkedChatId(id), messages, body }
 }
 
-/** Throws if the application's `messages` has returned something else. Returns why they are too large, if they are. */
+/** Checks the result of the application's `messages`. Throws if it is malformed, and returns a text if too large. */
 export function problemOfLoaded(messages: unknown): string | undefined {
   assertMessages(messages)
   if (Buffer.byteLength(JSON.stringify(messages)) <= maxRequestBytes) return undefined
@@ -89,36 +90,37 @@ export function answeredIn({ messages }: Sent): { readonly id: string; readonly 
   )
 }
 
-/** A few photos are more than a run's input can hold. */
+/** Returns the messages as JSON. A few photos exceed a run's input, so a long text goes to live streams instead. */
 export async function storeMessages(
   messages: UIMessage[],
-  streamAt: (at: number) => LiveStream,
+  streamAt: (index: number) => LiveStream,
 ): Promise<TurnInput['messages']> {
   const text = JSON.stringify(messages)
   const streamChars = sliceChars * slicesPerStream
   if (text.length <= streamChars) return text
   const count = Math.ceil(text.length / streamChars)
-  for (let at = 0; at < count; at++) {
-    const live = streamAt(at)
-    const end = Math.min(text.length, (at + 1) * streamChars)
+  for (let index = 0; index < count; index++) {
+    const live = streamAt(index)
+    const end = Math.min(text.length, (index + 1) * streamChars)
     // A repeated request must not replace what its turn is reading.
     if ((await live.read())?.state === 'ended') continue
     await live.produce({}, ({ write }) => {
-      for (let from = at * streamChars; from < end; from += sliceChars)
+      for (let from = index * streamChars; from < end; from += sliceChars)
         write(text.slice(from, from + sliceChars))
     })
   }
   return count
 }
 
+/** Restores the request from a turn's input. It is the inverse of `storeMessages`. */
 export async function requestOf(
   input: TurnInput,
-  streamAt: (at: number) => LiveStream,
+  streamAt: (index: number) => LiveStream,
 ): Promise<ChatRequest<UIMessage, unknown>> {
   const { messages, user, chatId, body, context } = input
   let text = typeof messages === 'string' ? messages : ''
-  for (let at = 0; typeof messages === 'number' && at < messages; at++) {
-    const stored = await streamAt(at).read()
+  for (let index = 0; typeof messages === 'number' && index < messages; index++) {
+    const stored = await streamAt(index).read()
     if (stored?.state !== 'ended' || stored.error !== undefined)
       throw refusal('not-found', "the messages of this turn have expired; raise the chat's keepFor")
     text += stored.chunks.join('')

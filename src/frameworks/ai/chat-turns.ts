@@ -1,9 +1,10 @@
-// The workflows of a chat. A completed turn hands its message over in its last step, before the page sees the end.
-// Any other ending starts a run of `NAME.end` with the turn's id, so it is handed over once, whoever notices it.
+// Runs a chat's turns. A turn answers one request, and is one run of the workflow `NAME`. Its answer is passed to the
+// application's `onEnd` exactly once. A completed turn does that in its last step, before the page sees the end. Any
+// other ending starts a run of `NAME.end` with the turn's id, so it does not matter who notices that ending first.
 import type { UIMessage, UIMessageChunk } from 'ai'
 import type { Althing } from '../../blocks/althing.ts'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
-import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
+import { Workflow } from '../../blocks/workflows/api/workflow.ts'
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -18,7 +19,7 @@ type Request = ChatRequest<UIMessage, unknown>
 
 const endStep = 'onEnd'
 /** The user's next message waits this long for the previous answer to be saved. */
-const handoverMs = 10_000
+const saveTimeoutMs = 10_000
 
 export class ChatTurns {
   readonly runs: Workflow<TurnInput, void>
@@ -26,8 +27,8 @@ export class ChatTurns {
   readonly #althing: Althing
   readonly #name: string
   readonly #options: ChatOptions<UIMessage, unknown>
-  readonly #ends: Workflow<void, void> | undefined
-  readonly #parts: ({ close(): Promise<void> } | undefined)[]
+  readonly #endRuns: Workflow<void, void> | undefined
+  readonly #closeables: ({ close(): Promise<void> } | undefined)[]
 
   constructor(althing: Althing, name: string, options: ChatOptions<UIMessage, unknown>) {
     const { keepFor = '1d', concurrency = 1_000, worker = true, perKey, replace, onEnd } = options
@@ -35,63 +36,70 @@ export class ChatTurns {
     this.#althing = althing
     this.#name = name
     this.#options = options
-    const take = worker
-      ? (workflow: WorkflowContext, input: TurnInput) => this.#take(workflow, input)
+    const runTurn = worker
+      ? (workflow: WorkflowContext, input: TurnInput) => this.#runTurn(workflow, input)
       : undefined
-    const end = worker ? (workflow: WorkflowContext) => this.#endEarly(workflow) : undefined
+    const saveUnfinished = worker
+      ? (workflow: WorkflowContext) => this.#saveUnfinishedTurn(workflow)
+      : undefined
     const output = (id: string) => this.output(id)
-    this.runs = althing.workflows.open(name, take, { keepFor, replace, concurrency, perKey, output })
-    this.#ends = onEnd && althing.workflows.open<void, void>(`${name}.end`, end, { keepFor, replace })
+    this.runs = althing.workflows.open(name, runTurn, { keepFor, replace, concurrency, perKey, output })
+    this.#endRuns =
+      onEnd && althing.workflows.open<void, void>(`${name}.end`, saveUnfinished, { keepFor, replace })
     const hook =
       worker && onEnd
         ? this.runs.onEnd(
             endStep,
-            ({ id, state }) => state !== 'completed' && this.#ends?.start(undefined, { id }),
+            ({ id, state }) => state !== 'completed' && this.#endRuns?.start(undefined, { id }),
           )
         : undefined
-    this.#parts = [this.runs, hook, this.#ends]
-    const erase = this.runs.erase.bind(this.runs)
-    this.runs.erase = async (id, call) => (await this.#eraseBelongings(id), await erase(id, call))
+    this.#closeables = [this.runs, hook, this.#endRuns]
+    Workflow.beforeErase(this.runs, (id) => this.#eraseTurnData(id))
   }
 
   output(id: string): LiveStream<UIMessageChunk> {
     return this.#althing.bus.live(`${this.#name}/${id}`, { retention: this.keepMs })
   }
 
+  /** Returns false if a turn with this id exists already. */
   async start(
     id: string,
     request: Request,
-    more: { readonly trace: string | undefined; readonly tags: string[]; readonly delay: '1m' | undefined },
+    turnOptions: {
+      readonly trace: string | undefined
+      readonly tags: string[]
+      readonly delay: '1m' | undefined
+    },
   ): Promise<boolean> {
     const messages = await storeMessages(request.messages, this.#messageStreams(id))
     const options = {
       id,
       key: request.user,
-      tags: more.tags,
-      delay: more.delay,
-      onEnd: this.#ends && endStep,
+      tags: turnOptions.tags,
+      delay: turnOptions.delay,
+      onEnd: this.#endRuns && endStep,
     }
-    return (await this.runs.start({ ...request, messages, trace: more.trace }, options)).isNew
+    return (await this.runs.start({ ...request, messages, trace: turnOptions.trace }, options)).isNew
   }
 
   async request(id: string): Promise<Request> {
     return await requestOf((await this.runs.history(id)).input as TurnInput, this.#messageStreams(id))
   }
 
-  /** Ends the turn unless it is over, and waits a while for its message to be saved. */
+  /** Terminates the turn unless it has ended, and waits up to `saveTimeoutMs` for `onEnd` to save its message. */
   async stop(id: string, reason: string): Promise<void> {
     const status = await this.runs.status(id).catch(ifError('not-found'))
     if (status === undefined || status.state === 'completed') return
-    // A failed turn is kept for longer than the run that has handed it over.
+    // A failed turn is kept longer than its `NAME.end` run. Starting that run again would save the message twice.
     if (this.#althing.world.clock.wallMs() - (status.endMs ?? Infinity) > this.keepMs / 2) return
     if (status.endMs === undefined) {
-      // A save that fails or hangs must not hold the page.
+      // Let a first attempt to save finish, but not one that fails or hangs: the page is waiting.
       const isSaving = status.steps.some(({ name, error }) => name === endStep && error === undefined)
       if (isSaving) await this.#awaitSave((signal) => this.runs.result(id, { signal }))
       const hasStopped = await this.runs.terminate(id, { reason }).catch(ifError('not-found'))
       if (isSaving && hasStopped !== true) return
     }
-    await this.#awaitSave(async (signal) => await this.#ends?.run(undefined, { id, signal }))
+    await this.#awaitSave(async (signal) => await this.#endRuns?.run(undefined, { id, signal }))
   }
 
   async eraseAll(key: string, chatId: string | undefined): Promise<void> {
@@ -110,12 +118,12 @@ export class ChatTurns {
   }
 
   async close(): Promise<void> {
-    for (const part of this.#parts) await part?.close()
+    for (const part of this.#closeables) await part?.close()
   }
 
   async #awaitSave(save: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
     const waiting = new AbortController()
-    await settledWithin(this.#althing.world, save(waiting.signal), handoverMs)
+    await settledWithin(this.#althing.world, save(waiting.signal), saveTimeoutMs)
     waiting.abort()
   }
 
@@ -123,24 +131,26 @@ export class ChatTurns {
     return (await this.runs.history(id).catch(ifError('not-found')))?.input as TurnInput | undefined
   }
 
-  /** An `onEnd` that ran after the erasure would write the conversation back. */
-  async #eraseBelongings(id: string): Promise<void> {
+  /** Erases the turn's stored messages, and stops its `onEnd`, which would write the conversation back. */
+  async #eraseTurnData(id: string): Promise<void> {
     const history = await this.runs.history(id).catch(ifError('not-found'))
     if (history?.endMs === undefined) return
     await this.stop(id, 'it was erased')
-    // The ended run stays, and holds no message. So a late hook cannot start it again.
-    await this.#ends?.terminate(id, { reason: 'its turn was erased' }).catch(ifError('not-found'))
+    // The terminated run stays, and holds no message. Its id is taken, so a late hook cannot start it again.
+    await this.#endRuns?.terminate(id, { reason: 'its turn was erased' }).catch(ifError('not-found'))
     const { messages } = history.input as TurnInput
-    for (let at = 0; typeof messages === 'number' && at < messages; at++)
-      await this.#messageStreams(id)(at).erase()
+    for (let index = 0; typeof messages === 'number' && index < messages; index++)
+      await this.#messageStreams(id)(index).erase()
   }
 
-  /** They are written before their turn starts, and must outlast it. */
-  #messageStreams(id: string): (at: number) => LiveStream {
-    return (at) => this.#althing.bus.live(`${this.#name}/${id}/request/${at}`, { retention: 2 * this.keepMs })
+  /** The streams for a large request. They are written before the turn starts, and must outlast it. */
+  #messageStreams(id: string): (index: number) => LiveStream {
+    return (index) =>
+      this.#althing.bus.live(`${this.#name}/${id}/request/${index}`, { retention: 2 * this.keepMs })
   }
 
-  async #take(workflow: WorkflowContext, input: TurnInput): Promise<void> {
+  /** The function of the workflow `NAME`. */
+  async #runTurn(workflow: WorkflowContext, input: TurnInput): Promise<void> {
     const { answer, onError, onEnd } = this.#options
     const { id } = workflow
     const pass = passOf(workflow)
@@ -152,15 +162,16 @@ export class ChatTurns {
     )
     if (onEnd !== undefined)
       await workflow.step(endStep, ({ key }) =>
-        this.#handOver(id, request, chunks, { state: 'completed', key }),
+        this.#callOnEnd(id, request, chunks, { state: 'completed', key }),
       )
   }
 
-  async #endEarly(workflow: WorkflowContext): Promise<void> {
+  /** The function of the workflow `NAME.end`. It saves what a stopped or failed turn has shown. */
+  async #saveUnfinishedTurn(workflow: WorkflowContext): Promise<void> {
     const { id } = workflow
     await workflow.step(endStep, async ({ key }) => {
       const history = await this.runs.history(id).catch(ifError('not-found'))
-      // It may have completed, or have been resumed, since its end was noticed.
+      // Nothing is left to do if the turn was resumed meanwhile, or if its own `onEnd` step has finished.
       if (
         history?.endMs === undefined ||
         history.steps.some(({ name, outcome }) => name === endStep && outcome === 'done')
@@ -170,14 +181,14 @@ export class ChatTurns {
       const { chunks = [], error } = (await this.output(id).read()) ?? {}
       const isStopped = history.state === 'terminated' || error === 'cancelled'
       const closing = isStopped ? new OpenApprovals(request.messages, chunks).closing() : []
-      await this.#handOver(id, request, [...chunks, ...closing], {
+      await this.#callOnEnd(id, request, [...chunks, ...closing], {
         state: isStopped ? 'stopped' : 'failed',
         key,
       })
     })
   }
 
-  async #handOver(
+  async #callOnEnd(
     id: string,
     request: Request,
     chunks: readonly UIMessageChunk[],

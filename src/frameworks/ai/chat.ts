@@ -1,4 +1,5 @@
-// docs/decisions/0205-a-request-names-its-turn.md
+// The HTTP side of a durable chat. It maps each request of `useChat` to a turn, which `chat-turns.ts` runs. A turn's
+// id derives from its request, so a resent request joins its turn (docs/decisions/0205-a-request-names-its-turn.md).
 import type { UIMessage } from 'ai'
 import type { Althing } from '../../blocks/althing.ts'
 import { chatsPrefix } from '../../blocks/bus/bus-keys.ts'
@@ -28,27 +29,41 @@ import { checkBudget } from './durable-options.ts'
 import type { CallLimits } from './stream-options.ts'
 import { continuedBy } from './ui-message.ts'
 
-/** The latest turn of a chat, and the digest of its request. */
-interface Latest {
+/** The stored pointer to a chat's latest turn. */
+interface LatestTurn {
   readonly id: string
+  /** The digest of the turn's request. */
   readonly request: string
+  /** True if the turn adds to the assistant's last message, as after an approval. */
   readonly continues: boolean
   /** The id of the request's last message. */
   readonly message: string | undefined
 }
 
-/** A Stop that may have overtaken its POST. It holds for the turn that follows `after`. */
+/** A stored note of a Stop, which may have arrived before the POST that it is meant for. */
 interface EarlyStop {
+  /** The id of the latest turn at the time. The Stop applies to the turn that follows it. */
   readonly after: string | undefined
   readonly atMs: number
   /** The page's last message, if it has named that. */
   readonly message: string | undefined
 }
 
-/** A page that lost its connection gets the rest of an answer that ended this recently. */
+/** A POST, with its chat's store `key` and `latest` turn. The `digest` covers its body and idempotency key. */
+interface Post {
+  readonly key: string
+  readonly sent: Sent
+  readonly latest: LatestTurn | undefined
+  readonly arrivedMs: number
+  readonly digest: string
+}
+
+type NewTurn = ReturnType<typeof turnFor>
+
+/** A page that reconnects gets the rest of an answer that ended less than this long ago. */
 const resumeAfterEndMs = 60_000
-/** How long a Stop waits for the message that it names. An approval is small, and the user may give it after a Stop. */
-const overtakenMs = { question: 30_000, continuation: 2_000 }
+/** How long a Stop waits for the POST that it names. An approval is fast, and a user may give it after a Stop. */
+const earlyStopMs = { question: 30_000, continuation: 2_000 }
 const optionNames = [
   'answer',
   'onEnd',
@@ -129,23 +144,27 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
       throw invalidArgument('messages', typeof options.messages, 'a function that returns the conversation')
     if (!['POST', 'GET', 'DELETE'].includes(request.method))
       return refused(405, 'Use POST, GET or DELETE', { allow: 'POST, GET, DELETE' })
-    let asked: Sent | string
+    let sentOrChatId: Sent | string
     try {
-      asked = request.method === 'POST' ? sentIn(options.body ?? (await bodyOf(request))) : chatIdIn(request)
+      sentOrChatId =
+        request.method === 'POST' ? sentIn(options.body ?? (await bodyOf(request))) : chatIdIn(request)
     } catch (error) {
       if (!isAlthingError(error)) throw error
       return refused(error.code === 'too-large' ? 413 : 400, error.message)
     }
-    if (typeof asked !== 'string') return await this.#send(request, asked, options, arrivedMs)
-    if (request.method === 'GET') return await this.#resume(request, user, asked)
-    await this.#noteStop(this.#keyOf(user, asked), new URL(request.url).searchParams.get('message'))
-    await this.stop(user, asked)
+    if (typeof sentOrChatId !== 'string') return await this.#send(request, sentOrChatId, options, arrivedMs)
+    if (request.method === 'GET') return await this.#resume(request, user, sentOrChatId)
+    await this.#noteStop(
+      this.#storeKeyOf(user, sentOrChatId),
+      new URL(request.url).searchParams.get('message'),
+    )
+    await this.stop(user, sentOrChatId)
     return new Response(null, { status: 204 })
   }
 
   /** Stops the running turn of a chat, and waits up to 10 s for its `onEnd`. */
   async stop(user: string, chatId: string): Promise<void> {
-    const latest = await this.#latest(this.#keyOf(checkedName('user', user), checkedChatId(chatId)))
+    const latest = await this.#latest(this.#storeKeyOf(checkedName('user', user), checkedChatId(chatId)))
     if (latest !== undefined) await this.#turns.stop(latest.id, 'the user stopped it')
   }
 
@@ -165,90 +184,91 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     return this.#turns.close()
   }
 
+  /** Answers a POST. It joins the turn that already answers this request, or else starts one. */
   async #send(
     request: Request,
     sent: Sent,
-    { user, context, messages: load }: ChatRequestOptions<Context, Message>,
+    options: ChatRequestOptions<Context, Message>,
     arrivedMs: number,
   ): Promise<Response> {
+    const key = this.#storeKeyOf(options.user, sent.chatId)
     const retryKey = request.headers.get('idempotency-key')
-    const key = this.#keyOf(user, sent.chatId)
-    const answers = answeredIn(sent)
     const latest = await this.#latest(key)
-    const digest = shortDigest([sent, retryKey])
-    // An approval names its turn, so that two tabs cannot run its tool twice.
-    const tags = answers.length === 0 ? [] : [`answers:${shortDigest(answers)}`]
-    let id = shortDigest([
-      key,
-      tags.length === 0 ? [digest, latest?.id] : answers.map((answer) => answer.id).sort(),
-    ])
-    const earlierId = tags.length > 0 ? id : latest?.request === digest ? latest.id : undefined
-    let earlier =
-      earlierId === undefined ? undefined : await this.turns.status(earlierId).catch(ifError('not-found'))
-    const isOvertaken = () => this.#isOvertaken(key, latest, sent, arrivedMs)
-    if (earlier !== undefined && (tags.length > 0 || (await this.#isJoined(earlier, retryKey !== null))))
-      id = earlier.id
-    else {
+    const post = { key, sent, latest, arrivedMs, digest: shortDigest([sent, retryKey]) }
+    const newTurn = turnFor(post)
+    let existing = await this.#turnToJoin(post, newTurn, retryKey !== null)
+    const id = existing?.id ?? newTurn.id
+    if (existing === undefined) {
       if (latest !== undefined && latest.id !== id)
         await this.#turns.stop(latest.id, 'the user sent another message')
+      const { user, context, messages: load } = options
       const messages = load ? await load(sent as Sent<Message>) : sent.messages
       const problem = load && problemOfLoaded(messages)
       if (problem !== undefined) return refused(413, problem)
-      // A turn that is stopped already still starts, so that `onEnd` gets its question.
-      const more = { trace: activeTrace(), tags, delay: (await isOvertaken()) ? '1m' : undefined } as const
-      const isNew = await this.#turns.start(id, { ...sent, messages, user, context }, more)
-      earlier = isNew ? undefined : await this.turns.status(id)
+      // A turn that is already stopped still starts, so that `onEnd` gets its question. The delay keeps it idle.
+      const delay = (await this.#wasStoppedEarly(post)) ? '1m' : undefined
+      const start = { trace: activeTrace(), tags: newTurn.answerTags, delay } as const
+      const isNew = await this.#turns.start(id, { ...sent, messages, user, context }, start)
+      if (!isNew) existing = await this.turns.status(id)
     }
-    if (earlier !== undefined && earlier.tags?.[0] !== tags[0])
+    if (existing !== undefined && existing.tags?.[0] !== newTurn.answerTags[0])
       return refused(409, 'This approval already has another answer')
-    if (latest?.id !== id && (earlier?.state ?? 'running') === 'running') {
-      const continues = continuedBy(sent.messages) !== undefined
-      const message = sent.messages.at(-1)?.id
-      await this.#put(key, { id, request: digest, continues, message })
-      // Stop writes its note before it reads the latest turn, so one of the two requests sees the other.
-      if (await isOvertaken()) await this.#turns.stop(id, 'the user stopped it')
-    }
+    const isRunning = existing === undefined || existing.state === 'running'
+    if (isRunning && latest?.id !== id) await this.#makeLatest(id, post)
     return this.#response(request, id, new ChatEncoder(id, sent.messages))
   }
 
-  /** Regenerate and Retry repeat their request to get another answer. Only its key proves that a request was resent. */
-  async #isJoined({ id, state }: WorkflowStatus, hasRetryKey: boolean): Promise<boolean> {
-    if (state !== 'running') return state === 'completed' && hasRetryKey
-    return (await this.#turns.output(id).read())?.chunks.at(-1)?.type !== 'error'
+  async #makeLatest(id: string, post: Post): Promise<void> {
+    const { messages } = post.sent
+    const continues = continuedBy(messages) !== undefined
+    await this.#put(post.key, { id, request: post.digest, continues, message: messages.at(-1)?.id })
+    // Stop writes its note before it reads the latest turn, so one of the two requests sees the other.
+    if (await this.#wasStoppedEarly(post)) await this.#turns.stop(id, 'the user stopped it')
   }
 
-  async #noteStop(key: string, named: string | null): Promise<void> {
+  /** The turn that an earlier copy of this POST has started, unless the user wants a new answer. */
+  async #turnToJoin(post: Post, newTurn: NewTurn, hasRetryKey: boolean): Promise<WorkflowStatus | undefined> {
+    if (newTurn.answerTags.length > 0) return await this.#statusOf(newTurn.id)
+    const status = post.latest?.request === post.digest ? await this.#statusOf(post.latest.id) : undefined
+    if (status === undefined) return undefined
+    // Regenerate and Retry repeat their request too. Only an idempotency key proves that it was resent.
+    if (status.state !== 'running') return status.state === 'completed' && hasRetryKey ? status : undefined
+    const lastChunk = (await this.#turns.output(status.id).read())?.chunks.at(-1)
+    return lastChunk?.type === 'error' ? undefined : status
+  }
+
+  #statusOf(id: string): Promise<WorkflowStatus | undefined> {
+    return this.turns.status(id).catch(ifError('not-found'))
+  }
+
+  async #noteStop(key: string, messageId: string | null): Promise<void> {
     const latest = await this.#latest(key)
-    const status = latest && (await this.turns.status(latest.id).catch(ifError('not-found')))
-    const message = named?.slice(0, maxIdChars) ?? undefined
-    // This Stop is for the running turn, and not for a message that the user sends right after it.
+    const status = latest && (await this.#statusOf(latest.id))
+    const message = messageId?.slice(0, maxIdChars) ?? undefined
+    // This Stop is for the running turn. A note would also stop a message that the user sends right after it.
     if (status?.state === 'running' && message === undefined) return
     await this.#put(`${key}/stop`, { after: latest?.id, atMs: this.#althing.world.clock.wallMs(), message })
   }
 
-  async #isOvertaken(
-    key: string,
-    latest: Latest | undefined,
-    sent: Sent,
-    arrivedMs: number,
-  ): Promise<boolean> {
+  /** Whether a Stop for this POST has already arrived. */
+  async #wasStoppedEarly({ key, latest, sent, arrivedMs }: Post): Promise<boolean> {
     const stop = await this.#read<EarlyStop>(`${key}/stop`)
     const last = sent.messages.at(-1) as UIMessage
     if (stop === undefined || stop.after !== latest?.id || (stop.message ?? last.id) !== last.id) return false
-    // The same message comes again if the user regenerates after a Stop.
-    const isAwaited = stop.message !== undefined && stop.message !== latest?.message
-    const earlyMs = isAwaited ? overtakenMs[last.role === 'assistant' ? 'continuation' : 'question'] : 0
+    // A Stop that names the latest turn's message waits for nothing, since Regenerate sends that message again.
+    const awaitsPost = stop.message !== undefined && stop.message !== latest?.message
+    const earlyMs = awaitsPost ? earlyStopMs[last.role === 'assistant' ? 'continuation' : 'question'] : 0
     return arrivedMs < stop.atMs + earlyMs
   }
 
   async #resume(request: Request, user: string, chatId: string): Promise<Response> {
-    const latest = await this.#latest(this.#keyOf(user, chatId))
-    const status = latest && (await this.turns.status(latest.id).catch(ifError('not-found')))
+    const latest = await this.#latest(this.#storeKeyOf(user, chatId))
+    const status = latest && (await this.#statusOf(latest.id))
     const isRecent = this.#althing.world.clock.wallMs() - (status?.endMs ?? Infinity) < resumeAfterEndMs
     if (latest === undefined || status === undefined || !isRecent) return new Response(null, { status: 204 })
     const messages = latest.continues ? (await this.#turns.request(latest.id)).messages : []
     const { chunks = [] } = (await this.#turns.output(latest.id).read()) ?? {}
-    // A page that comes during the wait for a retry must hear of it.
+    // Skip the transient parts so far, except a last `data-retry`: the page must learn that a retry is pending.
     const skipped = chunks.filter(isTransient).length - Number(chunks.at(-1)?.type === 'data-retry')
     return this.#response(request, latest.id, new ChatEncoder(latest.id, messages, { skipped }))
   }
@@ -257,11 +277,11 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     return this.#turns.output(id).response(request, { [ownEncoder]: encoder } as LiveResponseOptions)
   }
 
-  #keyOf(user: string, chatId: string): string {
+  #storeKeyOf(user: string, chatId: string): string {
     return `${chatsPrefix}${keySegment('name', this.turns.name)}/${shortDigest([user, chatId])}`
   }
 
-  #latest(key: string): Promise<Latest | undefined> {
+  #latest(key: string): Promise<LatestTurn | undefined> {
     return this.#read(key)
   }
 
@@ -270,11 +290,19 @@ export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
     return stored && recordIn<Value>(stored)
   }
 
-  async #put(key: string, value: Latest | EarlyStop): Promise<void> {
+  async #put(key: string, value: LatestTurn | EarlyStop): Promise<void> {
     const { raw } = this.#althing
     const { lease } = await raw.grantLease({ ttlMs: Math.max(2 * this.#turns.keepMs, 86_400_000) })
     await raw.txn({ then: [putJson(key, value, lease)] })
   }
+}
+
+/** An answer to approvals is named by their ids, so two tabs cannot run a tool twice. Its tag holds the answer. */
+function turnFor({ key, sent, latest, digest }: Post): { id: string; answerTags: string[] } {
+  const answers = answeredIn(sent)
+  if (answers.length === 0) return { id: shortDigest([key, [digest, latest?.id]]), answerTags: [] }
+  const approvalIds = answers.map(({ id }) => id).sort()
+  return { id: shortDigest([key, approvalIds]), answerTags: [`answers:${shortDigest(answers)}`] }
 }
 
 function chatIdIn({ url }: Request): string {

@@ -19,11 +19,13 @@ interface Caller {
   readonly silenceMs: number
 }
 
+/** Recognizes our wrappers by identity, since the application may copy one with `...` and change its methods. */
 const durableModels = new WeakSet<object>()
 
+/** Wraps a model of the AI SDK so that each call is a workflow step, and a replay gets the stored reply. */
 export function durableModel(turn: Turn, given: LanguageModel, tools: ToolSet = {}): Model {
   if (durableModels.has(given as object)) return given as Model
-  const model = wrapLanguageModel({ model: resolved(given), middleware: {} })
+  const model = wrapLanguageModel({ model: resolveModel(given), middleware: {} })
   const version: string = model.specificationVersion
   if (version !== 'v4')
     throw refusal('invalid-argument', `althing/ai needs version 7 of ai, but its models are ${version}`)
@@ -33,13 +35,13 @@ export function durableModel(turn: Turn, given: LanguageModel, tools: ToolSet = 
     ...model,
     doGenerate: (request) => generate(caller, request),
     doStream: (request) =>
-      turn.pipe ? passWords(caller, turn.pipe, request) : streamStored(caller, request),
+      turn.pipe ? streamThrough(caller, turn.pipe, request) : streamStored(caller, request),
   }
   durableModels.add(durable)
   return durable
 }
 
-function resolved(model: LanguageModel): Exclude<LanguageModel, string> {
+function resolveModel(model: LanguageModel): Exclude<LanguageModel, string> {
   if (typeof model === 'string') return (globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway).languageModel(model)
   if (typeof model?.doStream === 'function') return model
   throw invalidArgument('model', typeof model, 'a language model of the AI SDK, or its id')
@@ -47,24 +49,27 @@ function resolved(model: LanguageModel): Exclude<LanguageModel, string> {
 
 async function generate(caller: Caller, request: Request): Promise<Generated> {
   const { turn, model } = caller
-  const attempt = shown(caller, async (_, sent, onPart) => {
-    const { abortSignal } = sent
+  const attempt = withLiveOutput(caller, async (_, attemptRequest, onPart) => {
+    const { abortSignal } = attemptRequest
     const result = await untilAborted(
-      Promise.resolve(model.doGenerate(sent)),
+      Promise.resolve(model.doGenerate(attemptRequest)),
       abortSignal,
       ({ reason }) => reason,
     )
     assertComplete(result)
-    if (turn.live !== undefined) for await (const part of await streamOf(model, result, sent)) onPart(part)
+    if (turn.live !== undefined)
+      for await (const part of await streamOf(model, result, attemptRequest)) onPart(part)
     return storedReply(model, result.usage, packedResult(result))
   })
   return unpackedResult((await modelStep(turn, request, false, attempt)).reply as Generated)
 }
 
-/** For `durable`: the SDK gets a reply once it is stored. */
+/** Streams for `durable`: the SDK gets the reply only once it is stored. */
 async function streamStored(caller: Caller, request: Request): Promise<Streamed> {
-  const attempt = shown(caller, (step, sent, onPart) =>
-    new ModelStream(step, sent.abortSignal, caller.silenceMs).read(caller.model, sent, { onPart }),
+  const attempt = withLiveOutput(caller, (step, attemptRequest, onPart) =>
+    new ModelStream(step, attemptRequest.abortSignal, caller.silenceMs).read(caller.model, attemptRequest, {
+      onPart,
+    }),
   )
   // The SDK reports a failed call to `onError`, and goes on as if the turn had succeeded. A broken stream fails the turn.
   const stream = new ReadableStream<Part>({
@@ -77,26 +82,31 @@ async function streamStored(caller: Caller, request: Request): Promise<Streamed>
   return { stream }
 }
 
-/** For `durableStream`: words pass at once. Whatever can start a tool or end the call waits for the step's result. */
-function passWords({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Request): Promise<Streamed> {
-  const begun = createDeferred<Streamed>()
+/**
+ * Streams for `durableStream`: text passes at once. Parts that can start a tool or end the call wait for the commit.
+ */
+function streamThrough({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Request): Promise<Streamed> {
+  const started = createDeferred<Streamed>()
   let out: ReadableStreamDefaultController<Part> | undefined
-  let [hasBegun, held]: [boolean, Part[] | undefined] = [false, undefined]
+  let hasBegun = false
+  // Absent in a replay, which makes no attempt.
+  let heldParts: Part[] | undefined
   const stream = new ReadableStream<Part>({
     start: (controller) => void (out = controller),
     cancel: () => (out = undefined),
   })
-  const attempt: ModelAttempt = (step, sent) => {
-    const waiting: Part[] = (held = [])
-    const onStart: PartReader['onStart'] = (streamed) => (
-      (hasBegun = true), begun.resolve({ ...streamed, stream })
-    )
+  const attempt: ModelAttempt = (step, attemptRequest) => {
+    const waiting: Part[] = (heldParts = [])
+    const onStart: PartReader['onStart'] = (streamed) => {
+      hasBegun = true
+      started.resolve({ ...streamed, stream })
+    }
     const onPart = (part: Part): void => {
       if (waiting.length > 0 || mustWait(part)) waiting.push(part)
       else out?.enqueue(part)
     }
     pipe.onAttempt()
-    return new ModelStream(step, sent.abortSignal, silenceMs).read(model, sent, {
+    return new ModelStream(step, attemptRequest.abortSignal, silenceMs).read(model, attemptRequest, {
       onStart,
       onPart,
       isExact: true,
@@ -105,13 +115,13 @@ function passWords({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Requ
   const end = (parts: readonly Part[]): void => {
     for (const part of parts) out?.enqueue(part)
     out?.close()
-    begun.resolve({ stream })
+    started.resolve({ stream })
   }
   modelStep(turn, request, true, attempt).then(
-    (stored) => (pipe.onReply(), end(held ?? partsOf(stored))),
-    (error: unknown) => (hasBegun ? end([{ type: 'error', error }]) : begun.reject(error)),
+    (stored) => (pipe.onReply(), end(heldParts ?? partsOf(stored))),
+    (error: unknown) => (hasBegun ? end([{ type: 'error', error }]) : started.reject(error)),
   )
-  return begun.promise
+  return started.promise
 }
 
 function mustWait(part: Part): boolean {
@@ -119,8 +129,8 @@ function mustWait(part: Part): boolean {
   return part.type === 'finish' || part.type === 'tool-approval-request'
 }
 
-/** With `live`, the attempt writes one part of that stream, which replaces the part of an earlier attempt. */
-function shown(
+/** Wraps an attempt so that it also writes its reply to `live`, where it replaces that of an earlier attempt. */
+function withLiveOutput(
   { turn: { live }, model, tools }: Caller,
   call: (...given: [...Parameters<ModelAttempt>, onPart: PartReader['onPart']]) => ReturnType<ModelAttempt>,
 ): ModelAttempt {
@@ -130,14 +140,15 @@ function shown(
       step,
       async ({ write, signal }) => {
         const ui = new UiChunks((chunk) => writeFitting(write, chunk))
-        const sent = { ...request, abortSignal: anySignal([signal, request.abortSignal]) }
-        const called = call(step, sent, (part) => ui.add(part)).then((reply) => (ui.end(), reply))
+        const attemptRequest = { ...request, abortSignal: anySignal([signal, request.abortSignal]) }
+        const called = call(step, attemptRequest, (part) => ui.add(part)).then((reply) => (ui.end(), reply))
         return (await Promise.all([called, ui.show(model, request, tools)]))[0]
       },
       { append: true },
     )
 }
 
+/** Turns a finished result into the parts of a stream. */
 async function streamOf(model: Model, result: Generated, request: Request): Promise<ReadableStream<Part>> {
   const finished = { ...model, doGenerate: async () => result }
   const streaming = wrapLanguageModel({ model: finished, middleware: simulateStreamingMiddleware() })

@@ -80,7 +80,7 @@ export function checkBudget(budget: unknown): void {
     throw invalidArgument('budget', typeof budget, 'the result of althing.resilience.budget')
 }
 
-/** The SDK would pass a later error on to the model, as if a tool had failed. So everything is checked first. */
+/** Checks all options at the start. The SDK would pass a later error to the model, as if a tool had failed. */
 export function checkOptions(options: DurableOptions, tools: ToolSet = {}): void {
   assertKnownOptions(options, ['live', 'onApproval', 'approvalTimeout', 'budget', 'modelStep', 'toolSteps'])
   const { live, onApproval, approvalTimeout, modelStep = {}, toolSteps = {} } = options

@@ -1,4 +1,5 @@
-// Finds every way by which a model or a tool reaches the SDK.
+// Rewrites the settings of an AI SDK call so that every model and tool in them is durable. That includes those which
+// `prepareStep` and `prepareCall` return later.
 import type { PrepareStepFunction, TelemetryOptions, ToolApprovalConfiguration, ToolSet } from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
 import { durableModel } from './durable-model.ts'
@@ -17,7 +18,7 @@ export interface SdkSettings extends DurableSettings {
   readonly experimental_telemetry?: TelemetryOptions
 }
 
-/** What differs between `durable` and `durableStream`. Each may get its own results again. */
+/** The parts in which `durable` and `durableStream` differ. Each function may be given its own result again. */
 export interface Replacements {
   tool(name: string, tool: ToolSet[string]): ToolSet[string]
   policy(policy: Policy, tools: ToolSet | undefined): Policy
@@ -37,11 +38,11 @@ export function durableSettings(turn: Turn, settings: SdkSettings, replace: Repl
       : { ...prepared, model: durableModel(turn, prepared.model, tools) }
   }
   const prepareDurableCall: typeof prepareCall = async (call) => {
-    // The application may wrap what it gets, and a step cannot run inside another.
+    // Give the application its own model and tools back. It may wrap them, and a step cannot run inside a step.
     const prepared = await prepareCall?.({
       ...call,
       ...(call.model === model && { model: settings.model }),
-      ...(call.tools === ownTools && { tools }),
+      ...(call.tools === durableTools && { tools }),
     })
     return prepared && durableSettings(turn, { ...prepared, prepareCall: undefined }, replace)
   }
@@ -50,16 +51,16 @@ export function durableSettings(turn: Turn, settings: SdkSettings, replace: Repl
     name,
     isDurable(tool) ? tool : replace.tool(name, tool),
   ])
-  const ownTools: ToolSet = Object.fromEntries(entries)
+  const durableTools: ToolSet = Object.fromEntries(entries)
   const model = durableModel(turn, settings.model, tools)
-  // The newer name wins, so the older one leaves room for telemetry that is set beside these settings.
+  // The SDK prefers `telemetry`. Use the older name if we can, so one set beside these settings still wins.
   const field = settings.telemetry === undefined ? 'experimental_telemetry' : 'telemetry'
   const isEnabled = turn.telemetry !== undefined && settings[field]?.isEnabled !== false
   return {
     ...settings,
     ...replace.rest?.(settings),
     model,
-    ...(tools && { tools: ownTools }),
+    ...(tools && { tools: durableTools }),
     ...(toolApproval && { toolApproval: replace.policy(toolApproval, tools) }),
     ...(prepareStep && { prepareStep: prepareDurableStep }),
     ...(prepareCall && findsLateTools && { prepareCall: prepareDurableCall }),

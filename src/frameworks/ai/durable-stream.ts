@@ -1,4 +1,4 @@
-// There is one pipeline, and it is the application's (docs/decisions/0203-the-applications-stream-is-the-pages.md).
+// Sends the application's own UI stream to the page (docs/decisions/0203-the-applications-stream-is-the-pages.md).
 import type { UIMessage, UIMessageChunk } from 'ai'
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
@@ -44,7 +44,7 @@ export function messageIdOf(runId: string, messages: readonly UIMessage[] | unde
   return continuedBy(messages)?.id ?? digestOf(runId).slice(0, 16)
 }
 
-/** Resolves with all chunks of the message. */
+/** Runs `answer`, writes its stream to `options.live`, and resolves with all chunks of the message. */
 export async function streamToPage(
   workflow: WorkflowContext,
   options: DurableStreamOptions,
@@ -53,11 +53,11 @@ export async function streamToPage(
   const pass = checkedPass(workflow, options, answer)
   const page = new PageStream(pass, options.live, options.onError)
   pass.watchers.set(options.live.name, page)
-  let failure: unknown
+  let modelFailure: unknown
   const events = {
     onAttempt: () => page.onAttempt(),
     onReply: () => page.onReply(),
-    onFailure: (error: unknown) => void (failure = error),
+    onFailure: (error: unknown) => void (modelFailure = error),
   }
   try {
     await page.load()
@@ -72,32 +72,30 @@ export async function streamToPage(
     for await (const chunk of stream) page.take(chunk, messageId)
   } catch (error) {
     pass.noteFailure(error)
-    // The page waits, and has the SDK's own behaviour.
+    // Fail the turn instead of parking it: a page is waiting, and expects what the SDK does without Althing.
     pass.verdicts.add((thrown) => thrown === error)
-    throw failure ?? error
+    throw modelFailure ?? error
   }
   const { chunks } = page
-  if (page.hasError) throw failure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
+  if (page.hasError)
+    throw modelFailure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
   return chunks
 }
 
-/** How many calls of the SDK each pass has made durable. */
-const callCounts = new WeakMap<object, number>()
-
+/** Makes the `durable` function that `answer` gets. */
 function durableIn(
   workflow: WorkflowContext,
   pipe: Omit<Pipe, 'prefix'>,
-  usualBudget: DurableStreamOptions['budget'],
+  defaultBudget: DurableStreamOptions['budget'],
 ): MakeDurable {
   const { pass } = pipe
   return (given: object, limits: CallLimits = {}) => {
     const settings = (given ?? {}) as unknown as SdkSettings & { readonly maxRetries?: number }
     assertKnownOptions(limits, ['budget', 'modelStep', 'toolSteps'])
     checkOptions(limits, settings.tools)
-    const count = (callCounts.get(pass) ?? 0) + 1
-    callCounts.set(pass, count)
+    const count = pass.nextCount('durableStream')
     const modelStep = modelStepOf(limits, settings)
-    const { budget = usualBudget } = limits
+    const { budget = defaultBudget } = limits
     const turn = { ...limits, budget, modelStep, workflow, pass, telemetry: telemetryOf(pass, settings) }
     return new PipedSettings(turn, { ...pipe, prefix: count === 1 ? '' : `call ${count} ` }).of(
       settings,
@@ -105,6 +103,7 @@ function durableIn(
   }
 }
 
+/** Checks the arguments, and returns the current pass: this call of the workflow's function. */
 function checkedPass(
   workflow: WorkflowContext,
   options: DurableStreamOptions,

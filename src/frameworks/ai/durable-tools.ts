@@ -13,9 +13,11 @@ type OnYield = (value: unknown) => void
 
 export const workflowMark = Symbol.for('althing.ai.inWorkflow')
 const stepMark = Symbol.for('althing.ai.step')
-/** It survives a copy with `...`, as when an application wraps the tool. */
+/** Marks a tool that was made durable. The mark survives a copy with `...`, as when an application wraps the tool. */
 export const durableMark = Symbol('althing.ai.durable')
+/** Recognizes our `execute` functions by identity, in whichever tool the application has put them. */
 const durableExecutes = new WeakSet<object>()
+/** The stand-in steps of unit tests, by the options object that the test has passed. */
 const standIns = new WeakMap<object, RunningStep>()
 
 /**
@@ -56,7 +58,7 @@ export function isDurable(tool: Tool | undefined): boolean {
   return durableExecutes.has(tool?.execute as object)
 }
 
-/** `approve` resolves once a call may run. */
+/** Wraps a tool so that each call runs as a step. `approve` resolves once a call may run. */
 export function durableTool(
   turn: Turn,
   toolName: string,
@@ -65,7 +67,7 @@ export function durableTool(
 ): Tool {
   if (tool.execute === undefined || isDurable(tool)) return tool
   const inputs = workflowMark in tool ? undefined : new ToolInputs(turn, toolName, tool)
-  const own: Execute = (input, options) => {
+  const executeOriginal: Execute = (input, options) => {
     inputs?.assertCurrent(input)
     return (tool.execute as Execute)(input, options)
   }
@@ -73,7 +75,7 @@ export function durableTool(
     const call = { toolName, toolCallId: options.toolCallId, input }
     await approve?.(call)
     const start = workflowMark in tool ? asWorkflowCode : asStep
-    return await shown(turn, call, () => start(turn, call, own, options, onYield))
+    return await withLiveResult(turn, call, () => start(turn, call, executeOriginal, options, onYield))
   }
   const yields = turn.pipe !== undefined && Object.prototype.toString.call(tool.execute).includes('Generator')
   const execute: Execute = yields
@@ -102,15 +104,15 @@ async function asWorkflowCode(
 async function asStep(turn: Turn, call: ToolCall, execute: Execute, options: Options, onYield?: OnYield) {
   const { workflow, pipe, toolSteps = {} } = turn
   const report = turn.telemetry?.toolCall(call.toolCallId)
-  const own = Object.hasOwn(toolSteps, call.toolName) ? toolSteps[call.toolName] : undefined
+  const stepOptions = Object.hasOwn(toolSteps, call.toolName) ? toolSteps[call.toolName] : undefined
   // The SDK does not retry a tool.
-  const limits = pipe === undefined ? own : { ...own, attempts: own?.attempts ?? 1 }
+  const limits = pipe === undefined ? stepOptions : { ...stepOptions, attempts: stepOptions?.attempts ?? 1 }
   let failure: { readonly error: unknown } | undefined
   const attempt = async (step: RunningStep, abortSignal: AbortSignal): Promise<unknown> => {
     const given = { ...options, abortSignal, [stepMark]: step }
-    const once = async () =>
+    const executeOnce = async () =>
       await lastOf(execute(call.input, given), (value) => (step.heartbeat(), onYield?.(value)))
-    return await (report?.(once) ?? once()).catch((error: unknown) =>
+    return await (report?.(executeOnce) ?? executeOnce()).catch((error: unknown) =>
       Promise.reject((failure = { error }).error),
     )
   }
@@ -119,7 +121,7 @@ async function asStep(turn: Turn, call: ToolCall, execute: Execute, options: Opt
   )
 }
 
-/** A tool may yield preliminary results. The last is its result. */
+/** Returns a tool's result. For a generator, that is its last value, and the others are preliminary. */
 async function lastOf(returned: unknown, onYield?: OnYield): Promise<unknown> {
   if (!(Symbol.asyncIterator in Object(returned))) return await returned
   let last: unknown
@@ -127,7 +129,7 @@ async function lastOf(returned: unknown, onYield?: OnYield): Promise<unknown> {
   return last
 }
 
-/** The SDK takes the last value for the result, so the stored one comes last. */
+/** Yields a tool's preliminary values, then its stored result. The SDK takes the last value as the result. */
 function withPreliminary(run: (onYield: OnYield) => Promise<unknown>): AsyncIterable<unknown> {
   let last: { readonly value: unknown } | undefined
   return new ReadableStream({
@@ -139,15 +141,16 @@ function withPreliminary(run: (onYield: OnYield) => Promise<unknown>): AsyncIter
   })
 }
 
-async function shown(turn: Turn, call: ToolCall, run: () => Promise<unknown>): Promise<unknown> {
+/** Runs the call, and writes its result or error to the turn's live stream. */
+async function withLiveResult(turn: Turn, call: ToolCall, run: () => Promise<unknown>): Promise<unknown> {
   const { toolCallId } = call
-  const tell = (chunk: UIMessageChunk): Promise<void> => show(turn, nameOf(call), [chunk])
+  const write = (chunk: UIMessageChunk): Promise<void> => show(turn, nameOf(call), [chunk])
   const output = await run().catch(async (thrown: unknown) => {
     // The model gets the tool's own error, as it does without Althing.
     const error = thrownBy(thrown)
-    await tell({ type: 'tool-output-error', toolCallId, errorText: String(error) })
+    await write({ type: 'tool-output-error', toolCallId, errorText: String(error) })
     throw error
   })
-  await tell({ type: 'tool-output-available', toolCallId, output: output ?? null })
+  await write({ type: 'tool-output-available', toolCallId, output: output ?? null })
   return output
 }

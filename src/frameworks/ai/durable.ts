@@ -1,6 +1,7 @@
-// The SDK's loop runs as workflow code, and everything that it waits for is a step (docs/decisions/0187-the-ai-sdk-runs-its-own-loop.md).
+// Makes calls of the AI SDK durable. The SDK's own loop runs as workflow code, and everything that it waits for is a
+// step (docs/decisions/0187-the-ai-sdk-runs-its-own-loop.md).
 import { AISDKError, type ToolSet } from 'ai'
-import { type FunctionPass, passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import {
   assertWorkflow,
@@ -15,10 +16,9 @@ import { LateTools } from './late-tools.ts'
 import { OnceCallbacks } from './once-callbacks.ts'
 import { ToolApprovals } from './tool-approvals.ts'
 
-/** How many calls of `durable` each pass has made. */
-const callCounts = new WeakMap<FunctionPass, number>()
-
-/** They judge a stored reply, so every replay would get them again. */
+/**
+ * The SDK's errors fail the run instead of parking it. They follow from a stored reply, so every replay throws them.
+ */
 const isSdkError = (error: unknown): boolean => AISDKError.isInstance(error)
 
 /**
@@ -46,8 +46,7 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   checkOptions(options, given.tools)
   const pass = passOf(workflow)
   pass?.verdicts.add(isSdkError)
-  if (pass) callCounts.set(pass, (callCounts.get(pass) ?? 0) + 1)
-  const callbacks = pass && new OnceCallbacks(pass, `durable ${callCounts.get(pass)} `)
+  const callbacks = pass && new OnceCallbacks(pass, `durable ${pass.nextCount('durable')} `)
   const lateTools = pass && callbacks && new LateTools(pass, callbacks)
   const modelStep = modelStepOf(options, given)
   const turn = {
@@ -60,7 +59,7 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
     telemetry: pass && telemetryOf(pass, given),
   }
   const approvals = new ToolApprovals(turn)
-  const ownPolicies = new Set<unknown>()
+  const durablePolicies = new Set<unknown>()
   return durableSettings(turn, given, {
     tool: (name, tool) => ({
       ...durableTool(turn, name, tool, (call) => approvals.pass(call)),
@@ -68,8 +67,8 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
       ...(tool.execute && { needsApproval: approvals.needOf(name, tool) }),
     }),
     policy(policy, tools) {
-      const own = ownPolicies.has(policy) ? policy : approvals.policy(policy, tools)
-      ownPolicies.add(own)
+      const own = durablePolicies.has(policy) ? policy : approvals.policy(policy, tools)
+      durablePolicies.add(own)
       return own
     },
     rest: (each) => lateTools?.watching(callbacks?.of(each) ?? {}) ?? {},

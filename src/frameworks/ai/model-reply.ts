@@ -1,4 +1,4 @@
-// The stored result of a model call. It leaves out the request, so a history grows with the replies alone.
+// The stored form of a model's reply. It leaves out the request, so a history does not repeat the conversation.
 import type { wrapLanguageModel } from 'ai'
 
 export type Model = ReturnType<typeof wrapLanguageModel>
@@ -7,11 +7,11 @@ export type Generated = Awaited<ReturnType<Model['doGenerate']>>
 export type Streamed = Awaited<ReturnType<Model['doStream']>>
 export type Part = Streamed['stream'] extends ReadableStream<infer P> ? P : never
 
-/** `cuts` has the lengths of the deltas that it joins. */
+/** Adjacent deltas, joined. `cuts` holds their lengths, so that a replay can split them again. */
 type Delta = Extract<Part, { delta: string }> & { cuts?: number[] }
 
 export interface StoredReply {
-  /** The console shows these two. */
+  /** The console shows the model and the tokens. */
   readonly model: string
   readonly tokens: { readonly input: number | undefined; readonly output: number | undefined }
   /** The parts of a stream, or the result of a call that does not stream. */
@@ -23,7 +23,10 @@ export function storedReply(model: Model, { inputTokens, outputTokens }: Generat
   return { model: model.modelId, tokens, reply } satisfies StoredReply
 }
 
-/** When a stream just ends, the providers' packages add a `finish` of their own, with this reason. */
+/**
+ * Throws a retryable error if a stream broke off. Provider packages then add a `finish` with the reason
+ * `interrupted`.
+ */
 export function assertComplete<End extends Pick<Generated, 'finishReason'>>(
   end: End | undefined,
 ): asserts end is End {
@@ -33,6 +36,7 @@ export function assertComplete<End extends Pick<Generated, 'finishReason'>>(
     })
 }
 
+/** The parts of a stored stream, as the SDK gets them. */
 export function partsOf({ reply }: StoredReply): Part[] {
   return (reply as Part[]).flatMap((part) => {
     const { cuts, ...joined } = part as Delta
@@ -43,7 +47,10 @@ export function partsOf({ reply }: StoredReply): Part[] {
   })
 }
 
-/** Collects the parts of a stream. The deltas of each text become one, or with `isExact` only neighbours that can be cut again. */
+/**
+ * Collects a stream's parts for storage, and joins each text's deltas. With `isExact`, `partsOf` restores every
+ * delta.
+ */
 export class Parts {
   readonly all: Part[] = []
   readonly #deltas = new Map<string, Delta>()
@@ -88,14 +95,14 @@ export function unpackedResult({ response = {}, content, ...rest }: Generated): 
   return { ...rest, content: content.map(unpacked), response: unpacked(response) }
 }
 
-interface Unusual {
+interface NonJsonFields {
   readonly timestamp?: Date | number
   readonly data?: { readonly url?: URL | string; readonly data?: Uint8Array | string }
 }
 
 /** Replaces the three things that are not JSON: a date, a file's URL and a file's bytes. */
 function packed<Value extends object>(value: Value): Value {
-  const { timestamp, data } = value as Unusual
+  const { timestamp, data } = value as NonJsonFields
   if (timestamp !== undefined) return { ...value, timestamp: Number(timestamp) || undefined }
   if (data?.url !== undefined) return { ...value, data: { ...data, url: String(data.url) } }
   if (typeof data?.data !== 'object') return value
@@ -103,7 +110,7 @@ function packed<Value extends object>(value: Value): Value {
 }
 
 function unpacked<Value extends object>(value: Value): Value {
-  const { timestamp, data } = value as Unusual
+  const { timestamp, data } = value as NonJsonFields
   if (timestamp !== undefined) return { ...value, timestamp: new Date(timestamp) }
   return data?.url === undefined ? value : { ...value, data: { ...data, url: new URL(data.url) } }
 }

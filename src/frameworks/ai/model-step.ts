@@ -1,4 +1,5 @@
-// Every call of a model becomes a step here, for `durable` and for `durableStream`.
+// Runs one call of a model as a workflow step. `durable` and `durableStream` both use it. Only the latter sets
+// `turn.pipe`, and then passes text on to the application while the step is still running.
 import { Budget, type ModelRequest } from '../../blocks/resilience/budgets/budget.ts'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { isError } from '../../core/base/any-realm.ts'
@@ -15,7 +16,7 @@ export type ModelAttempt = (
   request: Request & { readonly abortSignal: AbortSignal },
 ) => Promise<StoredReply>
 
-/** The steps are all named `model`, so that a deploy can change the model of turns in flight. */
+/** All these steps are named `model`, so that a deploy can change the model of turns in flight. */
 export async function modelStep(
   turn: Turn,
   request: Request,
@@ -24,7 +25,7 @@ export async function modelStep(
 ): Promise<StoredReply> {
   const { workflow, pass, pipe, budget } = turn
   turn.lateTools?.refuse()
-  const report = turn.telemetry?.nextModelCall()
+  const reportAttempt = turn.telemetry?.nextModelCall()
   let failure: { readonly error: unknown } | undefined
   const run = async (step: RunningStep): Promise<StoredReply> => {
     if (turn.callbacks) turn.callbacks.isReplaying = false
@@ -32,11 +33,11 @@ export async function modelStep(
     const headers = { 'idempotency-key': step.key, ...request.headers }
     const call = () => attempt(step, { ...request, headers, abortSignal: linked.signal })
     try {
-      const reported = () => report?.(call) ?? call()
+      const reported = () => reportAttempt?.(call) ?? call()
       const reply = await (budget ? Budget.callModel(budget, costOf(step, request), reported) : reported())
       return (pass?.storable(reply) ?? reply) as StoredReply
     } catch (error) {
-      // The application's stream has had this attempt's words, and only a replay takes them back.
+      // The application's stream has received this attempt's text. Only a replay can take that back.
       if (pipe !== undefined && failure === undefined) pipe.pass.spoiled += 1
       failure = { error }
       const isAborted = request.abortSignal?.aborted === true && (pipe === undefined || isError(error))
@@ -45,10 +46,10 @@ export async function modelStep(
       linked.abort()
     }
   }
-  // Only a page that waits is a reason to give up on an outage.
-  const usual = (pipe ?? turn.live) && pass?.attempts
-  const { silenceTimeout: _, attempts = usual, timeout, ...limits } = turn.modelStep ?? {}
-  // A stream has its limit for silence instead of the definition's `stepTimeout`.
+  // Limit the attempts only if a page is waiting. Otherwise the step outlasts an outage.
+  const defaultAttempts = (pipe ?? turn.live) && pass?.attempts
+  const { silenceTimeout: _, attempts = defaultAttempts, timeout, ...limits } = turn.modelStep ?? {}
+  // A streaming call is limited by `silenceTimeout`, instead of the definition's `stepTimeout`.
   const options = {
     ...limits,
     attempts,

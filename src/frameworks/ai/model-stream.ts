@@ -11,13 +11,14 @@ import type { Model, Part, Request, StoredReply, Streamed } from './model-reply.
 import { assertComplete, Parts, storedReply } from './model-reply.ts'
 
 export interface PartReader {
-  /** The provider has answered. */
+  /** Called when the provider begins to answer. */
   readonly onStart?: (streamed: Streamed) => void
   readonly onPart: (part: Part) => void
-  /** A replay must get the same deltas. */
+  /** True if a replay must get the same deltas, and not only the same text. */
   readonly isExact?: boolean
 }
 
+/** The silence limit doubles after each silent attempt, at most this often. */
 const maxDoublings = 3
 const ended = new Error('the call of the model has ended')
 
@@ -76,6 +77,7 @@ export class ModelStream {
     if (!this.#life.hearsCancel) this.#step.heartbeat()
   }
 
+  /** Restarts the timer for silence. The heartbeat passes the count of silences to the next attempt. */
   #expectPart(): void {
     this.#timer?.cancel()
     this.#timer = this.#life.timers.after(this.#silenceMs, () => {

@@ -5,19 +5,19 @@ type Callback = (...given: never[]) => unknown
 type Call = { readonly toolCallId?: string }
 
 const callbackNames = /^(experimental_)?on[A-Z]/
-/** These are called too often to be counted. A replay skips them until the model is really called. */
+/** These fire too often to record each call. A replay skips them until the model is really called. */
 const chunkCallbacks = ['onChunk', 'onInputStart', 'onInputDelta']
 
-/** The callbacks of one call of the SDK. */
+/** Wraps the callbacks of one call of the SDK. `pass.once` records each call in the run, and skips it on a replay. */
 export class OnceCallbacks {
   /** False once a streaming model has really been called. */
   isReplaying: boolean
   readonly #pass: FunctionPass
   readonly #prefix: string
-  readonly #own = new WeakSet<object>()
+  readonly #wrappers = new WeakSet<object>()
   readonly #counts = new Map<string, number>()
 
-  /** `prefix` keeps the calls of one run apart. */
+  /** `prefix` tells this call of the SDK from others in the same run. */
   constructor(pass: FunctionPass, prefix: string) {
     this.#pass = pass
     this.#prefix = prefix
@@ -31,18 +31,18 @@ export class OnceCallbacks {
     return Object.fromEntries(entries.map(([name, each]) => [name, this.#once(owner, name, each)]))
   }
 
-  /** `prepareCall` hands most of the replaced functions back. */
+  /** Wraps a function, unless it is one of our wrappers, which `prepareCall` often hands back. */
   replaced(given: unknown, replace: (own: Callback) => Callback): unknown {
-    if (typeof given !== 'function' || this.#own.has(given)) return given
+    if (typeof given !== 'function' || this.#wrappers.has(given)) return given
     const replaced = replace(given as Callback)
-    this.#own.add(replaced)
+    this.#wrappers.add(replaced)
     return replaced
   }
 
   #once(owner: string, name: string, given: unknown): unknown {
     return this.replaced(given, (callback) => (event: never) => {
       if (chunkCallbacks.includes(name)) return this.isReplaying ? undefined : callback(event)
-      // Tools end in any order.
+      // Tools end in any order, so each tool call has its own count.
       const { toolCall = event as Call } = (event ?? {}) as { toolCall?: Call }
       const kind = `${this.#prefix}${owner}${name} ${toolCall?.toolCallId ?? ''}`
       this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1)

@@ -13,11 +13,14 @@ import { shortened } from './turn.ts'
 /** Pictures and other large chunks leave this much of the stream to the text. */
 const reservedBytes = 2 * 1024 * 1024
 const largeBytes = 16 * 1024
-const usualErrorText = 'An error occurred.'
+const defaultErrorText = 'An error occurred.'
 
 const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))
 
-/** Takes the application's stream of one pass to the page. */
+/**
+ * Writes the application's UI stream to the live stream that the page reads. After a crash or retry the workflow's
+ * function runs again (a new "pass") and makes the stream from its start, so this writes only what the page lacks.
+ */
 export class PageStream implements PassWatcher {
   hasError = false
   readonly #pass: FunctionPass
@@ -26,7 +29,7 @@ export class PageStream implements PassWatcher {
   #shown = new ShownChunks([])
   #messageId: string | undefined
   #bytes = 0
-  #replies = 0
+  #storedReplies = 0
   #hasNewData = false
 
   constructor(pass: FunctionPass, live: LiveStream<Chunk>, onError: DurableStreamOptions['onError']) {
@@ -48,7 +51,7 @@ export class PageStream implements PassWatcher {
     if (chunks.length < stored.length) this.#output.revise(chunks)
   }
 
-  /** `messageId` is for a stream that names none. */
+  /** Takes the next chunk of the application's stream. `messageId` is used if the stream names none. */
   take(given: Chunk, messageId: string): void {
     this.#pass.touch()
     this.hasError ||= given.type === 'error'
@@ -69,36 +72,38 @@ export class PageStream implements PassWatcher {
   }
 
   onReply(): void {
-    this.#replies += 1
+    this.#storedReplies += 1
   }
 
+  /** A model is about to be called, so the text of its failed attempt is taken back. */
   onAttempt(): void {
-    if (this.#shown.retract(this.#replies)) this.#output.revise(this.#shown.chunks)
+    if (this.#shown.retract(this.#storedReplies)) this.#output.revise(this.#shown.chunks)
   }
 
-  /** A finished step does not write its data parts again. */
+  /** Stores new data parts before the step's result, since a finished step does not write them again. */
   async stepEnding(): Promise<void> {
     await new Promise<void>((resolve) => housekeepingTimers(this.#pass.world).immediate(resolve))
     if (this.#hasNewData) await this.#output.flush()
   }
 
+  /** Called when the workflow's function has returned or must wait. */
   async resting(trouble: Trouble | undefined): Promise<void> {
     if (trouble !== undefined && !this.hasError) this.#output.add(this.#noticeOf(trouble))
     await this.#output.close()
   }
 
-  /** An error chunk ends the page's response, so a retry is a transient data part. */
+  /** The chunk that reports trouble. An `error` chunk ends the response, so a retry is a transient data part. */
   #noticeOf({ state: actual, error: thrown, retryAtMs }: Trouble): Chunk {
     const error = thrownBy(thrown)
     const kind = failureKind(thrown)
     // The attempts go on, but only an operator can make one succeed. The page must not wait for that.
     const state = actual === 'retrying' && (kind === 'credentials' || kind === 'credit') ? 'parked' : actual
-    let text = usualErrorText
+    let text = defaultErrorText
     try {
-      const own: unknown = this.#onError?.(error, { state, kind })
-      if (typeof own === 'string') text = own
+      const customText: unknown = this.#onError?.(error, { state, kind })
+      if (typeof customText === 'string') text = customText
     } catch {
-      // The page must hear of the trouble all the same.
+      // The page gets the default text.
     }
     if (state !== 'retrying') return { type: 'error', errorText: text }
     const data: RetryNotice = { text, kind, retryAtMs: retryAtMs ?? this.#pass.world.clock.wallMs() }

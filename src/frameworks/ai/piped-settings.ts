@@ -1,4 +1,5 @@
-// The settings of one call of the SDK within `durableStream`. Approvals are the SDK's own, and callbacks run once.
+// Makes the settings of one AI SDK call durable within `durableStream`. Models, tools and approval rules become
+// steps, and callbacks run once. The SDK handles the approvals themselves.
 import type { ToolSet } from 'ai'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { nameOf, type ToolCall } from '../agents/tool-step.ts'
@@ -55,15 +56,18 @@ export class PipedSettings {
     return this.#rule(rule, ([, options]) => ({ toolName, toolCallId: (options as Call).toolCallId }))
   }
 
-  /** A provider's call passes before its reply is stored, so a step for it might not match a replay. */
+  /**
+   * Makes an approval rule a step. Not for tools that the provider runs: those calls arrive before the reply is
+   * stored, so their steps might not match a replay.
+   */
   #rule(rule: unknown, callOf: (given: unknown[]) => Call): unknown {
-    return this.#callbacks.replaced(rule, (own) => (...given) => {
+    return this.#callbacks.replaced(rule, (original) => (...given) => {
       const call = callOf(given)
-      return call.providerExecuted === true ? own(...given) : checked(this.#turn, call, own, given)
+      return call.providerExecuted === true ? original(...given) : checked(this.#turn, call, original, given)
     })
   }
 
-  /** A repair often asks a model. */
+  /** Makes `repairToolCall` a step, since it often calls a model. */
   #repairs(settings: object): object {
     const given =
       Reflect.get(settings, 'repairToolCall') ?? Reflect.get(settings, 'experimental_repairToolCall')

@@ -1,5 +1,6 @@
-// A replay runs the SDK's loop again, and the SDK reports all of it. This integration stands in front of the
-// application's, and holds each start back until a step really calls the model or a tool.
+// Keeps replays out of the AI SDK's telemetry. A replay runs the SDK's loop again, and the SDK reports all of it.
+// This integration sits before the application's own, and holds each span back until a step really calls the model or
+// a tool.
 import type { Telemetry, TelemetryOptions } from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
 import { activeTrace, inTrace } from '../agents/active-trace.ts'
@@ -10,12 +11,12 @@ interface Event {
   readonly toolCall?: { readonly toolCallId: string }
 }
 
-/** A start that the SDK has reported, and whether the application's integrations have heard of it. */
+/** A span whose start the SDK has reported. It `isOpen` once the application's integrations have been told. */
 interface Span {
   readonly event: Event
   isOpen?: boolean
   reply?: StoredReply
-  /** Of a tool's last attempt, if the SDK has not reported it. */
+  /** The error of a tool's last attempt, if the SDK has not reported it. */
   failure?: { readonly error: unknown } | undefined
 }
 
@@ -28,7 +29,7 @@ export type Report = <T>(attempt: () => Promise<T>) => Promise<T>
 
 const paused = 'the workflow goes on in another task'
 
-/** `undefined` if nothing listens. */
+/** Wraps the application's integrations. Returns `undefined` if there are none. */
 export function realTelemetry(pass: FunctionPass, options?: TelemetryOptions): RealTelemetry | undefined {
   const integrations = [options?.integrations ?? globalThis.AI_SDK_TELEMETRY_INTEGRATIONS ?? []].flat()
   if (options?.isEnabled === false || integrations.length === 0) return undefined
@@ -38,7 +39,7 @@ export function realTelemetry(pass: FunctionPass, options?: TelemetryOptions): R
 export class RealTelemetry implements Telemetry {
   readonly #pass: FunctionPass
   readonly #integrations: readonly Telemetry[]
-  /** By the id of the SDK's call. */
+  /** The spans of each SDK call, by its id. */
   readonly #calls = new Map<string, Map<Level, Span>>()
   readonly #modelCalls: string[] = []
 
@@ -120,7 +121,7 @@ export class RealTelemetry implements Telemetry {
   async #open(span: Span | undefined, hook: Hook): Promise<void> {
     if (span === undefined || span.isOpen === true) return
     span.isOpen = true
-    await this.#tell(hook, span.event)
+    await this.#notify(hook, span.event)
   }
 
   async #end(level: Level, event: Event, ...hooks: Hook[]): Promise<void> {
@@ -128,7 +129,7 @@ export class RealTelemetry implements Telemetry {
     const isOpen = spans?.get(level)?.isOpen === true
     spans?.delete(level)
     if (level === 'run') this.#calls.delete(event.callId)
-    if (isOpen) await Promise.all(hooks.map((hook) => this.#tell(hook, event)))
+    if (isOpen) await Promise.all(hooks.map((hook) => this.#notify(hook, event)))
   }
 
   async #endFailed(span: Span): Promise<void> {
@@ -136,14 +137,14 @@ export class RealTelemetry implements Telemetry {
     if (failure === undefined || isOpen !== true) return
     Object.assign(span, { isOpen: false, failure: undefined })
     const toolOutput = { ...event.toolCall, type: 'tool-error', ...failure }
-    await this.#tell('onToolExecutionEnd', { ...event, toolOutput, toolExecutionMs: 0 })
+    await this.#notify('onToolExecutionEnd', { ...event, toolOutput, toolExecutionMs: 0 })
   }
 
   async #pause(callId: string): Promise<void> {
     // The SDK may wait for an approval rule's step before it reads the end of a reply, which a replay does not report.
     const { event, reply, isOpen } = this.#calls.get(callId)?.get('model') ?? {}
     if (reply !== undefined && isOpen === true)
-      void this.#tell('onLanguageModelCallEnd', { ...event, ...endOf(reply) })
+      void this.#notify('onLanguageModelCallEnd', { ...event, ...endOf(reply) })
     for (const span of this.#calls.get(callId)?.values() ?? []) void this.#endFailed(span)
     await this.#interrupt(callId, 'onAbort', { steps: [], reason: paused })
   }
@@ -153,13 +154,13 @@ export class RealTelemetry implements Telemetry {
     const spans = this.#calls.get(callId)
     if (spans?.get('run')?.isOpen !== true) return
     for (const span of spans.values()) span.isOpen = false
-    await this.#tell(hook, { callId, ...fields })
+    await this.#notify(hook, { callId, ...fields })
   }
 
-  /** As in the SDK, an integration's error changes nothing. */
-  async #tell(hook: Hook, event: object): Promise<void> {
-    const tell = async (integration: Telemetry) => await integration[hook]?.(event as never)
-    await Promise.allSettled(this.#integrations.map(tell))
+  /** Calls the hook of every integration. As in the SDK, their errors are ignored. */
+  async #notify(hook: Hook, event: object): Promise<void> {
+    const notify = async (integration: Telemetry) => await integration[hook]?.(event as never)
+    await Promise.allSettled(this.#integrations.map(notify))
   }
 }
 

@@ -1,13 +1,14 @@
-// A replay makes the application's stream again from its start, and the page must not get any of it twice.
-// Ids and times differ between passes, so a chunk is known by its kind and its place within its step.
+// Matches a replayed UI stream against the chunks that the page already has. Each replay (a "pass") makes the stream
+// again from its start, with other ids and times. So a chunk is recognized by its type and its place within its step.
+// Here a step is the SDK's: the chunks from `start-step` to `finish-step`, for one model call.
 import type { UIMessageChunk as Chunk } from 'ai'
 import { digestOf } from '../../core/block/digest.ts'
 
 interface Entry {
   readonly chunk: Chunk
-  /** How many steps had finished before it. */
+  /** The number of its step, from 0. */
   readonly step: number
-  /** How much of it this pass has made again: characters of a delta that has any, or else 1. */
+  /** How much of it this pass has repeated: a count of characters for a delta with text, and otherwise 0 or 1. */
   matched: number
 }
 
@@ -22,28 +23,31 @@ const withText = (chunk: Chunk, text: string): Chunk =>
 /** Makes one chunk of two deltas of the same part. */
 export function joined(first: Chunk, second: Chunk): Chunk | undefined {
   const text = textOf(first)
-  const a = first as Fields
-  const b = second as Fields
-  const isSamePart = first.type === second.type && a.id === b.id && a.toolCallId === b.toolCallId
+  const firstFields = first as Fields
+  const secondFields = second as Fields
+  const isSamePart =
+    first.type === second.type &&
+    firstFields.id === secondFields.id &&
+    firstFields.toolCallId === secondFields.toolCallId
   return text === undefined || !isSamePart
     ? undefined
     : withText({ ...first, ...second } as Chunk, text + textOf(second))
 }
 
-/** The chunks of earlier passes. */
+/** The chunks that earlier passes have written. */
 export class ShownChunks {
   #entries: Entry[]
   #byKey = new Map<string, Entry[]>()
-  /** The steps before this one are whole. */
+  /** The first step that earlier passes did not finish. */
   #openStep = 0
-  /** The step of this pass. */
+  /** The step that this pass has reached. */
   #step = 0
-  /** The ids that the page knows, by those of this pass. */
+  /** Maps this pass's ids to those that the page knows. */
   readonly #ids = new Map<string, string>()
 
   constructor(chunks: readonly Chunk[]) {
     let step = 0
-    this.#entries = separable(chunks).map((chunk) => ({
+    this.#entries = matchableChunks(chunks).map((chunk) => ({
       chunk,
       matched: 0,
       step: chunk.type === 'finish-step' ? step++ : step,
@@ -55,7 +59,7 @@ export class ShownChunks {
     return this.#entries.map(({ chunk }) => chunk)
   }
 
-  /** Returns what the page lacks of a chunk. `hasRunSteps`: the chunk may come from a step, and not from a replay. */
+  /** Returns the part of a chunk that the page lacks. With `hasRunSteps`, new workflow steps may have written it. */
   rest(given: Chunk, hasRunSteps: boolean): Chunk | undefined {
     const step = given.type === 'finish-step' ? this.#step++ : this.#step
     if (this.#entries.length === 0) return given
@@ -63,7 +67,7 @@ export class ShownChunks {
     if (isData(chunk)) return this.#matchData(chunk, step, hasRunSteps) ? undefined : chunk
     const entries = this.#byKey.get(keyOf(chunk, step)) ?? []
     const text = textOf(chunk)
-    const isWhole = step < this.#openStep
+    const isStepFinished = step < this.#openStep
     // An empty delta carries metadata, such as the signature of a thought.
     const empty =
       text === '' ? entries.find((each) => each.matched === 0 && textOf(each.chunk) === '') : undefined
@@ -73,19 +77,19 @@ export class ShownChunks {
       const isClosed = this.#byKey.has(
         keyOf({ ...chunk, type: chunk.type.replace('delta', 'end') } as Chunk, step),
       )
-      return isWhole || isClosed || (rest === '' && text !== '') ? undefined : withText(chunk, rest)
+      return isStepFinished || isClosed || (rest === '' && text !== '') ? undefined : withText(chunk, rest)
     }
     const entry = entries.find(({ matched }) => matched === 0)
     if (entry !== undefined) this.#match(entry, given)
     // After a restart from a tool's step, its result may differ.
     if (chunk.type === 'tool-output-available' && chunk.preliminary !== true)
       return entry !== undefined && digestOf(entry.chunk) === digestOf(chunk) ? undefined : chunk
-    return isWhole || (entry !== undefined && chunk.type !== 'message-metadata') ? undefined : chunk
+    return isStepFinished || (entry !== undefined && chunk.type !== 'message-metadata') ? undefined : chunk
   }
 
   /**
-   * Drops the words of an attempt that failed, after so many stored replies. Returns false if there were none.
-   * Data parts stay, since the steps that wrote them do not run again. So does the start of the step.
+   * Drops the text of a failed model call. `replies` counts the calls before it. Returns whether anything was
+   * dropped. Data parts stay, since the workflow steps that wrote them do not run again. So does the `start-step`.
    */
   retract(replies: number): boolean {
     const from = Math.min(replies, this.#openStep)
@@ -110,7 +114,7 @@ export class ShownChunks {
     this.#openStep = this.#entries.filter(({ chunk }) => chunk.type === 'finish-step').length
   }
 
-  /** Workflow code may write a part in another step than before, or with another id or time in it. */
+  /** Whether the page has this data part. A replay may write it in another step, or with another id or time. */
   #matchData(chunk: Chunk, step: number, hasRunSteps: boolean): boolean {
     const isReplayed = step < this.#openStep || !hasRunSteps
     const open = (this.#byKey.get(chunk.type) ?? []).filter(({ matched }) => matched === 0)
@@ -124,10 +128,10 @@ export class ShownChunks {
 
   #match(entry: Entry, chunk: Chunk): void {
     const [field, kind] = idOf(chunk)
-    const own = (chunk as Fields)[field]
-    const known = (entry.chunk as Fields)[field]
+    const newId = (chunk as Fields)[field]
+    const shownId = (entry.chunk as Fields)[field]
     entry.matched = 1
-    if (own !== undefined && known !== undefined) this.#ids.set(`${kind} ${own}`, known)
+    if (newId !== undefined && shownId !== undefined) this.#ids.set(`${kind} ${newId}`, shownId)
   }
 
   #withKnownId(chunk: Chunk): Chunk {
@@ -150,7 +154,7 @@ function keyOf(chunk: Chunk, step: number): string {
   return `${step} ${chunk.type} ${part} ${'preliminary' in chunk && chunk.preliminary}`
 }
 
-/** Returns how many of the characters the entries had left. */
+/** Marks up to `length` unmatched characters as matched, and returns how many there were. */
 function consume(entries: readonly Entry[], length: number): number {
   let left = length
   for (const entry of entries) {
@@ -161,8 +165,11 @@ function consume(entries: readonly Entry[], length: number): number {
   return length - left
 }
 
-/** A replay makes its errors again, if they still hold. The steps of merged streams overlap, and cannot be told apart. */
-function separable(chunks: readonly Chunk[]): Chunk[] {
+/**
+ * Drops the chunks that cannot be matched: errors, which a replay repeats, and the overlapping steps of merged
+ * streams.
+ */
+function matchableChunks(chunks: readonly Chunk[]): Chunk[] {
   let open = -1
   let cut = Infinity
   for (const [at, { type }] of chunks.entries()) {

@@ -1,5 +1,6 @@
-// The SDK ends its loop when a call needs a person's approval, and awaits the policies of parallel calls one by one.
-// So the SDK is told to go ahead, and each call waits for its token just before it runs.
+// Lets a tool call in `durable` wait for a person's approval, by a workflow token. On its own, the SDK ends its loop
+// at such a call, and awaits the rules of parallel calls one by one. So we tell the SDK that no approval is needed,
+// and each call waits for its token just before it runs.
 import type { ToolApprovalConfiguration, ToolApprovalStatus, ToolSet, UIMessageChunk } from 'ai'
 import { asSchema } from 'ai'
 import { digestOf } from '../../core/block/digest.ts'
@@ -13,19 +14,22 @@ import { show, type Turn } from './turn.ts'
 type Policy = ToolApprovalConfiguration<ToolSet, never>
 type Call = Omit<ToolCall, 'input'>
 type Tool = ToolSet[string]
-type Question = Parameters<Extract<Policy, (...given: never) => unknown>>[0]
+type Question = Parameters<Extract<Policy, (...args: never) => unknown>>[0]
 type Verdict = Exclude<ApprovalAnswer, boolean>
-type Rule<Result> = Result | ((...given: never[]) => Result | PromiseLike<Result>)
+type Rule<Result> = Result | ((...args: never[]) => Result | PromiseLike<Result>)
 
 export class ToolApprovals {
   readonly #turn: Turn
-  /** The calls that need a person, each with the policy's reason. None is removed, so a repeated id cannot slip through. */
-  readonly #asked = new Map<string, string | undefined>()
+  /**
+   * The calls that need an approval, each with the rule's reason. None is removed, so a repeated id cannot slip
+   * through.
+   */
+  readonly #needsApproval = new Map<string, string | undefined>()
 
-  /** The calls that got their approval while the SDK asked for it, because their tool might not wait. */
+  /** The calls that were approved while the SDK evaluated their rule. Their tools are not ours, and would not wait. */
   readonly #approved = new Set<string>()
 
-  /** False in a run whose history has no steps for tools that were changed or added after `durable`. */
+  /** False in a stored run whose history has no steps for tools that were changed or added after `durable`. */
   readonly #findsLateTools: boolean
 
   constructor(turn: Turn) {
@@ -34,32 +38,38 @@ export class ToolApprovals {
   }
 
   /**
-   * Replaces the setting `toolApproval`. Only as a function does it see the tool that will really run.
-   * It keeps the rules as its fields, so a copy made with `...` still asks for approvals.
+   * Wraps the setting `toolApproval`. The result is a function, since only a function sees the tool that will really
+   * run. It also has the rules as its fields, so a copy made with `...` still asks for approvals.
    */
   policy(policy: Policy, tools: ToolSet = {}): Policy {
-    const isOwn = (toolName: string): boolean => this.#findsLateTools || Object.hasOwn(tools, toolName)
-    const toolOf = ({ toolCall: { toolName }, tools: real }: Question): Tool | undefined =>
-      isOwn(toolName) ? ownOf(real, toolName) : undefined
+    const handles = (toolName: string): boolean => this.#findsLateTools || Object.hasOwn(tools, toolName)
+    const toolOf = ({ toolCall: { toolName }, tools: actualTools }: Question): Tool | undefined =>
+      handles(toolName) ? ownProperty(actualTools, toolName) : undefined
     if (typeof policy === 'function')
       return (question) => this.#decide(question.toolCall, toolOf(question), policy, [question])
     const fields = Object.fromEntries(
-      Object.entries(policy).map(([name, rule]) => [name, this.#fieldFor(name, rule, ownOf(tools, name))]),
+      Object.entries(policy).map(([name, rule]) => [
+        name,
+        this.#fieldFor(name, rule, ownProperty(tools, name)),
+      ]),
     )
     const decide = async (question: Question): Promise<ToolApprovalStatus> => {
       const { toolCall, messages, runtimeContext } = question
       const { toolName, toolCallId, input } = toolCall
-      // The application may have changed a field since.
-      const field = ownOf<Rule<ToolApprovalStatus>>(Object.fromEntries(Object.entries(decide)), toolName)
-      const isGiven = field === ownOf(fields, toolName)
-      const rule = isGiven ? ownOf(policy, toolName) : field
-      const tool = ownOf(question.tools, toolName)
+      // The application may have changed a rule on the returned function.
+      const field = ownProperty<Rule<ToolApprovalStatus>>(
+        Object.fromEntries(Object.entries(decide)),
+        toolName,
+      )
+      const isUnchanged = field === ownProperty(fields, toolName)
+      const rule = isUnchanged ? ownProperty(policy, toolName) : field
+      const tool = ownProperty(question.tools, toolName)
       const needs = rule === undefined || rule === null ? tool?.needsApproval : undefined
       const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
-      const given = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
-      if (rule && isOwn(toolName) && (isGiven || this.#findsLateTools))
-        return await this.#decide(toolCall, tool, rule, given)
-      if (rule) return typeof rule === 'function' ? await Reflect.apply(rule, undefined, given) : rule
+      const args = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
+      if (rule && handles(toolName) && (isUnchanged || this.#findsLateTools))
+        return await this.#decide(toolCall, tool, rule, args)
+      if (rule) return typeof rule === 'function' ? await Reflect.apply(rule, undefined, args) : rule
       const isNeeded =
         typeof needs === 'function' ? await needs.call(tool, input, { toolCallId, messages, context }) : needs
       return isNeeded ? 'user-approval' : 'not-applicable'
@@ -67,14 +77,15 @@ export class ToolApprovals {
     return Object.defineProperties(decide, Object.getOwnPropertyDescriptors(fields))
   }
 
-  /** In a copy of the policy, the SDK calls this. A run that finds no late tools gets its token there too. */
+  /** The rule that the SDK finds in a copy of the policy. Without `#findsLateTools`, it also asks for the approval. */
   #fieldFor(
     toolName: string,
     rule: Rule<ToolApprovalStatus>,
     tool: Tool | undefined,
   ): Rule<ToolApprovalStatus> {
     if (!rule || tool === undefined) return rule
-    if (typeof rule !== 'function' && statusOf(rule).type === 'user-approval') this.#assertHeard(toolName)
+    if (typeof rule !== 'function' && statusOf(rule).type === 'user-approval')
+      this.#assertHasApprover(toolName)
     if (this.#findsLateTools) return rule
     const own = { ...tool, [durableMark]: true }
     return (input: unknown, options: Pick<Call, 'toolCallId'>) =>
@@ -96,16 +107,17 @@ export class ToolApprovals {
 
   /** Resolves once the call may run. Rejects with the denial that the model gets. */
   async pass(call: ToolCall): Promise<void> {
-    if (this.#approved.delete(nameOf(call)) || !this.#asked.has(nameOf(call))) return
+    if (this.#approved.delete(nameOf(call)) || !this.#needsApproval.has(nameOf(call))) return
     const verdict = await this.#verdictFor(call)
     if (!verdict.approved) throw denial(verdict)
   }
 
+  /** Creates the token, announces it, and waits for the answer. */
   async #verdictFor(call: ToolCall): Promise<Verdict> {
     const name = nameOf(call)
     const { toolCallId } = call
     const { workflow, onApproval, approvalTimeout = '1d' } = this.#turn
-    const reason = this.#asked.get(name)
+    const reason = this.#needsApproval.get(name)
     const { token, expiresAtMs, wait } = await workflow.createToken<unknown>(`approval of ${name}`, {
       timeout: approvalTimeout,
     })
@@ -131,10 +143,10 @@ export class ToolApprovals {
     { toolName, toolCallId, input }: ToolCall,
     tool: Tool | undefined,
     rule: Rule<ToolApprovalStatus>,
-    given: unknown[],
+    args: unknown[],
   ): Promise<ToolApprovalStatus> {
     const call = { toolName, toolCallId, input }
-    const status = statusOf(await checked(this.#turn, call, rule, given))
+    const status = statusOf(await checked(this.#turn, call, rule, args))
     if (status.type === 'denied') {
       const approvalId = `denied ${toolCallId}`
       await show(this.#turn, `answer for ${nameOf(call)}`, [
@@ -146,10 +158,10 @@ export class ToolApprovals {
     return await this.#require(call, tool, status.reason)
   }
 
-  /** A tool that has replaced ours might run at once. So its call waits here, and holds up the SDK. */
+  /** Notes that a call needs an approval. A tool that has replaced ours might run at once, so its call waits here. */
   async #require(call: ToolCall, tool: Tool | undefined, reason?: string): Promise<ToolApprovalStatus> {
-    this.#assertHeard(call.toolName)
-    this.#asked.set(nameOf(call), reason)
+    this.#assertHasApprover(call.toolName)
+    this.#needsApproval.set(nameOf(call), reason)
     if (isDurable(tool) || (!this.#findsLateTools && durableMark in Object(tool))) return 'not-applicable'
     const verdict = await this.#verdictFor(call)
     if (!verdict.approved) return { type: 'denied', reason: verdict.reason }
@@ -157,33 +169,36 @@ export class ToolApprovals {
     return 'not-applicable'
   }
 
-  #assertHeard(toolName: string): void {
+  #assertHasApprover(toolName: string): void {
     const allowed = `a function, unless live is set: nobody would get the token that approves ${toolName}`
     if ((this.#turn.live ?? this.#turn.onApproval) === undefined)
       throw invalidArgument('onApproval', undefined, allowed)
   }
 }
 
-/** A function may look something up, so it is a step. */
+/** Evaluates a rule. A function may look something up, so it runs as a step. */
 export async function checked<Result>(
   turn: Turn,
   call: Call,
   rule: Rule<Result>,
-  given: unknown[],
+  args: unknown[],
 ): Promise<Result> {
   if (typeof rule !== 'function') return rule
-  const evaluate = async (): Promise<Result> => await Reflect.apply(rule, undefined, given)
+  const evaluate = async (): Promise<Result> => await Reflect.apply(rule, undefined, args)
   const options = withEffect('none', { attempts: turn.pass?.attempts })
   return await turn.workflow.step(`check ${nameOf(call)}`, evaluate, options)
 }
 
-function ownOf<Value>(values: Readonly<Record<string, Value>> | undefined, name: string): Value | undefined {
+function ownProperty<Value>(
+  values: Readonly<Record<string, Value>> | undefined,
+  name: string,
+): Value | undefined {
   return values !== undefined && Object.hasOwn(values, name) ? values[name] : undefined
 }
 
 /** The context that the SDK gives to the rule for a tool. */
 async function contextOf({ toolsContext, toolCall }: Question, tool: Tool | undefined): Promise<unknown> {
-  const context = ownOf<unknown>(toolsContext, toolCall.toolName)
+  const context = ownProperty<unknown>(toolsContext, toolCall.toolName)
   const result = tool?.contextSchema && (await asSchema<unknown>(tool.contextSchema).validate?.(context))
   if (result?.success === false) throw result.error
   return result ? result.value : context
@@ -195,7 +210,7 @@ function statusOf(status: ToolApprovalStatus): Extract<ToolApprovalStatus, objec
   return typeof status === 'object' ? status : { type: status ?? 'not-applicable' }
 }
 
-/** The answer may come straight from a request, so only `true` approves. */
+/** Reads an answer. It may come straight from a request, so only `true` approves. */
 function verdictOf(answer: unknown): Verdict {
   const { approved = answer, reason } = Object(answer) as Partial<Record<keyof Verdict, unknown>>
   return { approved: approved === true, reason: typeof reason === 'string' ? reason : undefined }

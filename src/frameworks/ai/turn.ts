@@ -8,30 +8,33 @@ import type { DurableOptions } from './durable-options.ts'
 import type { OnceCallbacks } from './once-callbacks.ts'
 import type { RealTelemetry } from './real-telemetry.ts'
 
-/** What the model, the tools and the approvals of one call of `durable` share. */
+/** What the model, tools and approvals of one AI SDK call share. `pass` is this call of the workflow's function. */
 export interface Turn extends DurableOptions {
   readonly workflow: WorkflowContext
   readonly pass: FunctionPass | undefined
   readonly telemetry: RealTelemetry | undefined
-  /** Set within `durable`. */
+  /** Set only by `durable`. */
   readonly callbacks?: OnceCallbacks | undefined
   readonly lateTools?: { refuse(): void } | undefined
-  /** Set within `durableStream`, where the application's own stream goes to the page. */
+  /** Set only by `durableStream`. */
   readonly pipe?: Pipe
 }
 
+/** Connects model calls to the application's own stream, which `durableStream` sends to the page. */
 export interface Pipe {
   readonly pass: FunctionPass
-  /** Keeps the steps of parallel calls of the SDK apart. */
+  /** Begins each step's name, to keep the steps of parallel SDK calls apart. */
   readonly prefix: string
-  /** A streaming model is really called. */
+  /** Called before each real call of a streaming model. `onReply` follows once a reply is stored. */
   onAttempt(): void
   onReply(): void
   /** Gets the error of a model's step that has failed for good. */
   onFailure(error: unknown): void
 }
 
-/** A step of its own, so that trouble with the stream never repeats a tool, nor hides its result from the model. */
+/**
+ * Writes chunks to `live` in a step of its own, so trouble with the stream never repeats a tool or hides its result.
+ */
 export async function show(
   { workflow, live, pass }: Turn,
   name: string,
@@ -46,7 +49,7 @@ export async function show(
   await workflow.step(`show ${name}`, run, options).catch(ifError('failed'))
 }
 
-/** What does not fit is left out. */
+/** Writes a chunk. One that is too large is shortened, or else left out. */
 export function writeFitting(write: (chunk: UIMessageChunk) => void, chunk: UIMessageChunk): void {
   for (let next: UIMessageChunk | undefined = chunk; next !== undefined; )
     try {
@@ -57,7 +60,7 @@ export function writeFitting(write: (chunk: UIMessageChunk) => void, chunk: UIMe
     }
 }
 
-/** Without a tool's first chunk, the page would refuse the others. Without its last, it would run for ever. */
+/** Leaves out a tool chunk's data. The chunk must stay: the page needs a tool's first chunk, and waits for its last. */
 export function shortened(chunk: UIMessageChunk, omitted: string): UIMessageChunk | undefined {
   if ('output' in chunk) return { ...chunk, output: { omitted } }
   if ('input' in chunk) return { ...chunk, input: { omitted } }

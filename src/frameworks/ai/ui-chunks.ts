@@ -1,19 +1,22 @@
 import { streamText, type Tool, type ToolSet, type UIMessageChunk } from 'ai'
 import type { Model, Part, Request } from './model-reply.ts'
 
-type Words = Extract<Part | UIMessageChunk, { type: 'text-delta' | 'reasoning-delta' }>
+type TextDelta = Extract<Part | UIMessageChunk, { type: 'text-delta' | 'reasoning-delta' }>
 
-/** Has the SDK turn a reply into chunks for `useChat`. The turn's own `streamText` gets it only once it is stored. */
+/**
+ * Converts a model's parts to `useChat` chunks while they arrive. It runs a second `streamText` for that, because the
+ * turn's own call gets the reply only once it is stored.
+ */
 export class UiChunks {
   readonly #onChunk: (chunk: UIMessageChunk) => void
   readonly #stream: ReadableStream<Part>
   #parts: ReadableStreamDefaultController<Part> | undefined
-  /** The last part that the SDK got. */
+  /** The last part that was passed to the SDK. */
   #last: Part | undefined
-  /** How many deltas the SDK has yet to return. */
-  #owed = 0
-  /** The SDK's chunk for the last part, if that is a delta. Its next words copy this, since the SDK's streams cost more than all else. */
-  #pattern: Words | undefined
+  /** How many deltas were passed to the SDK and have not come back as chunks. */
+  #pendingDeltas = 0
+  /** The SDK's chunk for the last delta. Further deltas of that text copy it, since the SDK's streams are slow. */
+  #template: TextDelta | undefined
 
   constructor(onChunk: (chunk: UIMessageChunk) => void) {
     this.#onChunk = onChunk
@@ -22,13 +25,13 @@ export class UiChunks {
 
   add(part: Part): void {
     if (part.type === 'raw') return
-    const last = this.#last as Words
-    const pattern = this.#pattern
-    if (pattern !== undefined && isWords(part) && part.type === last.type && part.id === last.id)
-      return this.#onChunk({ ...pattern, delta: part.delta })
+    const last = this.#last as TextDelta
+    const template = this.#template
+    if (template !== undefined && isTextDelta(part) && part.type === last.type && part.id === last.id)
+      return this.#onChunk({ ...template, delta: part.delta })
     this.#last = part
-    this.#pattern = undefined
-    if (isWords(part)) this.#owed += 1
+    this.#template = undefined
+    if (isTextDelta(part)) this.#pendingDeltas += 1
     this.#parts?.enqueue(part)
   }
 
@@ -36,7 +39,7 @@ export class UiChunks {
     this.#parts?.close()
   }
 
-  /** Resolves after the last chunk. */
+  /** Runs the conversion, and resolves after the last chunk. */
   async show(original: Model, { tools: offered = [] }: Request, tools: ToolSet): Promise<void> {
     const model = { ...original, supportedUrls: {}, doStream: async () => ({ stream: this.#stream }) }
     const active = Object.entries(tools).filter(([key]) => offered.some(({ name }) => name === key))
@@ -47,13 +50,13 @@ export class UiChunks {
     for await (const chunk of result.toUIMessageStream({ sendSources: true })) {
       // An error chunk would end the client's response, which a retry has to continue.
       if (chunk.type !== 'error') this.#onChunk(chunk)
-      if (isWords(chunk) && --this.#owed === 0 && isWords(this.#last)) this.#pattern = chunk
+      if (isTextDelta(chunk) && --this.#pendingDeltas === 0 && isTextDelta(this.#last)) this.#template = chunk
     }
   }
 }
 
-/** The SDK returns one chunk for each such part. */
-function isWords(part: Part | UIMessageChunk | undefined): part is Words {
+/** Whether this is a plain delta, for which the SDK returns exactly one chunk. */
+function isTextDelta(part: Part | UIMessageChunk | undefined): part is TextDelta {
   const isDelta = part?.type === 'text-delta' || part?.type === 'reasoning-delta'
   return isDelta && part.delta !== '' && part.providerMetadata == null
 }

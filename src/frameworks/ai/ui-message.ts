@@ -11,7 +11,7 @@ import { joined } from './shown-chunks.ts'
 type Part = UIMessage['parts'][number]
 type ToolPart = Extract<Part, { toolCallId: string }>
 
-/** The message that a turn adds to, after an approval or a tool of the browser. */
+/** The assistant's message that a turn continues, as after an approval or a tool that runs in the browser. */
 export function continuedBy(messages: readonly UIMessage[] = []): UIMessage | undefined {
   const last = messages.at(-1)
   return last?.role === 'assistant' ? last : undefined
@@ -23,24 +23,24 @@ export async function messageOf(
   messages: readonly UIMessage[] | undefined,
   id: string,
 ): Promise<UIMessage> {
-  const few: Chunk[] = []
+  const merged: Chunk[] = []
   for (const chunk of chunks) {
-    const both = few.length === 0 ? undefined : joined(few.at(-1) as Chunk, chunk)
-    if (both !== undefined) few.pop()
-    if (chunk.type !== 'error') few.push(both ?? chunk)
+    const both = merged.length === 0 ? undefined : joined(merged.at(-1) as Chunk, chunk)
+    if (both !== undefined) merged.pop()
+    if (chunk.type !== 'error') merged.push(both ?? chunk)
   }
   let message: UIMessage | undefined
   await createUIMessageStream({
     originalMessages: messages?.slice(-1),
     generateId: () => id,
     // The SDK changes a data part in place.
-    execute: ({ writer }) => few.forEach((chunk) => writer.write({ ...chunk })),
+    execute: ({ writer }) => merged.forEach((chunk) => writer.write({ ...chunk })),
     onEnd: ({ responseMessage }) => void (message = responseMessage),
   }).pipeTo(new WritableStream())
   return JSON.parse(JSON.stringify(message)) as UIMessage
 }
 
-/** The calls whose approval has an answer, but that have no result. The SDK refuses a conversation that has one. */
+/** Tracks the tool calls whose approval was answered, but that have no result. The SDK refuses such a conversation. */
 export class OpenApprovals {
   readonly #calls = new Map<string, { readonly toolCallId: string; approved?: boolean }>()
 
@@ -61,7 +61,7 @@ export class OpenApprovals {
         if (toolCallId === chunk.toolCallId) this.#calls.delete(id)
   }
 
-  /** Their results in a stopped turn. */
+  /** The chunks that give these calls a result when their turn is stopped. */
   closing(): Chunk[] {
     const errorText = 'The call was stopped. It may have taken effect.'
     return [...this.#calls.values()].flatMap(({ toolCallId, approved }): Chunk[] => {
@@ -75,17 +75,17 @@ export class OpenApprovals {
   }
 }
 
-/** A page that resumes starts with an empty message, so it needs the parts that the turn continues. */
+/** Converts a message to chunks. A page that resumes starts empty, so it needs the parts that the turn continues. */
 export function chunksOf({ id, metadata, parts }: UIMessage): Chunk[] {
   return [{ type: 'start', messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)]
 }
 
-function chunksOfPart(part: Part, at: number): Chunk[] {
+function chunksOfPart(part: Part, index: number): Chunk[] {
   if (isToolUIPart(part)) return chunksOfTool(part)
   if (part.type === 'step-start') return [{ type: 'start-step' }]
   if (part.type !== 'text' && part.type !== 'reasoning') return [part as Chunk]
   const { type, text, state: _, ...fields } = part
-  const id = ('id' in part && part.id) || `earlier-${at}`
+  const id = ('id' in part && part.id) || `earlier-${index}`
   return [
     { type: `${type}-start`, id },
     { type: `${type}-delta`, id, delta: text },

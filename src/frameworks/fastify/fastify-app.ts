@@ -24,9 +24,9 @@ export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
   const plugin = (instance: unknown, given: unknown, done: (error?: Error) => void): void => {
     const app = instance as FastifyInstance
     app.decorate('althing', althing)
-    // Before the `onClose` hooks, which close the databases that jobs need.
+    // `preClose` runs before the `onClose` hooks, which close the databases that jobs need.
     app.addHook('preClose', async () => {
-      // `shutdown` has given the jobs their time already.
+      // `shutdown` has already drained the jobs.
       if (althing.isLeaving) return
       const report = await althing.drain({ grace: drainMs }).catch(() => undefined)
       for (const work of report?.unfinished ?? [])

@@ -18,7 +18,7 @@ export interface FastifyHttpCache extends HttpCache {
 export function createFastifyHttpCache(options: Partial<HttpCacheOptions> = {}): FastifyHttpCache {
   const cache = createHttpCache({ ...options, world: options.world ?? processWorld() })
   const hook: FastifyHttpCache['hook'] = (request, reply, done) => {
-    // Fastify holds back the fields of earlier hooks, as for CORS. The cache must see them: they are for this client alone.
+    // Fastify holds back the headers of earlier hooks, such as CORS. The cache must see that they are per client.
     for (const [name, value] of Object.entries(reply.getHeaders()))
       if (value !== undefined) reply.raw.setHeader(name, value)
     cache.middleware(request.raw, reply.raw, done)

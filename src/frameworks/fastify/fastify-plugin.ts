@@ -20,7 +20,7 @@ export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage
   return fastifyMiddlewareOf(new RequestGuard(options), (request) => request as Native)
 }
 
-/** `nativeOf`: what the user's functions get of a request. */
+/** Adapts the guard to Fastify's hooks. `nativeOf` returns the request object that the user's functions get. */
 export function fastifyMiddlewareOf<Native>(
   guard: RequestGuard<Native>,
   nativeOf: (request: { readonly raw: IncomingMessage }) => Native,
@@ -28,7 +28,7 @@ export function fastifyMiddlewareOf<Native>(
   const visits = new WeakMap<FastifyRequest, Visit<Native>>()
 
   async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
-    const send = (instead: WebReply): void => sendReply(reply, instead)
+    const send = (ownReply: WebReply): void => sendReply(reply, ownReply)
     const admission = await guard.enter(
       webRequestOf(request.raw, request),
       nativeOf(request),
@@ -55,7 +55,7 @@ export function fastifyMiddlewareOf<Native>(
       app.addHook('onRequest', (request, reply, done) => {
         handle(request, reply, () => done()).catch(done)
       })
-      // The body is read in between, and its events do not know of the scope.
+      // Enter the request's scope again. Reading the body has lost the async context.
       app.addHook('preValidation', (request, _reply, done) => {
         const visit = visits.get(request)
         if (visit === undefined) done()
@@ -77,7 +77,7 @@ export function fastifyMiddlewareOf<Native>(
   return Object.assign(plugin, marks)
 }
 
-/** Of Fastify's reply. */
+/** The parts of Fastify's reply that `sendReply` uses. */
 export interface FastifyAnswer {
   readonly sent: boolean
   readonly raw: { readonly headersSent: boolean }
@@ -85,7 +85,7 @@ export interface FastifyAnswer {
   code(status: number): { headers(values: WebReply['headers']): { send(body: Uint8Array): unknown } }
 }
 
-/** Unless an answer has begun. */
+/** Sends a reply, unless a response has already begun. */
 export function sendReply(reply: FastifyAnswer, { status, headers, body }: WebReply): void {
   if (reply.sent || reply.raw.headersSent) return
   for (const name of bodyFields) reply.removeHeader(name)

@@ -60,17 +60,20 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     const leave = (): void => admission.end(true)
     if (signal.aborted) leave()
     else signal.addEventListener('abort', leave, { once: true })
-    const late = createDeferred<WebReply>()
+    const deadlineReply = createDeferred<WebReply>()
     const isWithin = (): boolean => {
       const scope = currentScope()
       return scope instanceof Visit && scope.native === context && scope.deadlineMs <= admission.deadlineMs
     }
     // Of two middlewares with one deadline, the outer one answers.
-    const handled = admission.run(() => next().then(() => undefined), isWithin() ? () => {} : late.resolve)
-    // Once it is too late, nobody else looks at its errors.
+    const handled = admission.run(
+      () => next().then(() => undefined),
+      isWithin() ? () => {} : deadlineReply.resolve,
+    )
+    // After the deadline, nothing else handles the handler's errors.
     handled.catch(() => {})
     try {
-      const reply = await Promise.race([handled, late.promise])
+      const reply = await Promise.race([handled, deadlineReply.promise])
       if (reply !== undefined) {
         if (replyEarly(context, reply)) splitContext(context, isWithin, handled)
         return responseOf(context, reply)
@@ -78,7 +81,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
       restateOutage(context)
     } finally {
       signal.removeEventListener('abort', leave)
-      // The route that answered, once it has.
+      // Only now does `routePath` name the route that answered.
       admission.end(false, { status: context.res?.status, route: context.req.routePath })
     }
     for (const [name, value] of Object.entries(admission.headers))
@@ -88,7 +91,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
   return Object.assign(middleware, guard.drainable)
 }
 
-/** Hono's error handler has answered by now. Its body is kept, and so is any status but 500. */
+/** Turns the 500 of Hono's error handler into a 503 during an outage. The body stays, and so does any other status. */
 function restateOutage(context: object): void {
   const failed = context as { res: Response; readonly error?: unknown }
   const outage = outageReply(failed.error)
@@ -111,14 +114,14 @@ export function webRequestOf({ req, env }: HonoContext): WebRequest {
   }
 }
 
-/** As @hono/node-server gives it. */
+/** The Node.js request, which @hono/node-server puts in `env`. */
 function incomingOf(env: unknown): IncomingMessage | undefined {
   return (env as { readonly incoming?: IncomingMessage } | undefined)?.incoming
 }
 
-/** With the fields that earlier middleware has set, as for CORS. */
+/** Builds a response, with the headers that earlier middleware has set, such as for CORS. */
 export function responseOf(context: HonoContext, { status, headers, body }: WebReply): Response {
-  // Hono lets the fields of the context win over those of the response.
+  // In Hono, the context's headers override the response's.
   for (const name of [...bodyFields, ...Object.keys(headers)]) context.header(name, undefined)
   const earlier = Object.fromEntries(context.res?.headers ?? [])
   return new Response(new Uint8Array(body), { status, headers: { ...earlier, ...headers } })

@@ -1,4 +1,5 @@
-// Hono's context holds one response, and drops the handler's once another is there.
+// Lets one Hono context hold two responses: a deadline's 504 for the client, and the handler's own for its
+// idempotency key. Hono itself would drop the second. The context is Hono's object, so its accessors are replaced.
 
 interface Context {
   readonly res?: { readonly headers: Headers }
@@ -8,7 +9,7 @@ interface Context {
 
 const lateResponses = new WeakMap<object, () => Promise<Response> | undefined>()
 
-/** Gives the middleware before a deadline its own response. Code behind it (`isWithin`) goes on with the real one. */
+/** Code inside the deadline (`isWithin`) keeps the real response, and the middleware outside sees the early one. */
 export function splitContext(context: Context, isWithin: () => boolean, handled: Promise<void>): void {
   if (lateResponses.has(context)) return
   const prototype = Object.getPrototypeOf(context) as object

@@ -51,7 +51,7 @@ function onRefusedPipeline(response: ServerResponse, listener: () => void): void
 
 let pipelineSites: ReadonlySet<string> | undefined
 
-/** Where this runtime's `pipeline` reads `closed` as it refuses. Empty if it does not refuse. */
+/** Finds the call sites at which this runtime's `pipeline` reads `closed` to refuse. Empty if it never refuses. */
 function probePipeline(): ReadonlySet<string> {
   const source = new PassThrough()
   const target = new PassThrough()

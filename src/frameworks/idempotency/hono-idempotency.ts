@@ -31,7 +31,7 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
     const request = webRequestOf(context)
     if (!requests.appliesTo(request)) return await next()
     let handled: Promise<void> | undefined
-    const overtaken = createDeferred<undefined>()
+    const releaseResponse = createDeferred<undefined>()
     const answering = requests.answer({
       ...request,
       native: context as Native,
@@ -42,7 +42,7 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
         handled = next()
         await handled
         const late = lateResponseOf(context)
-        if (late !== undefined) overtaken.resolve(undefined)
+        if (late !== undefined) releaseResponse.resolve(undefined)
         const { status, headers, body } = ((await late) ?? context.res).clone()
         const recorded = startOf(body).then(
           (bytes) => ({ status, headers: Object.fromEntries(headers), body: bytes }),
@@ -54,14 +54,14 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
         ])
         if (buffered === undefined && late === undefined) {
           context.res = endingAfter(context.res, answering)
-          overtaken.resolve(undefined)
+          releaseResponse.resolve(undefined)
         }
         return await recorded
       },
     })
-    const instead = await Promise.race([answering, overtaken.promise])
-    if (instead === undefined) return await handled
-    const { status, headers, body } = instead
+    const replacement = await Promise.race([answering, releaseResponse.promise])
+    if (replacement === undefined) return await handled
+    const { status, headers, body } = replacement
     context.res = new Response(body.length === 0 ? null : new Uint8Array(body), {
       status,
       headers: { ...Object.fromEntries(context.res.headers), ...(headers as Record<string, string>) },
@@ -75,7 +75,7 @@ function endingAfter(response: Response, stored: Promise<unknown>): Response {
   return new Response(response.body?.pipeThrough(new TransformStream({ flush })), response)
 }
 
-/** As in the other frameworks, spaces and the order of fields do not make JSON a different request. */
+/** Parses JSON, so that spacing and field order do not make it a different request. Other bodies stay bytes. */
 function parsed(bytes: Buffer): unknown {
   try {
     return JSON.parse(bytes.toString())

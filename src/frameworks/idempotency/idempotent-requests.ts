@@ -41,14 +41,17 @@ export interface IdempotencyOptions<Native> {
   readonly timeout?: Duration
 }
 
-/** One request, as an adapter presents it. */
+/** One request and its handler, as a framework's adapter presents them. */
 export interface Exchange<Native> extends Omit<WebRequest, 'remoteAddress'> {
   readonly native: Native
-  /** `undefined`: there is one, but it was not parsed. */
+  /** The parsed body. Returns `undefined` if the request has a body that nothing has parsed. */
   body(): Promise<{ readonly value: unknown } | undefined>
   /** A deadline has answered the client already. */
   isAnswered(): boolean
-  /** Runs the handler. Its answer should not be complete at the client before `answer` has resolved. `undefined`: it will never be known. */
+  /**
+   * Runs the handler, and returns its answer, or `undefined` if that is lost. The adapter holds the end of the
+   * response back until `IdempotentRequests.answer` has resolved.
+   */
   handle(): Promise<Answer | undefined>
   /** The start of an answer whose client has left, and which the handler has not ended. */
   abandoned?(): Answer | undefined
@@ -66,7 +69,7 @@ export function cutAnswer(status: number): Answer {
 type Identity = Readonly<{ key: string; caller: string; request: unknown }>
 
 interface StoredAnswer extends Omit<Answer, 'body'> {
-  /** Base64. `null`: it was too large, or cut. */
+  /** The body in Base64, or `null` if it was too large or broke off. */
   readonly body: string | null
   /** Holds the key for a handler that has not answered. The answer follows under {@link lateOperation}. */
   readonly isPending?: true
@@ -76,14 +79,14 @@ interface StoredAnswer extends Omit<Answer, 'body'> {
 export const maxBodyBytes = 256 * 1024
 
 const safeMethods = ['GET', 'HEAD', 'OPTIONS']
-const notStored = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
+const unstoredHeaders = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
 const statuses: Readonly<Record<string, number>> = { running: 409, mismatch: 422, 'not-stored': 410 }
-const unsuccessful = new Error('the response is a failure, so it is not stored under its idempotency key')
+const notStoredError = new Error('the response is a failure, so it is not stored under its idempotency key')
 const lateOperation = 'http, answered late'
-/** For whom a request has taken its key. It may pass the middleware twice: for all routes, and for its own. */
+/** The caller of each framework request that has taken its key. A request may pass this middleware twice. */
 const holders = new WeakMap<object, string>()
 
-/** The `Idempotency-Key` header, for all frameworks. */
+/** Handles the `Idempotency-Key` header for all frameworks: it runs a handler once, and replays the stored response. */
 export class IdempotentRequests<Native> {
   readonly #options: IdempotencyOptions<Native>
   readonly #times: Readonly<Record<'keepFor' | 'waitTimeout' | 'timeout', number>>
@@ -119,7 +122,7 @@ export class IdempotentRequests<Native> {
     )
   }
 
-  /** The reply to send in place of the handler's; `undefined` if the handler was run. */
+  /** Returns the reply to send in place of the handler's, or `undefined` if the handler has run. */
   async answer(exchange: Exchange<Native>): Promise<HttpResponse | undefined> {
     const { method, target, headers, native } = exchange
     const { fingerprint } = this.#options
@@ -168,7 +171,7 @@ export class IdempotentRequests<Native> {
       if (hasRun) return void (await exchange.handle())
       const { keepFor, waitTimeout } = this.#times
       const stored = await transactions.once('http', { ...identity, keepFor, waitTimeout }, () => {
-        if (exchange.isAnswered()) throw unsuccessful
+        if (exchange.isAnswered()) throw notStoredError
         hasRun = true
         holders.set(exchange.native as object, identity.caller)
         return this.#outcome(exchange, identity)
@@ -184,14 +187,14 @@ export class IdempotentRequests<Native> {
       const error = asAlthingError(thrown)
       const status = statuses[String(error.details?.['idempotency'])]
       if (!hasRun && status !== undefined) return refuse(status, error)
-      if (thrown !== unsuccessful)
+      if (thrown !== notStoredError)
         world.logger.log(
           outageLevel(world.logger, error),
           'could not check or store an idempotency key; the request is rejected unless its handler has already run',
           { error: errorText(thrown) },
         )
       if (hasRun) return undefined
-      // The server lacks the right, not its client, and no retry helps. Only the log names the keys.
+      // The server lacks the permission, not its client, so no retry helps. Only the log names the keys.
       if (error.code === 'permission-denied' || error.code === 'unauthenticated')
         return refuse(
           500,
@@ -207,7 +210,10 @@ export class IdempotentRequests<Native> {
     }
   }
 
-  /** Rejects to free the key. A handler may never answer, so after a while a stored mark takes the place of the lease. */
+  /**
+   * Runs the handler and returns what to store, or rejects to free the key. After `timeout`, it returns a pending
+   * mark.
+   */
   async #outcome(exchange: Exchange<Native>, identity: Identity): Promise<StoredAnswer> {
     const handling = exchange.handle()
     const { transactions, world } = this.#options.althing
@@ -217,11 +223,11 @@ export class IdempotentRequests<Native> {
       settledWithin(world, handling, timeout).then(() => 'late' as const),
     ])
     if (typeof answer === 'object') {
-      if (isFailure(answer)) throw unsuccessful
+      if (isFailure(answer)) throw notStoredError
       return storable(answer)
     }
-    const begun = exchange.abandoned?.()
-    const freesKey = answer === 'late' && begun === undefined && this.#options.timeout !== undefined
+    const partialAnswer = exchange.abandoned?.()
+    const freesKey = answer === 'late' && partialAnswer === undefined && this.#options.timeout !== undefined
     const storeLate = async (late: Answer | undefined): Promise<void> => {
       if (late === undefined || (freesKey && isFailure(late))) return
       await transactions.once(freesKey ? 'http' : lateOperation, { ...identity, keepFor }, () =>
@@ -238,7 +244,7 @@ export class IdempotentRequests<Native> {
       )
     })
     if (freesKey) throw unanswered()
-    return { ...storable(begun ?? refuse(409, unanswered())), isPending: true }
+    return { ...storable(partialAnswer ?? refuse(409, unanswered())), isPending: true }
   }
 }
 
@@ -253,7 +259,7 @@ function unanswered(): AlthingError {
   })
 }
 
-/** A handler that lost its lock has run to its end all the same. */
+/** Whether the key is freed for a retry. A handler that only lost its lock has run to its end, so it keeps the key. */
 function isFailure({ status, body }: HttpResponse): boolean {
   const error = status === 503 ? objectFromBytes<{ error: ErrorJson }>(body)?.error : undefined
   return status >= 400 && !(error?.code === 'lost' && error.outcome === 'unknown')
@@ -263,7 +269,7 @@ function storable({ status, headers, body, isCut }: Answer): StoredAnswer {
   if (isCut) return { status, headers, body: null, isCut }
   return {
     status,
-    headers: Object.fromEntries(Object.entries(headers).filter(([name]) => !notStored.includes(name))),
+    headers: Object.fromEntries(Object.entries(headers).filter(([name]) => !unstoredHeaders.includes(name))),
     body: body.length > maxBodyBytes ? null : Buffer.from(body).toString('base64'),
   }
 }

@@ -1,4 +1,4 @@
-// For Express, Fastify and NestJS, which all end in the request and response of Node.js.
+// `Idempotency-Key` handling for Express, Fastify and NestJS, which all use the request and response of Node.js.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
@@ -49,12 +49,15 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
       Number(raw.headers['content-length'] ?? 0) > 0 || raw.headers['transfer-encoding'] !== undefined
     const body = async () =>
       hasBody && (native.body === undefined || !raw.readableDidRead) ? undefined : { value: native.body }
-    // Those set so far, as for CORS, are set anew for each request.
-    const before = { ...reply.getHeaders() }
+    // Headers that earlier middleware has set, such as for CORS, are not stored. Each request gets its own.
+    const earlierHeaders = { ...reply.getHeaders() }
     const isAnswered = (): boolean => hasEarlyReply(response) || response.writableEnded
     const handle = (): Promise<Answer | undefined> => {
       const broken = createDeferred<Answer>()
-      const recorded = Promise.race([recordResponse(response, before, stored.promise), broken.promise])
+      const recorded = Promise.race([
+        recordResponse(response, earlierHeaders, stored.promise),
+        broken.promise,
+      ])
       watchForBrokenStream(response, reply, () => broken.resolve(cutAnswer(response.statusCode)))
       next()
       return recorded.then((answer) => (answer.status >= 400 && isTimedOut(native) ? undefined : answer))
@@ -63,11 +66,11 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
       response.destroyed && response.headersSent && response.statusCode < 400
         ? cutAnswer(response.statusCode)
         : undefined
-    const send = (instead: HttpResponse | undefined): void => {
+    const send = (replacement: HttpResponse | undefined): void => {
       stored.resolve()
-      if (instead === undefined || isAnswered()) return
+      if (replacement === undefined || isAnswered()) return
       if ('hijack' in reply) reply.hijack()
-      replaceResponse(response, { ...instead, headers: { ...before, ...instead.headers } })
+      replaceResponse(response, { ...replacement, headers: { ...earlierHeaders, ...replacement.headers } })
     }
     requests
       .answer({ ...request, native, body, isAnswered, handle, abandoned })
@@ -92,7 +95,7 @@ export function createNestIdempotency<Native extends ParsedRequest = ParsedReque
 ): { intercept<Handled>(context: NestContext, next: { handle(): Handled }): Promise<Handled> } {
   const middleware = createNodeIdempotency(options)
   return {
-    // Where the middleware answers by itself, this never settles, and so NestJS sends nothing more.
+    // If the middleware answers, this promise never settles, so NestJS sends nothing more.
     intercept: (context, next) =>
       new Promise((resolve, reject) => {
         const goOn = (error?: Error): void => (error === undefined ? resolve(next.handle()) : reject(error))

@@ -16,16 +16,19 @@ import { maxBodyBytes } from './idempotent-requests.ts'
 
 type Writers = Pick<ServerResponse, 'writeHead' | 'write' | 'end'>
 
-/** Copies what the handler writes, even if the client has left or has its 504. The end goes out once `stored` resolves. */
+/**
+ * Records what a handler writes to a Node.js response, by replacing its methods. It goes on if the client has left or
+ * has got a 504. The response ends only once `stored` resolves, so a client that retries finds it stored.
+ */
 export function recordResponse(
   response: ServerResponse,
-  before: OutgoingHttpHeaders,
+  earlierHeaders: OutgoingHttpHeaders,
   stored: Promise<void>,
 ): Promise<HttpResponse> {
   let client = writersOf(response)
   onEarlyReply(response, (reply) => {
-    // Fastify keeps its fields, as for CORS, apart from the response.
-    const earlier = Object.entries(before).filter(([name]) => !response.hasHeader(name))
+    // Fastify keeps earlier headers, such as for CORS, apart from the response.
+    const earlier = Object.entries(earlierHeaders).filter(([name]) => !response.hasHeader(name))
     for (const [name, value] of earlier) if (value !== undefined) response.setHeader(name, value)
     client = divert(response, client, reply)
   })
@@ -41,7 +44,7 @@ export function recordResponse(
   }
   response.writeHead = (status: number, ...rest: unknown[]) => {
     setHead(response, status, rest)
-    headers = ownHeaders(response.getHeaders(), before)
+    headers = ownHeaders(response.getHeaders(), earlierHeaders)
     return client.writeHead.call(response, status)
   }
   response.write = (...given: unknown[]) => {
@@ -71,7 +74,7 @@ function writersOf({ writeHead, write, end }: Writers): Writers {
   return { writeHead, write, end }
 }
 
-/** Sends `reply` past the recorder. The handler keeps a response that looks unsent. Returns writers that go nowhere. */
+/** Sends an early `reply` to the client, while the handler's response still looks unsent. Returns no-op writers. */
 function divert(response: ServerResponse, client: Writers, reply: WebReply): Writers {
   const { statusCode } = response
   const recorder = writersOf(response)
@@ -107,7 +110,7 @@ function divert(response: ServerResponse, client: Writers, reply: WebReply): Wri
   }
 }
 
-/** The header methods of a response, on a copy of its fields. */
+/** The header methods of a response, working on a copy of its headers. */
 function fieldMethods(response: ServerResponse, initial: OutgoingHttpHeaders) {
   const fields = new Map(Object.entries(initial))
   const getHeader = (name: string) => fields.get(name.toLowerCase())

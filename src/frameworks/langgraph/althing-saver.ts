@@ -31,7 +31,7 @@ export interface AlthingSaverOptions {
 }
 
 type ListOptions = Parameters<BaseCheckpointSaver['list']>[1]
-/** Its values are the metadata, and then those of the channels. */
+/** A stored checkpoint. Its values are the metadata, followed by those of `channels`. */
 type CheckpointRecord = ThreadRecord<{
   rest: Omit<Checkpoint, 'channel_values'>
   channels: string[]
@@ -40,10 +40,9 @@ type CheckpointRecord = ThreadRecord<{
 type WritesRecord = ThreadRecord<{ task: string; path: string; channels: string[] }>
 type PendingWrite = [task: string, channel: string, value: unknown]
 
-export const threadsOf = new WeakMap<object, Threads>()
 const sends = '__pregel_tasks'
-/** A later write to one of these replaces the earlier one. Of all other writes, the first counts. */
-const replaced = ['__error__', '__scheduled__', '__interrupt__', '__resume__']
+/** A later write to one of these channels replaces the earlier one. In all others, the first write counts. */
+const replacingChannels = ['__error__', '__scheduled__', '__interrupt__', '__resume__']
 
 /**
  * A LangGraph checkpointer on any engine. It stores each message once, however many checkpoints contain it.
@@ -73,7 +72,11 @@ export class AlthingSaver extends BaseCheckpointSaver {
       root: `/althing/langgraph/${keySegment('name', name)}/`,
       keepMs: keepFor === undefined ? undefined : durationArgument('keepFor', keepFor, 1_000),
     })
-    threadsOf.set(this, this.#threads)
+  }
+
+  /** @internal Returns `undefined` for any other checkpointer. */
+  static threadsOf(saver: unknown): Threads | undefined {
+    return saver instanceof AlthingSaver && #threads in saver ? saver.#threads : undefined
   }
 
   /** Reads the checkpoint that the config names, or else the thread's latest. */
@@ -97,18 +100,18 @@ export class AlthingSaver extends BaseCheckpointSaver {
     const { thread_id, checkpoint_ns, checkpoint_id } = config.configurable ?? {}
     const filter = Object.entries(options.filter ?? {})
     const before = options.before?.configurable?.['checkpoint_id']
-    let left = options.limit ?? Infinity
+    let remaining = options.limit ?? Infinity
     for await (const threadId of thread_id === undefined ? this.#threads.ids() : [thread_id]) {
       const thread = this.#threads.get(threadId)
-      const isOne = typeof checkpoint_ns === 'string'
-      const range = prefixRange(thread.prefix + (isOne ? keyOf('c', checkpoint_ns, '') : 'c/'))
-      let end = isOne && before ? thread.prefix + keyOf('c', checkpoint_ns, before) : range.end
-      for (let kvs: readonly KeyValue[] | undefined; left > 0 && kvs?.length !== 0; ) {
+      const hasNamespace = typeof checkpoint_ns === 'string'
+      const range = prefixRange(thread.prefix + (hasNamespace ? keyOf('c', checkpoint_ns, '') : 'c/'))
+      let end = hasNamespace && before ? thread.prefix + keyOf('c', checkpoint_ns, before) : range.end
+      for (let kvs: readonly KeyValue[] | undefined; remaining > 0 && kvs?.length !== 0; ) {
         ;[kvs = []] = await thread.find({ key: range.key, end, order: 'descending', limit: 32 })
         for (const kv of kvs) {
           end = kv.key
           const id = nameOfSegment(end.slice(end.lastIndexOf('/') + 1))
-          if (left <= 0 || (before && id >= before) || (checkpoint_id && id !== checkpoint_id)) continue
+          if (remaining <= 0 || (before && id >= before) || (checkpoint_id && id !== checkpoint_id)) continue
           const tuple = await this.#tupleOf(thread, threadId, kv, true)
           if (
             !filter.every(([name, value]) =>
@@ -116,11 +119,11 @@ export class AlthingSaver extends BaseCheckpointSaver {
             )
           )
             continue
-          left -= 1
+          remaining -= 1
           yield tuple
         }
       }
-      if (left <= 0) return
+      if (remaining <= 0) return
     }
   }
 
@@ -138,7 +141,7 @@ export class AlthingSaver extends BaseCheckpointSaver {
     const isFirst = parent === undefined && metadata.source === 'input' && newVersions !== undefined
     const channels = Object.keys(state).filter((name) => !isFirst || name in newVersions)
     const key = keyOf('c', checkpoint_ns, checkedName('checkpoint.id', checkpoint.id))
-    // These two pass values on for one step. As heaps, they would scatter the conversation.
+    // These two channels hold values for one step only. Stored as shared items, they would fragment the conversation.
     const heapOf = (name: string) => (name === '__start__' || name === sends ? undefined : name)
     const change = changeOf(this.#codec, {
       key,
@@ -186,7 +189,7 @@ export class AlthingSaver extends BaseCheckpointSaver {
     ])
     const checkpoint = {
       ...rest,
-      channel_values: Object.fromEntries(channels.map((name, at) => [name, values[at]])),
+      channel_values: Object.fromEntries(channels.map((name, index) => [name, values[index]])),
     }
     // Before version 4, a checkpoint's sends were writes of its parent.
     if (rest.v < 4 && parent !== undefined) {
@@ -217,7 +220,7 @@ function writesKeyOf({ prefix }: Thread, checkpoint: KeyValue): string {
   return `${prefix}w${checkpoint.key.slice(prefix.length + 1)}/`
 }
 
-/** In the order in which LangGraph applies them: by the task's path, its id, and the write's index. */
+/** Reads pending writes in the order in which LangGraph applies them: by task path, task id and index. */
 async function writesUnder(thread: Thread, prefix: string): Promise<PendingWrite[]> {
   const [kvs = []] = await thread.find(prefixRange(prefix))
   const records = await Promise.all(kvs.map((kv) => thread.open<WritesRecord>(kv)))
@@ -225,7 +228,7 @@ async function writesUnder(thread: Thread, prefix: string): Promise<PendingWrite
   const found = new Map<string, { order: Buffer; index: number; write: PendingWrite }>()
   for (const [at, { about }] of records.entries())
     for (const [position, channel] of about.channels.entries()) {
-      const index = replaced.includes(channel) ? -1 - replaced.indexOf(channel) : position
+      const index = replacingChannels.includes(channel) ? -1 - replacingChannels.indexOf(channel) : position
       const key = `${about.task} ${index}`
       const order = Buffer.from(`${about.path}\0${about.task}`)
       if (index < 0 || !found.has(key))

@@ -18,7 +18,6 @@ import { z } from 'zod'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { testWorkflow, type WorkflowTest } from '../../programs/testing/workflows/index.ts'
-import { threadsOf } from './althing-saver.ts'
 import { GraphAttempt } from './graph-attempt.ts'
 import {
   all,
@@ -76,7 +75,7 @@ test("one thread's runs go in order, and a runId starts one run", async () => {
 test('a former worker can neither write nor take the thread back', async () => {
   const althing = await inMemory()
   const attemptOf = (key: string, token: number) => {
-    const threads = threadsOf.get(new AlthingSaver(althing)) as Threads
+    const threads = AlthingSaver.threadsOf(new AlthingSaver(althing)) as Threads
     const step = { key, token, attempt: 1, signal: new AbortController().signal, progress: 0, heartbeat() {} }
     return new GraphAttempt({
       ...threads.parts,

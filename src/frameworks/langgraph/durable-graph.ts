@@ -10,7 +10,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { checkedName } from '../../core/block/names.ts'
 import { ifError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { threadsOf } from './althing-saver.ts'
+import { AlthingSaver } from './althing-saver.ts'
 import { type InvokableTool, storable, wrapToolNodes } from './durable-tools.ts'
 import {
   type AnyGraph,
@@ -59,23 +59,9 @@ export interface DurableGraph<Of extends Graph> {
 }
 
 const configNames = [
-  'configurable',
-  'context',
-  'metadata',
-  'tags',
-  'runName',
-  'recursionLimit',
-  'maxConcurrency',
+  ...['configurable', 'context', 'metadata', 'tags', 'runName', 'recursionLimit', 'maxConcurrency'],
+  ...['streamMode', 'subgraphs', 'outputKeys', 'interruptBefore', 'interruptAfter', 'runId', 'signal'],
 ]
-configNames.push(
-  'streamMode',
-  'subgraphs',
-  'outputKeys',
-  'interruptBefore',
-  'interruptAfter',
-  'runId',
-  'signal',
-)
 
 /**
  * Runs a compiled graph durably, and makes this process one of its workers. Its checkpointer must be an `AlthingSaver`.
@@ -97,7 +83,7 @@ export function durableGraph<Of extends Graph>(
 ): DurableGraph<Of> {
   if (althing?.workflows === undefined)
     throw invalidArgument('althing', typeof althing, 'the result of open()')
-  const threads = threadsOf.get(graph?.checkpointer as object)
+  const threads = AlthingSaver.threadsOf(graph?.checkpointer)
   if (threads === undefined)
     throw invalidArgument('graph', typeof graph, 'a graph that was compiled with an AlthingSaver')
   for (const field of ['perKey', 'output'])

@@ -16,7 +16,7 @@ export interface InvokableTool {
 const keyName = '__althing_key'
 const scratchpad = '__pregel_scratchpad'
 const durables = new WeakSet<object>()
-/** For each running task: its calls so far, and the turn of its next tool. */
+/** For the scratchpad of each LangGraph task: its tool calls so far, and when its next tool may start. */
 const tasks = new WeakMap<object, { readonly counts: Map<string, number>; turn: Promise<unknown> }>()
 
 /**
@@ -62,6 +62,7 @@ export function wrapToolNodes(graph: {
   }
 }
 
+/** Invokes a tool, or returns its stored result if an earlier attempt has run it. */
 async function call(
   tool: InvokableTool,
   input: unknown,
@@ -88,18 +89,22 @@ async function call(
   task.turn = turn.catch(() => {})
   const [stored] = await turn
   if (stored !== undefined) return revived(stored)
-  // For the same reason, a tool that uses one of them cannot be skipped.
-  let isOrdered = false
+  // For the same reason, the result of a tool that uses one of those is not stored: a replay must run it.
+  let usedScratchpad = false
   const set = (target: object, field: PropertyKey, value: unknown) =>
-    (isOrdered = Reflect.set(target, field, value))
-  const own = { ...configurable, [keyName]: key, [scratchpad]: new Proxy(configurable[scratchpad], { set }) }
-  const invoke = () => tool.invoke(input as never, { ...given, configurable: own } as never)
-  const output = await configs.runWithConfig({ ...ambient, configurable: own }, invoke)
-  if (!isOrdered) await attempt.remember(key, storable(output))
+    (usedScratchpad = Reflect.set(target, field, value))
+  const toolConfig = {
+    ...configurable,
+    [keyName]: key,
+    [scratchpad]: new Proxy(configurable[scratchpad], { set }),
+  }
+  const invoke = () => tool.invoke(input as never, { ...given, configurable: toolConfig } as never)
+  const output = await configs.runWithConfig({ ...ambient, configurable: toolConfig }, invoke)
+  if (!usedScratchpad) await attempt.remember(key, storable(output))
   return output
 }
 
-/** LangGraph's serializer gives a `Command` back as plain data, and without its `graph`. */
+/** Prepares a value for storage. LangGraph's serializer would return a `Command` as plain data, without its `graph`. */
 export function storable(value: unknown): unknown[] {
   if (!isCommand(value)) return [value]
   const { graph, update, resume, goto } = value

@@ -1,6 +1,7 @@
-// One attempt of a durable run (docs/decisions/0219-a-graph-is-one-step.md). The next attempt resumes the graph
-// without input, which LangGraph takes for a person's consent. So a checkpoint is stored only once the graph goes on
-// beyond it, and whatever stops the graph is stored together with the run's output.
+// Decides when the checkpoints of a durable graph are stored (docs/decisions/0219-a-graph-is-one-step.md). The graph
+// is one workflow step. After a crash, the next attempt resumes it without input, which LangGraph treats as a
+// person's consent to an interrupt. So a checkpoint is held until the graph moves past it, and interrupts and errors
+// are stored only together with the run's output.
 import type { RunnableConfig } from '@langchain/core/runnables'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
@@ -16,16 +17,16 @@ export function attemptIn({ configurable }: RunnableConfig): GraphAttempt | unde
   return attempt?.threadId === configurable?.['thread_id'] ? attempt : undefined
 }
 
-/** A run's record in its thread. Its value is the output. */
+/** How far a run has got. It is stored in the run's thread, with the run's output as its value. */
 export interface Progress {
-  /** Its input is in a checkpoint. */
+  /** True once the run's input is in a stored checkpoint. */
   readonly hasBegun: boolean
   /** How many parts of the live stream belong to stored checkpoints. */
   readonly parts: number
   readonly isDone: boolean
 }
 
-interface Place extends Pick<ThreadParts, 'world' | 'codec'> {
+interface AttemptContext extends Pick<ThreadParts, 'world' | 'codec'> {
   readonly threadId: string
   readonly thread: Thread
   readonly live: LiveStream<unknown>
@@ -38,33 +39,33 @@ export class GraphAttempt {
   readonly key: string
   /** Fires if a commit fails. A tool node would otherwise pass that error on to the model. */
   readonly stopped: LinkedSignal
-  readonly #place: Place
+  readonly #context: AttemptContext
   readonly #owner: Owner
-  /** Checkpoints by their namespace. */
+  /** The checkpoints that are held back, by namespace. */
   readonly #held = new Map<string, Promise<Change>[]>()
-  readonly #last: Promise<Change>[] = []
+  readonly #finalChanges: Promise<Change>[] = []
   readonly #ready: Promise<Change>[] = []
   #saved: Promise<void> = Promise.resolve()
   #hasBegun = false
   #parts = 0
   #part: { readonly chunks: ReadableStreamDefaultController; readonly written: Promise<void> } | undefined
 
-  constructor(place: Place) {
-    const { step, threadId } = place
+  constructor(context: AttemptContext) {
+    const { step, threadId } = context
     this.threadId = threadId
     this.key = `r/${encodeURIComponent(step.key)}`
     this.stopped = new LinkedSignal([step.signal])
-    this.#place = place
+    this.#context = context
     this.#owner = [step.key, step.token, step.attempt]
   }
 
   /** Fences all earlier attempts, and returns how far they got. Tokens order only the attempts of one run. */
   async claim(isRunning: () => Promise<boolean>): Promise<Progress | undefined> {
-    const { thread } = this.#place
+    const { thread } = this.#context
     const [run, token, attempt] = this.#owner
     await thread.commit([], async (owner) => {
       const isNewest = owner?.[0] === run ? (token - owner[1] || attempt - owner[2]) >= 0 : await isRunning()
-      return isNewest ? this.#owner : Promise.reject(replaced())
+      return isNewest ? this.#owner : Promise.reject(takenOver())
     })
     const progress = (await thread.read<Progress>(this.key))?.about
     this.#hasBegun = progress?.hasBegun ?? false
@@ -72,7 +73,7 @@ export class GraphAttempt {
     return progress
   }
 
-  /** The step that this checkpoint ends is over, and so are its subgraphs. */
+  /** Holds a checkpoint back. It ends a step of the graph, so the held checkpoints of its subgraphs can be stored. */
   hold(namespace: string, checkpoint: Promise<Change>): Promise<unknown> {
     this.#ready.push(
       ...this.#take((held) => held !== namespace && held.startsWith(namespace && `${namespace}|`)),
@@ -81,36 +82,36 @@ export class GraphAttempt {
     return checkpoint
   }
 
-  /** It does not wait, so a node's writes share a commit with the checkpoint that follows. */
+  /** Queues a task's writes. It does not wait for them, so they share a commit with the next checkpoint. */
   write(namespace: string, task: string, channels: string[], change: Promise<Change>): Promise<unknown> {
     // A subgraph with `checkpointer: true` has no task in its namespace.
     const isOver = (held: string) => held.includes(task) || (held > namespace && !held.includes(':'))
-    if (channels.includes('__interrupt__') || channels.includes('__error__')) this.#last.push(change)
+    if (channels.includes('__interrupt__') || channels.includes('__error__')) this.#finalChanges.push(change)
     else this.#save([...this.#take((held) => held === namespace || isOver(held)), change]).catch(() => {})
     return change
   }
 
-  /** Resolves once the graph in this namespace may start a node. */
+  /** Stores the namespace's held checkpoints. A node may start once this resolves. */
   release(namespace: string): Promise<void> {
     return this.#save(this.#take((held) => held === namespace))
   }
 
   async recall(key: string): Promise<unknown[] | undefined> {
-    const { thread, world } = this.#place
+    const { thread, world } = this.#context
     const found = await this.#orStop(insist(world, this.stopped.signal, () => thread.read(key)))
     return found?.values
   }
 
   remember(key: string, values: readonly unknown[]): Promise<void> {
     return this.#save([
-      changeOf(this.#place.codec, { key, about: 0, values: values.map((value) => [value]) }),
+      changeOf(this.#context.codec, { key, about: 0, values: values.map((value) => [value]) }),
     ])
   }
 
-  /** Each checkpoint ends a part of the stream, and the next attempt replaces only the unfinished one. */
+  /** Writes a chunk to the live stream. Each checkpoint ends a part, and a retry replaces only the unfinished part. */
   show(chunk: unknown): void {
     if (this.#part === undefined) {
-      const { live, step } = this.#place
+      const { live, step } = this.#context
       let chunks!: ReadableStreamDefaultController
       const stream = new ReadableStream({ start: (controller) => void (chunks = controller) })
       const owner = { ...step, signal: this.stopped.signal }
@@ -125,9 +126,12 @@ export class GraphAttempt {
     this.#part.chunks.enqueue(chunk)
   }
 
-  /** Without an output, the graph has failed. Its input then counts as used if a node has seen it. */
+  /**
+   * Stores everything that is left. Without an output the graph has failed, and its input is used up if a node saw
+   * it.
+   */
   async finish(output?: readonly [unknown]): Promise<void> {
-    const changes = [...this.#ready.splice(0), ...this.#take(() => true), ...this.#last.splice(0)]
+    const changes = [...this.#ready.splice(0), ...this.#take(() => true), ...this.#finalChanges.splice(0)]
     await this.#saved
     if (output !== undefined || changes.length > 0) await this.#orStop(this.#commit(changes, { output }))
   }
@@ -143,18 +147,19 @@ export class GraphAttempt {
     this.#ready.push(...changes)
     return (this.#saved = this.#saved.then(async () => {
       // By then, the chunks that came before these changes have left LangGraph's stream.
-      await new Promise<void>((resolve) => this.#place.world.timers.immediate(resolve))
+      await new Promise<void>((resolve) => this.#context.world.timers.immediate(resolve))
       if (this.#ready.length > 0) await this.#orStop(this.#commit(this.#ready.splice(0)))
     }))
   }
 
   async #commit(due: readonly Promise<Change>[], end?: { readonly output: readonly [unknown] | undefined }) {
-    const { thread, world, codec } = this.#place
+    const { thread, world, codec } = this.#context
     const changes = await Promise.all(due)
     const has = (prefix: string): boolean => changes.some(({ key }) => key.startsWith(prefix))
     const part = end || has('c/') ? this.#part : undefined
     if (part !== undefined) {
-      ;[this.#part, this.#parts] = [undefined, this.#parts + 1]
+      this.#part = undefined
+      this.#parts += 1
       part.chunks.close()
     }
     const hasBegun = this.#hasBegun || has('c//') || end !== undefined
@@ -164,7 +169,7 @@ export class GraphAttempt {
     this.#hasBegun = hasBegun
     await part?.written
     const admit = (owner: Owner | undefined): Owner => {
-      if (String(owner) !== String(this.#owner)) throw replaced()
+      if (String(owner) !== String(this.#owner)) throw takenOver()
       return this.#owner
     }
     this.stopped.signal.throwIfAborted()
@@ -177,6 +182,6 @@ export class GraphAttempt {
   }
 }
 
-function replaced(): Error {
+function takenOver(): Error {
   return refusal('stale-token', 'another worker has taken over this thread, or it was deleted')
 }

@@ -1,5 +1,6 @@
-// Each channel of a thread has a heap: a list of items that only grows, stored in segments. A value names its
-// items by spans, so a conversation of any length is one span, and an edit or a fork adds only what is new.
+// Stores each item of a thread, such as a message, only once. Each channel has a "heap": an append-only list of
+// items, stored in segments. A checkpoint names its items by spans, so a conversation of any length is one span, and
+// an edit or a fork adds only what is new.
 import { mapValues } from '../../core/base/map-values.ts'
 import { Item, type Tree } from './value-codec.ts'
 
@@ -20,7 +21,7 @@ const maxInlineChars = 200
 export class ItemHeaps {
   chars = 0
   readonly #heaps = new Map<string, Item[]>()
-  readonly #places = new Map<string, Span>()
+  readonly #spanByText = new Map<string, Span>()
 
   add({ heap, start, texts }: Segment): void {
     const items = this.#heaps.get(heap) ?? []
@@ -28,7 +29,7 @@ export class ItemHeaps {
     if (items[start] !== undefined) return
     for (const [at, text] of texts.entries()) {
       items[start + at] = new Item(text)
-      this.#places.set(text, [heap, start, start + at, start + at + 1])
+      this.#spanByText.set(text, [heap, start, start + at, start + at + 1])
       this.chars += text.length
     }
   }
@@ -55,7 +56,10 @@ export class ItemHeaps {
     }
   }
 
-  /** Packs the values of one commit. `lengths` grows with the new segments, which count only once they are added. */
+  /**
+   * Returns a function that replaces items by spans, for one commit. Pass its `segments` to `add` once they are
+   * stored.
+   */
   packer(lengths: Map<string, number>) {
     const segments = new Map<string, Segment>()
     const added = new Map<string, Span>()
@@ -73,7 +77,9 @@ export class ItemHeaps {
     const pack = (tree: Tree, heap?: string, isListed = false): Stored => {
       if (typeof tree === 'string') {
         if (!isListed && tree.length <= maxInlineChars) return tree
-        return this.#places.get(tree) ?? added.get(tree) ?? (heap === undefined ? tree : append(heap, tree))
+        return (
+          this.#spanByText.get(tree) ?? added.get(tree) ?? (heap === undefined ? tree : append(heap, tree))
+        )
       }
       if ('fields' in tree) return { fields: mapValues(tree.fields, (field) => pack(field, heap)) }
       return { items: joined(tree.items.map((item) => pack(item, heap, true))) }

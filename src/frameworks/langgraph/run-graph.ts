@@ -20,10 +20,10 @@ export type AnyGraph = Pregel<{}, {}>
 export type Config = Partial<PregelOptions<{}, {}>>
 /** `call` holds the graph's config and input. */
 export type Request = { threadId: string; isStream: boolean; hasAnswer: boolean; call: Tree }
-/** Where the output is. It repeats the conversation, so it stays in the thread. */
+/** The key of the run's output. The output repeats the conversation, so it is stored in the thread. */
 export type Outcome = { threadId: string; key: string }
 
-interface Place {
+interface GraphContext {
   readonly graph: AnyGraph
   readonly threads: Threads
   readonly runs: Workflow<Request, Outcome>
@@ -34,8 +34,12 @@ interface Place {
 /** Chunks are for browsers too, so they are JSON whatever the checkpointer's serializer is. */
 export const chunkSerializer = new MemorySaver().serde
 
-export async function runGraph(place: Place, workflow: WorkflowContext, request: Request): Promise<Outcome> {
-  const { graph, threads, runs, live, budget } = place
+export async function runGraph(
+  context: GraphContext,
+  workflow: WorkflowContext,
+  request: Request,
+): Promise<Outcome> {
+  const { graph, threads, runs, live, budget } = context
   const { threadId } = request
   const callOf = async () => (await threads.parts.codec.join(request.call)) as [Config, ...unknown[]]
   const findInterrupts = async (): Promise<string[]> => {
@@ -59,14 +63,14 @@ export async function runGraph(place: Place, workflow: WorkflowContext, request:
       const configurable = { ...config.configurable, thread_id: threadId, [attemptKey]: attempt }
       if (progress?.hasBegun)
         Object.assign(configurable, { checkpoint_id: undefined, checkpoint_map: undefined })
-      const own = {
+      const durableConfig = {
         configurable,
         durability: 'sync',
         signal: attempt.stopped.signal,
-        callbacks: [gateOf(attempt, step), ...(budget ? [meterOf(budget, step)] : [])],
+        callbacks: [checkpointGate(attempt, step), ...(budget ? [budgetMeter(budget, step)] : [])],
       }
-      const settings = { ...config, ...own } as Config
-      const stream = () => showAll(graph, attempt, input, settings, progress?.hasBegun === true)
+      const settings = { ...config, ...durableConfig } as Config
+      const stream = () => streamToLive(graph, attempt, input, settings, progress?.hasBegun === true)
       await settle(attempt, request.isStream ? stream() : graph.invoke(input, settings))
       return attempt.key
     } finally {
@@ -76,7 +80,7 @@ export async function runGraph(place: Place, workflow: WorkflowContext, request:
   return { threadId, key }
 }
 
-/** After a crash, a bare answer would also approve the next interrupt that the graph has reached. */
+/** Addresses an answer to the open interrupts. After a crash, a bare answer would also approve the next one. */
 function addressed(input: unknown, interrupts: readonly string[]): unknown {
   if (interrupts.length === 0) return input
   const { resume, update, goto } = input as Command
@@ -85,8 +89,10 @@ function addressed(input: unknown, interrupts: readonly string[]): unknown {
   return new Command({ update, goto, resume: Object.fromEntries(interrupts.map((id) => [id, resume])) })
 }
 
-/** A node starts only once its checkpoint is stored. Its id, and so its idempotency keys, derive from that. */
-function gateOf(attempt: GraphAttempt, step: RunningStep & WithStepLife): CallbackHandlerMethods {
+/**
+ * A callback that holds each node back until its checkpoint is stored. The node's idempotency keys derive from that.
+ */
+function checkpointGate(attempt: GraphAttempt, step: RunningStep & WithStepLife): CallbackHandlerMethods {
   const handleChainStart: CallbackHandlerMethods['handleChainStart'] = (
     _chain,
     _input,
@@ -107,8 +113,8 @@ function gateOf(attempt: GraphAttempt, step: RunningStep & WithStepLife): Callba
   return { handleChainStart, awaitHandlers: true } as CallbackHandlerMethods
 }
 
-/** Each chat model's call waits for its share before it starts, and settles its usage when it ends. */
-function meterOf(budget: Budget, during: RunningStep): CallbackHandlerMethods {
+/** A callback that makes each chat model call wait for the budget, and reports its usage afterwards. */
+function budgetMeter(budget: Budget, during: RunningStep): CallbackHandlerMethods {
   const calls = new Map<string, Deferred<AIMessage['usage_metadata']>>()
   const tokensOf = (usage: AIMessage['usage_metadata']) => ({
     input: usage?.input_tokens,
@@ -130,7 +136,7 @@ function meterOf(budget: Budget, during: RunningStep): CallbackHandlerMethods {
   return Object.assign(methods, { awaitHandlers: true, raiseError: true })
 }
 
-async function showAll(
+async function streamToLive(
   graph: AnyGraph,
   attempt: GraphAttempt,
   input: unknown,
@@ -138,11 +144,11 @@ async function showAll(
   isResumed: boolean,
 ) {
   // A resumed graph begins by repeating its state.
-  let skips = isResumed && [config.streamMode ?? graph.streamMode].flat().includes('values')
+  let skipsFirstChunk = isResumed && [config.streamMode ?? graph.streamMode].flat().includes('values')
   for await (const chunk of await graph.stream(input, config)) {
     const [, bytes] = await chunkSerializer.dumpsTyped([chunk])
-    if (!skips) attempt.show((JSON.parse(Buffer.from(bytes).toString()) as unknown[])[0])
-    skips = false
+    if (!skipsFirstChunk) attempt.show((JSON.parse(Buffer.from(bytes).toString()) as unknown[])[0])
+    skipsFirstChunk = false
   }
 }
 

@@ -1,5 +1,6 @@
-// One thread in the store (docs/decisions/0218-a-thread-stores-each-message-once.md). Every commit replaces its
-// head, and requires the head that it has read. That numbers new items, fences workers and notices a deletion.
+// The stored records of one LangGraph thread (docs/decisions/0218-a-thread-stores-each-message-once.md). Its "head"
+// is one key that every commit replaces by compare-and-swap. That numbers new items, fences old workers and detects a
+// deletion. Values refer to shared items, which `item-heaps.ts` manages.
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -28,7 +29,7 @@ interface Head {
   readonly lengths: readonly (readonly [heap: string, length: number])[]
   readonly owner?: Owner | undefined
   readonly untilMs?: number | undefined
-  /** When the sweep looks at it next. */
+  /** When the sweep next checks whether the thread has expired, which it does at `untilMs`. */
   readonly dueMs?: number | undefined
 }
 
@@ -47,9 +48,9 @@ export interface ThreadRecord<About> {
   readonly values: readonly Stored[]
 }
 
-/** Returns the thread's owner from now on, or throws. */
+/** Decides whether a commit may proceed. It returns the thread's new owner, or throws. */
 export type Admit = (owner: Owner | undefined) => Owner | undefined | Promise<Owner>
-type Due = {
+type PendingCommit = {
   readonly changes: readonly Change[]
   readonly admit?: Admit | undefined
   readonly done: Deferred<void>
@@ -74,8 +75,8 @@ export class Thread {
   #head: Head | undefined
   /** The revisions at which the head was created, written and read. */
   #seen = { created: 0, written: 0, read: 0 }
-  readonly #due: Due[] = []
-  readonly #dueKeys = new Map<string, Deferred<void>>()
+  readonly #pending: PendingCommit[] = []
+  readonly #pendingByKey = new Map<string, Deferred<void>>()
   #isSaving = false
 
   constructor(parts: ThreadParts, segment: string) {
@@ -128,11 +129,11 @@ export class Thread {
     return await Promise.all(records.map(({ values }) => Promise.all(values.map(join))))
   }
 
-  /** Changes of the same turn of the event loop share a transaction, unless they are large. */
+  /** Stores changes. Those of one turn of the event loop share a transaction, unless they are large. */
   commit(changes: readonly Change[], admit?: Admit): Promise<void> {
     const done = createDeferred<void>()
-    this.#due.push({ changes, admit, done })
-    if (admit === undefined) this.#pair(changes[0]?.key ?? '', done)
+    this.#pending.push({ changes, admit, done })
+    if (admit === undefined) this.#resolveCheckpointEarly(changes[0]?.key ?? '', done)
     if (!this.#isSaving) void detached(() => this.#saveAll())
     return done.promise
   }
@@ -152,15 +153,17 @@ export class Thread {
   }
 
   /**
-   * LangGraph hands over a checkpoint only once it has heard of the one before. If a task has ended on top of that
-   * one, the graph has not waited for it. The task's writes then report their shared commit, and the next can join it.
+   * Resolves a checkpoint's commit early if a task's writes on top of it are in the same batch. The graph is then not
+   * waiting for that checkpoint, and the writes still report a failure. LangGraph hands over the next checkpoint only
+   * after this one, so that can now join the batch too.
    */
-  #pair(key: string, done: Deferred<void>): void {
-    this.#dueKeys.set(key, done)
+  #resolveCheckpointEarly(key: string, done: Deferred<void>): void {
+    this.#pendingByKey.set(key, done)
     const checkpoint = key.slice(1).replace(/\/$/, '')
-    if (this.#dueKeys.has(`w${checkpoint}/`)) this.#dueKeys.get(`c${checkpoint}`)?.resolve()
+    if (this.#pendingByKey.has(`w${checkpoint}/`)) this.#pendingByKey.get(`c${checkpoint}`)?.resolve()
   }
 
+  /** Takes a head that was read at `revision`. The cached items are dropped if the thread was replaced. */
   #adopt(kv: KeyValue | undefined, revision: number): void {
     if (revision < this.#seen.read) return
     const head = kv && recordIn<Head>(kv)
@@ -194,10 +197,10 @@ export class Thread {
 
   async #saveAll(): Promise<void> {
     this.#isSaving = true
-    while (this.#due.length > 0) {
+    while (this.#pending.length > 0) {
       await new Promise<void>((resolve) => this.#parts.world.timers.immediate(resolve))
-      const batch = new Set(this.#due.splice(0))
-      this.#dueKeys.clear()
+      const batch = new Set(this.#pending.splice(0))
+      this.#pendingByKey.clear()
       try {
         for (let conflicts = 0; !(await this.#save(batch)); conflicts++) {
           if (conflicts === maxConflicts)
@@ -212,10 +215,10 @@ export class Thread {
     this.#isSaving = false
   }
 
-  /** False if another process has changed the head. */
-  async #save(batch: Set<Due>): Promise<boolean> {
+  /** Writes one batch. Returns false if another process has changed the head. */
+  async #save(batch: Set<PendingCommit>): Promise<boolean> {
     // Without the parent's items, a thread that has left the cache would store its conversation again.
-    const parent = [...batch].flatMap((due) => due.changes).find(({ after }) => after)?.after
+    const parent = [...batch].flatMap((pending) => pending.changes).find(({ after }) => after)?.after
     if (this.#seen.read === 0) await (parent ? this.read(parent) : this.find())
     if (this.#hasExpired && !(await this.#replaceHead(undefined))) return false
     const { world, keepMs } = this.#parts
@@ -223,18 +226,18 @@ export class Thread {
     const { heaps } = this
     let owner = former?.owner
     let { written } = this.#seen
-    for (const due of batch)
+    for (const pending of batch)
       try {
-        if (due.admit !== undefined) owner = await due.admit(owner)
+        if (pending.admit !== undefined) owner = await pending.admit(owner)
       } catch (error) {
-        batch.delete(due)
-        due.done.reject(error)
+        batch.delete(pending)
+        pending.done.reject(error)
       }
     if (batch.size === 0) return true
     const commits = (former?.commits ?? 0) + 1
     const lengths = new Map(former?.lengths)
     const { pack, segments } = heaps.packer(lengths)
-    const changes = [...batch].flatMap((due) => due.changes)
+    const changes = [...batch].flatMap((pending) => pending.changes)
     // A node's writes can then point to the items of the checkpoint that follows them.
     const shared = changes.map(({ values }) => values.map(([tree, heap]) => heap && pack(tree, heap)))
     const records = changes.flatMap(({ key, about, values }, at) =>
@@ -257,12 +260,12 @@ export class Thread {
     return true
   }
 
-  /** Without a head, it deletes the thread. */
+  /** Swaps the head, or deletes the thread if `head` is undefined. Returns false on a conflict. */
   async #replaceHead(head: Head | undefined, operations: readonly Operation[] = []): Promise<boolean> {
     const { created, written } = this.#seen
     const formerMs = this.#head?.dueMs
-    const own = head ? putJson(this.#headKey, head) : deleteKey(this.#headKey)
-    const then = [own, ...operations]
+    const headWrite = head ? putJson(this.#headKey, head) : deleteKey(this.#headKey)
+    const then = [headWrite, ...operations]
     if (head === undefined) then.push({ op: 'delete', ...prefixRange(this.prefix) })
     if (formerMs !== head?.dueMs && formerMs !== undefined) then.push(deleteKey(this.#dueKey(formerMs)))
     if (formerMs !== head?.dueMs && head?.dueMs !== undefined) then.push(putJson(this.#dueKey(head.dueMs), 0))
@@ -301,8 +304,10 @@ function inTransactions(operations: readonly Operation[]): Operation[][] {
   let bytes = 0
   for (const put of new Map(operations.map((each) => [each.key, each as Put])).values()) {
     bytes += put.value.length
-    if (bytes > 3 * pieceBytes || all.at(-1)?.length === maxOperations)
-      [bytes] = [put.value.length, all.push([])]
+    if (bytes > 3 * pieceBytes || all.at(-1)?.length === maxOperations) {
+      all.push([])
+      bytes = put.value.length
+    }
     all.at(-1)?.push(put)
   }
   return all

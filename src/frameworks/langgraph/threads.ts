@@ -8,7 +8,7 @@ import { every } from '../../core/contracts/every.ts'
 import { sortable, Thread, type ThreadParts } from './thread.ts'
 
 const maxCachedChars = 16 * 1024 * 1024
-/** What a thread without items counts for. */
+/** The cache's charge for a thread, besides its items. */
 const threadChars = 2_000
 
 /** The threads of one checkpointer. It caches the items of the most recent ones, and deletes those that have expired. */

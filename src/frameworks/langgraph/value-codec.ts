@@ -4,7 +4,7 @@ import type { BaseCheckpointSaver } from '@langchain/langgraph'
 
 export type Serializer = BaseCheckpointSaver['serde']
 
-/** A value whose leaves are serialized. In `items`, a `Shared` stands for one or more leaves. */
+/** A value whose leaves are serialized. A `Shared` stands for one or more leaves that are stored elsewhere. */
 export type Tree<Shared = never> =
   | string
   | Shared
@@ -26,8 +26,10 @@ const maxDepth = 3
 
 export class ValueCodec {
   readonly #serializer: () => Serializer
-  /** Nodes may change a message in place, so it is compared with a copy before its text is reused. */
-  readonly #seen = new WeakMap<object, { readonly text: string; readonly template: unknown }>()
+  /**
+   * The text of each object that was serialized. A node may change one in place, so it is compared with a copy first.
+   */
+  readonly #serialized = new WeakMap<object, { readonly text: string; readonly template: unknown }>()
 
   constructor(serializer: () => Serializer) {
     this.#serializer = serializer
@@ -54,14 +56,14 @@ export class ValueCodec {
   }
 
   #dump(value: unknown): string | Promise<string> {
-    const seen = this.#seen.get(value as object)
+    const seen = this.#serialized.get(value as object)
     if (seen !== undefined && isSame(value, seen.template)) return seen.text
     const template = templateOf(value)
     const dumping = this.#serializer().dumpsTyped(typeof value === 'function' ? null : value)
     return dumping.then(([type, data]) => {
       const bytes = Buffer.from(data)
       const text = isUtf8(bytes) ? `${type}:${bytes.toString()}` : `${type}=${bytes.toString('base64')}`
-      if (template !== undefined) this.#seen.set(value as object, { text, template })
+      if (template !== undefined) this.#serialized.set(value as object, { text, template })
       return text
     })
   }
@@ -75,13 +77,13 @@ export class ValueCodec {
   async #learn(item: Item): Promise<unknown> {
     const value = await this.#load(item.text)
     item.template = templateOf(value)
-    if (item.template !== undefined) this.#seen.set(value as object, item)
+    if (item.template !== undefined) this.#serialized.set(value as object, item)
     return value
   }
 
   #copyOf(item: Item): unknown {
     const value = copy(item.template, 0) as object
-    this.#seen.set(value, item)
+    this.#serialized.set(value, item)
     return value
   }
 }
@@ -107,7 +109,7 @@ function isPlain(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
 }
 
-/** Lists of numbers stay whole, and so does anything to which the serializer gives a meaning of its own. */
+/** Whether to split a value. Lists of numbers stay whole, and so do objects that the serializer treats specially. */
 function holdsList(value: unknown, depth: number): boolean {
   if (Array.isArray(value)) return typeof value[0] === 'object' || typeof value[0] === 'string'
   if (depth === maxDepth || !isPlain(value) || 'lc' in value || 'toJSON' in value) return false
@@ -125,7 +127,7 @@ function templateOf(value: unknown): object | undefined {
   }
 }
 
-/** The limit on the depth also ends a cycle. */
+/** Copies plain data and messages, and throws for anything else. The depth limit also stops cycles. */
 function copy(value: unknown, depth: number): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (depth > 32) throw uncopyable

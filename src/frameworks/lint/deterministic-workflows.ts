@@ -1,4 +1,5 @@
-// Follows the calls of each workflow's function within its file. A function that is only passed on, as to `step`, may run elsewhere.
+// A lint rule that finds clocks, randomness and I/O in workflow code. It follows the calls of each workflow's
+// function within its file. It skips a function that is only passed on, as to `step`, since that may run elsewhere.
 import {
   definitionOf,
   enclosingFunction,
@@ -23,7 +24,7 @@ const mistakes: readonly (readonly [origin: RegExp, advice: string])[] = [
     'move it into workflow.step()',
   ],
 ]
-/** These call their callbacks as part of the caller's own work. */
+/** These functions run their callbacks as part of the caller's own work. */
 const callsBack =
   /^Promise$|\.(then|catch|finally|map|flatMap|forEach|filter|find\w*|some|every|reduce|sort|toSorted|from)$/
 const definesWorkflow = /\bworkflows\s*\.open$/
@@ -33,7 +34,7 @@ const callsContext = /^(workflow|saga)\s*\.(step|sleep|waitFor|child|race|transa
 interface Call {
   readonly node: Node
   readonly message: string | undefined
-  /** The functions of this file that it runs. */
+  /** The functions in this file that the call runs. */
   readonly runs: readonly (Node | undefined)[]
 }
 

@@ -36,7 +36,7 @@ export function enclosingFunction({ parent }: Node): Node | undefined {
   return parent ? (isFunction(parent) ? parent : enclosingFunction(parent)) : undefined
 }
 
-/** `undefined` for a global. */
+/** Finds where an identifier is declared. Returns `undefined` for a global. */
 export function definitionOf({ sourceCode }: RuleContext, identifier: Node) {
   for (let scope = sourceCode.getScope(identifier); scope; scope = scope.upper) {
     const [definition] = scope.set.get(identifier.name ?? '')?.defs ?? []
@@ -53,7 +53,7 @@ export function functionOf(context: RuleContext, node: Node | undefined): Node |
   return isFunction(value) ? value : undefined
 }
 
-/** Such as `Date.now` for a global, or `fs:readFile` for an import. Other variables and values give `?`. */
+/** Names an expression: `Date.now` for a global, `fs:readFile` for an import, and `?` for anything else. */
 export function originOf(context: RuleContext, node: Node): string {
   if (node.object)
     return `${originOf(context, node.object)}.${node.property?.name}`

@@ -22,7 +22,7 @@ export interface RouteLockOptions<Native> extends LockRules {
 
 export interface LockFailure {
   readonly status: number
-  /** Fit for clients. */
+  /** An error that is safe to show to clients. */
   readonly error: AlthingError
 }
 
@@ -36,7 +36,7 @@ export function checkLockRules(name: unknown, { mode, ttl, waitTimeout }: LockRu
   if (waitTimeout !== undefined) durationArgument('waitTimeout', waitTimeout)
 }
 
-/** A lock around a handler, for all frameworks. It is held until the handler has ended, even if the client has left or has its 504. */
+/** Runs a handler under a lock, in any framework. The lock is held until the handler ends, even if the client left. */
 export class RouteLock<Native> {
   readonly #options: RouteLockOptions<Native>
 
@@ -79,7 +79,7 @@ export class RouteLock<Native> {
   }
 }
 
-/** The lock's own errors name its holder and the servers, which are not for clients. */
+/** Maps a failed acquisition to a reply. The lock's own errors name its holder and servers, so clients get others. */
 function notAcquired({ code, details }: AlthingError): LockFailure {
   if (code === 'invalid-argument')
     return { status: 400, error: refusal(code, 'the lock name for this request is invalid') }

@@ -1,4 +1,4 @@
-// These wrap the method itself, so they work on providers and job handlers as well as on routes.
+// Decorators for NestJS. They wrap the method itself, so they work on providers and job handlers as well as routes.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { HttpException, Inject } from '@nestjs/common'
 import type { Cache, WrapOptions } from '../../blocks/cache/cache-types.ts'
@@ -99,7 +99,7 @@ export function Cached<Given extends readonly unknown[]>(
   }
 }
 
-/** Finds instances under one name before either can get the other's results. */
+/** Registers every `@Cached` instance at start-up, so that a clash is known before one can get another's results. */
 export function findCachedClashes(instances: readonly unknown[]): void {
   for (const instance of instances) {
     if (typeof instance !== 'object' || instance === null) continue
@@ -116,7 +116,7 @@ function cachedOf(target: object): readonly CachedMethod[] {
   return (metadata().getMetadata(cachedKey, target) as readonly CachedMethod[] | undefined) ?? []
 }
 
-/** Numbering the instances would not do: after a release that reorders them, one would read the other's entries. */
+/** Whether several instances share this method's cache keys. Numbering them would break when a deploy reorders them. */
 function isAmbiguous(values: object, cache: string, method: string, instance: object): boolean {
   const known = owners.get(values) ?? new Map<string, object | null>()
   const isOnly =
@@ -135,7 +135,7 @@ function methodName(instance: object, key: string | symbol): string {
   return `${instance.constructor.name}.${String(key)}`
 }
 
-/** Has NestJS inject `token` into the class, and puts `around` in the place of the method. */
+/** Makes a decorator that has NestJS inject `token` into the class, and replaces the method with `around`. */
 function wrapping<Injected, Given extends readonly unknown[]>(
   token: string,
   around: (

@@ -13,7 +13,7 @@ export interface AlthingModuleOptions extends MiddlewareOptions<IncomingMessage>
   readonly workers?: boolean
 }
 
-/** Of `HttpAdapterHost`. */
+/** The parts of NestJS's `HttpAdapterHost` that we use. */
 interface AdapterHost {
   readonly httpAdapter?: { getType(): string; getInstance(): unknown; use(middleware: unknown): unknown }
   readonly init$?: { subscribe(listener: () => void): unknown }
@@ -24,7 +24,7 @@ interface Workers {
   stop(withinMs: number): Promise<void>
 }
 
-/** What Althing has in one app of NestJS. */
+/** Connects one Althing instance to one NestJS app: its middleware, its workers and its shutdown. */
 export class NestRoot {
   readonly althing: Althing
   readonly trustedProxies: readonly string[]
@@ -41,7 +41,7 @@ export class NestRoot {
     return new RequestGuard(middleware)
   }
 
-  /** `isOwner`: it closes `althing` with the app. */
+  /** With `isOwner`, it closes `althing` with the app. */
   constructor(options: AlthingModuleOptions, guard: RequestGuard<IncomingMessage>, isOwner: boolean) {
     this.#guard = guard
     this.althing = options.althing as Althing
@@ -50,7 +50,7 @@ export class NestRoot {
     this.#isOwner = isOwner
   }
 
-  /** Twice would be two sets of options for one name. */
+  /** Throws if a feature is registered twice, which would give one name two sets of options. */
   declare(token: string): void {
     if (this.#declared.has(token))
       throw refusal(
@@ -71,12 +71,12 @@ export class NestRoot {
     if (host.httpAdapter) use()
     else host.init$?.subscribe(use)
     const drain = async (): Promise<void> => {
-      // `shutdown` has given requests and jobs their time already.
+      // `shutdown` has already drained requests and jobs.
       const withinMs = this.althing.isLeaving ? 0 : drainMs
       await this.#guard.drainable.drain(withinMs)
       await workers.stop(withinMs)
     }
-    // NestJS destroys global modules last, so the app ends its pool first. That would wait for our connections for ever.
+    // NestJS destroys global modules last, so the app ends its pool first. It would wait for our connections for ever.
     const { borrowed } = this.althing.raw
     const leavePool = () => drain().then(() => this.althing.close())
     const restore = borrowed && deferDisconnect(borrowed, () => leavePool().catch(() => {}))
@@ -93,7 +93,7 @@ export class NestRoot {
 
   #use({ httpAdapter }: AdapterHost): void {
     if (httpAdapter?.getType() !== 'fastify') return void httpAdapter?.use(nodeMiddlewareOf(this.#guard))
-    // As plain middleware it would not know the route, and lose the scope while the body is read.
+    // Use Fastify's hooks. Plain middleware would not know the route, and would lose the scope while the body is read.
     fastifyMiddlewareOf(this.#guard, ({ raw }) => raw)(httpAdapter.getInstance(), {}, () => {})
   }
 }

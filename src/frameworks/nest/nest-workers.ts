@@ -12,26 +12,26 @@ import { queueToken, workflowOptionsToken } from './tokens.ts'
 
 export type CronOptions = Omit<ScheduleOptions, 'run' | 'signal'>
 
-type Duty = { readonly method: string | symbol } & (
+type WorkerMethod = { readonly method: string | symbol } & (
   | { readonly queue: string; readonly options: ProcessOptions }
   | { readonly cron: CronOptions }
   | { readonly workflow: string }
 )
 
-/** Of `InstanceWrapper`. */
+/** The parts of NestJS's `InstanceWrapper` that we use. */
 interface Wrapper {
   readonly token: unknown
   readonly instance: unknown
   isDependencyTreeStatic(): boolean
 }
 
-/** Of `ModulesContainer`. */
+/** The parts of NestJS's `ModulesContainer` that we use. */
 type Modules = ReadonlyMap<
   string,
   Readonly<Record<'providers' | 'controllers', ReadonlyMap<unknown, Wrapper>>>
 >
 
-/** Of `ModuleRef`. */
+/** The parts of NestJS's `ModuleRef` that we use. */
 interface Injector {
   get(token: never, options: { strict: false }): unknown
   resolve(token: never, context: { id: number }, options: { strict: false }): Promise<unknown>
@@ -43,7 +43,7 @@ const dutiesKey = 'althing/duties'
 /** Makes the method a worker for a queue declared with `AlthingModule.forFeature`. */
 export function Process(queue: string, options: ProcessOptions = {}): MethodDecorator {
   assertKnownOptions(options, ['concurrency', 'prefetch', 'timeout'])
-  return (target, method) => addDuty(target, { method, queue, options })
+  return (target, method) => addWorkerMethod(target, { method, queue, options })
 }
 
 /**
@@ -52,7 +52,7 @@ export function Process(queue: string, options: ProcessOptions = {}): MethodDeco
  */
 export function Cron(options: CronOptions): MethodDecorator {
   cronDefinition(statedSchedule({ ...options, run: () => {} }))
-  return (target, method) => addDuty(target, { method, cron: options })
+  return (target, method) => addWorkerMethod(target, { method, cron: options })
 }
 
 /**
@@ -60,19 +60,21 @@ export function Cron(options: CronOptions): MethodDecorator {
  * workflow's context and input.
  */
 export function WorkflowMethod(workflow: string): MethodDecorator {
-  return (target, method) => addDuty(target, { method, workflow })
+  return (target, method) => addWorkerMethod(target, { method, workflow })
 }
 
-/** A subclass that decorates a method anew replaces the duties that it inherits for it. */
-function addDuty(target: object, duty: Duty): void {
-  const inherited = dutiesOf(Object.getPrototypeOf(target))
-  const kept = dutiesOf(target).filter((each) => each.method !== duty.method || !inherited.includes(each))
-  metadata().defineMetadata(dutiesKey, [...kept, duty], target)
+/** Records a decorator. A subclass that decorates a method again replaces the ones that it inherits for it. */
+function addWorkerMethod(target: object, worker: WorkerMethod): void {
+  const inherited = workerMethodsOf(Object.getPrototypeOf(target))
+  const kept = workerMethodsOf(target).filter(
+    (each) => each.method !== worker.method || !inherited.includes(each),
+  )
+  metadata().defineMetadata(dutiesKey, [...kept, worker], target)
 }
 
-function dutiesOf(instance: unknown): readonly Duty[] {
+function workerMethodsOf(instance: unknown): readonly WorkerMethod[] {
   if (typeof instance !== 'object' || instance === null) return []
-  return (metadata().getMetadata(dutiesKey, instance) as readonly Duty[] | undefined) ?? []
+  return (metadata().getMetadata(dutiesKey, instance) as readonly WorkerMethod[] | undefined) ?? []
 }
 
 export function wrappersOf(modules: Modules): Wrapper[] {
@@ -101,7 +103,7 @@ export class NestWorkers {
     const distinct = new Map(wrappers.map((wrapper) => [wrapper.instance, wrapper]))
     try {
       for (const wrapper of distinct.values())
-        for (const duty of dutiesOf(wrapper.instance)) await this.#start(wrapper, duty)
+        for (const worker of workerMethodsOf(wrapper.instance)) await this.#start(wrapper, worker)
     } catch (error) {
       // An app that failed to start must take no jobs.
       await this.stop(0)
@@ -109,7 +111,7 @@ export class NestWorkers {
     }
   }
 
-  /** Work that takes longer is interrupted. */
+  /** Drains the workers, and interrupts work that takes longer than `withinMs`. */
   async stop(withinMs: number): Promise<void> {
     const running = this.#running.splice(0)
     if (running.length === 0) return
@@ -121,22 +123,22 @@ export class NestWorkers {
     await Promise.allSettled(running.map(async (each) => await each.close()))
   }
 
-  async #start(wrapper: Wrapper, duty: Duty): Promise<void> {
-    if ('workflow' in duty) return this.#startWorkflow(wrapper, duty.workflow, duty.method)
+  async #start(wrapper: Wrapper, worker: WorkerMethod): Promise<void> {
+    if ('workflow' in worker) return this.#startWorkflow(wrapper, worker.workflow, worker.method)
     const run = async (given: unknown): Promise<unknown> => {
       const instance = (await this.#instanceFor(wrapper, given)) as object
-      return Reflect.apply(Reflect.get(instance, duty.method), instance, [given])
+      return Reflect.apply(Reflect.get(instance, worker.method), instance, [given])
     }
-    if ('queue' in duty) {
-      const queue = this.#declared<Queue>(queueToken(duty.queue), 'Process', 'queue', duty.queue)
-      this.#running.push(queue.process(run, duty.options))
+    if ('queue' in worker) {
+      const queue = this.#declared<Queue>(queueToken(worker.queue), 'Process', 'queue', worker.queue)
+      this.#running.push(queue.process(run, worker.options))
       return
     }
-    const schedule = await this.#althing.cron.schedule({ ...duty.cron, run })
+    const schedule = await this.#althing.cron.schedule({ ...worker.cron, run })
     this.#running.push({ drain: () => schedule.stop(), close() {} })
   }
 
-  #startWorkflow(wrapper: Wrapper, name: string, method: Duty['method']): void {
+  #startWorkflow(wrapper: Wrapper, name: string, method: WorkerMethod['method']): void {
     const options = this.#declared<WorkflowOptions>(
       workflowOptionsToken(name),
       'WorkflowMethod',
@@ -153,7 +155,7 @@ export class NestWorkers {
     this.#running.push({ drain: () => handle.close(), close() {} })
   }
 
-  /** A request-scoped provider is made anew for each job or run, which is its `REQUEST`. */
+  /** A request-scoped provider is created for each job or run, which is its `REQUEST`. */
   #instanceFor(wrapper: Wrapper, request: unknown): unknown {
     if (wrapper.isDependencyTreeStatic()) return wrapper.instance
     const context = ContextIdFactory.create()

@@ -1,4 +1,4 @@
-// Interceptors, since guards, which know the caller, run before them.
+// Decorators for NestJS routes. They install interceptors, which run after the guards that identify the caller.
 import type { IncomingMessage } from 'node:http'
 import { HttpException, Inject, UseInterceptors } from '@nestjs/common'
 import { nameRank } from '../../core/base/name-rank.ts'
@@ -13,7 +13,7 @@ import { rootToken } from './tokens.ts'
 
 type Interceptor = ReturnType<typeof createNestIdempotency>
 
-/** Of Express or Fastify. */
+/** The parts of an Express or Fastify response that we use. */
 interface Answer {
   getHeader(name: string): unknown
   header(name: string, value: string): unknown
@@ -60,7 +60,7 @@ export function RateLimit<Native = ParsedRequest>(
   })
 }
 
-/** `place` is `Orders.create`, or `Orders` for a whole controller. `use` stands for this use of the decorator. */
+/** Makes a decorator. `place` is `Orders.create`, or `Orders` for a controller. `use` identifies this use of it. */
 function intercepting(
   create: (root: NestRoot, place: string, use: object) => Interceptor,
 ): MethodDecorator & ClassDecorator {

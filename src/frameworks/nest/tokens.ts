@@ -1,4 +1,4 @@
-// NestJS shows these in its errors, so they say what is missing.
+// NestJS prints injection tokens in its errors, so each is a phrase that says what is missing.
 export const rootToken = 'AlthingModule.forRoot()'
 
 /** Returns a queue's injection token, for `app.get` or for overriding it in tests. */

@@ -23,21 +23,21 @@ import { current, isNew, stepped } from './turn.ts'
 export type AnyAgent = Agent<any, any>
 type Guardrail = { readonly name: string } & Partial<Record<'execute' | 'run', (given: never) => unknown>>
 
-/** The SDK knows agents and tools by their identity, so each has one durable form. */
-const forms = new WeakMap<object, object>()
+/** The durable wrapper of each of the SDK's agents and tools. The SDK compares them by identity, so each has one. */
+const wrappers = new WeakMap<object, object>()
 const blankTool = tool({
   name: 'any',
   description: '',
   parameters: { type: 'object', properties: {}, required: [], additionalProperties: false },
   execute() {},
 })
-/** The SDK gives every tool whose `needsApproval` is no function this same one. */
+/** The source of the function that the SDK gives to every tool whose `needsApproval` is a constant. */
 const fixedPolicy = String(blankTool.needsApproval)
 
-function formOf<Given extends object>(given: Given, make: (given: Given) => object): Given {
-  const form = forms.get(given) ?? make(given)
-  forms.set(given, form).set(form, form)
-  return form as Given
+function wrapperOf<Given extends object>(given: Given, make: (given: Given) => object): Given {
+  const wrapper = wrappers.get(given) ?? make(given)
+  wrappers.set(given, wrapper).set(wrapper, wrapper)
+  return wrapper as Given
 }
 
 /**
@@ -46,29 +46,29 @@ function formOf<Given extends object>(given: Given, make: (given: Given) => obje
  */
 export function durableAgent<Given extends AnyAgent>(agent: Given): Given {
   if (typeof agent?.getAllTools !== 'function') throw invalidArgument('agent', typeof agent, 'an Agent')
-  const parts: Record<PropertyKey, (view: AnyAgent) => unknown> = {
+  const overrides: Record<PropertyKey, (view: AnyAgent) => unknown> = {
     __proto__: null as never,
-    model: () => (typeof agent.model === 'object' ? formOf(agent.model, durableModel) : agent.model),
+    model: () => (typeof agent.model === 'object' ? wrapperOf(agent.model, durableModel) : agent.model),
     instructions: () => computed('instructions', agent.instructions),
     prompt: () => computed('prompt', agent.prompt),
-    tools: () => agent.tools.map((each) => formOf(each, durableTool)),
-    mcpServers: () => agent.mcpServers.map((each) => formOf(each, durableServer)),
+    tools: () => agent.tools.map((each) => wrapperOf(each, durableTool)),
+    mcpServers: () => agent.mcpServers.map((each) => wrapperOf(each, durableServer)),
     handoffs: () =>
       agent.handoffs.map((each) =>
-        'onInvokeHandoff' in each ? formOf(each, durableHandoff) : durableAgent(each),
+        'onInvokeHandoff' in each ? wrapperOf(each, durableHandoff) : durableAgent(each),
       ),
     inputGuardrails: () => durableGuardrails(agent.inputGuardrails),
     outputGuardrails: () => durableGuardrails(agent.outputGuardrails),
     emit: () => emitOnce(agent, `agent ${agent.name}`),
-    asTool: (view) => (options: never) => formOf(agent.asTool.call(view, options) as object, (own) => own),
+    asTool: (view) => (options: never) => wrapperOf(agent.asTool.call(view, options) as object, (own) => own),
     getMcpTools:
       (view) =>
       async (...given: Parameters<AnyAgent['getMcpTools']>) =>
-        (await agent.getMcpTools.apply(view, given)).map((each) => formOf(each, durableTool)),
+        (await agent.getMcpTools.apply(view, given)).map((each) => wrapperOf(each, durableTool)),
   }
   const get = (_: Given, name: PropertyKey, view: AnyAgent) =>
-    parts[name] ? parts[name](view) : Reflect.get(agent, name, view)
-  return formOf(agent, () => new Proxy(agent, { get }))
+    overrides[name] ? overrides[name](view) : Reflect.get(agent, name, view)
+  return wrapperOf(agent, () => new Proxy(agent, { get }))
 }
 
 export function emitOnce(hooks: { emit(...given: never): boolean }, owner: string) {
@@ -121,8 +121,8 @@ function durableTool(given: Tool): Tool {
 }
 
 /**
- * The SDK finds a tool's parser by its `invoke`, so it gives the rule of a durable tool only the model's JSON.
- * A run that stops at its approval reveals the parsed input, and calls nothing.
+ * Parses a tool's input as the SDK would. The SDK finds a tool's parser by its `invoke`, which we have replaced. So
+ * we run a dummy agent up to the tool's approval, which reveals the parsed input and calls nothing.
  */
 async function parsedInput<Input>(invoke: FunctionTool['invoke'], json: Input): Promise<Input> {
   let parsed = json
@@ -142,9 +142,9 @@ function durableHandoff(given: Handoff): Handoff {
     .clone({ agent: durableAgent(given.agent) })
 }
 
-/** Whether the SDK's cache has the list differs between processes, so the step must not depend on it. */
+/** Makes `listTools` a step. The SDK's cache is off, since a replay in another process must take the same steps. */
 function durableServer(server: MCPServer): MCPServer {
-  return withParts(server, {
+  return withOverrides(server, {
     cacheToolsList: false,
     listTools: stepped(`tools of ${server.name}`, () => server.listTools()),
   })
@@ -177,17 +177,17 @@ export function durableSession(session: Session): Session {
     .map((name) => [name, stepped(`session ${name}`, Reflect.get(session, name).bind(session))])
   // Ownership tokens are objects of one process.
   const unowned = { getItemsWithCompactionOwnership: undefined, addItemsWithCompactionOwnership: undefined }
-  return withParts(session, {
+  return withOverrides(session, {
     ...Object.fromEntries(steps),
     ...unowned,
     addItems: stepped('session addItems', add),
   })
 }
 
-/** The other methods still get the original as `this`, which may have private fields. */
-function withParts<Given extends object>(given: Given, parts: object): Given {
+/** Overrides some members of an object. Its other methods keep the original as `this`, for its private fields. */
+function withOverrides<Given extends object>(given: Given, overrides: object): Given {
   const get = (_: Given, name: PropertyKey): unknown => {
-    const value: unknown = Reflect.get(Object.hasOwn(parts, name) ? parts : given, name)
+    const value: unknown = Reflect.get(Object.hasOwn(overrides, name) ? overrides : given, name)
     return typeof value === 'function' ? value.bind(given) : value
   }
   return new Proxy(given, { get })

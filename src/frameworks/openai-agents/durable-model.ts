@@ -12,6 +12,7 @@ type Attempt<Reply> = (
   step: RunningStep,
 ) => Promise<{ usage: Partial<Usage>; reply: Reply }>
 
+/** Wraps a model of the OpenAI Agents SDK. Inside a durable run, each call is a workflow step. */
 export function durableModel(model: Model): Model {
   return {
     supportsPromptModelSelection: model.supportsPromptModelSelection,
@@ -32,7 +33,7 @@ export function durableModel(model: Model): Model {
   }
 }
 
-/** Words pass at once. The last event starts the tools, so it waits until the reply is stored. */
+/** Streams a call. Text passes at once, but the last event starts the tools, so it waits until the reply is stored. */
 async function* streamOf(turn: Turn, model: Model, request: ModelRequest): AsyncGenerator<StreamEvent> {
   let out!: ReadableStreamDefaultController<StreamEvent>
   const stream = new ReadableStream<StreamEvent>({ start: (controller) => void (out = controller) })
@@ -54,8 +55,9 @@ async function* streamOf(turn: Turn, model: Model, request: ModelRequest): Async
       if (usage === undefined) throw new Error("the model's stream ended before its reply was complete")
       return { usage, reply }
     } catch (error) {
-      // The application has had this attempt's words, and only a replay takes them back.
-      if (passed > 0 && !isSpoiled) [isSpoiled] = [true, (turn.pass.spoiled += 1)]
+      // The application has received this attempt's text. Only a replay can take that back.
+      if (passed > 0 && !isSpoiled) turn.pass.spoiled += 1
+      isSpoiled ||= passed > 0
       throw error
     }
   }

@@ -75,10 +75,8 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
   if (runner?.config === undefined) throw invalidArgument('runner', typeof runner, 'a Runner')
   const page = pageOf(pass, live as LiveStream<unknown> | undefined)
   const { config } = runner
-  const counts = eventCounts.get(pass) ?? new Map<string, number>()
-  eventCounts.set(pass, counts)
   pass.verdicts.add(isVerdict)
-  // Only a page that waits is a reason to give up on an outage.
+  // Limit the attempts only if a page is waiting. Otherwise a step outlasts an outage.
   const attempts = live && pass.attempts
 
   const run = async (
@@ -86,9 +84,9 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
     input: string,
     given: { context?: unknown; session?: Session } = {},
   ) => {
-    const own = new Runner({
+    const durableRunner = new Runner({
       ...config,
-      // The passes of a run share its trace. A state that is resumed has one already.
+      // All replays of a run share one trace. A resumed state already has its own.
       traceId:
         config.traceId ??
         (typeof input === 'string' || Array.isArray(input)
@@ -99,13 +97,17 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
       inputGuardrails: durableGuardrails(config.inputGuardrails),
       outputGuardrails: durableGuardrails(config.outputGuardrails),
     })
-    own.emit = emitOnce(runner, 'runner')
-    const held = (input as { _context?: object })._context ?? given.context
+    durableRunner.emit = emitOnce(runner, 'runner')
+    const givenContext = (input as { _context?: object })._context ?? given.context
     const context: unknown =
-      held !== undefined && 'isToolApproved' in Object(held) ? Reflect.get(held as object, 'context') : held
-    const turn = { workflow, pass, budget, attempts, modelStep, context, counts, onAttempt: page.cut }
+      givenContext !== undefined && 'isToolApproved' in Object(givenContext)
+        ? Reflect.get(givenContext as object, 'context')
+        : givenContext
+    const turn = { workflow, pass, budget, attempts, modelStep, context, onAttempt: page.cut }
     const session = given.session && durableSession(given.session)
-    return await current.run({ turn }, () => own.run(durableAgent(agent), input, { ...given, session } as {}))
+    return await current.run({ turn }, () =>
+      durableRunner.run(durableAgent(agent), input, { ...given, session } as {}),
+    )
   }
 
   const approvals: DurableRunner['approvals'] = async ({ interruptions, state }, ask) => {
@@ -125,20 +127,18 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
   return { run: run as Runner['run'], approvals, show: page.show }
 }
 
-/** Such as a guardrail's tripwire, or `maxTurns`. A `UserError` is a bug. */
+/** Errors that fail the run, such as a guardrail's tripwire or `maxTurns`. A `UserError` is a bug, which parks it. */
 const isVerdict = (error: unknown): boolean => error instanceof AgentsError && !(error instanceof UserError)
 
-const eventCounts = new WeakMap<FunctionPass, Map<string, number>>()
-
-/** A replay yields the chunks of stored calls again. The reader has them, so they are only compared. */
+/** Implements `show`. A replay yields the chunks of stored calls again, so those are only compared with `live`. */
 function pageOf(pass: FunctionPass, live: LiveStream<unknown> | undefined) {
   const output = live && new ReplayedOutput(pass, live, () => undefined)
   if (output !== undefined)
     pass.watchers.set(live?.name ?? '', { stepEnding: async () => {}, resting: () => output.close() })
   let kept = undefined as readonly unknown[] | undefined
-  let at = 0
+  let position = 0
   const cut = (): void => {
-    if (kept !== undefined && at < kept.length) output?.revise((kept = kept.slice(0, at)))
+    if (kept !== undefined && position < kept.length) output?.revise((kept = kept.slice(0, position)))
   }
   const show = async (chunks: AsyncIterable<unknown>): Promise<void> => {
     if (output === undefined)
@@ -147,11 +147,11 @@ function pageOf(pass: FunctionPass, live: LiveStream<unknown> | undefined) {
     for await (const given of chunks) {
       pass.touch()
       const chunk: unknown = JSON.parse(JSON.stringify(given))
-      if (at >= kept.length || !isDeepStrictEqual(chunk, kept[at])) {
+      if (position >= kept.length || !isDeepStrictEqual(chunk, kept[position])) {
         cut()
         output.add(chunk)
       }
-      at += 1
+      position += 1
     }
   }
   return { show, cut }

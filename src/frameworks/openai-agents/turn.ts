@@ -1,5 +1,5 @@
-// The SDK's loop runs as workflow code, and everything that it waits for is a step. Agents are shared by all runs,
-// so their parts find the workflow through the async context.
+// The state of one durable run of the OpenAI Agents SDK. The SDK's loop runs as workflow code, and everything that it
+// waits for is a step. Agents are shared by all runs, so their parts find this state through the async context.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
@@ -17,32 +17,29 @@ export interface Turn {
   readonly workflow: WorkflowContext
   readonly pass: FunctionPass
   readonly budget: Budget | undefined
-  /** For a step in an outage. Absent: as the workflow says. */
+  /** The attempts of a step during an outage. If absent, the workflow's setting applies. */
   readonly attempts: number | undefined
   readonly modelStep: WorkflowStepOptions | undefined
   /** The application's own context, which its tools may change. */
   readonly context: unknown
-  /** How often each event has been reported. */
-  readonly counts: Map<string, number>
-  /** A streaming model is really called. */
+  /** Called before each real call of a streaming model. */
   readonly onAttempt: () => void
 }
 
 /** Inside a step there is no turn, so an agent that a tool or guardrail runs is part of that step. */
 export const current = new AsyncLocalStorage<{ readonly turn?: Turn; readonly step?: RunningStep }>()
 
-/** False if an earlier pass of the workflow's function has reported this event. */
+/** Returns false if this is a replay, and the event was already reported. */
 export function isNew(event: string): boolean {
   const turn = current.getStore()?.turn
   if (turn === undefined) return true
-  const count = (turn.counts.get(event) ?? 0) + 1
-  turn.counts.set(event, count)
+  const count = turn.pass.nextCount(`event ${event}`)
   let isFirst = false
   void turn.pass.once(`${event} ${count}`, () => void (isFirst = true))
   return isFirst
 }
 
-/** Makes each call of the application's function a step. Only an outage is retried, since the SDK retries nothing. */
+/** Makes each call of an application's function a step. Only an outage is retried, since the SDK retries nothing. */
 export function stepped<Given extends unknown[], Result>(
   name: string | ((...given: Given) => string),
   call: (...given: Given) => Result,
@@ -73,7 +70,7 @@ export function stepped<Given extends unknown[], Result>(
   }
 }
 
-/** The fields that hold plain data, as JSON. Clients and other instances are the same in every replay. */
+/** The context's plain fields, as JSON. A step stores their changes. Clients and other instances are left out. */
 function fieldsOf(context: unknown): Map<string, string> {
   const onlyData = function (this: Record<string, unknown>, key: string, value: unknown): unknown {
     const given = this[key]

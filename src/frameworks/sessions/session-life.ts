@@ -1,4 +1,4 @@
-/** Of a session's cookie, as `express-session` and `@fastify/session` have it, what says how long the session lasts. */
+/** The fields of a cookie that say how long its session lasts, in `express-session` and `@fastify/session`. */
 export interface SessionCookie {
   /** Milliseconds. `null`: until the browser is closed, or until `expires` if that is set. */
   readonly originalMaxAge?: number | null
@@ -7,16 +7,16 @@ export interface SessionCookie {
   readonly originalExpires?: SessionCookie['expires']
 }
 
-/** Until when a session may be kept, on the wall clock. Anything in between is right, so that most requests need not write a new time. */
+/** The range of valid expiry times, in Unix milliseconds. Any time in it will do, so most requests need no write. */
 export interface SessionLife {
   readonly fromMs: number
   readonly toMs: number
 }
 
-/** A session is stored to last this much longer than it must. */
+/** A session is stored to last this fraction longer than it must. */
 const spareShare = 1 / 8
 
-/** `idleMs`: for cookies that do not say. `lifeMsMax`: what the store can keep. */
+/** `idleMs` applies if the cookie has no expiry. `lifeMsMax` is the longest time that the store can keep a key. */
 export function sessionLife(
   cookie: SessionCookie | undefined,
   nowMs: number,
@@ -24,14 +24,14 @@ export function sessionLife(
 ): SessionLife {
   const { expires, originalMaxAge } = cookie ?? {}
   const endMs = endMsOf(expires)
-  // A fixed end, which requests do not put off.
+  // A fixed expiry, which requests do not extend.
   if (!Number.isNaN(endMs) && typeof originalMaxAge !== 'number') return { fromMs: endMs, toMs: endMs }
   const wantedMs = Number.isNaN(endMs) ? idleMs : endMs - nowMs
   const leftMs = Math.min(wantedMs, lifeMsMax / (1 + spareShare))
   return { fromMs: nowMs + leftMs, toMs: nowMs + leftMs * (1 + spareShare) }
 }
 
-/** `NaN`: it has none. */
+/** The expiry in Unix milliseconds, or `NaN` if there is none. */
 export function endMsOf(expires: SessionCookie['expires']): number {
   return typeof expires === 'object' && expires !== null ? expires.getTime() : Date.parse(expires || '')
 }
@@ -44,7 +44,7 @@ export function isSameLife(one: SessionCookie, other: SessionCookie): boolean {
   return Object.is(endMsOf(one.expires), endMsOf(other.expires))
 }
 
-/** The cookie after one more request. */
+/** The cookie, with its expiry extended by a request at `nowMs`. */
 export function renewed(cookie: SessionCookie | undefined, nowMs: number): SessionCookie | undefined {
   if (typeof cookie?.originalMaxAge !== 'number') return cookie
   return { ...cookie, expires: expiresText(nowMs + cookie.originalMaxAge) }

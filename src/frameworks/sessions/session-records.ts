@@ -17,15 +17,15 @@ import {
 } from './session-life.ts'
 import { type SessionStorage, sessionStorage, type StoredSession } from './session-storage.ts'
 
-/** What a framework gives and gets: the user's data, with the cookie among them. */
+/** A session as a framework passes it: the user's data, including the cookie. */
 export interface SessionData {
   readonly cookie?: SessionCookie
   readonly [field: string]: unknown
 }
 
-/** As it stands in the store. */
+/** The stored form of a session. */
 interface SessionRecord {
-  /** On the wall clock. */
+  /** The expiry, in Unix milliseconds. */
   readonly untilMs: number
   readonly session: SessionData
 }
@@ -36,21 +36,21 @@ export interface SessionRules {
   readonly maxBytes: number
 }
 
-/** Sessions whose time this process knows. */
-const maxSeen = 10_000
+/** The maximum number of sessions whose expiry this process caches. */
+const maxCached = 10_000
 const handlePrefix = 'sha256:'
 const everyKey = '*'
 
 /**
- * Sessions of web users in the store. Their ids are there as hashes only, because an id is all that it takes to be its user: so no log, console or backup has one.
+ * Stores web sessions. An id is enough to impersonate its user, so only its hash reaches the store, logs and backups.
  */
 export class SessionRecords {
   readonly #store: Store
   readonly #world: Pick<World, 'clock'>
   readonly #rules: SessionRules
   readonly #storage: SessionStorage
-  /** Until when a session lasts, by its key; what was seen last comes last. */
-  readonly #seen = new Map<string, number>()
+  /** The expiry of recently used sessions, by key, oldest first. */
+  readonly #expiries = new Map<string, number>()
   /** The cookies that requests have read. No framework says whether a request has changed its cookie. */
   readonly #readCookies = new Map<string, SessionCookie>()
   /** Writes in flight, by key. `express-session` sends a redirect while it still saves, so reads wait for these. */
@@ -70,21 +70,21 @@ export class SessionRecords {
     if (this.#writing.size > 0) await Promise.all([this.#writing.get(key), this.#writing.get(everyKey)])
     const record = this.#read(await this.#storage.get(key))
     if (record === undefined) return undefined
-    this.#see(key, record.untilMs)
+    this.#cacheExpiry(key, record.untilMs)
     const session = sessionIn(record)
     const { expires, originalMaxAge } = session.cookie ?? {}
     remember(this.#readCookies, `${key} ${endMsOf(expires)}`, { expires, originalMaxAge })
     return session
   }
 
-  /** Does nothing where the session was ended meanwhile. Rejects with `too-large` and `invalid-argument`. */
+  /** Does nothing if the session was destroyed meanwhile. Rejects with `too-large` or `invalid-argument`. */
   async set(id: string, session: SessionData): Promise<void> {
     const hash = hashOf(id)
     await this.#tracked(hash, this.#set(id, hash, session))
   }
 
   async #set(id: string, hash: string, session: SessionData): Promise<void> {
-    // Sessions of @fastify/session know whether they were changed, and are given to be stored all the same.
+    // @fastify/session saves unchanged sessions too. Those only need a later expiry.
     const { isModified } = session
     if (
       typeof isModified === 'function' &&
@@ -97,10 +97,10 @@ export class SessionRecords {
     await this.#write(hash, session, life)
   }
 
-  /** Puts the end of the session off, and leaves its data as they are. False: it has yet to be stored. Writes only when an eighth of the time has passed since the last write. */
+  /** Extends the expiry, once an eighth of the lifetime has passed. Returns false if the session is not stored yet. */
   async touch(id: string, { cookie }: SessionData): Promise<boolean> {
     const key = hashOf(id)
-    if (isWithin(this.#seen.get(key), this.#lifeOf({ cookie }))) return true
+    if (isWithin(this.#expiries.get(key), this.#lifeOf({ cookie }))) return true
     return await this.#tracked(key, this.#extend(key, cookie))
   }
 
@@ -111,25 +111,25 @@ export class SessionRecords {
       const kv = await this.#storage.get(key)
       const record = this.#read(kv)
       if (kv === undefined || record === undefined) return read !== undefined
-      this.#see(key, record.untilMs)
+      this.#cacheExpiry(key, record.untilMs)
       // Another request may have changed the stored cookie meanwhile, as for "remember me".
       const kept = isUnchanged ? renewed(record.session.cookie, this.#world.clock.wallMs()) : cookie
       const life = this.#lifeOf({ cookie: kept })
       if (isWithin(record.untilMs, life)) return true
-      // A request that wrote first has put the end off too, so only a changed cookie needs another try.
+      // A request that wrote first has extended the expiry too, so only a changed cookie needs another try.
       if ((await this.#write(key, { ...record.session, cookie: kept }, life, kv.modRevision)) || isUnchanged)
         return true
     }
   }
 
-  /** `id`: also as {@link all} gives it. */
+  /** `id` is a session's id, or the handle that {@link all} returns. */
   async destroy(id: string): Promise<void> {
     const hash = id.startsWith(handlePrefix) ? id.slice(handlePrefix.length) : hashOf(id)
-    this.#seen.delete(hash)
+    this.#expiries.delete(hash)
     await this.#tracked(hash, this.#storage.end(hash))
   }
 
-  /** Each with an `id` that {@link destroy} takes, and that is of no use to anybody else. */
+  /** Lists the sessions. Each has an `id` for {@link destroy}, which cannot be used to log in. */
   async all(): Promise<readonly SessionData[]> {
     await Promise.all(this.#writing.values())
     return [...(await this.#storage.all())].flatMap(([hash, kv]) => {
@@ -140,7 +140,7 @@ export class SessionRecords {
   }
 
   async clear(): Promise<void> {
-    this.#seen.clear()
+    this.#expiries.clear()
     await this.#tracked(everyKey, this.#storage.clear())
   }
 
@@ -168,7 +168,7 @@ export class SessionRecords {
   ): Promise<boolean> {
     const value = this.#bytesOf({ untilMs: toMs, session })
     const succeeded = await this.#storage.put(key, value, toMs - this.#world.clock.wallMs(), revision)
-    if (succeeded) this.#see(key, toMs)
+    if (succeeded) this.#cacheExpiry(key, toMs)
     return succeeded
   }
 
@@ -180,22 +180,22 @@ export class SessionRecords {
     throw refusal('too-large', message, { bytes: bytes.length, bytesMax: maxBytes })
   }
 
-  /** `undefined` where there is none, or none any more. */
+  /** Returns `undefined` if the session is missing or has expired. */
   #read(kv: StoredSession | undefined): SessionRecord | undefined {
     const { untilMs, session } = (kv && objectFromBytes<SessionRecord>(kv.value)) ?? {}
     if (typeof untilMs !== 'number' || typeof session !== 'object' || session === null) return undefined
     return untilMs > this.#world.clock.wallMs() ? { untilMs, session } : undefined
   }
 
-  #see(key: string, untilMs: number): void {
-    remember(this.#seen, key, untilMs)
+  #cacheExpiry(key: string, untilMs: number): void {
+    remember(this.#expiries, key, untilMs)
   }
 }
 
 function remember<Value>(recent: Map<string, Value>, key: string, value: Value): void {
   recent.delete(key)
   recent.set(key, value)
-  if (recent.size > maxSeen) recent.delete(recent.keys().next().value as string)
+  if (recent.size > maxCached) recent.delete(recent.keys().next().value as string)
 }
 
 function hashOf(id: string): string {
@@ -207,7 +207,7 @@ function isWithin(untilMs: number | undefined, { fromMs, toMs }: SessionLife): b
   return untilMs !== undefined && untilMs >= fromMs && untilMs <= toMs
 }
 
-/** The cookie's own end is as old as the last write. */
+/** The session with its current expiry. The stored cookie has that of the last write. */
 function sessionIn({ session, untilMs }: SessionRecord): SessionData {
   const { cookie } = session
   if (typeof cookie?.originalMaxAge !== 'number') return session

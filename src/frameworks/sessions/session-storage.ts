@@ -21,8 +21,8 @@ export interface SessionStorage {
   clear(): Promise<void>
 }
 
-/** A session that was ended cannot come back by a request that began before and ends within this time. */
-const endedMs = 3_600_000
+/** How long a tombstone keeps a request that is still running from writing a destroyed session back. */
+const tombstoneMs = 3_600_000
 const keysPerStep = 1_000
 const recountMs = 1_000
 
@@ -47,7 +47,7 @@ class StoreSessions implements SessionStorage {
     this.#ended = prefixRange(`/althing/sessions/ended/${name}/`)
   }
 
-  /** Whether the session is here, live or ended. A store without sessions is asked only once a second. */
+  /** Whether the store has the session or its tombstone. An empty store is asked only once a second. */
   async knows(hash: string): Promise<boolean> {
     const isIn = async (ask: (span: KeySpan) => Parameters<Store['range']>[0]): Promise<boolean> => {
       const replies = await Promise.all([this.#live, this.#ended].map((span) => this.#store.range(ask(span))))
@@ -73,7 +73,7 @@ class StoreSessions implements SessionStorage {
   }
 
   async end(hash: string): Promise<void> {
-    await this.#leases.write(endedMs, 1, (lease) =>
+    await this.#leases.write(tombstoneMs, 1, (lease) =>
       this.#store.txn({
         then: [
           { op: 'delete', key: this.#live.key + hash },
@@ -100,7 +100,7 @@ class StoreSessions implements SessionStorage {
   }
 }
 
-/** A session that is in the store already, as after a migration, stays there until it ends. */
+/** Keeps sessions in the engine's plain keys. One that is already in the store, as after a migration, stays there. */
 class PlainSessions implements SessionStorage {
   readonly #keys: PlainKeys
   readonly #inStore: StoreSessions
@@ -134,7 +134,7 @@ class PlainSessions implements SessionStorage {
     if (await this.#inStore.knows(hash)) await this.#inStore.end(hash)
     await this.#keys.write(this.#keys.partitionOf(hash), [
       { op: 'delete', key: this.#live + hash },
-      { op: 'put', key: this.#ended + hash, value: '', ttlMs: endedMs },
+      { op: 'put', key: this.#ended + hash, value: '', ttlMs: tombstoneMs },
     ])
   }
 

@@ -58,25 +58,28 @@ export function createSessionStore(options: SessionStoreOptions): SessionStore {
     maxBytes: wholeNumber('maxBytes', maxBytes, 1, limitsOf(raw.capabilities).valueBytesMax),
   })
   return {
-    get: (id, callback) => tell(records.get(id), callback),
-    set: (id, session, callback) => tell(records.set(id, session as SessionData), callback),
+    get: (id, callback) => toCallback(records.get(id), callback),
+    set: (id, session, callback) => toCallback(records.set(id, session as SessionData), callback),
     touch: (id, session, callback) =>
-      tell(
+      toCallback(
         records.touch(id, session as SessionData).then(() => undefined),
         callback,
       ),
-    destroy: (id, callback) => tell(records.destroy(id), callback),
-    all: (callback) => tell(records.all(), callback as (error: unknown, sessions?: unknown) => void),
+    destroy: (id, callback) => toCallback(records.destroy(id), callback),
+    all: (callback) => toCallback(records.all(), callback as (error: unknown, sessions?: unknown) => void),
     length: (callback) =>
-      tell(
+      toCallback(
         records.all().then((sessions) => sessions.length),
         callback,
       ),
-    clear: (callback) => tell(records.clear(), callback),
+    clear: (callback) => toCallback(records.clear(), callback),
   }
 }
 
-function tell<T>(result: Promise<T>, callback: ((error: unknown, value?: T) => void) | undefined): void {
+function toCallback<T>(
+  result: Promise<T>,
+  callback: ((error: unknown, value?: T) => void) | undefined,
+): void {
   result.then(
     (value) => (value === undefined ? callback?.(null) : callback?.(null, value)),
     (error: unknown) => callback?.(error),
@@ -100,7 +103,7 @@ export function createExpressSessionStore<Base extends object>(
     throw invalidArgument('session', typeof session, 'the package express-session')
   const Store = session.Store as new () => Base
   const store = new Store()
-  // As @fastify/session does by itself. The field is neither sent nor stored.
+  // Remember the stored expiry, as @fastify/session does. The field is neither sent nor stored.
   const createSession = (request: unknown, data: SessionData): unknown => {
     const cookie = { ...data.cookie, originalExpires: data.cookie?.expires }
     return Store.prototype.createSession.call(store, request, Object.assign(data, { cookie }))

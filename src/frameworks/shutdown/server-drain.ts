@@ -14,12 +14,13 @@ interface Http2Session extends Pick<EventEmitter, 'once'> {
 
 /** A client may be sending on an idle connection just now. Closing it at once would fail that request. */
 const idleMs = 1_000
-const lookMs = 10
+const pollMs = 10
 const maxAcceptTurns = 512
 
 /**
- * Ends the connections of one server without failing a request. `server.close()` cannot: it resets idle connections that a request is on its way to, goes on serving the busy
- * ones, and waits for ever for streams and WebSockets.
+ * Ends the connections of one server without failing a request. `server.close()` cannot do that. It resets idle
+ * connections while a request may be on its way, keeps serving busy ones, and waits for ever for streams and
+ * WebSockets.
  */
 export class ServerDrain {
   readonly #server: HttpServer
@@ -63,7 +64,7 @@ export class ServerDrain {
     return this.#open.length + this.#sessions.size
   }
 
-  /** The method and path of each. Queries are left out, because they can hold secrets. */
+  /** The method and path of each open request. Queries are left out, because they can hold secrets. */
   get unanswered(): string[] {
     const requests = this.#open.map(({ req }) => `${req.method} ${req.url?.split('?')[0]}`)
     return [...requests, ...Array.from(this.#sessions, () => 'an HTTP/2 session')]
@@ -89,7 +90,7 @@ export class ServerDrain {
     this.#listensForPolls = this.#isPolled
     if (!this.#listensForPolls) return await this.#finishRequests(signal)
     await pollUntil(this.#world, () => this.#open.length === 0, {
-      everyMs: lookMs,
+      everyMs: pollMs,
       timeoutMs: Infinity,
       signal,
     })
@@ -98,7 +99,7 @@ export class ServerDrain {
   /** Serves socket.io's polling clients until they have left, or for `timeoutMs`. */
   async finishPolls(timeoutMs: number, signal: AbortSignal): Promise<void> {
     if (!this.#listensForPolls) return
-    await pollUntil(this.#world, () => !this.#isPolled, { everyMs: lookMs, timeoutMs, signal })
+    await pollUntil(this.#world, () => !this.#isPolled, { everyMs: pollMs, timeoutMs, signal })
     for (const poll of this.#polls) poll.socket?.destroySoon()
     this.closeResumable()
     await this.#finishRequests(signal)
@@ -113,14 +114,14 @@ export class ServerDrain {
     for (const session of this.#sessions) session.close()
     const isEmpty = (): Promise<boolean> =>
       new Promise((resolve) => this.#server.getConnections((_, count) => resolve(count === 0)))
-    await pollUntil(this.#world, isEmpty, { everyMs: lookMs, timeoutMs: idleMs, signal })
+    await pollUntil(this.#world, isEmpty, { everyMs: pollMs, timeoutMs: idleMs, signal })
     const isAnswered = (): boolean => {
       // Node.js calls a connection idle once its answer has ended, even if most of that is still to be sent.
       if (this.requests > 0) return false
       this.#server.closeIdleConnections?.()
       return true
     }
-    await pollUntil(this.#world, isAnswered, { everyMs: lookMs, timeoutMs: Infinity, signal })
+    await pollUntil(this.#world, isAnswered, { everyMs: pollMs, timeoutMs: Infinity, signal })
     // Not `response.end()`: the handler's next write would then be an uncaught error.
     for (const [socket, response] of this.#responses) if (isEventFeed(response)) socket.destroySoon()
   }
@@ -138,7 +139,7 @@ export class ServerDrain {
     for (const socket of this.#sockets) socket.destroy()
   }
 
-  /** Closing the listener resets the connections that wait in the kernel, and Node.js accepts one in each turn of its loop. */
+  /** Accepts the connections that wait in the kernel, one in each turn of the event loop. Closing would reset them. */
   async #stopListening(): Promise<void> {
     for (let turn = 0, quiet = 0; quiet < 2 && turn < maxAcceptTurns; turn++) {
       const before = this.#accepted
@@ -163,12 +164,12 @@ export class ServerDrain {
   }
 }
 
-/** Not by a header, which caches and idempotency keys would keep with the answer. */
+/** Closes the connection after this response. It sets no header, which caches and idempotency keys would store. */
 function makeLast(response: ServerResponse): void {
   if (!response.headersSent) response.shouldKeepAlive = false
 }
 
-/** An `EventSource` uses GET, and reconnects. Events in reply to another method are an answer, which no client resumes. */
+/** Whether this is an `EventSource` feed, which reconnects. Events in reply to other methods cannot be resumed. */
 function isEventFeed(response: ServerResponse): boolean {
   if (response.req.method !== 'GET') return false
   return /\r\ncontent-type: *text\/event-stream/i.test(headOf(response))

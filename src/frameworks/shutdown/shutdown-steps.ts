@@ -27,21 +27,21 @@ export interface ShutdownPlan {
   readonly graceMs: number
 }
 
-/** Without the store, balancers learn of the end from `/readyz` and from refused connections. */
+/** The limit for leaving discovery. Without the store, balancers learn from `/readyz` and refused connections. */
 const leaveMs = 2_000
-/** After the grace time: for the user's `close` steps together, and again for `althing`. */
+/** The extra time after the grace period: once for all of the user's `close` steps, and once for `althing`. */
 const closeMs = 2_000
-/** For the last output of drained work to reach its clients. */
+/** The time for the last output of drained work to reach its clients. */
 const flushMs = 1_000
 const timerSlackMs = 50
 
-/** The order of a shutdown. A step that fails or hangs is reported, and the later ones still run. */
+/** Runs a graceful shutdown: leave, drain, close. A step that fails or hangs is reported, and later ones still run. */
 export class ShutdownSteps {
   readonly #plan: ShutdownPlan
   readonly #closing = new AbortController()
   /** Fires when the grace time is over. */
-  readonly #over = new AbortController()
-  readonly #underWay = new Set<string>()
+  readonly #graceOver = new AbortController()
+  readonly #inFlight = new Set<string>()
   readonly #problems: string[] = []
   readonly #cut: UnfinishedWork[] = []
   #draining: Promise<void> | undefined
@@ -55,7 +55,7 @@ export class ShutdownSteps {
     return this.#closing.signal
   }
 
-  /** To be called once. */
+  /** Call it only once. */
   async run(): Promise<ShutdownReport> {
     const { althing, servers, close, graceMs } = this.#plan
     const { world } = althing
@@ -67,10 +67,10 @@ export class ShutdownSteps {
     )
     await this.#leave()
     this.#closing.abort()
-    await untilAborted(this.#finish(), this.#over.signal).catch(() => {})
+    await untilAborted(this.#finish(), this.#graceOver.signal).catch(() => {})
     timer.cancel()
-    this.#over.abort()
-    // Returns at once now. After an early second signal, the blocks have yet to say what they are running.
+    this.#graceOver.abort()
+    // This returns at once now. After an early second signal, it still has to collect the unfinished work.
     await this.#drainBlocks()
     for (const work of this.#cut) this.#report(unfinishedText(work))
     for (const server of servers) server.cut()
@@ -85,14 +85,14 @@ export class ShutdownSteps {
 
   /** Ends the grace time now. */
   hurry(reason: string): void {
-    if (this.#over.signal.aborted) return
+    if (this.#graceOver.signal.aborted) return
     const requests = this.#plan.servers.reduce((sum, server) => sum + server.requests, 0)
-    const unfinished = [...(requests > 0 ? [`requests (${requests})`] : []), ...this.#underWay]
+    const unfinished = [...(requests > 0 ? [`requests (${requests})`] : []), ...this.#inFlight]
     this.#report(unfinished.length === 0 ? reason : `${reason}; not finished: ${unfinished.join(', ')}`)
     const ids = this.#plan.servers.flatMap((server) => server.unanswered)
     if (ids.length > 0) this.#cut.push({ block: 'http', name: 'requests', ids })
     this.#endMs = 0
-    this.#over.abort()
+    this.#graceOver.abort()
   }
 
   get #leftMs(): number {
@@ -104,14 +104,14 @@ export class ShutdownSteps {
     for (const server of servers) server.endKeepAlive()
     const left = this.#attempt({ name: 'althing.leave()', run: () => althing.leave() })
     await settledWithin(althing.world, left, Math.min(leaveMs, (this.#leftMs - delayMs) / 2))
-    await pause(althing.world, delayMs, this.#over.signal, true)
+    await pause(althing.world, delayMs, this.#graceOver.signal, true)
   }
 
   async #finish(): Promise<void> {
     const { althing, servers, drain } = this.#plan
-    const { signal } = this.#over
+    const { signal } = this.#graceOver
     const requests = Promise.all(servers.map((server) => server.finish(signal)))
-    // A request may wait for a job of this process. But one that never ends must leave the jobs their time.
+    // A request may wait for a job of this process. Wait only half the time, so that the jobs can still drain.
     await settledWithin(althing.world, requests, this.#leftMs / 2)
     if (signal.aborted) return
     await Promise.all([this.#drainBlocks(), ...drain.map((step) => this.#attempt(step))])
@@ -125,7 +125,7 @@ export class ShutdownSteps {
     const run = async (): Promise<void> => {
       // The signal must come first, so that the report names the reason.
       const grace = Math.ceil(this.#leftMs) + timerSlackMs
-      const { unfinished } = await this.#plan.althing.drain({ grace, signal: this.#over.signal })
+      const { unfinished } = await this.#plan.althing.drain({ grace, signal: this.#graceOver.signal })
       this.#cut.push(...unfinished)
     }
     this.#draining ??= this.#attempt({ name: 'althing.drain()', run })
@@ -148,13 +148,13 @@ export class ShutdownSteps {
   }
 
   async #attempt({ name, run }: Step): Promise<void> {
-    this.#underWay.add(name)
+    this.#inFlight.add(name)
     try {
       await run()
     } catch (error) {
       this.#report(`${name} failed: ${errorText(error)}`, error)
     } finally {
-      this.#underWay.delete(name)
+      this.#inFlight.delete(name)
     }
   }
 
