@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto'
 
-/** The option `checkServerIdentity` of `tls.connect`. Node.js has checked who signed the certificate before it asks. */
+/** The `checkServerIdentity` option of `tls.connect`. Node.js has already verified the certificate's signer. */
 export type IdentityCheck = (name: string, certificate: { readonly raw: Uint8Array }) => Error | undefined
 
-/** Accepts a certificate for one of these IP addresses, or for `name`. For client libraries that do not tell TLS which address they dial. */
+/** Accepts a certificate for one of these IP addresses or for `name`. Some libraries do not tell TLS what they dial. */
 export function addressCheck(addresses: readonly string[], name?: string): IdentityCheck {
   return (_, { raw }) => {
     const certificate = new X509Certificate(raw)
@@ -18,7 +18,7 @@ function hasAddress(certificate: X509Certificate, address: string): boolean {
   try {
     return certificate.checkIP(address) !== undefined
   } catch {
-    // It only looks like an address.
+    // The text is not a valid IP address after all.
     return false
   }
 }

@@ -11,7 +11,7 @@ const fixes = {
   ],
 } as const
 
-/** Adds the fix to an error about a certificate. It reads Node.js's words, because client libraries drop the code. */
+/** Adds the fix to a certificate error. It matches Node.js's message, because client libraries drop the code. */
 export function withCertificateHint(message: string, engine: keyof typeof fixes): string {
   const [authority, name] = fixes[engine]
   if (/self.signed certificate|unable to (verify the first|get (local )?issuer) certificate/.test(message))

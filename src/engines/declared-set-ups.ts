@@ -16,7 +16,7 @@ export interface DeclaredSetUp {
   readonly capabilities: StoreCapabilities
 }
 
-/** By the code that reads a server's settings, so that this is what `open` finds there. */
+/** Uses the code that interprets a real server's settings, so that the result is what `open` finds there. */
 function postgres(settings: {
   readonly syncs?: boolean
   readonly standbys?: string
@@ -49,15 +49,12 @@ function redis(settings: {
   return redisCapabilities({ ...synced, ...settings }, { mayFailOver: false, statedSyncedAlone: false })
 }
 
-/** With the `max_payload` that servers have unless their operator says otherwise. */
+/** Assumes the servers' default `max_payload`. */
 function nats(settings: { readonly syncAlways: boolean; readonly replicas: number }): StoreCapabilities {
   return natsCapabilities(1024 * 1024 - protocolBytes, settings)
 }
 
-/**
- * The guarantees of every engine in each of its configurations, as an open store reports them in
- * `capabilities`.
- */
+/** The guarantees of every engine in each of its configurations, as an open store reports them. */
 export const declaredSetUps: readonly DeclaredSetUp[] = [
   { engine: 'local', setUp: '`memory:`', capabilities: localCapabilities('memory') },
   { engine: 'local', setUp: '`file:`', capabilities: localCapabilities('disk') },

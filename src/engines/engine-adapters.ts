@@ -20,10 +20,7 @@ import type { PartitionOptions } from '../cluster/storage/storage.ts'
 import type { ReserveShare } from '../core/contracts/store-reserve.ts'
 import type { HealthSlot } from '../core/contracts/store-health.ts'
 
-/**
- * Functions that open an engine's storage for topics, jobs, blobs and shards. Each loads its code on first
- * use.
- */
+/** The blocks' storage on each engine, passed in because engines know no block. Each loads its code on first use. */
 export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   localLog?(options: LocalTopicsOptions): Promise<LocalLogs>
   /** Called once per store. Resolves with a function that opens its job store. */
@@ -118,9 +115,6 @@ export interface NatsAccess {
 export interface ShardedStoreOptions extends Omit<ClusterStoreOptions, 'group'> {
   /** The sharded store's name, and the settings to create it with if it does not exist. */
   readonly shards: NewShards
-  /**
-   * Fails with `not-found` instead of creating a sharded store (`?shards=`) that does not exist. Default:
-   * false.
-   */
+  /** Fails with `not-found` instead of creating a sharded store (`?shards=`) that is missing. Default: false. */
   readonly mustExist?: boolean
 }

@@ -1,4 +1,4 @@
-import { placeOf, type RunRecord } from '../../src/blocks/workflows/model/run-record.ts'
+import { endedRecord, placeOf, type RunRecord } from '../../src/blocks/workflows/model/run-record.ts'
 import type { reject, TransactionService } from 'althing/transactions'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
@@ -13,10 +13,11 @@ import type { Workflow } from 'althing/workflows'
 import type { PostgresPlace } from './postgres-place.ts'
 import { dayMs, type Trouble, TroubleGenerator } from './trouble.ts'
 import { clientOn } from '../../src/blocks/althing.ts'
-import { storedStarters } from '../../src/core/block/pending-starts.ts'
+import { openedStores } from '../../src/core/block/opened-store.ts'
 import { Operator } from './operator.ts'
 import { keptSignalsOf } from '../../src/blocks/workflows/adapters/keys/run-keys.ts'
 import { recordIn } from '../../src/core/block/key-operations.ts'
+import { type FlatRun, fromFlatRun } from '../../src/blocks/workflows/model/flat-run.ts'
 
 /** The exports under test, from this checkout or from the previous release. */
 export interface Build {
@@ -106,7 +107,7 @@ export async function runProgram(
 /** As `open` builds them. No actor starts a run here, and the virtual loop could not wait for that module to load. */
 export function partsOfClient(engine: Parameters<typeof clientOn>[0]): ReturnType<typeof clientOn>['parts'] {
   const { parts } = clientOn(engine, 'althing', {})
-  storedStarters.delete(engine.store)
+  delete openedStores.get(engine.store)?.deliverStoredStarts
   return parts
 }
 
@@ -180,13 +181,13 @@ class Scene {
       onCommit: async ({ then }) => {
         const end = then.find(({ op, key }) => op === 'put' && key.startsWith(endedPrefix))
         if (end === undefined) return
-        const record: RunRecord = JSON.parse(Buffer.from((end as { value: Uint8Array }).value).toString())
-        await this.#ended(end.key.slice(endedPrefix.length), record)
+        const flat: FlatRun = JSON.parse(Buffer.from((end as { value: Uint8Array }).value).toString())
+        await this.#ended(end.key.slice(endedPrefix.length), fromFlatRun(flat))
       },
       onTableCommit: async ({ changes = [] }) => {
         for (const change of changes)
           if (change.do === 'end')
-            await this.#ended(placeOf(change.run.path).id, { ...change.run.record, ...change.end })
+            await this.#ended(placeOf(change.run.path).id, endedRecord(change.run.record, change.end))
       },
     })
     const handles = workers.map((worker, index) => {
@@ -235,7 +236,7 @@ class Scene {
 
   async #ended(id: string, record: RunRecord): Promise<void> {
     const history = await this.#handle.history(id)
-    if (record.state === 'aborted' && record.cause !== undefined) {
+    if (record.status.state === 'aborted' && record.status.cause !== undefined) {
       const { kvs } = await this.#store.range(keptSignalsOf(record))
       const inTables = (await this.#postgres?.keptSignals(id)) ?? []
       this.ledger.keptSignals.set(

@@ -1,10 +1,9 @@
-// The one admission mechanism (docs/decisions/0052-admission-bounds-waiting-time.md).
+// The queue in which requests wait when a server is busy. Under overload it sheds new requests, so that the others
+// still finish in time (docs/decisions/0052-admission-bounds-waiting-time.md). Call `tryEnter`, and `wait` if that
+// returns false.
 //
-//     if (queue.tryEnter()) serve()
-//     else queue.wait({ caller, deadlineMs, start: serve, refuse })
-//
-// There are three classes. Heartbeats, lease renewals and health checks bypass the queue. Requests that finish work go first and
-// are never shed. New work is served round robin by caller.
+// There are three classes of requests. Heartbeats, lease renewals and health checks bypass the queue. Requests that
+// finish work go first and are never shed. New work is served round robin by caller.
 import { detached } from '../base/async-context.ts'
 import { type AlthingError, refusal } from '../contracts/errors.ts'
 import type { Timer, World } from '../contracts/world.ts'
@@ -14,43 +13,44 @@ import { type Place, placeOf } from './places.ts'
 import { TimeSlices } from './time-slices.ts'
 
 export interface AdmissionSettings {
-  /** The name in metrics and refusals. */
+  /** The queue's name in metrics and errors. */
   readonly place: string
-  /** Requests in flight. If set, call `leave` once for each request that entered or started. */
+  /** The limit on requests in flight. If set, call `leave` once for each request that entered or started. */
   readonly concurrency?: number
-  /** A caller's requests start in order. Otherwise its newest starts first during overload. */
+  /** If true, a caller's requests start in order. Otherwise its newest starts first during overload. */
   readonly isOrdered?: boolean
-  /** Handlers run this long before they yield. Default 5. `Infinity`: they never yield, and `tryEnter` reads no clock. */
+  /** Handlers run this long before they yield. Default 5. With `Infinity`, `tryEnter` reads no clock. */
   readonly sliceMs?: number
   /** See {@link OverloadDetector}. */
   readonly maxBurst?: number
-  /** Beyond it every request is refused. Default 100,000. */
+  /** Once this many requests wait, every new one is refused. Default 100,000. */
   readonly maxWaiting?: number
 }
 
-/** Unless it is cancelled, exactly one of `start` and `refuse` is called. Neither runs in the caller's async context. */
+/** A waiting request. Unless it is cancelled, one of `start` and `refuse` runs, in no caller's async context. */
 export interface Waiter {
-  /** Compared as a key of a `Map`. */
+  /** Identifies the caller, as a key of a `Map`. */
   readonly caller?: unknown
   /** On the monotonic clock. */
   readonly deadlineMs?: number | undefined
-  /** It finishes work or frees room. */
+  /** True if the request finishes work or frees space. */
   readonly isFinishing?: boolean
   start(): void
-  /** With `overloaded`, or `timeout` past the deadline. Requests share the error object. May be called within `wait`. */
+  /** Gets `overloaded`, or `timeout` past the deadline. Requests share the error. May run within `wait`. */
   refuse(error: AlthingError): void
 }
 
+/** A waiting request's node in the linked list of its lane. */
 export interface Ticket {
   readonly waiter: Waiter
   readonly sinceMs: number
-  /** Absent once it has left the queue. */
+  /** Absent once the request has left the queue. */
   lane: Lane | undefined
   older: Ticket | undefined
   newer: Ticket | undefined
 }
 
-/** The requests of one caller; never empty. */
+/** The waiting requests of one caller. A lane is never empty. */
 interface Lane {
   readonly key: unknown
   length: number
@@ -58,9 +58,9 @@ interface Lane {
   newest: Ticket | undefined
 }
 
-const finishing = Symbol('finishing')
-/** Beside a caller that gets most refusals, so many callers may each have so many requests waiting. */
-const few = 8
+const finishingLane = Symbol('finishing')
+/** While one caller gets most refusals, this many other callers may each keep this many requests waiting. */
+const modestCount = 8
 
 export class AdmissionQueue {
   readonly place: Place
@@ -72,7 +72,7 @@ export class AdmissionQueue {
   readonly #lanes = new Map<unknown, Lane>()
   #round: Iterator<Lane, undefined> | undefined
   #roundLeft = 0
-  /** A running majority vote among the callers of shed requests. */
+  /** The caller with the most shed requests, by a running majority vote. */
   #greediest: unknown
   #votes = 0
   #running = 0
@@ -121,14 +121,14 @@ export class AdmissionQueue {
     return this.#detector.isOverloaded(this.#world.clock.monotonicMs())
   }
 
-  /** True: start the request now. False: call `wait`. */
+  /** Returns true if the request may start now. Otherwise, call `wait`. */
   tryEnter(): boolean {
     if (this.#waiting > 0 || this.#running >= this.#concurrency || !this.#slices.hasTime()) return false
     this.enter()
     return true
   }
 
-  /** Counts a request that starts without asking. */
+  /** Counts a request that bypasses the queue. */
   enter(): void {
     this.#running++
     this.place.admitted++
@@ -142,7 +142,7 @@ export class AdmissionQueue {
   /** Returns no ticket if the request was refused at once. */
   wait(waiter: Waiter): Ticket | undefined {
     const nowMs = this.#world.clock.monotonicMs()
-    const key = waiter.isFinishing === true ? finishing : waiter.caller
+    const key = waiter.isFinishing === true ? finishingLane : waiter.caller
     const lane = this.#lanes.get(key) ?? { key, length: 0, oldest: undefined, newest: undefined }
     if (this.#running >= this.#concurrency) this.#detector.limited(nowMs)
     const isFull = this.#detector.arrived(nowMs, this.#waiting, waiter.deadlineMs)
@@ -171,7 +171,7 @@ export class AdmissionQueue {
     else this.#detector.started(this.#world.clock.monotonicMs())
   }
 
-  /** For a caller that has gone. False if the request no longer waits. */
+  /** Removes the request of a caller that has gone. Returns false if it was no longer waiting. */
   cancel(ticket: Ticket | undefined): boolean {
     if (ticket?.lane === undefined) return false
     const { lane, older, newer } = ticket
@@ -197,13 +197,13 @@ export class AdmissionQueue {
     return true
   }
 
-  /** A caller has left after its request started. As waits near the callers' timeout, that is where they all leave. */
+  /** Notes a caller that left after its request started. Most leave then, once waits approach their timeout. */
   abandonStarted(afterMs: number, isTimeout: boolean): void {
     const waitedMs = Math.min(afterMs, this.#lastWaitMs)
     if (this.#waiting > 0) this.#detector.abandoned(this.#world.clock.monotonicMs(), waitedMs, isTimeout)
   }
 
-  /** For closing. An empty queue holds no timer. */
+  /** Refuses all waiting requests, to close the queue. An empty queue holds no timer. */
   refuseAll(error: AlthingError): void {
     for (const lane of this.#lanes.values())
       while (lane.oldest !== undefined) this.#take(lane.oldest).refuse(error)
@@ -214,16 +214,17 @@ export class AdmissionQueue {
     return ticket.waiter
   }
 
-  /** Whether the caller holds at least this part of its fair share. */
-  #isGreedy(lane: Lane, part: number): boolean {
+  /** Whether the lane holds at least this fraction of its fair share of the queue. */
+  #isGreedy(lane: Lane, fraction: number): boolean {
     const { room } = this.#detector
-    const isModest = this.#votes > few && lane.key !== this.#greediest && this.#lanes.size < few
-    if (isModest && lane.length < few) return false
-    return lane.key !== finishing && lane.length * this.#lanes.size >= room * part
+    const isModest =
+      this.#votes > modestCount && lane.key !== this.#greediest && this.#lanes.size < modestCount
+    if (isModest && lane.length < modestCount) return false
+    return lane.key !== finishingLane && lane.length * this.#lanes.size >= room * fraction
   }
 
   #nextLane(): Lane {
-    // A round is counted, or a stream of new callers would never let it end.
+    // A round has a fixed length, or a stream of new callers would never let it end.
     const lane = this.#roundLeft-- > 0 ? this.#round?.next().value : undefined
     if (lane !== undefined) return lane
     this.#round = this.#lanes.values()
@@ -232,12 +233,12 @@ export class AdmissionQueue {
   }
 
   #startNext(nowMs: number): void {
-    const lane = this.#lanes.get(finishing) ?? this.#nextLane()
+    const lane = this.#lanes.get(finishingLane) ?? this.#nextLane()
     // Old requests that will not be shed must not be overtaken for ever.
     const isLifo =
       this.#settings.isOrdered !== true && this.#detector.isOverloaded(nowMs) && this.#isGreedy(lane, 0.75)
     const ticket = (isLifo ? lane.newest : lane.oldest) as Ticket
-    if (this.#expires(ticket, nowMs)) return
+    if (this.#refuseIfExpired(ticket, nowMs)) return
     this.#running++
     this.place.admitted++
     this.#lastWaitMs = nowMs - ticket.sinceMs
@@ -247,7 +248,7 @@ export class AdmissionQueue {
     this.#take(ticket).start()
   }
 
-  #expires(ticket: Ticket, nowMs: number): boolean {
+  #refuseIfExpired(ticket: Ticket, nowMs: number): boolean {
     if (nowMs < (ticket.waiter.deadlineMs ?? Infinity)) return false
     const place = this.place.name
     this.place.expired++
@@ -259,7 +260,7 @@ export class AdmissionQueue {
   #shed(waiter: Waiter, nowMs: number): void {
     this.place.countShed(nowMs)
     if (this.#votes === 0) this.#greediest = waiter.caller
-    this.#votes = Math.min(4 * few, this.#votes + (waiter.caller === this.#greediest ? 1 : -1))
+    this.#votes = Math.min(4 * modestCount, this.#votes + (waiter.caller === this.#greediest ? 1 : -1))
     waiter.refuse((this.#overloaded ??= overloaded(this.place.name)))
   }
 
@@ -279,7 +280,7 @@ export class AdmissionQueue {
         if (lane.oldest.sinceMs < staleMs && this.#isGreedy(lane, 0.75)) {
           this.#detector.shedStale()
           this.#shed(this.#take(lane.oldest), nowMs)
-        } else if (!this.#expires(lane.oldest, nowMs)) break
+        } else if (!this.#refuseIfExpired(lane.oldest, nowMs)) break
       }
   }
 }

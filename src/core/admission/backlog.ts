@@ -3,7 +3,7 @@ import { OverloadDetector } from './overload-detector.ts'
 import { overloaded } from './overloaded.ts'
 import type { Place } from './places.ts'
 
-/** Admission for a queue that keeps its own order, such as a mailbox. It says when to shed, and whom. */
+/** Admission control for a queue that keeps its own order, such as a mailbox. It decides which requests to shed. */
 export class Backlog {
   readonly error: AlthingError
   readonly #place: Place
@@ -17,7 +17,7 @@ export class Backlog {
     this.error = overloaded(place.name)
   }
 
-  /** Call for each request that joins `waiting` others. True: call `shed`. */
+  /** Call this for each request that joins `waiting` others. If it returns true, call `shed`. */
   arrived(nowMs: number, waiting: number, deadlineMs: number, caller: unknown): boolean {
     this.#arrivals.set(caller, (this.#arrivals.get(caller) ?? 0) + 1)
     // The slack spreads the cost of a scan over many arrivals.

@@ -3,7 +3,7 @@
 import type { CallOptions } from '../contracts/store.ts'
 import type { Timer, World } from '../contracts/world.ts'
 
-/** Pending calls that make a burst. Further calls keep a fixed timeout, which bounds the backlog. */
+/** More than `min` pending calls are a burst. Beyond `max`, calls keep a fixed timeout, which bounds the backlog. */
 const burstSize = { min: 64, max: 50_000 }
 /** Answers within one such interval share a mark. */
 const markMs = 50
@@ -12,7 +12,7 @@ const maxMarks = 2_000
 /** The pending calls of one client, in order of arrival. */
 export class BurstTracker {
   readonly world: Pick<World, 'clock' | 'timers'>
-  /** When calls were answered. Both fields ascend. */
+  /** Each mark holds a call's number and the time of its answer. Both fields ascend. */
   readonly #marks: { readonly number: number; atMs: number }[] = []
   #count = 0
   #pending = 0
@@ -22,7 +22,7 @@ export class BurstTracker {
     this.world = world
   }
 
-  /** A caller's own `timeoutMs` is a deadline, and never moves. `isLast`: it waits to be sent, behind every call in flight. */
+  /** Tracks a call. A caller's own `timeoutMs` never moves. With `isLast`, it waits behind every call in flight. */
   begin({ timeoutMs }: CallOptions, isLast = false): PendingCall {
     this.#count++
     if (++this.#pending > burstSize.min) this.#lastInBurst = this.#count
@@ -72,6 +72,7 @@ export class BurstTracker {
   }
 }
 
+/** One call that awaits its answer. In a burst, its deadline moves while earlier calls are answered. */
 export class PendingCall {
   readonly #tracker: BurstTracker
   readonly #number: number
@@ -93,7 +94,7 @@ export class PendingCall {
     return this.#tracker.lastAnswerMs(this.#number)
   }
 
-  /** The later of `fixedMs` and a full timeout after the last move. */
+  /** Returns the later of `fixedMs` and a full timeout after {@link movedMs}. */
   deadlineMs(fixedMs: number, timeoutMs: number): number {
     return this.#mayWait ? Math.max(fixedMs, this.movedMs + timeoutMs) : fixedMs
   }

@@ -1,14 +1,14 @@
 import { targetMs } from './overload-detector.ts'
 
-/** Most clients are giving up once this many more have left than were answered. */
+/** Most clients are giving up once disconnects outnumber answers by this many. */
 const majority = 32
 const maxVotes = 8
-/** A queue that only passes the time at which some clients cancel does so faster. */
+/** Disconnects must persist this long to count as timeouts. A wave of cancellations passes faster. */
 const steadyMs = 3 * targetMs
 
-/** Tells timeouts from cancellations. At a timeout most clients leave, and nobody waits longer than they did. Pure. */
+/** Decides whether disconnects are timeouts or cancellations. At a timeout most clients leave, longest wait first. */
 export class Disconnects {
-  /** Recent clients that left, less those that were answered. */
+  /** Recent disconnects, minus recent answers. */
   #surplus = 0
   /** Negative when most clients left the queue early, while others went on waiting. */
   #votes = 0

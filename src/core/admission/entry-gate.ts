@@ -4,18 +4,18 @@ import { Slots } from './slots.ts'
 /** After a quicker failure, each waiter can afford its own try. */
 const slowFailureMs = 100
 
-/** Holds a burst back from a wait whose clock we cannot restart, such as a pool's timeout or a new lease's TTL. */
+/** Limits how many callers enter a wait with a fixed timeout, such as a pool's checkout or a new lease's TTL. */
 export class EntryGate {
   readonly #slots: Slots
   #served = 0
-  /** A wait during which nobody was served. It also fails those who have waited about as long. */
+  /** The error of a wait during which nobody was served. Callers that arrived by `arrivedByMs` fail with it too. */
   #failure: { readonly error: unknown; readonly arrivedByMs: number } | undefined
 
   constructor(width: number) {
     this.#slots = new Slots(width)
   }
 
-  /** `work` calls `served` once its wait is over. A failure after `signal` has fired concerns nobody else. */
+  /** Runs `work` in a free slot. It calls `served` when its wait ends. A failure after `signal` fired is not shared. */
   async pass<T>(
     clock: Clock,
     signal: AbortSignal | undefined,

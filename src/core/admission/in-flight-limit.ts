@@ -1,42 +1,43 @@
 import { targetMs } from './overload-detector.ts'
 
-/** `abandoned`: the client left, so the answer would have taken longer. `failed`: the time says nothing about the handler. */
+/** How a request ended. `abandoned`: the client left before the answer. `failed`: its duration means nothing. */
 export type RequestEnd = 'answered' | 'abandoned' | 'failed'
 
 const minLimit = 8
 const maxLimit = 100_000
-/** A limit is lifted after this many intervals in which it was far from reached. */
+/** The limit is lifted after this many intervals in which less than half of it was used. */
 const maxUnused = 10
-/** Delayed answers in a row, and the growth in flight meanwhile, that suggest a queue. */
+/** A queue is suspected after this many delayed answers in a row, while requests in flight grew by `growth`. */
 const evidence = { answers: 12, growth: 16 }
-/** A limit rises after this long without fast answers. At first it also gets time for the backlog to drain. */
+/** The limit rises after this long without fast answers. A new limit also gets time for the backlog to drain. */
 const trialMs = 700
 const stepMs = 300
 const maxDrainMs = 800
 
 /**
- * Finds a queue inside a handler or an upstream service, and moves it in front, where it can be shed. There is no limit until
- * all answers are unusually slow while requests pile up. A limit stays only if it makes answers fast again: otherwise the
- * service is slow for another reason, and would lose throughput. Pure.
+ * An adaptive concurrency limit, as a pure state machine. It detects a queue inside a handler or an upstream service,
+ * and moves that queue in front, where requests can be shed. There is no limit until all answers are unusually slow
+ * while requests pile up. A new limit is on trial: it stays only if it makes answers fast again. Otherwise the
+ * service is slow for another reason, and would lose throughput.
  */
 export class InFlightLimit {
   readonly #restingLimit: number
   #limit: number
   #ceiling = Infinity
   /** The end of the limit's trial. Fast answers postpone it. */
-  #untilMs = -Infinity
+  #trialEndMs = -Infinity
   #limitedMs = -Infinity
-  /** Requests from before the limit. They do not count against it, since they may be long polls. */
-  #earlier = 0
+  /** Requests that started before the limit was set. They do not count against it, since they may be long polls. */
+  #earlierRequests = 0
   #usualMs = Infinity
   #bestMs = Infinity
   #recentMs = 0
   /** The last time that slow answers came with more in flight than the resting limit. */
   #aboveRestMs = -Infinity
-  /** Clients that left before their answers, less the answers since. A fast answer resets it. */
-  #lost = 0
+  /** Clients that left before their answers, minus the slow answers since. A fast answer resets it. */
+  #lostClients = 0
   #hasCollapsed = false
-  #unused = 0
+  #idleIntervals = 0
   /** The last limit that gave fast answers, and its throughput. */
   #goodLimit = 0
   #goodRate = 0
@@ -49,12 +50,12 @@ export class InFlightLimit {
   }
 
   get concurrency(): number {
-    return Math.floor(this.#limit) + this.#earlier
+    return Math.floor(this.#limit) + this.#earlierRequests
   }
 
-  /** `inFlight`: the other requests. */
+  /** Records a request's end. `inFlight` counts the other requests. */
   ended(startedMs: number, nowMs: number, inFlight: number, end: RequestEnd): void {
-    if (startedMs <= this.#limitedMs && this.#earlier > 0) this.#earlier--
+    if (startedMs <= this.#limitedMs && this.#earlierRequests > 0) this.#earlierRequests--
     else if (this.#isCollapsing(nowMs - startedMs, end)) this.#restart(nowMs, inFlight)
     else if (end === 'answered' || (end === 'abandoned' && nowMs - startedMs > this.#slowMs)) {
       const latencyMs = nowMs - startedMs
@@ -62,71 +63,71 @@ export class InFlightLimit {
       const interval = this.#interval
       interval.answers++
       interval.totalMs += latencyMs
-      interval.inFlight = Math.max(interval.inFlight, inFlight + 1 - this.#earlier)
+      interval.inFlight = Math.max(interval.inFlight, inFlight + 1 - this.#earlierRequests)
       if (isDelayed) interval.delayed++
       if (latencyMs > this.#slowMs) interval.slow++
       // A new limit shows only in the answers of the next round trip.
       const lengthMs = this.#limit === Infinity ? targetMs : Math.max(targetMs, this.#usualMs)
       if (interval.answers >= minLimit / 2 && nowMs - interval.sinceMs >= lengthMs) this.#endInterval(nowMs)
-      if (this.#limit === Infinity) this.#watch(isDelayed, nowMs, inFlight)
+      if (this.#limit === Infinity) this.#detectQueue(isDelayed, nowMs, inFlight)
     }
   }
 
-  /** Ends a trial that has run out. With a backlog the limit rises in steps, since a flood would finish a struggling service off. */
+  /** Ends an expired trial. With a backlog the limit rises in steps, since a flood would crush a weak service. */
   review(nowMs: number, hasBacklog: boolean, inFlight: number): void {
-    if (nowMs < this.#untilMs) return
+    if (nowMs < this.#trialEndMs) return
     this.#usualMs = Math.max(this.#usualMs, 0.8 * this.#recentMs)
-    this.#untilMs = nowMs + (hasBacklog ? stepMs : trialMs)
+    this.#trialEndMs = nowMs + (hasBacklog ? stepMs : trialMs)
     if (hasBacklog)
       this.#limit = Math.min(maxLimit, this.#ceiling, 2 * Math.max(this.#limit, this.#goodLimit))
-    else this.#rest(Math.max(inFlight, this.#interval.inFlight))
+    else this.#relaxLimit(Math.max(inFlight, this.#interval.inFlight))
   }
 
   /**
-   * A node whose CPU is saturated gains nothing from a higher limit. Its turns would only grow, until it accepts no
-   * connections. Twice the resting limit still fills its batches.
+   * Caps the limit while the CPU is saturated. A higher one would only lengthen the event loop's turns, until the
+   * node accepts no connections. Twice the resting limit still fills its batches.
    */
   setSaturated(isSaturated: boolean): void {
     this.#ceiling = isSaturated ? Math.max(2 * this.#restingLimit, this.#limit) : Infinity
   }
 
-  /** Slow answers and many timeouts: a queue has come to count as usual. */
+  /** Whether slow answers come with many timeouts. Then a queue's delay has been mistaken for the usual latency. */
   #isCollapsing(latencyMs: number, end: RequestEnd): boolean {
     const isSlow = latencyMs > 2 * this.#bestMs + targetMs / 2
-    if (end === 'answered') this.#lost = isSlow ? Math.max(0, this.#lost - 0.5) : 0
+    if (end === 'answered') this.#lostClients = isSlow ? Math.max(0, this.#lostClients - 0.5) : 0
     // A client that leaves early may just have cancelled.
-    else if (end === 'abandoned' && isSlow) this.#lost += latencyMs > 5 * targetMs ? 1 : 0.25
-    return this.#lost > evidence.growth
+    else if (end === 'abandoned' && isSlow) this.#lostClients += latencyMs > 5 * targetMs ? 1 : 0.25
+    return this.#lostClients > evidence.growth
   }
 
   #restart(nowMs: number, inFlight: number): void {
     this.#usualMs = this.#recentMs = this.#bestMs
     this.#hasCollapsed = true
-    this.#lost = this.#goodLimit = this.#goodRate = 0
+    this.#lostClients = this.#goodLimit = this.#goodRate = 0
     this.#beginTrial(minLimit, nowMs, inFlight, maxDrainMs)
   }
 
   #beginTrial(limit: number, nowMs: number, inFlight: number, drainMs: number): void {
     this.#limit = limit
     this.#limitedMs = nowMs
-    this.#earlier = this.#streak.inFlight = inFlight
-    this.#untilMs = nowMs + trialMs + this.#slowMs + drainMs
+    this.#earlierRequests = this.#streak.inFlight = inFlight
+    this.#trialEndMs = nowMs + trialMs + this.#slowMs + drainMs
     this.#interval = newInterval(nowMs)
     this.#streak.answers = 0
   }
 
-  #rest(inFlight: number): void {
+  #relaxLimit(inFlight: number): void {
     this.#limit = Math.max(this.#restingLimit, Math.min(this.#limit, 2 * inFlight))
     this.#hasCollapsed = false
-    this.#earlier = this.#unused = this.#goodLimit = 0
-    if (this.#limit === Infinity) this.#untilMs = Infinity
+    this.#earlierRequests = this.#idleIntervals = this.#goodLimit = 0
+    if (this.#limit === Infinity) this.#trialEndMs = Infinity
   }
 
   get #slowMs(): number {
     return 2 * this.#usualMs + targetMs / 2
   }
 
-  #watch(isDelayed: boolean, nowMs: number, inFlight: number): void {
+  #detectQueue(isDelayed: boolean, nowMs: number, inFlight: number): void {
     const streak = this.#streak
     if (streak.answers === 0) streak.sinceMs = nowMs
     streak.inFlight = isDelayed ? Math.min(streak.inFlight, inFlight) : inFlight
@@ -157,23 +158,23 @@ export class InFlightLimit {
     if (2 * slow > answers) {
       // On a node, refusals slow the answers too. A limit below the resting one would only shrink its batches.
       const lowest = this.#restingLimit === Infinity ? minLimit : Math.min(this.#limit, this.#restingLimit)
-      // Requests are slow even at the resting limit, so that is no queue. A slower disk must not keep the limit down for good.
+      // Slow requests at the resting limit indicate no queue. A slower disk must not keep the limit down for good.
       if (this.#limit > this.#restingLimit || inFlight > this.#limit) this.#aboveRestMs = nowMs
       else if (this.#limit === this.#restingLimit && nowMs - this.#aboveRestMs > 2 * this.#recentMs)
         this.#usualMs = Math.max(this.#usualMs, this.#recentMs / 2)
       // A lower limit that costs no throughput only shortens a queue.
       if (this.#limit > minLimit && rate > 0.7 * this.#goodRate)
-        this.#untilMs = Math.max(this.#untilMs, nowMs + stepMs + this.#usualMs)
+        this.#trialEndMs = Math.max(this.#trialEndMs, nowMs + stepMs + this.#usualMs)
       this.#limit = Math.max(lowest, this.#limit * 0.75)
       return
     }
-    this.#untilMs = nowMs + trialMs + this.#usualMs
+    this.#trialEndMs = nowMs + trialMs + this.#usualMs
     this.#goodRate = rate
     this.#goodLimit = Math.min(this.#limit, inFlight)
-    this.#unused = 2 * inFlight < this.#limit ? this.#unused + 1 : 0
-    if (this.#unused === 0)
+    this.#idleIntervals = 2 * inFlight < this.#limit ? this.#idleIntervals + 1 : 0
+    if (this.#idleIntervals === 0)
       this.#limit *= 2 * delayed > answers ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
-    else if (this.#unused > maxUnused) this.#rest(inFlight)
+    else if (this.#idleIntervals > maxUnused) this.#relaxLimit(inFlight)
     this.#limit = Math.min(this.#limit, this.#ceiling)
     // Fast answers may hide requests that starve. By Little's law, more than this would wait.
     if (this.#hasCollapsed) this.#limit = Math.max(minLimit, Math.min(this.#limit, rate * this.#slowMs))

@@ -2,7 +2,7 @@
 export const targetMs = 100
 /** Intervals of growth before shedding may begin. */
 const minGrowth = 4
-/** For callers that send no deadline. It is the default timeout of common proxies. */
+/** The timeout assumed for callers that send no deadline. It is the default of common proxies. */
 const assumedTimeoutMs = 60_000
 const maxVotes = 8
 /** Shedding ends after this long without two intervals in a row that shed. */
@@ -16,15 +16,15 @@ const maxGapMs = 1_000
  * Finally, most new callers must be about to miss their deadlines: while they can wait, they do.
  */
 export class OverloadDetector {
-  /** So many requests may always wait. Where they start in batches, it must fill one. */
+  /** This many requests may always wait. If they start in batches, set it to at least one batch. */
   minRoom = 2
-  /** For a server that would run out of connections: beyond this many waiting requests, each may wait only a second. */
+  /** Beyond this many waiting requests, each may wait only a second. It keeps a server's connections bounded. */
   maxBurst = Infinity
-  #untilMs = -Infinity
-  /** Arrivals less starts since the queue began to stand, and its highest value at the end of an interval. */
+  #overloadedUntilMs = -Infinity
+  /** Arrivals minus starts since the queue was last short, and its highest value at the end of an interval. */
   #backlog = 0
   #peak = 0
-  #growth = 0
+  #growingIntervals = 0
   #growsSinceMs = 0
   /** Positive when most recent arrivals would start too late. */
   #votes = 0
@@ -35,7 +35,7 @@ export class OverloadDetector {
   #hadShed = false
   /** Callers that left in about the last five intervals. */
   #abandoned = 0
-  // The current interval.
+  // The remaining fields describe the current interval.
   #sinceMs = -Infinity
   #starts = 0
   #isStanding = false
@@ -56,14 +56,14 @@ export class OverloadDetector {
   }
 
   get #isGrowing(): boolean {
-    return this.#growth >= minGrowth && (this.#backlog > this.#peak || this.#isLate)
+    return this.#growingIntervals >= minGrowth && (this.#backlog > this.#peak || this.#isLate)
   }
 
   isOverloaded(nowMs: number): boolean {
-    return nowMs < this.#untilMs
+    return nowMs < this.#overloadedUntilMs
   }
 
-  /** Call for each request that cannot start at once, behind `waiting` others. True: there is no room for it. */
+  /** Call this for each request that must wait behind `waiting` others. Returns true if it should be shed. */
   arrived(nowMs: number, waiting: number, deadlineMs = Infinity): boolean {
     this.#backlog++
     const expectedMs = waiting === 0 ? 0 : waiting / this.#startsPerMs
@@ -71,16 +71,16 @@ export class OverloadDetector {
     const leftMs = waiting > this.maxBurst ? Math.min(1_000, timeoutMs) : timeoutMs
     const vote = expectedMs * (this.#isLate ? 2 : 1) > leftMs ? 1 : -1
     this.#votes = Math.max(-maxVotes, Math.min(maxVotes, this.#votes + vote))
-    if (this.#growth === 0) this.#growsSinceMs = nowMs - targetMs
-    // The forecast assumes that work stays this slow, but a cold cache warms up. So a known timeout is mostly used before it counts.
-    const lookMs = leftMs * (leftMs === deadlineMs - nowMs ? 0.75 : 0.2)
+    if (this.#growingIntervals === 0) this.#growsSinceMs = nowMs - targetMs
+    // A slow start may be a cold cache. So the backlog must grow for most of a known timeout before shedding begins.
+    const minGrowthMs = leftMs * (leftMs === deadlineMs - nowMs ? 0.75 : 0.2)
     if (expectedMs < Math.min(targetMs, leftMs / 2)) this.#isStanding = false
-    else if (vote > 0 && this.#votes > 0 && this.#isGrowing && nowMs - this.#growsSinceMs >= lookMs) {
-      this.#untilMs = nowMs + holdMs
-      this.#growth = 0
+    else if (vote > 0 && this.#votes > 0 && this.#isGrowing && nowMs - this.#growsSinceMs >= minGrowthMs) {
+      this.#overloadedUntilMs = nowMs + holdMs
+      this.#growingIntervals = 0
     }
     if (waiting === 0 && !this.isOverloaded(nowMs)) {
-      this.#growth = this.#starts = 0
+      this.#growingIntervals = this.#starts = 0
       this.#hasShed = false
       this.#sinceMs = this.#startedMs = nowMs
     }
@@ -99,22 +99,22 @@ export class OverloadDetector {
     this.#hasShed = true
   }
 
-  /** Starts just before the deadline count as growth: the backlog is level only because callers give up. */
+  /** Records a request's wait. A start just before the deadline counts as growth, which timeouts would hide. */
   waited(waitedMs: number, leftMs: number): void {
     this.#isLate ||= leftMs < waitedMs / 10
   }
 
   /**
-   * Callers that leave a growing queue after a long wait reveal the deadline that they did not send. After a short wait they
-   * may just have cancelled, so that counts only with `isTimeout`.
+   * Records a caller that left the queue. After a long wait, this reveals the deadline that it did not send. After a
+   * short wait it may just have cancelled, so that counts only with `isTimeout`.
    */
   abandoned(nowMs: number, waitedMs: number, isTimeout: boolean): void {
     if (waitedMs <= (isTimeout ? 1 : 5) * targetMs || ++this.#abandoned <= 2 + this.room / 4) return
     this.#isLate = true
-    if (this.#isGrowing) this.#untilMs = nowMs + holdMs
+    if (this.#isGrowing) this.#overloadedUntilMs = nowMs + holdMs
   }
 
-  /** Call when a request that has waited starts. Only this ends an interval, so a stall of any length is one. */
+  /** Call this when a waiting request starts. Only this ends an interval, so any stall is a single interval. */
   started(nowMs: number, count = 1): void {
     this.#backlog -= count
     this.#starts += count
@@ -125,9 +125,13 @@ export class OverloadDetector {
     // The estimate rises faster than it falls: too low a rate would refuse good calls.
     this.#startsPerMs += (rate - this.#startsPerMs) * (rate > this.#startsPerMs ? 0.7 : 0.2)
     const isOverloaded = this.isOverloaded(nowMs)
-    if (this.#hasShed && this.#hadShed) this.#untilMs = nowMs + holdMs
-    if (isOverloaded || !this.#isStanding) this.#growth = this.#backlog = this.#peak = 0
-    else this.#growth = Math.max(0, this.#growth + (this.#backlog > this.#peak || this.#isLate ? 1 : -0.5))
+    if (this.#hasShed && this.#hadShed) this.#overloadedUntilMs = nowMs + holdMs
+    if (isOverloaded || !this.#isStanding) this.#growingIntervals = this.#backlog = this.#peak = 0
+    else
+      this.#growingIntervals = Math.max(
+        0,
+        this.#growingIntervals + (this.#backlog > this.#peak || this.#isLate ? 1 : -0.5),
+      )
     this.#peak = Math.max(this.#peak, this.#backlog)
     this.#hadShed = this.#hasShed
     this.#hasShed = this.#isLate = false

@@ -1,6 +1,6 @@
 import { type AlthingError, refusal } from '../contracts/errors.ts'
 
-/** The refusal of a shed request. It has no stack trace, which would cost more than many answers. */
+/** Creates the error for a shed request. It has no stack trace, which would cost more than many answers. */
 export function overloaded(place: string, retryAfterMs = 500): AlthingError {
   const { stackTraceLimit } = Error
   // Unlike an assignment, this does not throw under --frozen-intrinsics.

@@ -5,6 +5,7 @@ import { type Place, placesOf } from './places.ts'
 
 export const placeReportsPrefix = '/althing/resilience/admission/'
 
+/** The admission metrics of one process, with an entry for each named queue (a {@link Place}). */
 export interface PlaceReport {
   readonly program: string
   readonly places: readonly Pick<Place, 'name' | 'admitted' | 'shed' | 'expired' | 'waitedMs' | 'waiting'>[]

@@ -1,14 +1,14 @@
 import type { Clock } from '../contracts/world.ts'
 
-/** The metrics of all queues of one name in a process. Counters only grow. */
+/** A place where requests wait: the metrics of all admission queues with one name in a process. */
 export class Place {
   readonly name: string
   admitted = 0
-  /** Refused with `overloaded`. */
+  /** Requests refused with `overloaded`. */
   shed = 0
-  /** Not started because the deadline had passed. */
+  /** Requests that were not started because their deadline had passed. */
   expired = 0
-  /** The sum over admitted requests. */
+  /** The total wait of all admitted requests. */
   waitedMs = 0
   waiting = 0
   readonly #places: Places
@@ -19,7 +19,7 @@ export class Place {
     this.#places = places
   }
 
-  /** It has shed within the last five seconds. */
+  /** True if a request was shed within the last five seconds. */
   get isOverloaded(): boolean {
     return this.#places.clock.monotonicMs() - this.#shedAtMs < 5_000
   }
@@ -35,20 +35,20 @@ export class Place {
 export interface Places {
   readonly clock: Clock
   readonly byName: Map<string, Place>
-  /** Called at most once a second for each place that sheds. They must not throw. */
+  /** Called at most once a second for each place that sheds. A listener must not throw. */
   readonly shedListeners: Set<(place: Place) => void>
 }
 
 const byClock = new WeakMap<Clock, Places>()
 
-/** The clock identifies the process, also in the simulator. */
+/** Returns the places of a process. Its clock identifies it, also in the simulator, and may be the user's object. */
 export function placesOf(clock: Clock): Places {
   const places = byClock.get(clock) ?? { clock, byName: new Map(), shedListeners: new Set() }
   byClock.set(clock, places)
   return places
 }
 
-/** The name becomes a metric label and is never forgotten. Beyond 200 names, only its first word counts. */
+/** Finds or adds a place. Names become metric labels for good, so beyond 200 only a name's first word counts. */
 export function placeOf(clock: Clock, wanted: string): Place {
   const places = placesOf(clock)
   const name = places.byName.size < 200 || places.byName.has(wanted) ? wanted : wanted.replace(/ .*/s, '')

@@ -7,12 +7,12 @@ import { InFlightLimit, type RequestEnd } from './in-flight-limit.ts'
 import { targetMs } from './overload-detector.ts'
 
 export interface GateSettings extends AdmissionSettings {
-  /** For a node, which cannot afford one long turn of its event loop. See {@link InFlightLimit}. */
+  /** A limit that also applies without overload, so that a node's loop turns stay short. See {@link InFlightLimit}. */
   readonly restingLimit?: number
 }
 
 export interface GateRequest extends Pick<Waiter, 'caller' | 'deadlineMs' | 'isFinishing'> {
-  /** Arranges for `cancel` to be called when the client has gone. A call after the start does nothing. */
+  /** Registers `cancel`, to be called when the client disconnects. It does nothing once the request has started. */
   onGone(cancel: () => void): void
 }
 
@@ -23,7 +23,7 @@ export type Pass = number
 const idleMs = 2
 /** The loop is saturated if it idles less than this share of a period. */
 const saturation = { periodMs: 500, idleShare: 0.05 }
-const gone = refusal('aborted', 'the client disconnected before its request started')
+const disconnected = refusal('aborted', 'the client disconnected before its request started')
 
 /**
  * An admission queue for a server that does not know what its handlers cost, or where they wait.
@@ -37,12 +37,12 @@ export class RequestGate {
   readonly #limit: InFlightLimit
   readonly #connections = new WeakSet<object>()
   readonly #disconnects = new Disconnects()
-  /** How long the requests in flight have waited. Those that started at the same instant share the shortest wait. */
+  /** The wait of each request in flight. Requests that started at the same instant share the shortest wait. */
   readonly #waits = new Map<Pass, number>()
   #period = { sinceMs: 0, idleMs: 0, ended: 0 }
   #busySinceMs = 0
-  #leftMs = -Infinity
-  #trial: Timer | undefined
+  #lastLeaveMs = -Infinity
+  #adjustTimer: Timer | undefined
 
   constructor(world: Pick<World, 'clock' | 'timers'>, settings: GateSettings) {
     this.#world = world
@@ -51,11 +51,11 @@ export class RequestGate {
     this.#limit = new InFlightLimit(settings.restingLimit)
   }
 
-  /** Without a pass, call {@link wait}. Give the `connection` where clients open one for each request in flight. */
+  /** Returns a pass, or else call {@link wait}. Give the `connection` if clients open one per request in flight. */
   tryEnter(connection?: object): Pass | undefined {
     const queue = this.#queue
     const nowMs = this.#world.clock.monotonicMs()
-    if (queue.running + queue.waiting === 0 && nowMs - this.#leftMs > idleMs) this.#busySinceMs = nowMs
+    if (queue.running + queue.waiting === 0 && nowMs - this.#lastLeaveMs > idleMs) this.#busySinceMs = nowMs
     this.#adjust(nowMs)
     const isNew = connection !== undefined && !this.#connections.has(connection)
     if (isNew) this.#connections.add(connection)
@@ -88,21 +88,22 @@ export class RequestGate {
         const nowMs = this.#world.clock.monotonicMs()
         this.#disconnects.leftQueue(nowMs, nowMs - ticket.sinceMs, this.#queue.longestWaitMs)
         this.#queue.abandon(ticket, this.#disconnects.areTimeouts(nowMs))
-        resolve(gone)
+        resolve(disconnected)
       })
       this.#adjustLater()
     })
   }
 
   leave(pass: Pass, end: RequestEnd = 'answered'): void {
-    this.#leftMs = this.#world.clock.monotonicMs()
-    this.#disconnects.ended(this.#leftMs, end === 'abandoned')
-    const totalMs = (this.#waits.get(pass) ?? 0) + this.#leftMs - pass
-    if (end === 'abandoned') this.#queue.abandonStarted(totalMs, this.#disconnects.areTimeouts(this.#leftMs))
+    this.#lastLeaveMs = this.#world.clock.monotonicMs()
+    this.#disconnects.ended(this.#lastLeaveMs, end === 'abandoned')
+    const totalMs = (this.#waits.get(pass) ?? 0) + this.#lastLeaveMs - pass
+    if (end === 'abandoned')
+      this.#queue.abandonStarted(totalMs, this.#disconnects.areTimeouts(this.#lastLeaveMs))
     this.#waits.delete(pass)
     this.#period.ended++
-    this.#limit.ended(pass, this.#leftMs, this.#queue.running - 1, end)
-    this.#adjust(this.#leftMs)
+    this.#limit.ended(pass, this.#lastLeaveMs, this.#queue.running - 1, end)
+    this.#adjust(this.#lastLeaveMs)
     this.#queue.leave()
   }
 
@@ -132,10 +133,10 @@ export class RequestGate {
 
   /** While requests wait, the limit must rise even if nothing else happens. */
   #adjustLater(): void {
-    if (this.#trial !== undefined) return
-    this.#trial = detached(() =>
+    if (this.#adjustTimer !== undefined) return
+    this.#adjustTimer = detached(() =>
       this.#world.timers.after(targetMs, () => {
-        this.#trial = undefined
+        this.#adjustTimer = undefined
         if (this.#queue.waiting === 0) return
         this.#adjust(this.#world.clock.monotonicMs())
         this.#adjustLater()

@@ -7,9 +7,10 @@ import type { Timer, World } from '../contracts/world.ts'
 type GateWorld = Pick<World, 'clock' | 'timers'>
 
 const whileFailing = { tokensMax: 100, tokensPerMs: 0.1 }
+/** One gate for each world, which may be the user's own object. */
 const gates = new WeakMap<GateWorld, RetryGate>()
 
-/** Paces one client's retries of store calls: 100 a second while they fail, and two more for each that succeeds. */
+/** Paces one client's retries of store calls: 100 a second while they fail, and two more for each success. */
 export class RetryGate {
   readonly #world: GateWorld
   readonly #tokens = new TokenBucket(whileFailing)
@@ -26,7 +27,7 @@ export class RetryGate {
     return gate
   }
 
-  /** Makes one more attempt in its turn, or at once when the signal fires. */
+  /** Runs one retry when a token is free, or at once when the signal fires. */
   async repeat<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const turn = this.#enter(signal)
     if (turn !== undefined) await turn

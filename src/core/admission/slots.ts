@@ -1,4 +1,4 @@
-/** A first-come, first-served semaphore. Unlike an `AdmissionQueue` it sheds nothing: its callers bound their own waits. */
+/** A first-come, first-served semaphore. It sheds nothing, so its callers must bound their own waits. */
 export class Slots {
   readonly #waiting: (() => void)[] = []
   #free: number

@@ -1,7 +1,7 @@
 import { detached } from '../base/async-context.ts'
 import type { World } from '../contracts/world.ts'
 
-/** Microtasks run between the steps of a slice, so the clock also shows what `async` handlers cost. */
+/** The steps of a slice. Microtasks run between them, so the clock also shows what `async` handlers cost. */
 const steps = 8
 const maxPostponedTurns = 64
 
@@ -10,7 +10,10 @@ interface Work {
   startNext(nowMs: number): void
 }
 
-/** Yields to the event loop between handlers. Sockets are then read in time, and requests wait where they can be counted. */
+/**
+ * Starts handlers in short time slices, and yields to the event loop in between. Sockets are then read in time, and
+ * requests wait where they can be counted.
+ */
 export class TimeSlices {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #sliceMs: number
@@ -18,9 +21,9 @@ export class TimeSlices {
   #endMs = 0
   #yieldedMs = 0
   #stepsLeft = 0
-  #isWatching = false
+  #awaitsTurnEnd = false
   #startsPerStep = 1
-  /** Early in a slice, each step doubles. Otherwise a backlog would need several turns to fill its slices. */
+  /** Until this time, each step starts twice as many handlers as the last, so that a backlog fills a slice quickly. */
   #growsUntilMs = 0
   #starts = 0
   #isPostponed = false
@@ -36,10 +39,10 @@ export class TimeSlices {
   hasTime(): boolean {
     if (this.#sliceMs === Infinity) return true
     const nowMs = this.#world.clock.monotonicMs()
-    if (this.#isWatching || this.#stepsLeft > 0) return nowMs < this.#endMs
+    if (this.#awaitsTurnEnd || this.#stepsLeft > 0) return nowMs < this.#endMs
     this.#endMs = nowMs + this.#sliceMs
     this.#startsPerStep = 1
-    this.#isWatching = true
+    this.#awaitsTurnEnd = true
     this.#world.timers.immediate(this.#turnEnded)
     return true
   }
@@ -49,7 +52,7 @@ export class TimeSlices {
     if (this.#stepsLeft === 0 && this.#work.canStart()) this.#schedule()
   }
 
-  /** Node.js accepts one connection in each turn. After a new one, handlers wait a turn, so that the next gets in. */
+  /** Makes handlers wait a turn after a new connection, because Node.js accepts only one connection in each turn. */
   postpone(): void {
     this.#isPostponed = true
     this.#endMs = 0
@@ -58,7 +61,7 @@ export class TimeSlices {
 
   /** After a slice that overran, the next turn reads all its input before any handler runs. */
   readonly #turnEnded = (): void => {
-    this.#isWatching = false
+    this.#awaitsTurnEnd = false
     if (this.#stepsLeft === 0 && this.#world.clock.monotonicMs() >= this.#endMs) this.#schedule()
   }
 

@@ -1,4 +1,5 @@
-// A handler that waits for a budget lends its slot to other work (docs/decisions/0207-a-budget-has-a-wait-queue.md).
+// A handler that waits for a rate limit lends its worker's slot to other work meanwhile
+// (docs/decisions/0207-a-budget-has-a-wait-queue.md).
 import { listenForAbort } from '../base/listen-for-abort.ts'
 
 /** Where a job or a step's context keeps its {@link WorkWait}. */
@@ -7,6 +8,7 @@ export const workWait: unique symbol = Symbol.for('althing.workWait')
 /** Ends a wait. With a signal, it first waits for a free slot, until that signal fires. */
 export type EndWait = (signal?: AbortSignal) => Promise<void>
 
+/** What a limiter needs from the job or step that waits for it. */
 export interface WorkWait {
   readonly key: string | undefined
   readonly priority: number | undefined
@@ -28,16 +30,16 @@ export interface Load {
   readonly running: number
 }
 
-/** Further waiters keep their slots, so that the rest of a backlog stays in the store. */
+/** Beyond this many, waiting handlers keep their slots, so that the rest of a backlog stays in the store. */
 export const maxLentSlots = 5_000
 
-/** Counts one worker's waiting handlers. Those that go on again get a slot before any new work does. */
+/** Counts one worker's waiting handlers. A handler that resumes gets a slot before any new work does. */
 export class LentSlots {
   readonly #load: () => Load
   readonly #onChange: () => void
-  /** Each handler's waits, by their `onDrain`. */
+  /** The waits of each handler, identified by their `onDrain` callbacks. */
   readonly #waits = new Map<object, Set<() => void>>()
-  readonly #returning = new Set<() => void>()
+  readonly #resuming = new Set<() => void>()
   #isDraining = false
 
   constructor(load: () => Load, onChange: () => void) {
@@ -54,7 +56,7 @@ export class LentSlots {
     return this.#waits.has(handler)
   }
 
-  /** A handler with parallel waits lends its slot until the last has ended. */
+  /** Lends the handler's slot. With parallel waits, the slot is lent until the last has ended. */
   lend(handler: object, onDrain: () => void): EndWait {
     const waits = this.#waits.get(handler) ?? new Set()
     this.#waits.set(handler, waits.add(onDrain))
@@ -69,11 +71,11 @@ export class LentSlots {
     }
   }
 
-  /** Call it after a handler has ended. */
+  /** Gives free slots to the handlers that resume. Call it after a handler has ended. */
   admit(): void {
-    for (const go of this.#returning) {
+    for (const resume of this.#resuming) {
       if (this.#free <= 0) return
-      go()
+      resume()
     }
   }
 
@@ -84,18 +86,18 @@ export class LentSlots {
 
   get #free(): number {
     const { concurrency, running } = this.#load()
-    return Math.max(1, concurrency) - (running - this.#waits.size - this.#returning.size)
+    return Math.max(1, concurrency) - (running - this.#waits.size - this.#resuming.size)
   }
 
   #untilFree(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
-      const go = (): void => {
+      const resume = (): void => {
         unlisten()
-        this.#returning.delete(go)
+        this.#resuming.delete(resume)
         resolve()
       }
-      const unlisten = listenForAbort(signal, go)
-      this.#returning.add(go)
+      const unlisten = listenForAbort(signal, resume)
+      this.#resuming.add(resume)
     })
   }
 }

@@ -19,7 +19,7 @@ export class NodeAesGcm {
     decipher.setAuthTag(sealed.subarray(sealed.length - tagBytes))
     try {
       const plain = decipher.update(sealed.subarray(0, sealed.length - tagBytes))
-      // It only checks the tag: GCM holds no bytes back.
+      // This call only checks the tag, since GCM buffers no bytes.
       decipher.final()
       return plain
     } catch {

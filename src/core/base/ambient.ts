@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
- * An `AsyncLocalStorage` that is on only while it is needed. Before Node.js 24, an enabled storage slows every promise of the process.
- * A value that was released can show again in old timers and sockets, so readers must know whether it has ended.
+ * An `AsyncLocalStorage` that is enabled only while it is needed. Before Node.js 24, an enabled one slows every
+ * promise. A released value can reappear in old timers and sockets, so readers must check that it is still valid.
  */
 export class Ambient<Value> {
   readonly #storage = new AsyncLocalStorage<Value>()
@@ -17,13 +17,13 @@ export class Ambient<Value> {
     return this.isOn ? this.#storage.getStore() : undefined
   }
 
-  /** The value follows all that `work` starts, for however long. So the storage stays on for good. */
+  /** Runs `work` with a value that follows everything it starts. The storage then stays enabled for good. */
   run<T>(value: Value, work: () => T): T {
     this.#isPinned = true
     return this.#storage.run(value, work)
   }
 
-  /** The value follows `work` at least until the last hold is released. */
+  /** Runs `work` with a value that follows it at least until the last {@link hold} is released. */
   runHeld<T>(value: Value, work: () => T): T {
     return this.isOn ? this.#storage.run(value, work) : work()
   }

@@ -1,5 +1,5 @@
-// Jest runs code in a realm of its own. What Node.js makes (the errors of `fs`, the results of `structuredClone` and
-// `response.json()`) has other prototypes there, so `instanceof Error` and `=== Object.prototype` fail.
+// Type checks that work across realms. Jest runs code in its own realm, where objects made by Node.js (such as `fs`
+// errors or the result of `response.json()`) fail `instanceof Error` and `=== Object.prototype`.
 
 export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
@@ -9,7 +9,7 @@ export function isDate(value: unknown): value is Date {
   return Object.prototype.toString.call(value) === '[object Date]'
 }
 
-/** Of any `fetch`. Naming the global `Response` would also load undici. */
+/** Recognises the response of any `fetch`. Naming the global `Response` would also load undici. */
 export function isResponse(value: unknown): value is Response {
   return (value as { [Symbol.toStringTag]?: unknown } | undefined)?.[Symbol.toStringTag] === 'Response'
 }

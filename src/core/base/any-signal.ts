@@ -1,19 +1,20 @@
-// In place of `AbortSignal.any`, which has two faults on Node.js 20. A signal of `AbortSignal.timeout` among its sources can be
-// collected, and then never fires. And a source that lives long keeps a little of every signal that was ever made from it.
+// Replaces `AbortSignal.any`, which has two faults on Node.js 20. A source from `AbortSignal.timeout` can be
+// garbage-collected, and then never fires. And a long-lived source leaks memory for every signal derived from it.
 import { sharedAbortController } from './shared-abort.ts'
 
 type Sources = readonly (AbortSignal | undefined)[]
 
-/** All share one listener: Node.js warns when a caller's signal has more than ten. */
+/** The linked signals of one source. They share a listener, because Node.js warns about more than ten. */
 class Followers extends Set<LinkedSignal> {
   handleEvent({ target }: Event): void {
     for (const follower of this) follower.abort((target as AbortSignal).reason)
   }
 }
 
+/** Keyed by the source signal, which belongs to the caller. */
 const followersOf = new WeakMap<AbortSignal, Followers>()
 
-/** Fires with the first of its sources. They keep it in memory until then, or until it is released. */
+/** A signal that fires with the first of its sources. They keep it in memory until then, or until `release`. */
 export class LinkedSignal {
   readonly #controller = sharedAbortController()
   readonly #sources: AbortSignal[] = []
@@ -47,7 +48,7 @@ export class LinkedSignal {
   }
 }
 
-/** For sources of which one fires when the signal's work is over. Otherwise use {@link withAnySignal}. */
+/** Combines signals. One must fire eventually, or the result leaks: otherwise use {@link withAnySignal}. */
 export function anySignal(sources: Sources): AbortSignal {
   return new LinkedSignal(sources).signal
 }
@@ -65,7 +66,7 @@ export async function withAnySignal<T>(
   }
 }
 
-/** The same for a sequence, each time it is read. The signal also fires when the reader stops. */
+/** Like {@link withAnySignal}, for each iteration of a sequence. The signal also fires when the reader stops. */
 export function eachWithAnySignal<T>(
   sources: Sources,
   items: (signal: AbortSignal) => AsyncIterable<T>,

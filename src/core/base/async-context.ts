@@ -2,7 +2,7 @@
 // That is wrong for work that serves other callers too, or outlives the call. Nothing here enables async hooks.
 import { AsyncLocalStorage, AsyncResource, executionAsyncResource } from 'node:async_hooks'
 
-/** A property of `globalThis` while `simulate` runs: the storage that names the process. Detached work keeps it. */
+/** A key of `globalThis` while `simulate` runs. It holds the storage that names the simulated process. */
 export const processStorageKey = Symbol.for('althing.process-storage')
 
 /** Runs work in a context that was captured earlier. */
@@ -10,23 +10,23 @@ export type AsyncContext = <T>(work: () => T) => T
 
 const resourceOptions = { requireManualDestroy: true }
 const empty = emptyResource()
-/** Contexts are immutable frames, as they are by default from Node.js 24 on. */
+/** True if contexts are immutable frames, as they are by default from Node.js 24 on. */
 const hasFrames =
   !('_propagate' in AsyncLocalStorage.prototype) &&
   Object.getOwnPropertySymbols(empty).some(({ description }) => description === 'context_frame')
-const kept: AsyncLocalStorage<unknown>[] = []
+const keptStorages: AsyncLocalStorage<unknown>[] = []
 
-/** A storage that detached work keeps. For a server that gives each request services of its own. Call it once per module. */
+/** Creates a storage that survives {@link detached}, for per-request services. Call it once per module. */
 export function keptStorage<Value>(): AsyncLocalStorage<Value> {
   const storage = new AsyncLocalStorage<Value>()
-  kept.push(storage)
+  keptStorages.push(storage)
   return storage
 }
 
-/** Runs shared, batched or background work in no caller's context: no deadline, signal, trace or `AsyncLocalStorage`. */
+/** Runs shared or background work outside the caller's context: no deadline, trace or `AsyncLocalStorage`. */
 export function detached<T>(work: () => T): T {
   const storage = Reflect.get(globalThis, processStorageKey) as AsyncLocalStorage<unknown> | undefined
-  return runIn(empty, kept.reduce(keeping<T>, keeping(work, storage)))
+  return runIn(empty, keptStorages.reduce(keeping<T>, keeping(work, storage)))
 }
 
 function keeping<T>(work: () => T, storage: AsyncLocalStorage<unknown> | undefined): () => T {
@@ -34,13 +34,13 @@ function keeping<T>(work: () => T, storage: AsyncLocalStorage<unknown> | undefin
   return storage === undefined || value === undefined ? work : () => storage.run(value, work)
 }
 
-/** The caller's context, for its own work that waits in a queue and is started by another caller. */
+/** Captures the caller's context, for work that waits in a queue and is later started by another caller. */
 export function captureContext(): AsyncContext {
   const resource = newResource()
   return (work) => runIn(resource, work)
 }
 
-/** Whether the code after an `await` may call `enterWith`. If promise hooks were off, it would write to a shared resource. */
+/** Whether code after an `await` may call `enterWith`. Without promise hooks it would write to a shared resource. */
 export function hasOwnContext(): boolean {
   return hasFrames || executionAsyncResource() instanceof Promise
 }
@@ -54,7 +54,7 @@ function newResource(): AsyncResource {
   return new AsyncResource('althing.Context', resourceOptions)
 }
 
-/** A request may be the first to import this module, and Node.js has no public way to leave all storages. */
+/** Creates an empty context by hand: a request may import this module, and no public API leaves all storages. */
 function emptyResource(): AsyncResource {
   const resource = newResource()
   for (const key of Object.getOwnPropertySymbols(resource))

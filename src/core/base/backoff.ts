@@ -4,7 +4,7 @@ export interface BackoffRange {
   readonly maxMs: number
 }
 
-/** Pauses that double with each failure. Up to half of a pause is random, so that many callers do not return at once. */
+/** Exponential backoff with jitter. Up to half of each pause is random, so that callers do not retry together. */
 export class Backoff {
   readonly #range: BackoffRange
   readonly #random: { float(): number }
@@ -20,18 +20,18 @@ export class Backoff {
     return backoffMs(this.#random, this.#range, this.#failures++)
   }
 
-  /** An attempt succeeded. */
+  /** Call this after a success. */
   reset(): void {
     this.#failures = 0
   }
 }
 
-/** The pause after `failures` earlier failures in a row: 0 for the first one. */
+/** Returns the pause after a failure. `failures` counts the earlier ones in a row, so it starts at 0. */
 export function backoffMs(random: { float(): number }, range: BackoffRange, failures: number): number {
   return doubledMs(range, failures) * (0.5 + random.float() / 2)
 }
 
-/** The first pause, doubled so many times, and no longer than the longest. */
+/** Returns `minMs` doubled `times` times, up to `maxMs`. */
 export function doubledMs({ minMs, maxMs }: BackoffRange, times: number): number {
   return Math.min(maxMs, minMs * 2 ** Math.min(times, 30))
 }

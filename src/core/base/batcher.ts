@@ -1,20 +1,20 @@
 export interface BatcherOptions<Item> {
-  /** Batches in flight at once. */
+  /** The maximum number of batches in flight. */
   readonly lanes: number
-  /** Of one batch. A larger item is a batch by itself. */
+  /** The size limit of a batch. A larger item is a batch by itself. */
   readonly bytesMax?: number
   bytesOf?(item: Item): number
-  /** How many of the first items may share a batch: at least one. */
+  /** Returns how many of the first items may share a batch: at least one. */
   maxCount(items: readonly Item[]): number
   /** Calls `start` later. Items that arrive until then share a batch. */
   defer(start: () => void): void
   /** Holds batches back although a lane is free. Call `schedule` when the reason has ended. */
   isHeld?(inFlight: number): boolean
-  /** Never rejects. A lane has one batch at a time. */
+  /** Sends one batch, and never rejects. A lane has one batch at a time. */
   run(items: Item[], lane: number): Promise<void>
 }
 
-/** Sends waiting items in order, in batches that grow while all lanes are busy. Its owner bounds `length` and `bytes`. */
+/** Sends items in order, in batches that grow while all lanes are busy. Its owner must bound `length` and `bytes`. */
 export class Batcher<Item> {
   readonly #options: BatcherOptions<Item>
   readonly #items: Item[] = []
@@ -41,7 +41,7 @@ export class Batcher<Item> {
     this.schedule()
   }
 
-  /** These items lead the next batch. */
+  /** Returns items to the front of the queue. */
   putBack(items: readonly Item[]): void {
     for (const item of items) this.#bytes += this.#bytesOf(item)
     this.#items.unshift(...items)
@@ -55,7 +55,7 @@ export class Batcher<Item> {
     this.#bytes -= this.#bytesOf(item)
   }
 
-  /** Returns the items that were waiting. */
+  /** Empties the queue, and returns the items that were waiting. */
   clear(): Item[] {
     this.#bytes = 0
     return this.#items.splice(0)
@@ -86,10 +86,10 @@ export class Batcher<Item> {
     const maxCount = Math.min(this.length, this.#options.maxCount(this.#items))
     let count = 0
     for (let bytes = 0; count < maxCount; count++) {
-      const more = this.#bytesOf(this.#items[count] as Item)
-      bytes += more
+      const itemBytes = this.#bytesOf(this.#items[count] as Item)
+      bytes += itemBytes
       if (count > 0 && bytes > bytesMax) break
-      this.#bytes -= more
+      this.#bytes -= itemBytes
     }
     return this.#items.splice(0, count)
   }

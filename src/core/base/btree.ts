@@ -101,10 +101,7 @@ export class BTree<K extends string | number, V> {
     return Math.max(0, (end === null ? this.size : this.rank(end)) - this.rank(from))
   }
 
-  /**
-   * Visits the entries with `from <= key < end` in ascending order, until `visit` returns false. `visit` must
-   * not modify the map.
-   */
+  /** Visits `from <= key < end` in ascending order, until `visit` returns false. It must not modify the map. */
   scan(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
     scanUp(this.#root, from, end, visit)
@@ -147,8 +144,8 @@ export class BTree<K extends string | number, V> {
 }
 
 /**
- * A leaf has `values`, one to each key. An inner node has `children`, one more than keys: every key below `children[i]` is smaller than `keys[i]`,
- * and every key below `children[i + 1]` is not.
+ * A leaf has one value for each key. An inner node has one more child than keys. Every key under `children[i]` is
+ * smaller than `keys[i]`, and no key under `children[i + 1]` is.
  */
 interface Node<K, V> {
   readonly owner: object
@@ -180,6 +177,7 @@ function childIndex<K, V>(node: Node<K, V>, key: K): number {
   return node.keys[at] === key ? at + 1 : at
 }
 
+/** Returns the node, or a private copy if it is shared with a clone. */
 function owned<K, V>(node: Node<K, V>, owner: object): Node<K, V> {
   if (node.owner === owner) return node
   return {
@@ -191,7 +189,7 @@ function owned<K, V>(node: Node<K, V>, owner: object): Node<K, V> {
   }
 }
 
-/** `node` is owned; it may come out with one key too many, which its parent (or the tree) splits off. */
+/** Inserts into a node that this tree owns. The node may end up one key too large; the caller then splits it. */
 function insert<K, V>(node: Node<K, V>, key: K, value: V, owner: object): V | undefined {
   const sizeBefore = node.size
   if (node.children === undefined) return insertInLeaf(node, key, value)
@@ -246,7 +244,7 @@ function totalSize<K, V>(nodes: readonly Node<K, V>[]): number {
   return size
 }
 
-/** `node` is owned and `key` is below it. It may come out with one key too few, which its parent makes up for. */
+/** Removes a key that exists under an owned node. The node may end up one key short; its parent then refills it. */
 function remove<K, V>(node: Node<K, V>, key: K, owner: object): V | undefined {
   node.size--
   if (node.children === undefined) {
@@ -262,7 +260,7 @@ function remove<K, V>(node: Node<K, V>, key: K, owner: object): V | undefined {
   return removed
 }
 
-/** Gives the child at `index` a key of a neighbour that can spare one, or else makes one node of the two. */
+/** Lets the child at `index` borrow a key from a neighbour, or else merges the two. */
 function refill<K, V>(parent: Node<K, V>, index: number, owner: object): void {
   const children = parent.children as Node<K, V>[]
   const left = children[index - 1]
@@ -315,7 +313,7 @@ function borrowFromRight<K, V>(parent: Node<K, V>, index: number, owner: object)
   child.size += moved
 }
 
-/** Makes one node of the children at `index` and `index + 1`. */
+/** Merges the children at `index` and `index + 1`. */
 function merge<K, V>(parent: Node<K, V>, index: number, owner: object): void {
   const children = parent.children as Node<K, V>[]
   const left = owned(children[index] as Node<K, V>, owner)

@@ -1,10 +1,10 @@
 /**
- * A byte string held as a JavaScript string: one character per byte, each in 0..255 (latin1). The order of two such
- * strings under `<` is the bytewise order of their bytes, so they serve as keys of ordered maps without decoding.
+ * Bytes held in a string, one character per byte (latin1). Such strings compare in bytewise order under `<`, so they
+ * serve as keys of ordered maps without decoding.
  */
 export type ByteString = string
 
-/** V8 keeps an array of up to so many bytes in its heap. Native code first moves it out, which costs more than a loop over it. */
+/** V8 keeps arrays up to this size in its heap. Native code must move them out, which costs more than a loop. */
 const maxInHeapBytes = 64
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -15,7 +15,7 @@ export function byteStringFromText(text: string): ByteString {
   return notAscii.test(text) ? byteStringFromBytes(encoder.encode(text)) : text
 }
 
-/** Scratch space: a new array for each text would cost more than the rest. */
+/** Scratch arrays by length. Allocating one for each text would cost more than the decoding. */
 const codesOfLength: (number[] | undefined)[] = Array.from({ length: maxInHeapBytes + 1 })
 
 /** Decodes UTF-8. Throws a `TypeError` when the bytes are not valid UTF-8. */
@@ -66,8 +66,8 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 }
 
 /**
- * The end of the half-open range of all keys that start with `prefix`: the smallest key greater than every one of them;
- * `undefined` when there is none (an empty prefix, or 0xff bytes only), which means "to the end of the key space".
+ * Returns the smallest key greater than all keys that start with `prefix`. If the prefix is empty or all 0xff, it
+ * returns `undefined`, which means the end of the key space.
  */
 export function prefixEnd(prefix: ByteString): ByteString | undefined {
   for (let last = prefix.length - 1; last >= 0; last--) {
@@ -88,7 +88,7 @@ export function prefixRange(prefix: ByteString): KeySpan {
   return { key: prefix, end: prefixEnd(prefix) as ByteString }
 }
 
-/** The same memory, with the methods of a Buffer. */
+/** Returns a `Buffer` view of the same memory. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -1,6 +1,6 @@
 /**
- * The callers of the current function, innermost first, and then the async functions that await them. It is V8's async
- * stack trace, which ends at a promise that is settled or has several consumers. Empty on other engines.
+ * Returns V8's async stack trace: the current function's callers, innermost first, then the functions that await
+ * them. It ends at a promise that is settled or has several consumers. It is empty on other JavaScript engines.
  */
 export function callSites(): NodeJS.CallSite[] {
   const settings = { stackTraceLimit: 200, prepareStackTrace: (_: Error, sites: NodeJS.CallSite[]) => sites }

@@ -6,14 +6,14 @@ const replacementBytes = { 'utf-8': 'efbfbd', 'utf-16le': 'fdff', 'utf-16be': 'f
 type Encoding = keyof typeof replacementBytes
 
 export interface DecodedText {
-  /** Without its byte-order mark. U+FFFD replaces invalid bytes. */
+  /** The text without its byte-order mark. U+FFFD replaces invalid bytes. */
   readonly text: string
   readonly encoding: 'UTF-8' | 'UTF-16'
   /** The offset of the first invalid character or NUL. Absent if there is none. */
   readonly wrongAt?: number
 }
 
-/** Reads UTF-8 or UTF-16. Code pages such as Windows-1252 look alike, so they count as invalid UTF-8. */
+/** Decodes a file as UTF-8 or UTF-16. Code pages such as Windows-1252 cannot be told apart, so they are invalid. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const encoding = encodingOf(bytes)
   const text = new TextDecoder(encoding, { ignoreBOM: true }).decode(bytes)

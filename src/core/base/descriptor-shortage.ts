@@ -1,4 +1,4 @@
-/** Whether this process or machine had no free file descriptor. That passes, and says nothing about the file or the peer. */
+/** Whether the error means that no file descriptor was free. That is temporary, and no fault of the file or peer. */
 export function isDescriptorShortage(error: unknown, depth = 8): boolean {
   if (typeof error !== 'object' || error === null || depth === 0) return false
   const { code, cause } = error as { readonly code?: unknown; readonly cause?: unknown }

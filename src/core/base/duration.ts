@@ -1,10 +1,10 @@
-/** A length of time: a number of milliseconds, or a text with units: `'250ms'`, `'30s'`, `'5 min'`, `'1h30m'`, `'7 days'`. */
+/** A length of time: milliseconds, or a string such as `'250ms'`, `'30s'`, `'5 min'`, `'1h30m'` or `'7 days'`. */
 export type Duration = number | string
 
-/** What a message says where a text is no {@link Duration}. */
+/** Describes a valid {@link Duration} in error messages. */
 export const durationForm = "a length of time such as '500ms', '30s', '5 min' or '1h30m'"
 
-/** From the longest to the shortest. */
+/** The units, from longest to shortest. */
 const unitMs: Readonly<Record<string, number>> = {
   w: 604_800_000,
   d: 86_400_000,
@@ -24,21 +24,18 @@ const unitNames: Readonly<Record<string, RegExp>> = {
   ms: /^(ms|msecs?|millis|milliseconds?)$/i,
 }
 
-const part = /(\d+(?:\.\d+)?|\.\d+) ?([a-z]+) ?/gi
-/** Nearly all texts are like `'30s'`, and many come with every call. */
+const amountWithUnit = /(\d+(?:\.\d+)?|\.\d+) ?([a-z]+) ?/gi
+/** The fast path: nearly all durations look like `'30s'`, and many are parsed on every call. */
 const shortForm = /^(\d{1,6})(ms|[smhdw])$/
 
-/**
- * Milliseconds of `duration`; `undefined` when it is neither a finite number >= 0 nor a text of the stated form. Of several units the longer comes first,
- * and each once.
- */
+/** Returns the milliseconds, or `undefined` if invalid or negative. Units must descend, and may not repeat. */
 export function parseDurationMs(duration: Duration): number | undefined {
   if (typeof duration === 'number') return Number.isFinite(duration) && duration >= 0 ? duration : undefined
   if (typeof duration !== 'string') return undefined
   const short = shortForm.exec(duration)
   if (short !== null) return Number(short[1]) * (unitMs[short[2] as string] as number)
   const text = duration.trim()
-  const parts = [...text.matchAll(part)]
+  const parts = [...text.matchAll(amountWithUnit)]
   if (text === '' || parts.map(([all]) => all).join('') !== text) return undefined
   let ms = 0
   let formerUnitMs = Number.POSITIVE_INFINITY
@@ -53,7 +50,7 @@ export function parseDurationMs(duration: Duration): number | undefined {
   return Number(ms.toFixed(3))
 }
 
-/** A short text for people: `850ms`, `1.5s`, `3m 20s`, `2h 5m`, `4d 1h`. {@link parseDurationMs} reads it. */
+/** Formats a duration for people: `850ms`, `1.5s`, `3m 20s`, `2h 5m`, `4d 1h`. {@link parseDurationMs} reads it. */
 export function formatDurationMs(ms: number): string {
   if (ms < 1_000) return `${Math.round(ms)}ms`
   if (ms < 60_000) return `${Math.round(ms / 100) / 10}s`

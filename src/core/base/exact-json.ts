@@ -1,4 +1,5 @@
-// JSON that keeps all digits of a `bigint`, and notices what `JSON.stringify` would lose.
+// JSON that round-trips what `JSON.stringify` would lose: bigints, dates, buffers and collections. It marks such
+// values with tabs, which other parsers read as white space, and reports the parts that it cannot keep.
 import { isDate, isError } from './any-realm.ts'
 import { hiddenStateOf } from './hidden-state.ts'
 import { markedCollection, markedNumber, markOfCollection, markOfItems, markOfNumber } from './marked-json.ts'
@@ -27,7 +28,7 @@ const dateMark = ' \t'
 const bufferStart = `{"type":"Buffer"${dateMark},"data":`
 /** Follows a small `bigint` where plain digits are a number. */
 const bigintMark = '\t \t'
-/** The dates, buffers and collections that were read with their marks. */
+/** The user's dates, buffers and collections that were parsed from marked JSON. They are written back marked. */
 const keptParts = new WeakSet<object>()
 
 export function keepsTypes(dialect: JsonDialect): boolean {
@@ -40,10 +41,10 @@ export function withoutTypes(dialect: JsonDialect): DateDialect {
 
 /** Whether this dialect writes `date` so that it comes back as a `Date`. */
 export function keepsDate(dialect: DateDialect, date: Date): boolean {
-  return dialect === 'dated' || marks(dialect, date)
+  return dialect === 'dated' || shouldMark(dialect, date)
 }
 
-function marks(dialect: DateDialect, part: object): boolean {
+function shouldMark(dialect: DateDialect, part: object): boolean {
   return dialect.endsWith('+dates') || (readsDates(dialect) && keptParts.has(part))
 }
 
@@ -60,11 +61,11 @@ function baseOf(dialect: DateDialect): BaseDialect {
 /** A part of a value that would not come back as it is. */
 export interface Misfit {
   /**
-   * `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON for it.
-   * `small-bigint`: only Althing's own dialects keep its type.
+   * `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON
+   * for it. `small-bigint`: only Althing's own dialects keep its type.
    */
   readonly kind: 'converted' | 'lost' | 'unwritable' | 'small-bigint'
-  /** `.orders[3].at` */
+  /** The path to the part, such as `.orders[3].at`. */
   readonly place: string
   readonly part: unknown
   readonly shown: string
@@ -74,7 +75,10 @@ export interface Misfit {
 const maxPlainDepth = 64
 const boxes: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt'])
 
-/** Empty where `JSON.stringify` gives `undefined`. `onMisfit` refuses a part by throwing. An unwritable part throws a `TypeError` otherwise. */
+/**
+ * Writes JSON, or '' where `JSON.stringify` gives `undefined`. `onMisfit` may refuse a part by throwing. Otherwise
+ * only an unwritable part throws, with a `TypeError`.
+ */
 export function exactJson(
   value: unknown,
   dialect: JsonDialect = 'internal',
@@ -100,7 +104,7 @@ export function isPlainJson(value: unknown, depth = 0): boolean {
   return true
 }
 
-/** An upper bound of the bytes of plain JSON, which costs much less than writing it. `Infinity` for any other value. */
+/** A cheap upper bound on the size of a plain value's JSON. Returns `Infinity` for any other value. */
 export function maxJsonBytes(value: unknown, depth = 0): number {
   if (typeof value === 'string') return 6 * value.length + 3
   if (typeof value !== 'object' || value === null) return isPlainJson(value) ? 26 : Infinity
@@ -119,7 +123,7 @@ export function maxJsonBytes(value: unknown, depth = 0): number {
   return bytes
 }
 
-/** As {@link isPlainJson}, and freezes each plain part on the way. It leaves the inside of a frozen object as it is. */
+/** Like {@link isPlainJson}, and freezes each plain part. It leaves the inside of a frozen object as it is. */
 export function freezeIfPlain(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object' || Object.isFrozen(value)) return isPlainJson(value, depth)
   if (depth > maxPlainDepth || hasToJson(value)) return false
@@ -134,7 +138,7 @@ export function freezeIfPlain(value: unknown, depth = 0): boolean {
   return true
 }
 
-function isOwn(dialect: DateDialect): boolean {
+function isInternalDialect(dialect: DateDialect): boolean {
   const base = baseOf(dialect)
   return base === 'internal' || base === 'lossless'
 }
@@ -154,7 +158,7 @@ function withArticle(name: string): string {
 
 class JsonWriter {
   readonly #dialect: DateDialect
-  /** Also inside a collection that was read with its mark. */
+  /** Also true inside a collection that was read with its mark. */
   #keepsTypes: boolean
   readonly #onMisfit: ((misfit: Misfit) => void) | undefined
   readonly #containers: object[] = []
@@ -178,11 +182,11 @@ class JsonWriter {
         withArticle(tagOf(given)),
         'plain JSON data, such as the result of its toJSON()',
       )
-      // It is reported even so, because state that must stay unchanged cannot freeze it.
+      // A buffer is kept, but was reported above even so: immutable state cannot freeze it.
       if (
         ArrayBuffer.isView(given) &&
         Buffer.isBuffer(given) &&
-        (this.#addsMarks || marks(this.#dialect, given))
+        (this.#addsMarks || shouldMark(this.#dialect, given))
       )
         return `${bufferStart}[${given.join()}]}`
       value = given.toJSON(String(this.#names.at(-1) ?? ''))
@@ -202,11 +206,11 @@ class JsonWriter {
     }
     if (baseOf(this.#dialect) === 'store' && Object.is(value, -0)) return '-0'
     const text = JSON.stringify(value)
-    if (isOwn(this.#dialect) || !isLongInteger(text)) return text
+    if (isInternalDialect(this.#dialect) || !isLongInteger(text)) return text
     return baseOf(this.#dialect) === 'store' ? value.toExponential() : `${text}\t`
   }
 
-  /** To dates and buffers that were not read with one. */
+  /** Whether to mark dates and buffers that were not read with a mark. */
   get #addsMarks(): boolean {
     return this.#dialect.endsWith('+dates') || (this.#keepsTypes && this.#dialect === 'dated')
   }
@@ -235,7 +239,7 @@ class JsonWriter {
         `${value}n`,
         'a bigint below 2^1024; store larger integers as strings',
       )
-    if (isOwn(this.#dialect)) return `${value}\t`
+    if (isInternalDialect(this.#dialect)) return `${value}\t`
     return isSmall && this.#keepsTypes ? `${value}${bigintMark}` : String(value)
   }
 
@@ -278,7 +282,7 @@ class JsonWriter {
     return `{${text}}`
   }
 
-  /** A `Map` is its pairs. Other programs, such as the users of the HTTP API, get them without the mark. */
+  /** Writes a collection as an array of items or pairs. Foreign readers, such as HTTP clients, get no mark. */
   #items(value: Iterable<unknown>, tag: string): string {
     const wasKeeping = this.#keepsTypes
     const isMarked = wasKeeping || (this.#dialect !== 'quiet' && baseOf(this.#dialect) !== 'shared')
@@ -296,7 +300,7 @@ class JsonWriter {
     return `[${isMarked ? markOfItems(tag) : ''}${texts.join(',')}]`
   }
 
-  /** The items by their index, which is how `JSON.stringify` writes a typed array. `undefined` if it cannot be kept. */
+  /** Writes a collection as an object by index, like a typed array in JSON. `undefined` if it cannot be kept. */
   #collection(value: object, tag: string): string | undefined {
     const mark = markOfCollection(tag)
     if (mark === '') return undefined
@@ -336,22 +340,22 @@ function isLongInteger(text: string): boolean {
   return text.length >= 16 && /^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))
 }
 
-/** A marked buffer, the start of a collection, a number, or a text with the colon that makes a name of it. */
+/** Matches a marked buffer, the start of a collection, a number, or a string with an optional colon. */
 const token =
   /\{"type":"Buffer" \t,"data":\[[\d,]*\]\}|\[\t {1,13}\t\]?|"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
 const isoDate = /^"[+-]?\d+-\d\d-\d\dT[\d:.]{12}Z"$/
-/** Only these can be numbers that JavaScript cannot hold. */
-const suspicious = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
-/** In a short text, a look at the parsed numbers costs less than that search. */
+/** Matches the numbers that JavaScript may be unable to hold. */
+const hugeNumber = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
+/** Up to this length, walking the parsed value costs less than searching the text for such numbers. */
 const maxWalkedChars = 512
 
-/** A fraction is the nearest number, as everywhere in JavaScript. Throws a `SyntaxError`, and a `RangeError` for a number that would become `Infinity`. */
+/** Parses JSON. Fractions round as usual. Throws a `SyntaxError`, or a `RangeError` for a number that overflows. */
 export function parseExactJson(text: string, dialect: DateDialect = 'internal'): unknown {
   const value = JSON.parse(text) as unknown
-  if (isOwn(dialect)) return text.includes('\t') ? withMarkedParts(text, dialect) : value
+  if (isInternalDialect(dialect)) return text.includes('\t') ? withMarkedParts(text, dialect) : value
   if (readsDates(dialect) && text.includes('\t')) return withMarkedParts(text, dialect)
   if (text.length <= maxWalkedChars && !hasHugeNumber(value)) return value
-  return suspicious.test(text) ? withMarkedParts(text, dialect) : value
+  return hugeNumber.test(text) ? withMarkedParts(text, dialect) : value
 }
 
 function hasHugeNumber(value: unknown): boolean {
@@ -362,13 +366,13 @@ function hasHugeNumber(value: unknown): boolean {
   return false
 }
 
-/** Sends such numbers past `JSON.parse` as texts that begin with a NUL; a text that has one there itself gets a second. */
+/** Smuggles marked values through `JSON.parse` as strings that start with NUL. A real leading NUL is doubled. */
 function withMarkedParts(text: string, dialect: DateDialect): unknown {
   const marked = text.replace(token, (part: string, colon: string | undefined, at: number) => {
     if (colon !== undefined) return part
     if (part.startsWith('[')) return readsDates(dialect) ? itemsStart(part) : part
     const hasTab = text[at + part.length] === '\t'
-    if (hasTab && isOwn(dialect) && isoDate.test(part)) return `"\\u0000d${part.slice(1)}`
+    if (hasTab && isInternalDialect(dialect) && isoDate.test(part)) return `"\\u0000d${part.slice(1)}`
     if (text.startsWith(dateMark, at + part.length) && readsDates(dialect) && isoDate.test(part))
       return `"\\u0000k${part.slice(1)}`
     if (part.startsWith(bufferStart))
@@ -376,7 +380,8 @@ function withMarkedParts(text: string, dialect: DateDialect): unknown {
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
     if (!Number.isFinite(Number(part)))
       throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
-    const isByTab = isOwn(dialect) || (readsDates(dialect) && text.startsWith(bigintMark, at + part.length))
+    const isByTab =
+      isInternalDialect(dialect) || (readsDates(dialect) && text.startsWith(bigintMark, at + part.length))
     if (!(isByTab ? /^-?\d+$/.test(part) : isLongInteger(part))) return part
     const isNumber = isByTab ? !hasTab : hasTab && String(Number(part)) === part
     return isNumber ? part : `"\\u0000${part}"`
@@ -398,19 +403,20 @@ function markAsText(_: string, end: string, { length }: string): string {
 }
 
 function revived(_: string, part: unknown): unknown {
-  if (Array.isArray(part) && typeof part[0] === 'function') return kept(part[0](part.slice(1)) as object)
+  if (Array.isArray(part) && typeof part[0] === 'function')
+    return rememberMarked(part[0](part.slice(1)) as object)
   if (typeof part === 'object' && part !== null && 'build' in part && typeof part.build === 'function')
     return part.build(Object.values(part).slice(0, -1))
   if (typeof part !== 'string' || !part.startsWith('\0')) return part
   if (part[1] === 'd') return new Date(part.slice(2))
-  if (part[1] === 'b') return kept(Buffer.from(JSON.parse(part.slice(2)) as number[]))
-  if (part[1] === 'k') return kept(new Date(part.slice(2)))
+  if (part[1] === 'b') return rememberMarked(Buffer.from(JSON.parse(part.slice(2)) as number[]))
+  if (part[1] === 'k') return rememberMarked(new Date(part.slice(2)))
   if (part[1] === 'n') return markedNumber(Number(part.slice(2)))
   if (part[1] === 'c') return (items: unknown[]) => markedCollection(Number(part.slice(2)), items)
   return part[1] === '\0' ? part.slice(1) : BigInt(part.slice(1))
 }
 
-function kept(part: object): object {
+function rememberMarked(part: object): object {
   keptParts.add(part)
   return part
 }

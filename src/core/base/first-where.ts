@@ -1,4 +1,4 @@
-/** The lowest index below `length` for which `holds` is true, or `length`. It must be false up to some index, and true from there on. */
+/** Binary search: the lowest index at which `holds` is true, or `length`. Once true, `holds` must stay true. */
 export function firstWhere(length: number, holds: (index: number) => boolean): number {
   let low = 0
   let high = length

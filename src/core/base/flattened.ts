@@ -1,4 +1,4 @@
-/** As `items.flatMap(partsOf)`, which takes several times as long. For the paths of every lock and job. */
+/** Like `items.flatMap(partsOf)`, but several times faster. It is on the hot path of every lock and job. */
 export function flattened<Item, Part>(
   items: readonly Item[],
   partsOf: (item: Item) => readonly Part[],

@@ -1,6 +1,6 @@
 import { visibleText } from './visible-text.ts'
 
-/** Columns of text, two spaces apart; numbers stand at the right. The first row is the head. */
+/** Formats rows as text columns, two spaces apart, with numbers aligned right. The first row is the header. */
 export function formatTable(rows: readonly (readonly (string | number)[])[]): string {
   const shown = rows.map((row) => row.map((cell) => (typeof cell === 'number' ? cell : cellText(cell))))
   const widths = (shown[0] ?? []).map((_, column) => Math.max(...shown.map((row) => lengthOf(row[column]))))
@@ -13,7 +13,7 @@ export function formatTable(rows: readonly (readonly (string | number)[])[]): st
   return `${lines.join('\n')}\n`
 }
 
-/** A text that cannot end the row, nor pass for two columns: of several spaces the first ones are escaped. */
+/** Escapes line ends and repeated spaces, so that a cell cannot end the row or pass for two columns. */
 function cellText(text: string): string {
   return visibleText(text).replace(/ (?= )/g, '\\x20')
 }

@@ -1,4 +1,4 @@
-/** The items by what `keyOf` says of each. Groups and their items keep the order in which they come. */
+/** Groups items by key, like `Map.groupBy`. Groups and their items keep their original order. */
 export function grouped<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
   const groups = new Map<Key, Item[]>()
   for (const item of items) {

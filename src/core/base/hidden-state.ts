@@ -1,6 +1,6 @@
 // JSON drops a class's #private fields. Reflection cannot see them either, so this reads the source of the class.
 
-/** A field, but not the call of a private method. Compilers for older targets replace the former with a helper. */
+/** Matches the use of a private field, but not a private method call. Older targets compile it to a helper. */
 const privateField = /\bthis\.#[\w$]+(?![\w$(])|[Pp]rivate_?(?:[Ff]ield_?)?[GgSs]et\b/
 
 const commentOrString = /\/\/.*|\/\*[^]*?\*\/|(['"])(?:\\.|(?!\1).)*\1/g
@@ -11,9 +11,10 @@ interface ClassTraits {
 }
 
 const plain: ClassTraits = { hasFields: false, hasGetter: false }
+/** A cache by the prototypes of the user's classes. */
 const traitsByPrototype = new WeakMap<object, ClassTraits>()
 
-/** `data`: private fields are all that the value has, or a getter shows one. `aside`: they exist beside public fields. */
+/** Classifies private fields. `data`: they are all that the value has, or a getter shows one. `aside`: otherwise. */
 export function hiddenStateOf(value: unknown): 'none' | 'aside' | 'data' {
   if (typeof value !== 'object' || value === null) return 'none'
   const { hasFields, hasGetter } = traitsOf(Object.getPrototypeOf(value) as object | null)

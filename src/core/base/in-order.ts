@@ -1,4 +1,4 @@
-/** Runs pieces of work one after the other. A failure is its caller's, and holds up no later one. */
+/** Runs async tasks one after the other. A failure rejects only its own caller, and later tasks still run. */
 export class InOrder {
   #last: Promise<unknown> = Promise.resolve()
 
@@ -8,7 +8,7 @@ export class InOrder {
     return result
   }
 
-  /** Resolves when all that was given so far has ended. Never rejects. */
+  /** Resolves when all tasks added so far have ended. Never rejects. */
   get idle(): Promise<unknown> {
     return this.#last
   }

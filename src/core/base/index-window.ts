@@ -3,8 +3,8 @@ import { assert } from './assert.ts'
 const minCapacity = 64
 
 /**
- * Values under whole numbers that lie close together and move up all the time: a window over a sequence, such as the entries of a log that are under way. Takes room
- * for the distance between the lowest and the highest. For why it is no `Map` see {@link SlotTable}.
+ * A ring buffer of values by index, for indexes that are close together and keep rising, such as log entries in
+ * flight. Its memory grows with the span of the indexes. See {@link SlotTable} for why it is not a `Map`.
  */
 export class IndexWindow<T> {
   #slots: (T | undefined)[] = newSlots(minCapacity)
@@ -22,7 +22,6 @@ export class IndexWindow<T> {
     return this.#slots[this.#slotOf(index)]
   }
 
-  /** Puts `value` in the place of what was there. */
   set(index: number, value: T): void {
     assert(Number.isSafeInteger(index) && index >= 0, 'an index is a whole number', { index })
     if (this.#size === 0) {
@@ -39,7 +38,7 @@ export class IndexWindow<T> {
     this.#slots[slot] = value
   }
 
-  /** Removes and returns what is at `index`. */
+  /** Removes and returns the value at `index`. */
   take(index: number): T | undefined {
     const value = this.get(index)
     if (value === undefined) return undefined

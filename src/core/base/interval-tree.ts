@@ -1,8 +1,9 @@
 import { mixBits } from './mix-bits.ts'
 
 /**
- * Half-open intervals `start <= x < end` (`end: null` is beyond everything), each with a value, of which those that contain a point are found in logarithmic time plus their number
- * (an interval tree after Cormen et al., chapter 14.3, on a treap: Seidel and Aragon, 1996). The priorities follow from the order of insertion, so that a run can be repeated.
+ * An interval tree on a treap (Cormen et al., chapter 14.3; Seidel and Aragon, 1996). It maps half-open intervals
+ * `start <= x < end` to values; `end: null` is unbounded. It finds the k intervals that contain a point in O(log n +
+ * k). Priorities follow from the insertion order, so that runs are reproducible.
  */
 export class IntervalTree<K extends string | number, V> {
   #root: Node<K, V> | undefined

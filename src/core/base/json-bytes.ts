@@ -5,7 +5,7 @@ export function jsonBytes(value: unknown, dialect?: JsonDialect): Uint8Array {
   return bytesFromText(exactJson(value, dialect))
 }
 
-/** The object that the bytes are as JSON; `undefined` when they are none. Its fields may be anything: look at those that matter. */
+/** Parses bytes as a JSON object, or returns `undefined`. The fields are not validated: check those that you use. */
 export function objectFromBytes<T extends object>(
   bytes: Uint8Array,
   dialect?: DateDialect,

@@ -1,15 +1,15 @@
-let underWayCount = 0
+let loadingCount = 0
 
-/** Loads a module when it is first needed. The simulator lets no time pass meanwhile: reading files takes real time, another in each run. */
+/** Loads a module on first use. The simulator stops its clock meanwhile, since real load times vary between runs. */
 export async function lateModule<Module>(load: () => Promise<Module>): Promise<Module> {
-  underWayCount++
+  loadingCount++
   try {
     return await load()
   } finally {
-    underWayCount--
+    loadingCount--
   }
 }
 
 export function isModuleLoading(): boolean {
-  return underWayCount > 0
+  return loadingCount > 0
 }

@@ -1,9 +1,6 @@
 import { sharedAbortController } from './shared-abort.ts'
 
-/**
- * An abort signal that is created on first use. Signals are expensive, and most holders of a lock or job
- * never read theirs.
- */
+/** An abort signal that is created on first use. Signals are expensive, and most holders never read theirs. */
 export class LazySignal {
   #controller: AbortController | undefined
   #fired: { readonly reason: unknown } | undefined
@@ -23,10 +20,7 @@ export class LazySignal {
     return this.#fired
   }
 
-  /**
-   * Registers the owner's listener, which runs before those of {@link signal}, or immediately if it has
-   * already fired.
-   */
+  /** Sets the owner's listener. It runs before those of {@link signal}, or at once if that has already fired. */
   listen(listener: (reason: unknown) => void): void {
     this.#listener = listener
     if (this.#fired !== undefined) listener(this.#fired.reason)

@@ -1,6 +1,6 @@
 const maxListeners = 64
 
-/** Listeners beyond the first few share one. */
+/** The listeners of one signal beyond {@link maxListeners}. They share a single real listener. */
 class Overflow extends Set<() => void> {
   directCount = 0
 
@@ -9,9 +9,10 @@ class Overflow extends Set<() => void> {
   }
 }
 
+/** Keyed by the signal, which belongs to the caller. */
 const overflows = new WeakMap<AbortSignal, Overflow>()
 
-/** Returns the function that removes the listener. Node.js scans a signal's listeners on each add, which makes a burst quadratic. */
+/** Adds an abort listener, and returns its remover. Plain adds are quadratic in a burst: Node.js scans on each. */
 export function listenForAbort(signal: AbortSignal, listener: () => void): () => void {
   const overflow = overflows.get(signal) ?? new Overflow()
   if (overflow.directCount === 0) overflows.set(signal, overflow)

@@ -1,4 +1,5 @@
-// Values that JSON lacks. The length of a mark is a position in one of these lists, so only append to them.
+// The white-space marks by which exact-json.ts tags values that JSON lacks. A mark's length is a position in one of
+// these lists, so only append to them.
 
 const numbers = [Number.NaN, Infinity, -Infinity]
 const collections = [
@@ -26,7 +27,7 @@ export function markOfCollection(className: string): string {
   return '\t'.repeat(1 + collections.findIndex(({ name }) => name === className))
 }
 
-/** Follows the `[` of a collection's items: spaces between two tabs, which no formatter writes. Empty for a class that is not listed. */
+/** The mark after a collection's `[`: spaces between tabs, which no formatter writes. Empty for other classes. */
 export function markOfItems(className: string): string {
   const { length } = markOfCollection(className)
   return length === 0 ? '' : `\t${' '.repeat(length)}\t`

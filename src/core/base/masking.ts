@@ -6,21 +6,21 @@ export const mask = '***'
 
 const secretNames =
   'pass(?:word|wd|phrase)|secret|token|credentials?|authorization|cookie|(?:api|private|access|secret)[-_]?key|webhook(?:[-_]?url)?'
-/** A run's random values follow from its seed. */
+/** `seed` is secret too, since a run's random values follow from it. */
 const secretName = new RegExp(`(?:${secretNames}|^seed)$`, 'i')
 const secretParameter = new RegExp(`(?:${secretNames}|signature)$|^(?:key|sig|code|auth|otp)$`, 'i')
 const secretJsonField = new RegExp(String.raw`((?:${secretNames})":\s*")(?:[^"\\]|\\.){1,4096}`, 'gi')
 const targetName = /^(?:url|url\.path|http\.target)$/
-/** A caller needs these to ask for the next page, or for one item of a list. */
+/** Fields that a caller needs to ask for the next page, or for one item of a list. */
 const identityName = /^(?:id|key|name|cursor|next|after)$/
 const errorFields = ['name', 'message', 'stack', 'code', 'cause', 'errors']
 const settingFields: ReadonlySet<string> = new Set(['value', 'before', 'after'])
 
 const minRandomChars = 16
-/** A number, or a word in any usual case with a short number behind it. */
+/** Matches a number, or a word in any usual case that ends with a short number. */
 const plainWord =
   /^(?:\d{0,20}|(?:[A-Z]{1,12}|[a-z]{0,20}(?:[A-Z][a-z]{2,19}|By|To|Of|In|On|Is|At|Up|Id|ID){0,8})\d{0,4})$/
-/** The host with its login, and the rest. A bracket or a full stop behind a URL belongs to the sentence. */
+/** Captures a URL's host with its login, and the rest. A trailing bracket or full stop belongs to the sentence. */
 const url = /(?<=\w:\/\/)(?!\/)([^\s"\\/?#]*)((?:[^\s"'<>\\]*[^\s"'<>\\).,;:])?)/g
 const maxDepth = 64
 const maxLoggedItems = 1_000
@@ -70,7 +70,7 @@ export function maskedText(text: string): string {
     )
 }
 
-/** As {@link maskedText}, and leaves out the middle of a long text. The end of a stack trace has its frames. */
+/** Like {@link maskedText}, and cuts out the middle of a long text. The end of a stack trace has its frames. */
 export function loggedText(text: string, maxChars = maxLoggedChars): string {
   if (text.length <= maxChars) return maskedText(text)
   const quarter = Math.floor((maxChars - 48) / 4)
@@ -78,7 +78,7 @@ export function loggedText(text: string, maxChars = maxLoggedChars): string {
   return maskedText(text.slice(0, 3 * quarter) + gap + text.slice(-quarter))
 }
 
-/** For a field of a log line, or an attribute of a span: masks the text if its name says that it is a secret or a path. */
+/** Masks a log field or span attribute whose name says that it is a secret or a path. */
 export function maskedByName(name: string, text: string): string {
   if (text !== '' && isSecretName(name)) return mask
   return targetName.test(name) && text.startsWith('/') ? maskedTarget(text) : text
@@ -128,7 +128,7 @@ class Masker {
       return this.#shortens && value.length > maxLoggedChars ? `${value.length} bytes` : value
     if (depth > maxDepth) return mask
     if (!this.#seen.has(value)) {
-      // A cycle finds the object itself.
+      // A cycle then resolves to the original object.
       this.#seen.set(value, value)
       this.#seen.set(value, this.#object(value, name, depth + 1))
     }
@@ -174,7 +174,7 @@ function fieldsOf(value: object): Map<string, unknown> {
   return fields
 }
 
-/** Of the same class, so that error trackers group an error as before. */
+/** Copies an object with its class, so that error trackers still group an error as before. */
 function copyOf(original: object, fields: readonly [string, unknown][]): object {
   const copy = isError(original) ? new Error() : {}
   for (const [name, value] of fields) {

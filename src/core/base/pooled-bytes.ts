@@ -3,18 +3,18 @@ const blockBytes = 4 * 1024
 const maxPooledBytes = 1024
 
 let block = new ArrayBuffer(0)
-let left = 0
+let freeBytes = 0
 
-/** A copy that shares its memory with those made just before and after. It is for values that are dropped in about the order of their making. */
+/** Copies bytes into a shared block. Use it for values that are dropped in about the order of their creation. */
 export function pooledCopy(bytes: Uint8Array): Uint8Array {
   const { length } = bytes
   if (length > maxPooledBytes) return new Uint8Array(bytes)
-  if (length > left) {
+  if (length > freeBytes) {
     block = new ArrayBuffer(blockBytes)
-    left = blockBytes
+    freeBytes = blockBytes
   }
-  left -= length
-  const copy = new Uint8Array(block, left, length)
+  freeBytes -= length
+  const copy = new Uint8Array(block, freeBytes, length)
   copy.set(bytes)
   return copy
 }

@@ -1,4 +1,4 @@
-/** The first `maxBytes` bytes of a body. The rest is cancelled, which frees its connection. */
+/** Reads the first `maxBytes` bytes of an HTTP body. The rest is cancelled, which frees the connection. */
 export async function readStart(
   body: AsyncIterable<Uint8Array> | null,
   maxBytes: number,

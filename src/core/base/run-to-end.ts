@@ -1,4 +1,4 @@
-/** Makes all the steps of a computation that could be made in pieces; its result. */
+/** Runs a generator to completion without pausing, and returns its result. */
 export function runToEnd<T>(steps: Iterator<unknown, T, undefined>): T {
   for (;;) {
     const step = steps.next()

@@ -1,12 +1,11 @@
 const minCapacity = 64
 
 /**
- * Values under numbers that the table gives out: each larger than the one before, none given twice. For what is added and taken away all the time.
- *
- * A `Map` does that badly in V8: see `transient.ts`, which is for keys of other kinds.
+ * Stores values under ids that it assigns: each is larger than the last, and none is reused. It suits entries that
+ * come and go all the time, which a `Map` handles badly in V8. `transient.ts` explains why.
  */
 export class SlotTable<T> {
-  /** Slot `id & mask`; an id whose slot is taken is never given out. */
+  /** A value is in the slot `id & mask`. An id whose slot is taken is skipped. */
   #values: (T | undefined)[] = newSlots(minCapacity)
   #ids = new Float64Array(minCapacity)
   #next = 1
@@ -16,7 +15,7 @@ export class SlotTable<T> {
     return this.#size
   }
 
-  /** Returns the number, greater than 0, under which `value` is kept. */
+  /** Stores the value, and returns its id, which is greater than 0. */
   add(value: T): number {
     if (this.#size * 2 >= this.#values.length) this.#grow()
     const mask = this.#values.length - 1
@@ -28,7 +27,7 @@ export class SlotTable<T> {
     return id
   }
 
-  /** A number for something that is not kept. */
+  /** Returns a fresh id without storing anything. */
   skip(): number {
     return this.#next++
   }
@@ -38,7 +37,7 @@ export class SlotTable<T> {
     return this.#ids[slot] === id ? this.#values[slot] : undefined
   }
 
-  /** Removes and returns what is kept under `id`. */
+  /** Removes and returns the value with this id. */
   take(id: number): T | undefined {
     const slot = id & (this.#values.length - 1)
     if (this.#ids[slot] !== id) return undefined
@@ -61,7 +60,7 @@ export class SlotTable<T> {
     return this.#values.filter((value) => value !== undefined)
   }
 
-  /** Removes and returns all, in the order in which they were added. */
+  /** Removes and returns all values, in the order in which they were added. */
   takeAll(): T[] {
     const kept = this.values()
     this.#values = newSlots(minCapacity)
@@ -76,7 +75,7 @@ export class SlotTable<T> {
     )
   }
 
-  /** Numbers with slots of their own have them in a table of twice the size too. */
+  /** Doubles the table. Ids that had distinct slots still have. */
   #grow(): void {
     const kept = this.#entries()
     const capacity = this.#values.length * 2

@@ -1,8 +1,8 @@
 import { types } from 'node:util'
 
 /**
- * For a value that is used later than it is given, since the user's code may change it meanwhile. Copies plain objects,
- * dates and collections, and drops undefined fields as JSON does. Parts below `levels` are shared, so a cycle ends.
+ * Copies a value that is used later than it is given, since the user's code may change it meanwhile. It covers plain
+ * objects, dates and collections, and drops undefined fields as JSON does. Deeper than `levels`, it shares.
  */
 export function snapshot(value: unknown, levels = 8): unknown {
   if (typeof value !== 'object' || value === null || levels === 0) return value

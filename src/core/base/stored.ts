@@ -1,7 +1,9 @@
-type Whole = string | number | boolean | bigint | null | undefined | Date | ArrayBufferView
+// Computes the type that a user's value has after a round trip through the store's JSON.
+
+type Leaf = string | number | boolean | bigint | null | undefined | Date | ArrayBufferView
 
 /** Spares the compiler a walk through recursive JSON types. */
-type Plain = Exclude<Whole, undefined> | readonly Plain[] | { readonly [name: string]: Plain | undefined }
+type Plain = Exclude<Leaf, undefined> | readonly Plain[] | { readonly [name: string]: Plain | undefined }
 
 type Dropped = symbol | ((...args: never) => unknown)
 
@@ -30,9 +32,9 @@ export type Stored<Value> = unknown extends Value
             ? Set<Item<Member>>
             : Value extends readonly unknown[]
               ? StoredList<Value>
-              : { [Name in keyof Value as Kept<Name, Value[Name]>]: Stored<Value[Name]> }
+              : { [Name in keyof Value as KeptName<Name, Value[Name]>]: Stored<Value[Name]> }
 
-type Kept<Name, Field> = Name extends symbol
+type KeptName<Name, Field> = Name extends symbol
   ? never
   : unknown extends Field
     ? Name

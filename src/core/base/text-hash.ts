@@ -1,6 +1,6 @@
 import { mixBits } from './mix-bits.ts'
 
-/** 32 bits of `text`, the same in every process and version. Other seeds give other hashes. */
+/** A 32-bit hash that is the same in every process and version. Other seeds give other hashes. */
 export function textHash(text: string, seed = 0): number {
   let hash = seed ^ text.length
   for (let at = 0; at < text.length; at++) {

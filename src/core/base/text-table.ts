@@ -1,16 +1,16 @@
-/** Of a slot: the hash, the number of its chunk from 1 on, and where its bytes start and end. */
-const fields = 4
+/** A slot has four integers: the hash, its chunk's number (0 if free), and the start and end of its bytes. */
+const slotWidth = 4
 const chunkBytes = { first: 512, max: 64 * 1024 }
-const none = new Int32Array(fields)
+const emptySlots = new Int32Array(slotWidth)
 
 /**
- * A map of texts that the garbage collector need not trace. Its memory is freed only as a whole.
- * Names have no tabs. The caller hashes them, so one hash serves several tables.
+ * A hash map of strings, stored in buffers that the garbage collector need not trace. Its memory is freed only as a
+ * whole. Names must have no tabs. The caller hashes them, so one hash serves several tables.
  */
 export class TextTable {
   size = 0
   readonly #chunks: Buffer[] = []
-  #slots = none
+  #slots = emptySlots
   #takenSlots = 0
   #usedBytes = 0
 
@@ -20,7 +20,7 @@ export class TextTable {
   }
 
   set(name: string, hash: number, value: string): void {
-    if (2 * (this.#takenSlots + 1) * fields > this.#slots.length) this.#grow()
+    if (2 * (this.#takenSlots + 1) * slotWidth > this.#slots.length) this.#grow()
     const at = this.#find(name, hash)
     const slots = this.#slots
     if (slots[at + 1] === 0) {
@@ -45,15 +45,15 @@ export class TextTable {
   }
 
   *names(): Generator<string> {
-    for (let at = 0; at < this.#slots.length; at += fields)
+    for (let at = 0; at < this.#slots.length; at += slotWidth)
       if (this.#slots[at + 2] !== this.#slots[at + 3]) yield this.#textAt(at).split('\t', 1)[0] as string
   }
 
-  /** The slot of the name, or the free one where it belongs. */
+  /** Returns the name's slot, or the free slot where it belongs. */
   #find(name: string | undefined, hash: number): number {
     const slots = this.#slots
     const mask = slots.length - 1
-    for (let at = (hash * fields) & mask; ; at = (at + fields) & mask) {
+    for (let at = (hash * slotWidth) & mask; ; at = (at + slotWidth) & mask) {
       if (slots[at + 1] === 0) return at
       if (slots[at] !== hash || name === undefined) continue
       // Decoded like the stored one, in case it has a lone surrogate.
@@ -79,11 +79,11 @@ export class TextTable {
 
   #grow(): void {
     const old = this.#slots
-    this.#slots = new Int32Array(Math.max(32 * fields, 2 * old.length))
-    for (let from = 0; from < old.length; from += fields) {
+    this.#slots = new Int32Array(Math.max(32 * slotWidth, 2 * old.length))
+    for (let from = 0; from < old.length; from += slotWidth) {
       if (old[from + 1] === 0) continue
       const to = this.#find(undefined, old[from] as number)
-      for (let i = 0; i < fields; i++) this.#slots[to + i] = old[from + i] as number
+      for (let i = 0; i < slotWidth; i++) this.#slots[to + i] = old[from + i] as number
     }
   }
 }

@@ -1,44 +1,43 @@
-/** May be changed while buckets use it. */
+/** A bucket's size and refill rate. They may be changed while buckets use them. */
 export interface TokenBounds {
-  /** Saved at the most. */
   tokensMax: number
   tokensPerMs: number
 }
 
-/** Tokens that trickle in, up to a number that can be saved. Pure: time is given. */
+/** A token bucket for rate limits. It reads no clock: callers pass the time. */
 export class TokenBucket {
   readonly #bounds: Readonly<TokenBounds>
   #tokens: number
   #filledMs: number
 
-  /** Full at first, unless it is told otherwise. */
+  /** The bucket starts full by default. */
   constructor(bounds: Readonly<TokenBounds>, tokens = bounds.tokensMax, filledMs = Number.NEGATIVE_INFINITY) {
     this.#bounds = bounds
     this.#tokens = tokens
     this.#filledMs = filledMs
   }
 
-  /** 0: taken. Else milliseconds until there are so many; nothing was taken. */
+  /** Takes tokens and returns 0. If there are too few, it takes none, and returns the milliseconds to wait. */
   take(nowMs: number, tokens = 1): number {
     const waitMs = this.waitMs(nowMs, tokens)
     if (waitMs === 0) this.#tokens -= tokens
     return waitMs
   }
 
-  /** Until there are so many. */
+  /** Returns the milliseconds until this many tokens are available. */
   waitMs(nowMs: number, tokens: number): number {
     this.#fill(nowMs)
-    // Less than a millionth is the rounding of the sums below.
+    // The margin absorbs floating-point rounding.
     return this.#tokens >= tokens - 1e-6 ? 0 : (tokens - this.#tokens) / this.#bounds.tokensPerMs
   }
 
-  /** Whole ones that are there. */
+  /** Returns the number of whole tokens available. */
   left(nowMs: number): number {
     this.#fill(nowMs)
     return Math.floor(this.#tokens + 1e-6)
   }
 
-  /** Below 0, the bucket owes them: whoever takes next waits for longer. */
+  /** Adds tokens. A negative number may overdraw the bucket, so that the next caller waits longer. */
   add(tokens: number): void {
     this.#tokens = Math.min(this.#bounds.tokensMax, this.#tokens + tokens)
   }

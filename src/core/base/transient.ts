@@ -1,10 +1,10 @@
 // Collections for work in flight, whose entries come and go all the time.
 //
-// A `Map` or `Set` does that badly in V8: after some deletions it moves to a new table, to which the old one points. Once one such
-// table has become old, it keeps each later one from the young collector, with all that it holds at that moment. So finished work
-// fills the old generation, and brings on full collections. These classes break that chain by moving to a new `Map`.
+// A `Map` or `Set` does that badly in V8: after some deletions it moves to a new table, to which the old one points.
+// Once such a table is in the old generation, it keeps all later tables and their entries alive until a full
+// collection. These classes break that chain by moving to a new `Map`.
 
-/** Between two moves: `min`, and `perEntry` more for each entry that a move must copy. */
+/** The deletions between two moves: `min`, plus `perEntry` for each entry that a move must copy. */
 const deletions = { min: 64, perEntry: 4 }
 
 /** A map in insertion order. A loop skips the entries that are deleted or added while it runs. */

@@ -1,11 +1,11 @@
-/** What a terminal obeys or reorders, and what ends a line: control characters, marks of direction, U+2028 and U+2029. */
+/** Matches what a terminal obeys, and line ends: control characters, direction marks, U+2028 and U+2029. */
 const unseen = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
-/** A backslash that would be read as the beginning of an escape made here. */
+/** Matches a backslash that could be mistaken for one of our escapes. */
 const lookalike = /\\(?=x[0-9a-f]{2}|u\{[0-9a-f]+\})/g
 
 /**
- * The text on one line, with nothing in it that a terminal obeys: ESC stands as `\x1b`, a line end as `\x0a`, U+202E as `\u{202e}`. All else stays as it is, and no
- * two texts look the same: a backslash before what would read as such an escape stands as `\x5c`. JSON keeps its own `\n`.
+ * Escapes text for one line of a terminal: ESC becomes `\x1b`, a line end `\x0a`, and U+202E `\u{202e}`. A backslash
+ * that looks like such an escape becomes `\x5c`, so no two texts look the same. JSON keeps its own `\n`.
  */
 export function visibleText(text: string): string {
   return text.replace(lookalike, '\\x5c').replace(unseen, (char) => {
@@ -14,7 +14,7 @@ export function visibleText(text: string): string {
   })
 }
 
-/** {@link visibleText} that keeps line ends and tabs: for a text that is shown by itself. */
+/** Like {@link visibleText}, but keeps line ends and tabs, for a text that is shown by itself. */
 export function visibleLines(text: string): string {
   return text
     .split(/(\r?\n|\t)/)
@@ -22,7 +22,7 @@ export function visibleLines(text: string): string {
     .join('')
 }
 
-/** The same JSON, with escapes for what `JSON.stringify` leaves to act on a terminal. Line ends between values stay. */
+/** Escapes the terminal controls that `JSON.stringify` leaves in strings. Line ends between values stay. */
 export function visibleJson(json: string): string {
   // A bare tab is white space, such as the mark of a date.
   return json

@@ -19,7 +19,7 @@ export interface AcceptedWeakness {
   readonly sinceMs: number
 }
 
-/** One key `/althing/accepted/RECIPE/ID` for each, on a lease of the program. */
+/** Each notice is a key `/althing/accepted/RECIPE/ID` on a lease of its process. A recipe is a block's name. */
 export const acceptedPrefix = '/althing/accepted/'
 
 const bestEffortRisk =
@@ -27,7 +27,7 @@ const bestEffortRisk =
 
 const leaseTtl = '30s'
 const retryMs = 5_000
-/** More are not read: they say nothing new. */
+/** Further notices are not read, since they would add nothing new. */
 const maxRead = 1_000
 
 export interface AcceptanceNoticesOptions {
@@ -41,14 +41,11 @@ export interface AcceptanceNoticesOptions {
   readonly program: string
 }
 
-/**
- * Publishes the missing guarantees that this process accepts, so that `althing doctor` and the console can
- * show them.
- */
+/** Publishes the missing guarantees that this process accepts, for `althing doctor` and the console. */
 export class AcceptanceNotices {
   readonly #options: AcceptanceNoticesOptions
   readonly #closing = sharedAbortController()
-  readonly #told: Promise<void>[] = []
+  readonly #publishing: Promise<void>[] = []
 
   constructor(options: AcceptanceNoticesOptions) {
     this.#options = options
@@ -69,22 +66,28 @@ export class AcceptanceNotices {
       },
     )
     const sinceMs = world.clock.wallMs()
-    this.#told.push(this.#tell({ recipe, missing, program, sinceMs }))
+    this.#publishing.push(this.#keepPublished({ recipe, missing, program, sinceMs }))
   }
 
   /** Removes this process's notices. Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort()
-    await Promise.all(this.#told)
+    await Promise.all(this.#publishing)
   }
 
-  async #tell(weakness: AcceptedWeakness): Promise<void> {
+  async #keepPublished(weakness: AcceptedWeakness): Promise<void> {
     const { store, world, keeper } = this.#options
     const { signal } = this.#closing
     const key = `${acceptedPrefix}${weakness.recipe}/${randomId(world)}`
     const value = jsonBytes(weakness)
-    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the list of accepted missing guarantees' }
-    await onOwnLease(lasting, signal, async (lease, ended) => {
+    const leaseOptions = {
+      world,
+      keeper,
+      ttl: leaseTtl,
+      retryMs,
+      what: 'the list of accepted missing guarantees',
+    }
+    await onOwnLease(leaseOptions, signal, async (lease, ended) => {
       await store.txn({ then: [{ op: 'put', key, value, lease: lease.id }] }, { signal })
       await untilAborted(new Promise(() => {}), ended)
     })
@@ -106,8 +109,8 @@ export async function acceptedWeaknesses(
 
 function decode({ value }: KeyValue): AcceptedWeakness | undefined {
   const { recipe, missing, program, sinceMs } = objectFromBytes<AcceptedWeakness>(value) ?? {}
-  const isWhole = typeof recipe === 'string' && typeof program === 'string' && typeof sinceMs === 'number'
-  if (!isWhole || !Array.isArray(missing) || !missing.every((each) => typeof each === 'string'))
+  const isComplete = typeof recipe === 'string' && typeof program === 'string' && typeof sinceMs === 'number'
+  if (!isComplete || !Array.isArray(missing) || !missing.every((each) => typeof each === 'string'))
     return undefined
   return { recipe, missing: missing as Guarantee[], program, sinceMs }
 }

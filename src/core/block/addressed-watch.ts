@@ -1,6 +1,7 @@
 import { microtask } from '../base/microtask.ts'
 import { type ByteString, prefixRange } from '../base/bytes.ts'
-import type { KeyRange, Store, WatchBatch, WatchEvent } from '../contracts/store.ts'
+import type { KeyRange, WatchBatch, WatchEvent } from '../contracts/store.ts'
+import { clientStateOf } from './client-state.ts'
 import { keepWatching, type KeepWatchingOptions } from './keep-watching.ts'
 
 export interface AddressedWatchOptions
@@ -10,6 +11,7 @@ export interface AddressedWatchOptions
   readonly hasFolders?: boolean
 }
 
+/** A listener for one address. */
 export interface Addressee {
   heard(event: WatchEvent, revision: number): void
   /** Changes up to this revision may not have been reported, so read them. Always called before the first event. */
@@ -18,41 +20,41 @@ export interface Addressee {
   failed?(error: unknown): void
 }
 
+/** One watch on the store, and the addresses that it serves. */
 interface Feed {
   readonly stop: AbortController
   readonly addresses: Set<ByteString>
-  /** Of its last batch, or 0 if it failed before any. A new addressee then reads at once. */
+  /** The revision of its last batch, or 0 if it failed before any. Once set, a new addressee reads at once. */
   revision?: number
 }
 
-/** One useful event pays for this many of other processes, since a separate watch has its costs too. */
+/** A shared watch may deliver this many useless events for each useful one, since separate watches cost too. */
 const wastePerEvent = 3
 const freeWaste = 8
-/** For one client, which may have 10,000 in all. Further addresses share a watch, whatever it hears. */
+/** The limit for one client, which may have 10,000 watches in all. Further addresses always share a watch. */
 const maxWatches = 1_000
-const feedsByStore = new WeakMap<Store, Set<Feed>>()
 /** After a split, this many new addresses get their own watch before sharing is tried again. */
 const addsAfterSplit = 64
 
 /**
- * Follows the keys under a prefix that concern this process, at a cost that does not grow with the work of others.
- * Addresses share one watch of the prefix while its events are mostly theirs. Otherwise it is split, without a gap, into one watch each.
+ * Watches the addresses (keys or folders) under a prefix that concern this process, at a cost that does not grow with
+ * the work of others. Addresses share one watch of the prefix while its events are mostly theirs. Otherwise it is
+ * split, without a gap, into one watch each.
  */
 export class AddressedWatch {
   readonly #options: AddressedWatchOptions
   readonly #entries = new Map<ByteString, { feed: Feed; readonly addressees: Set<Addressee> }>()
-  readonly #clientFeeds: Set<Feed>
+  readonly #clientFeeds: Set<object>
   #shared: Feed | undefined
   #waste = 0
   #separateAdds = 0
 
   constructor(options: AddressedWatchOptions) {
     this.#options = options
-    this.#clientFeeds = feedsByStore.get(options.store) ?? new Set()
-    feedsByStore.set(options.store, this.#clientFeeds)
+    this.#clientFeeds = clientStateOf(options.store).feeds
   }
 
-  /** The address includes the prefix. */
+  /** Starts listening. The address includes the prefix. */
   add(address: ByteString, addressee: Addressee): void {
     const entry = this.#entries.get(address) ?? { feed: this.#feedFor(address), addressees: new Set() }
     this.#entries.set(address, entry)
@@ -71,7 +73,6 @@ export class AddressedWatch {
     if (this.#entries.size === 0) this.#endShared()
   }
 
-  /** Removes all addressees. */
   clear(): void {
     for (const { feed } of this.#entries.values()) feed.stop.abort()
     this.#entries.clear()

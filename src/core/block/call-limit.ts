@@ -13,7 +13,7 @@ export interface WaitOptions {
 
 const waitDefaults = { waitTimeout: '1m' } as const
 
-/** Ends a wait: by its time, its signal, or the closing of its service. */
+/** Creates the limit of a wait, which ends at its timeout, at its signal, or when its service closes. */
 export function waitLimit(world: World, what: string, options: WaitOptions, closing: AbortSignal): WaitLimit {
   const timeoutMs = durationArgument('waitTimeout', options.waitTimeout ?? waitDefaults.waitTimeout)
   return new WaitLimit()
@@ -24,7 +24,7 @@ export function waitLimit(world: World, what: string, options: WaitOptions, clos
     )
 }
 
-/** Gives a `timeout` to work that knows only signals. */
+/** Applies a `timeout` to work that accepts only a signal. */
 export function withTimeout<T>(
   world: World,
   { timeout, signal }: { readonly timeout?: Duration; readonly signal?: AbortSignal },
@@ -32,12 +32,14 @@ export function withTimeout<T>(
 ): Promise<T> {
   if (timeout === undefined) return work(signal)
   const timeoutMs = durationArgument('timeout', timeout, 1)
-  const late = new AlthingError('timeout', `the call took longer than ${timeoutMs} ms`)
-  const limit = new WaitLimit().endWith(signal, ({ reason }) => reason).endAfter(world, timeoutMs, () => late)
+  const timeoutError = new AlthingError('timeout', `the call took longer than ${timeoutMs} ms`)
+  const limit = new WaitLimit()
+    .endWith(signal, ({ reason }) => reason)
+    .endAfter(world, timeoutMs, () => timeoutError)
   return (async () => await work(limit.signal))()
     .catch((error: unknown) => {
-      const isLate = limit.signal.reason === late && isAlthingError(error, 'aborted')
-      throw isLate ? withOutcome(late, error.outcome ?? 'unknown') : error
+      const isLate = limit.signal.reason === timeoutError && isAlthingError(error, 'aborted')
+      throw isLate ? withOutcome(timeoutError, error.outcome ?? 'unknown') : error
     })
     .finally(() => limit.dispose())
 }

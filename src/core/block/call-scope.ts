@@ -15,7 +15,7 @@ export interface CallScope {
 
 const scopes = new Ambient<CallScope | BoundedScope | undefined>()
 
-/** A scope that ends, also for work that is still running. Unlike {@link withinScope}, it lets the promise hooks go off again. */
+/** A scope that ends, even for work that still runs. Unlike {@link withinScope}, it lets promise hooks switch off. */
 export class BoundedScope {
   /** `undefined` once it has ended. */
   scope: CallScope | undefined
@@ -26,7 +26,7 @@ export class BoundedScope {
     scopes.hold()
   }
 
-  /** If `work` returns a promise, the scope lasts until that settles. */
+  /** Runs `work` in the scope. If it returns a promise, the scope lasts until that settles. */
   run<T>(work: () => T): T {
     this.#holds += 1
     let result: T | undefined
@@ -38,7 +38,7 @@ export class BoundedScope {
     }
   }
 
-  /** Its creator calls this once. */
+  /** Drops one hold. The scope's creator must call this once. */
   release(): void {
     if (--this.#holds > 0 || this.scope === undefined) return
     this.scope = undefined
@@ -59,7 +59,7 @@ export function withinScope<T>(scope: CallScope | undefined, work: () => T): T {
   return scope === undefined ? scopes.runHeld(scope, work) : scopes.run(scope, work)
 }
 
-/** Whether a trace alone is worth a scope. With head sampling, the operation carries a sampled trace, and others must cost nothing. */
+/** Whether a trace needs a scope to travel. Under head sampling it does not: the sampled operation carries it. */
 export function needsScope(trace: TraceContext | undefined): boolean {
   return trace !== undefined && !isHeadSampling()
 }
@@ -72,7 +72,7 @@ export function withinTrace<T>(trace: TraceContext | undefined, work: () => T): 
   )
 }
 
-/** For a caller's own function whose result others wait for. Like Go's `context.WithoutCancel`, it keeps values and the trace. */
+/** Runs work that others also wait for. Like Go's `context.WithoutCancel`, it keeps values and the trace. */
 export function withoutDeadline<T>(work: () => T): T {
   return withinTrace(currentScope()?.trace, work)
 }

@@ -1,3 +1,4 @@
+// Validates a request body against a zod schema, and words the errors for people.
 import type { z } from 'zod'
 import { AlthingError } from '../contracts/errors.ts'
 
@@ -11,21 +12,21 @@ const kinds: Readonly<Record<string, string>> = {
   array: 'a list',
   object: 'an object',
 }
-/** Characters of a value or a name. */
+/** Values and names in a message are cut to this many characters. */
 const maxShown = 60
 const maxMistakes = 5
 const maxNames = 5
 
-/** Of a document with more values than this only the first mistake is looked for: a wrong value costs far more than a right one. */
+/** In a document with more values, only the first mistake is reported: finding mistakes is expensive. */
 const maxValues = 2_000
-/** Of a list that is too long. */
-const itemsLookedAt = 3
+/** In a list that is too long, only this many items are checked. */
+const checkedItems = 3
 
 const untilFirstMistake: z.core.ParseContextInternal<Issue> = { abortEarly: true }
 
 /**
- * The document as its schema reads it. Throws `invalid-argument`, naming the first few places that are wrong: `then[3].op is "set", but must be put, delete or get`; or `too-large`
- * for a list that is too long, whose items are not looked at. `where` names the whole: `body`.
+ * Returns the parsed document. `where` names it in errors, such as `body`. Throws `invalid-argument` with the first
+ * few mistakes (`then[3].op is "set", but must be put, delete or get`), or `too-large` for a list that is too long.
  */
 export function checkedDocument<T>(where: string, schema: z.ZodType<T>, document: unknown): T {
   const result = schema.safeParse(document, untilFirstMistake)
@@ -49,10 +50,10 @@ function refusal(
   issues: readonly Issue[],
 ): AlthingError {
   const [first] = issues
-  const told = issues.slice(0, maxMistakes).map((issue) => mistake(`the ${where}`, document, issue))
-  const more = issues.length - told.length
+  const mistakes = issues.slice(0, maxMistakes).map((issue) => mistake(`the ${where}`, document, issue))
+  const omitted = issues.length - mistakes.length
   const limit = first?.code === 'too_big' && code === 'too-large' ? { limit: Number(first.maximum) } : {}
-  return new AlthingError(code, `${told.join('; ')}${more > 0 ? `; and ${more} more` : ''}`, {
+  return new AlthingError(code, `${mistakes.join('; ')}${omitted > 0 ? `; and ${omitted} more` : ''}`, {
     outcome: 'none',
     details: { field: cut((first?.path ?? []).join('.')) || where, ...limit },
   })
@@ -69,17 +70,17 @@ function isShort(document: unknown): boolean {
   return count(document)
 }
 
-/** What is wrong with the first items is worth knowing too: it is often wrong with all. */
+/** Keeps only the first items of each list. A mistake in those is often in all, and so worth reporting. */
 function withShortLists(document: unknown): unknown {
   const fields = Object.entries(document as object).map(([name, value]: [string, unknown]) => [
     name,
-    Array.isArray(value) ? value.slice(0, itemsLookedAt) : value,
+    Array.isArray(value) ? value.slice(0, checkedItems) : value,
   ])
   return Object.fromEntries(fields)
 }
 
 function mistake(whole: string, document: unknown, issue: Issue): string {
-  const place = placeOf(issue.path) || whole
+  const place = pathText(issue.path) || whole
   if (issue.code === 'unrecognized_keys') return `${place} has ${unknownNames(issue.keys)}`
   const given = issue.path.reduce<unknown>(
     (value, step) => (value as Record<PropertyKey, unknown>)[step],
@@ -93,20 +94,20 @@ function mistake(whole: string, document: unknown, issue: Issue): string {
 }
 
 function unknownNames(keys: readonly string[]): string {
-  const more = keys.length - maxNames
+  const omitted = keys.length - maxNames
   const names = keys.slice(0, maxNames).map(shown).join(', ')
-  return more > 0
-    ? `${names} and ${more} more, which are not known there`
+  return omitted > 0
+    ? `${names} and ${omitted} more, which are not known there`
     : `${names}, which is not known there`
 }
 
-function placeOf(path: readonly PropertyKey[]): string {
+function pathText(path: readonly PropertyKey[]): string {
   return path
     .map((step, i) => (typeof step === 'number' ? `[${step}]` : `${i === 0 ? '' : '.'}${cut(String(step))}`))
     .join('')
 }
 
-/** `undefined`: the message of the check says it. */
+/** Describes the allowed values. Returns `undefined` if the issue's own message says it. */
 function allowedBy(issue: Issue): string | undefined {
   switch (issue.code) {
     case 'invalid_type':
@@ -138,7 +139,7 @@ function shown(value: unknown): string {
   return cut(JSON.stringify(beginning(value)))
 }
 
-/** Enough of a value to be shown cut: writing all of a large one takes long. */
+/** Keeps just enough of a value to show it cut, since serializing a large one takes long. */
 function beginning(value: unknown, depth = 0): unknown {
   if (typeof value === 'string') return value.slice(0, maxShown)
   if (typeof value !== 'object' || value === null) return value

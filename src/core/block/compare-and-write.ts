@@ -13,15 +13,15 @@ export interface SingleFenceOptions extends WriteOptions {
   readonly fence?: Fence
 }
 
-/** What a change makes of what it finds: the value to write, or `undefined` to leave all as it is. */
+/** Decides from the key's current value what to write. Without `write`, nothing changes. */
 export type Change<T> = (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: T }
 
-/** So often may others be faster: then `conflict`. */
+/** After this many lost races, the call fails with `conflict`. */
 const maxAttempts = 100
 
 /**
- * Reads a key and writes it if nobody was faster; otherwise again, with what the refused transaction has read. `guess` saves the first read where it is
- * right. Linearizable: the read is confirmed by the write, or, where nothing is written, made anew.
+ * A linearizable compare-and-swap loop on one key. After a lost race, it retries with the value that the failed
+ * transaction read. A correct `guess` saves the first read. Even without a write, a transaction confirms the read.
  */
 export async function compareAndWrite<T>(
   store: Store,

@@ -1,10 +1,7 @@
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 
-/**
- * A value that changes, and its readers. A reader that is slow misses what lies between and gets the newest: nothing is queued,
- * whatever the number of changes.
- */
+/** A changing value that readers can follow. Nothing is queued: a slow reader skips to the newest value. */
 export class Conflated<T> implements AsyncIterable<T> {
   readonly #listeners = new Set<(value: T) => void>()
   #latest: { readonly value: T; readonly version: number } | undefined
@@ -32,7 +29,7 @@ export class Conflated<T> implements AsyncIterable<T> {
     this.#wake()
   }
 
-  /** Ends the readers with `following`, which sets the value: quietly where the store was closed, else with what it failed of. */
+  /** Ends the readers when `following` settles, with its error unless that is `closed`. */
   endWith(following: Promise<void>): void {
     following.then(
       () => this.end(),
@@ -40,19 +37,19 @@ export class Conflated<T> implements AsyncIterable<T> {
     )
   }
 
-  /** Calls `listener` at once if there is a value, and with each later one. Returns the way to stop. */
+  /** Calls `listener` with the current value, if any, and with each later one. Returns a function that stops this. */
   subscribe(listener: (value: T) => void): () => void {
-    const own = (value: T): void => listener(value)
-    if (this.#latest !== undefined) own(this.#latest.value)
-    if (this.#end === undefined) this.#listeners.add(own)
-    return () => this.#listeners.delete(own)
+    const subscription = (value: T): void => listener(value)
+    if (this.#latest !== undefined) subscription(this.#latest.value)
+    if (this.#end === undefined) this.#listeners.add(subscription)
+    return () => this.#listeners.delete(subscription)
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, undefined> {
-    let seen = 0
+    let seenVersion = 0
     for (;;) {
-      if (this.#latest !== undefined && this.#latest.version > seen) {
-        seen = this.#latest.version
+      if (this.#latest !== undefined && this.#latest.version > seenVersion) {
+        seenVersion = this.#latest.version
         yield this.#latest.value
       } else if (this.#end !== undefined) {
         if (this.#end.error !== undefined) throw this.#end.error

@@ -1,5 +1,5 @@
-// `althing workflows check` loads an application to get its definitions. Meanwhile `open` returns a client whose store
-// never answers, so that application gets no job, lock or lease, and writes nothing.
+// `althing workflows check` loads an application to get its definitions. Meanwhile `open` returns a client whose
+// store never answers, so that the application gets no job, lock or lease, and writes nothing.
 
 /** Replays one stored run, and starts no step. */
 export type DryReplay = (
@@ -13,16 +13,16 @@ export type DryReplay = (
   readonly detail?: string
 }>
 
-/** What the command hears from the application. */
+/** The callbacks through which the application reports to the command. */
 export interface DryStart {
-  /** `undefined` for a pool or client. */
+  /** Reports a call of `open`. The URL is `undefined` if the application passed a pool or client. */
   opened(url: string | undefined): void
   defined(name: string, replay: DryReplay): void
 }
 
 /**
- * A property of `globalThis`, since the command and the application need not share one copy of this module. As an option
- * of `open`, it marks the command's own client.
+ * The key of the {@link DryStart} in `globalThis`: the command and the application may load separate copies of this
+ * module. As an option of `open`, it marks the command's own client.
  */
 export const dryStartKey = Symbol.for('althing.dry-start')
 

@@ -9,11 +9,11 @@ import type { World } from '../contracts/world.ts'
 import { AddressedWatch, type Addressee } from './addressed-watch.ts'
 import { SharedReads } from './shared-reads.ts'
 
-/** Prefixes of keys that end with an id. */
+/** The key prefixes of one kind of work. Each key is a prefix followed by the work's id. */
 export interface EndPlaces {
-  /** Has a key while the work goes on. */
+  /** A key exists here while the work is unfinished. */
   readonly open: ByteString
-  /** One of these gets a key when the work ends. */
+  /** One of these prefixes gets a key when the work ends. */
   readonly ended: readonly ByteString[]
 }
 
@@ -26,14 +26,14 @@ const retryMs = 200
 const maxReads = 64
 const failure = 'could not watch the store for the results that callers are waiting for; retrying'
 
-/** Waits for the end of jobs, tasks and the like. It watches only while somebody waits. */
+/** Waits for the record that ends a job, task or similar work. It watches the store only while a caller waits. */
 export class EndWatch {
   readonly #watches: ReadonlyMap<ByteString, AddressedWatch>
   readonly #world: World
   readonly #reads: SharedReads
   readonly #places: EndPlaces
   readonly #waiting = new Map<string, Waiters>()
-  /** These may have ended before the watch began. */
+  /** The ids to read, since their work may have ended before the watch began. */
   readonly #unread = new Set<string>()
   #isReading = false
 
@@ -46,18 +46,18 @@ export class EndWatch {
     this.#places = places
   }
 
-  /** The record of the end; `undefined` when the store knows nothing of this id. */
+  /** Resolves with the record of the work's end, or `undefined` if the store knows nothing of this id. */
   async of(id: string, signal: AbortSignal | undefined): Promise<KeyValue | undefined> {
-    const known = this.#waiting.get(id) ?? this.#follow(id)
-    if (known.callers++ > 0) known.missed(0)
+    const waiters = this.#waiting.get(id) ?? this.#follow(id)
+    if (waiters.callers++ > 0) waiters.missed(0)
     try {
-      return await untilAborted(known.end.promise, signal)
+      return await untilAborted(waiters.end.promise, signal)
     } finally {
-      known.callers -= 1
-      if (known.callers === 0) {
+      waiters.callers -= 1
+      if (waiters.callers === 0) {
         this.#waiting.delete(id)
         this.#unread.delete(id)
-        for (const [prefix, watch] of this.#watches) watch.remove(prefix + id, known)
+        for (const [prefix, watch] of this.#watches) watch.remove(prefix + id, waiters)
       }
     }
   }
@@ -80,7 +80,7 @@ export class EndWatch {
     this.#unread.add(wanted)
     if (this.#isReading) return
     this.#isReading = true
-    // The watch reports its other ids in this turn.
+    // The watch reports its other ids in this same turn, so wait for them.
     await Promise.resolve()
     while (this.#unread.size > 0) {
       const reads: Promise<void>[] = []

@@ -21,7 +21,7 @@ import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { lostError } from '../leases/loss-cause.ts'
 import { noteRefusedToken } from './refused-tokens.ts'
 
-/** A right that ends sooner than this is not worth a watch of its own. */
+/** A hold that ends sooner than this is not worth a watch of its own. */
 const watchAfterMs = 1_000
 
 export interface HoldOptions {
@@ -30,28 +30,28 @@ export interface HoldOptions {
   readonly keeper: LeaseKeeper
   readonly fence: Fence
   readonly lease: KeptLease
-  /** Other keys hang on the lease too: then it ends with this hold, and they with it. */
+  /** True if other keys are attached to the lease. The lease and those keys then end with this hold. */
   readonly sharesLease?: boolean
-  /** Named in errors: `lock "orders"`. */
+  /** The name in errors, such as `lock "orders"`. */
   readonly what: string
-  /** Reads the reason why an operator took the right away out of the value of the key, if it says one. */
+  /** Reads from the key's value why an operator forced its release, if one did. */
   readonly takenAway?: (value: Uint8Array) => string | undefined
 }
 
 /**
- * An exclusive right: a key in the store that hangs on a kept lease. Held while the lease is surely alive by the own clock, and
- * neither given up here nor seen removed from the store.
+ * The core of every lock and leadership: exclusive ownership of a key that is attached to a renewed lease. It is held
+ * while the local clock proves the lease alive, and the key was neither released nor seen removed.
  */
 export class ExclusiveHold {
   readonly fence: Fence
   readonly #options: HoldOptions
   readonly #lost = new LazySignal()
-  /** Usually one. Two while it is not known which of them the key hangs on: the right needs both. */
+  /** Usually one lease. There are two while it is unknown which has the key, and the hold then needs both. */
   #leases: KeptLease[] = []
   #hasEnded = false
-  #isYielded = false
+  #isHandingOver = false
   #watchTimer: Timer | undefined
-  /** The last of the moves to another lease. */
+  /** The latest call of {@link moveToLease}. */
   #moving: Promise<void> = Promise.resolve()
   #watch: Watch | undefined
 
@@ -63,7 +63,7 @@ export class ExclusiveHold {
   }
 
   get isHeld(): boolean {
-    return !this.#hasEnded && !this.#isYielded && this.#leases.every((lease) => lease.isValid)
+    return !this.#hasEnded && !this.#isHandingOver && this.#leases.every((lease) => lease.isValid)
   }
 
   get lost(): AbortSignal {
@@ -98,7 +98,7 @@ export class ExclusiveHold {
     }
   }
 
-  /** Writes the key's value; lease and token stay. */
+  /** Writes the key's value. The lease and the token stay. */
   async setValue(value: string, options?: CallOptions): Promise<void> {
     await this.txn(
       { then: [{ op: 'put', key: this.fence.key, value: bytesFromText(value), lease: 'keep' }] },
@@ -107,8 +107,8 @@ export class ExclusiveHold {
   }
 
   /**
-   * Moves the key to a new lease of `ttlMs`, which runs from now; one move at a time. When the outcome is unknown the right goes on only
-   * as long as both the old and the new lease do.
+   * Moves the key to a new lease of `ttlMs`, one move at a time. If the outcome is unknown, the hold lasts only as
+   * long as both the old and the new lease do.
    */
   async moveToLease(ttlMs: number, valueOf: () => string, options?: CallOptions): Promise<void> {
     const moving = this.#moving.catch(() => {}).then(() => this.#moveToLease(ttlMs, valueOf, options))
@@ -116,38 +116,36 @@ export class ExclusiveHold {
     await moving
   }
 
-  /**
-   * Gives the right up here first, and then does what passes it on in the store. If that surely did not happen, the right is taken up again.
-   */
+  /** Gives up the hold locally, then commits its transfer. If the commit surely failed, the hold resumes. */
   async handOver(operations: readonly Operation[], compare: FencedTxnRequest['compare']): Promise<boolean> {
     this.#assertHeld()
-    this.#isYielded = true
+    this.#isHandingOver = true
     try {
       const reply = await fencedTxn(this.#options.store, this.fence, {
         compare: compare ?? [],
         then: operations,
       })
-      if (!reply.succeeded) this.#isYielded = false
+      if (!reply.succeeded) this.#isHandingOver = false
       return reply.succeeded
     } catch (error) {
       if (isAlthingError(error) && error.outcome === 'none' && error.code !== 'stale-token') {
-        this.#isYielded = false
+        this.#isHandingOver = false
       }
       throw error
     }
   }
 
-  /** Ends the right here at once, then in the store. May be called again when it has failed. */
+  /** Ends the hold locally at once, then in the store. May be called again after a failure. */
   async release(options?: CallOptions): Promise<void> {
-    const isKnown = this.isHeld && this.#leases.length === 1 && this.#options.sharesLease !== true
+    const canReuseLease = this.isHeld && this.#leases.length === 1 && this.#options.sharesLease !== true
     this.#stop()
-    if (isKnown) await this.#deleteKey(this.#leases[0] as KeptLease, options)
+    if (canReuseLease) await this.#deleteKey(this.#leases[0] as KeptLease, options)
     await Promise.all(this.#leases.map((lease) => lease.release(options)))
   }
 
   /**
-   * Nothing hangs on the lease but the key, so another may use it: a later acquire saves a grant, and this one a revocation. A transaction under the
-   * fence that is still on its way is refused when it comes.
+   * Deletes the key and returns its lease for reuse, which saves a revocation and a later grant. This is safe because
+   * the store refuses any fenced transaction that is still in flight.
    */
   async #deleteKey(lease: KeptLease, options?: CallOptions): Promise<void> {
     try {
@@ -178,8 +176,8 @@ export class ExclusiveHold {
   }
 
   /**
-   * The comparison of the lease keeps out an earlier move whose outcome was unknown, and which arrives only now: it would take the key back to a lease
-   * that has been dropped.
+   * Attaches the key to `lease`. Comparing the current lease stops a delayed earlier move, whose outcome was unknown,
+   * from putting the key back on a lease that has been dropped.
    */
   async #putOnLease(
     former: readonly KeptLease[],
@@ -189,18 +187,18 @@ export class ExclusiveHold {
   ): Promise<void> {
     const { key } = this.fence
     const [only] = former
-    let from = former.length === 1 && only !== undefined ? only.id : undefined
+    let currentLease = former.length === 1 && only !== undefined ? only.id : undefined
     for (let attempt = 0; attempt < former.length; attempt++) {
-      from ??= await this.#leaseInStore(options)
+      currentLease ??= await this.#leaseInStore(options)
       const reply = await this.txn(
         {
-          compare: [{ target: 'lease', key, op: '=', value: from }],
+          compare: [{ target: 'lease', key, op: '=', value: currentLease }],
           then: [{ op: 'put', key, value: bytesFromText(value), lease: lease.id }],
         },
         options,
       )
       if (reply.succeeded) return
-      from = undefined
+      currentLease = undefined
     }
     throw staleToken(this.fence)
   }
@@ -263,7 +261,7 @@ export class ExclusiveHold {
     this.#watch?.close()
   }
 
-  /** Another may remove the key while the lease lives: an operator. This is the only way to hear of it. */
+  /** Watches the key, since an operator may remove it while the lease is still alive. */
   async #watchKey(): Promise<void> {
     const { store, world } = this.#options
     const { key, token } = this.fence
@@ -299,11 +297,11 @@ export class ExclusiveHold {
   }
 
   #onRemoved(reason: string | undefined): void {
-    // After a stall the news of the key's end may come before the lease has said why: the lease knows better.
+    // After a stall, the key's deletion may arrive before the lease reports its loss. The lease has the better reason.
     if (!this.isHeld) return
     const { key, token } = this.fence
     this.#lose(lostError('removed', reason ?? `its key was removed from the store`, { key, token }))
-    // What is left in the store belongs to a right that has ended.
+    // The leases belong to a hold that has ended.
     void this.#dropLeases(this.#leases)
   }
 }

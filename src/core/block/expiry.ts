@@ -6,26 +6,26 @@ const digits = 16
 const pageSize = 60
 
 /**
- * JSON records that are kept for a while, such as results. An index orders them by their end, so a sweep reads only those that are due. Unlike a lease, this
- * costs no write of its own.
+ * Stores JSON records that expire, such as results. An index orders them by expiry time, so a sweep reads only those
+ * that are due. Unlike a lease, this costs no extra round trip.
  */
 export class Expiry {
   readonly #records: ByteString
   readonly #index: ByteString
 
-  /** Both are prefixes of keys. */
+  /** Takes the key prefixes of the records and of their index. */
   constructor(records: ByteString, index: ByteString) {
     this.#records = records
     this.#index = index
   }
 
-  /** Writes a record that stays until this wall time. */
+  /** Returns the operations that store a record until this wall time. */
   put(id: string, record: object, untilMs: number): Operation[] {
     const until = sortable(untilMs)
     return [putJson(this.#records + id, { until, ...record }), putJson(`${this.#index}${until}/${id}`, 0)]
   }
 
-  /** Removes the records that are due. Any number of processes may do so at once. `prepare` first gets each batch of ids. */
+  /** Removes the records that are due. Processes may sweep concurrently. `prepare` first gets each batch of ids. */
   async sweep(
     store: Store,
     nowMs: number,
@@ -55,7 +55,7 @@ export class Expiry {
     return entry.slice(this.#index.length + digits + 1)
   }
 
-  /** A record begins with its end, so the store itself can tell whether it was written again with a later one. */
+  /** A record's JSON begins with its expiry time, so a comparison protects one that was rewritten with a later time. */
   #removal(entries: readonly ByteString[], nowMs: number): TxnRequest {
     const records = new Set(entries.map((key) => this.#records + this.#idIn(key)))
     const value = bytesFromText(`{"until":"${sortable(nowMs)}`)

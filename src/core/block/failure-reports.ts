@@ -16,33 +16,34 @@ interface Failure {
   readonly lastMs: number
 }
 
-const everyMs = 5_000
-/** Longer than the pauses of a failing loop. */
+/** A failure is published once it has lasted this long, and at most this often. */
+const publishEveryMs = 5_000
+/** A failure is forgotten after this long without a repeat. It is longer than the pauses of a failing loop. */
 const forgetMs = 75_000
-const deniedMs = 600_000
+const pauseAfterDenialMs = 600_000
 const maxFailures = 20
 const call = { timeoutMs: 2_000 }
 
-/** Publishes the background work that keeps failing in this process. Only failures drive it, so health costs nothing. */
+/** Publishes the background work that keeps failing in this process. A healthy process writes nothing. */
 export class FailureReports {
   readonly #parts: AcceptanceNoticesOptions
   readonly #failures = new Map<string, Failure>()
   #key: string | undefined
-  #nextMs = -Infinity
+  #nextPublishMs = -Infinity
   /** When the store last answered. Earlier failures may be due to its own outage, which is over. */
   #reachedMs = -Infinity
 
   constructor(parts: AcceptanceNoticesOptions) {
     this.#parts = parts
-    failureListeners(parts.world.logger).add(this.#note)
+    failureListeners(parts.world.logger).add(this.#onFailure)
   }
 
-  /** The last report expires by itself. */
+  /** Stops publishing. The last report expires by itself. */
   close(): void {
-    failureListeners(this.#parts.world.logger).delete(this.#note)
+    failureListeners(this.#parts.world.logger).delete(this.#onFailure)
   }
 
-  readonly #note: FailureListener = (message, cause, subject) => {
+  readonly #onFailure: FailureListener = (message, cause, subject) => {
     const nowMs = this.#parts.world.clock.monotonicMs()
     for (const [id, { lastMs }] of this.#failures) if (nowMs - lastMs > forgetMs) this.#failures.delete(id)
     if (this.#failures.size >= maxFailures && !this.#failures.has(message)) return
@@ -50,11 +51,11 @@ export class FailureReports {
     // Other errors may quote the application's data.
     const error = isAlthingError(cause) ? cause.message.slice(0, 600) : ''
     this.#failures.set(message, { message, error, subject, firstMs, lastMs: nowMs })
-    if (nowMs - firstMs < everyMs || nowMs < this.#nextMs) return
-    this.#nextMs = nowMs + everyMs
+    if (nowMs - firstMs < publishEveryMs || nowMs < this.#nextPublishMs) return
+    this.#nextPublishMs = nowMs + publishEveryMs
     detached(() => this.#publish(nowMs)).catch((refusal: unknown) => {
       this.#reachedMs = -Infinity
-      if (isPermanent(refusal)) this.#nextMs = nowMs + deniedMs
+      if (isPermanent(refusal)) this.#nextPublishMs = nowMs + pauseAfterDenialMs
     })
   }
 
@@ -64,7 +65,7 @@ export class FailureReports {
     else {
       const failures = [...this.#failures.values()]
         .map(({ firstMs, lastMs, ...failure }) => ({ ...failure, forMs: Math.round(lastMs - firstMs) }))
-        .filter(({ forMs }) => forMs >= everyMs)
+        .filter(({ forMs }) => forMs >= publishEveryMs)
       const ttlMs = Math.min(forgetMs, Math.ceil(4 * (nowMs - this.#reachedMs)))
       const { lease } = await store.grantLease({ ttlMs }, call)
       this.#key ??= failureReportsPrefix + randomId(world)

@@ -1,3 +1,4 @@
+// Each block names the guarantees that it needs, and refuses to start on an engine that lacks one.
 import { refusal } from '../contracts/errors.ts'
 import { oneOf } from '../contracts/one-of.ts'
 import type { Store, StoreCapabilities } from '../contracts/store.ts'
@@ -13,8 +14,8 @@ export type Guarantee =
 
 const holds: Readonly<Record<Guarantee, (capabilities: StoreCapabilities) => boolean>> = {
   linearizable: (capabilities) => capabilities.linearizable,
-  // Recipes need a store that never serves on without a write that it acknowledged. A server that can do so repeats revisions,
-  // and declares no fencing. `memory:` cannot: its data ends together with its only process.
+  // Blocks need a store that never keeps serving after it lost an acknowledged write. A server that can do so repeats
+  // revisions, and declares no fencing. `memory:` cannot: its data ends together with its only process.
   durable: (capabilities) => capabilities.durability !== 'memory' || capabilities.fencing,
   'lease-survives-failover': (capabilities) => capabilities.leaseSurvivesFailover,
   'server-time': (capabilities) => capabilities.timeAuthority === 'server',
@@ -22,20 +23,19 @@ const holds: Readonly<Record<Guarantee, (capabilities: StoreCapabilities) => boo
   'watch-resume': (capabilities) => capabilities.watchResume,
 }
 
-/** Every guarantee, by its name. */
 export const guarantees = Object.keys(holds) as readonly Guarantee[]
 
 /** The guarantees and features that a block requires of an engine. */
 export interface Requirements {
   readonly recipe: string
   readonly needs: readonly Guarantee[]
-  /** Accepting this one accepts all its needs, because an engine lacks them for the same reason. */
+  /** Accepting this guarantee's absence waives all of `needs`, because an engine lacks them for the same reason. */
   readonly waivedBy?: Guarantee
   /** An optional engine feature that the block cannot run without. */
   readonly uses?: 'openLog' | 'openBlobs' | 'openShards'
 }
 
-/** For writing the user's own keys. */
+/** The requirements for writing the user's own keys. */
 export const keyRequirements: Requirements = { recipe: 'store', needs: ['durable'], waivedBy: 'fencing' }
 
 /** Returns the required guarantees that an engine with these capabilities lacks. */
@@ -46,15 +46,12 @@ export function missingGuarantees(
   return needs.filter((need) => !holds[need](capabilities))
 }
 
-/** The recipe starts on this engine whatever it lacks. */
+/** Whether the engine lets this block start whatever it lacks. `recipe` is the block's name. */
 export function isBestEffort({ bestEffort }: StoreCapabilities, recipe: string): boolean {
   return bestEffort?.some((each) => each === recipe || each === '*') === true
 }
 
-/**
- * Throws `missing-guarantee` if the store lacks a required guarantee that is not in `accept`.
- * `details.missing` lists their names.
- */
+/** Throws `missing-guarantee`, with `details.missing`, if the store lacks a guarantee that is not in `accept`. */
 export function assertGuarantees(
   store: Store,
   requirements: Requirements,
@@ -75,7 +72,7 @@ export function assertGuarantees(
   )
 }
 
-/** Names all that the engine lacks, so that the next block is not refused too. */
+/** Words the advice to accept the risk. It names all that the engine lacks, so that the next block starts too. */
 export function howToAccept(capabilities: StoreCapabilities, accepted?: readonly Guarantee[]): string {
   const all = guarantees.filter((name) => !holds[name](capabilities) || new Set(accepted).has(name))
   return `accept the risk with accept: ['${all.join("', '")}'] in open(), or with ALTHING_ACCEPT=${all.join()} or --accept for commands`

@@ -1,6 +1,6 @@
 import type { World } from '../contracts/world.ts'
 
-/** Wraps a handler that a shared loop calls, so that a test's clock stands still while it runs. */
+/** Wraps a user's handler so that a test's time-skipping clock stands still while the handler runs. */
 export function inHandlerContext<Given extends unknown[], Result>(
   { clock }: Partial<Pick<World, 'clock'>>,
   handler: (...given: Given) => Result,

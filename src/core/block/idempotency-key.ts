@@ -1,9 +1,9 @@
 import { checkedName } from './names.ts'
 
-/** A workflow's nonce before the percent-encoded name of a step, which takes up to nine characters for each of its own. */
+/** Matches a step's key: a workflow's nonce, then the step's name, which percent-encoding can make very long. */
 const stepKey = /^(?=[ -~]{1,4096}$).*[\da-f]{32}\./
 
-/** Checks a key that is stored only as a digest. It may be longer than a name if it contains a step's key. */
+/** Checks an idempotency key. Only its digest is stored, so a step's key may be longer than other names. */
 export function checkedKey(field: string, key: string): string {
   return typeof key === 'string' && stepKey.test(key) ? key : checkedName(field, key)
 }

@@ -7,12 +7,12 @@ import type { World } from '../contracts/world.ts'
 
 const backoff = { minMs: 50, maxMs: 1_000 }
 
-/** Repeats a write while the store is full, until the signal fires. The work that it records is done, and must not run again. */
+/** Retries a write while the store is full, until the signal fires. Use it to record work that must not run again. */
 export function untilRoom<T>(world: World, signal: AbortSignal, write: () => Promise<T>): Promise<T> {
   return repeat(world, signal, write, isStoreFull)
 }
 
-/** Repeats a call to the store while the store is away or full, until the signal fires. The call must be safe to apply twice. */
+/** Retries a store call through outages and a full store, until the signal fires. The call must be idempotent. */
 export function insist<T>(world: World, signal: AbortSignal, call: () => Promise<T>): Promise<T> {
   const mayRepeat = (error: unknown): boolean =>
     isAlthingError(error) &&
@@ -28,11 +28,11 @@ function repeat<T>(
   world: World,
   signal: AbortSignal,
   call: () => Promise<T>,
-  mayPass: (error: unknown) => boolean,
+  isTransient: (error: unknown) => boolean,
 ): Promise<T> {
   let hasFailed = false
   const mayRepeat = (error: unknown): boolean => {
-    if (!mayPass(error)) return false
+    if (!isTransient(error)) return false
     hasFailed = true
     reportFailure(world, 'a call to the store failed; retrying', error)
     return true

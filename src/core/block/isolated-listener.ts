@@ -2,7 +2,7 @@ import { inHandlerContext } from './handler-context.ts'
 import { callListener, logUserError } from '../contracts/log-user-error.ts'
 import type { World } from '../contracts/world.ts'
 
-/** Logs what a program's listener throws, so that it disturbs neither other listeners nor the watch that calls them. */
+/** Wraps a user's listener and logs what it throws, so that it disturbs neither other listeners nor the watch. */
 export function isolatedListener<T>(
   world: Pick<World, 'logger' | 'isSimulated'> & Partial<Pick<World, 'clock'>>,
   service: string,

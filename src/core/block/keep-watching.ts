@@ -16,7 +16,7 @@ export interface KeepWatchingOptions {
   readonly subject?: Readonly<Record<string, unknown>>
   /** Where the first watch starts. Default: at the present. */
   readonly fromRevision?: number | undefined
-  /** After a failure, continues from the last batch. By default it starts at the present, with a `created` batch. */
+  /** If true, a reopened watch continues after the last batch. Default: it starts afresh, with a `created` batch. */
   readonly resumes?: boolean
   /** Never called after the signal has fired. */
   onBatch(batch: WatchBatch): void
@@ -26,7 +26,7 @@ export interface KeepWatchingOptions {
 
 const pauses = { minMs: 100, maxMs: 2_000 }
 
-/** Watches a range, and reopens the watch after each failure. Ends when the signal fires or the store closes. Never rejects. */
+/** Watches a range, and reopens the watch after failures, until the signal fires or the store closes. Never rejects. */
 export function keepWatching(options: KeepWatchingOptions): Promise<void> {
   const { store, world, range, signal, resumes = false } = options
   const backoff = new Backoff(world.random, pauses)

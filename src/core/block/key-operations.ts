@@ -21,12 +21,12 @@ export function deleteKey(key: ByteString): Operation {
   return { op: 'delete', key }
 }
 
-/** The key was last written at this revision. 0: it does not exist. */
+/** Requires that the key was last written at this revision, or with 0, that it does not exist. */
 export function writtenAt(key: ByteString, revision: number): Compare {
   return { target: 'modRevision', key, op: '=', value: revision }
 }
 
-/** The key is still as a read found it: unchanged, or still absent. */
+/** Requires that the key is still as a read found it: unchanged, or still absent. */
 export function isAsRead(key: ByteString, found: Pick<KeyValue, 'modRevision'> | undefined): Compare {
   return writtenAt(key, found?.modRevision ?? 0)
 }
@@ -45,12 +45,12 @@ export function kvsOf({ replies }: Pick<TxnReply, 'replies'>, index = 0): readon
   return reply?.op === 'range' ? reply.kvs : []
 }
 
-/** A record that the block itself wrote. */
+/** Parses a JSON record that Althing wrote, without validating it. */
 export function recordIn<T>({ value }: Pick<KeyValue, 'value'>): T {
   return parseExactJson(textFromBytes(value)) as T
 }
 
-/** Several keys at one revision, in the order asked for. */
+/** Reads several keys at one revision, in the given order. */
 export async function readKeys(
   store: Pick<Store, 'txn'>,
   keys: readonly ByteString[],

@@ -11,8 +11,8 @@ const replicaTimeoutMs = 3_000
 const recheckTimeoutMs = 1_000
 
 /**
- * Reads linearizably. Where that fails for want of a quorum, reads one replica and marks the result. Rejects with the first error
- * if that fails too, or `isKnown` refuses it: a replica that has restarted may be empty until it learns what was committed.
+ * Reads linearizably. Without a quorum, it reads one replica and marks the result `stale`. It rejects with the first
+ * error if that fails too, or if `isKnown` says no: a restarted replica may be empty until it catches up.
  */
 export async function readOrLastKnown<T extends object>(
   options: CallOptions,

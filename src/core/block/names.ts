@@ -1,3 +1,4 @@
+// Checks the names, TTLs and notes that users give to blocks, and encodes names for use in keys.
 import { type Duration, durationForm, parseDurationMs } from '../base/duration.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { storeLimits } from '../contracts/store.ts'
@@ -6,8 +7,8 @@ import type { World } from '../contracts/world.ts'
 const maxNameChars = 256
 
 /**
- * A name given by a user as one part of a key: percent-encoded, so that `/` in it cannot reach into another's keys. Throws
- * `invalid-argument` unless it has 1..256 characters and is well-formed Unicode without control characters.
+ * Percent-encodes a user's name as one segment of a key, so that a `/` cannot reach other keys. Throws
+ * `invalid-argument` unless it is 1 to 256 characters of well-formed Unicode without control characters.
  */
 export function keySegment(field: string, name: string): string {
   const allowed = `1..${maxNameChars} characters of well-formed text without control characters`
@@ -23,7 +24,7 @@ export function nameOfSegment(segment: string): string {
   return segment.includes('%') ? decodeURIComponent(segment) : segment
 }
 
-/** Milliseconds of a time to live, checked against the bounds of leases. */
+/** Parses a TTL into milliseconds, and checks it against the bounds of leases. */
 export function leaseTtlMs(field: string, ttl: Duration): number {
   const ttlMs = parseDurationMs(ttl)
   const { leaseTtlMsMin, leaseTtlMsMax } = storeLimits
@@ -34,7 +35,7 @@ export function leaseTtlMs(field: string, ttl: Duration): number {
   return Math.round(ttlMs)
 }
 
-/** Text that goes into an entry for people to read. */
+/** Checks the length of an optional note for people. */
 export function shortText(field: string, text: string | undefined, maxChars: number): string | undefined {
   if (text === undefined) return undefined
   if (typeof text !== 'string' || text.length > maxChars) {
@@ -43,7 +44,7 @@ export function shortText(field: string, text: string | undefined, maxChars: num
   return text
 }
 
-/** Two hexadecimal digits for each byte. */
+/** Returns a random id with two hexadecimal digits for each byte. */
 export function randomId(world: Pick<World, 'random'>, bytes = 8): string {
   return Buffer.from(world.random.bytes(bytes)).toString('hex')
 }
@@ -52,7 +53,7 @@ function isWellFormed(text: string): boolean {
   return !/[\ud800-\udfff]/u.test(text)
 }
 
-/** A name that is no part of a key, by the rules of {@link keySegment}. */
+/** Checks a name by the rules of {@link keySegment}, without encoding it. */
 export function checkedName(field: string, name: string): string {
   if (typeof name !== 'string' || name.length > maxNameChars || !/^[ -~]+$/.test(name))
     keySegment(field, name)

@@ -9,7 +9,7 @@ import type { Store } from '../contracts/store.ts'
 import { abortedError, pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 
-/** The last sentence of each refusal of an older process. */
+/** The last sentence of each error about an older process. */
 export const upgradeStep = 'Follow "Upgrade from an older release" in docs/operations/upgrades.md'
 
 const recheckMs = 1_000
@@ -17,16 +17,16 @@ const maxRecords = 100
 const maxNamed = 3
 
 /** Whether a process that reports this version is older than the previous release. The oldest report none. */
-export function isTooOld(reported: unknown, own = version): boolean {
-  const [major = 0, minor = 0] = own.split('.').map(Number)
+export function isTooOld(reported: unknown, ownVersion = version): boolean {
+  const [major = 0, minor = 0] = ownVersion.split('.').map(Number)
   const [otherMajor = 0, otherMinor = 0] = knownVersion(reported)?.split('.').map(Number) ?? []
   if (otherMajor === major) return otherMinor < minor - 1
   return otherMajor < (minor === 0 ? major - 1 : major)
 }
 
 /**
- * A host or worker calls this before it registers under `prefix`. It waits, and logs the reason, while a process that is
- * too old is registered there. It does not fail instead, because the record of a dead process stays until its lease ends.
+ * Waits, and logs why, while a process that is too old is registered under `prefix`. A host or worker calls this
+ * before it registers there. It waits rather than fails, because a dead process stays listed until its lease ends.
  * Costs one read. Rejects if that read fails, or with `aborted`.
  */
 export async function untilOlderProcessesLeave(

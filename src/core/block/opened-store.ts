@@ -1,6 +1,7 @@
-import type { Store } from '../contracts/store.ts'
+import type { CallOptions, Store } from '../contracts/store.ts'
 import type { Guarantee } from './guarantees.ts'
 import type { OperationContext } from './operation.ts'
+import type { Work } from './owned-work.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import type { Logger } from '../contracts/world.ts'
 
@@ -10,9 +11,9 @@ export type Collector = (
   body: Uint8Array,
 ) => Promise<unknown>
 
-/** What `open()` shares with a console in the same process. */
+/** What `open()` shares with the consoles, commands and blocks that are given only its store. */
 export interface OpenedStore {
-  /** Includes the login. Absent if the application opened the engine itself. */
+  /** The store's URL, including the login. Absent if the application opened the engine itself. */
   readonly url: string | undefined
   readonly parts: Pick<
     OperationContext,
@@ -25,10 +26,12 @@ export interface OpenedStore {
   readonly attached: Set<{ close(): Promise<void> }>
   /** These receive the traces, logs and counters of this process. */
   collectors?: Set<Collector>
+  /** Delivers the pending starts of actor types that this process has not opened. False if there are no actors. */
+  deliverStoredStarts?: (work: Work, call: CallOptions) => Promise<boolean>
 }
 
-/** Kept beside the stores, so that none of this is public, and logging a store prints no password. */
+/** Kept outside the stores, which may be the user's own objects, so that logging a store prints no password. */
 export const openedStores = new WeakMap<Store, OpenedStore>()
 
-/** Where the engine of each home reports its background failures. */
-export const homeLoggers = new WeakMap<Store, Logger>()
+/** The store of an actor home. Its engine reports background failures to `homeLogger`. */
+export type HomeStore = Store & { readonly homeLogger?: Logger }

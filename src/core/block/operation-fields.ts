@@ -1,10 +1,10 @@
+// The zod fields and parsers that blocks share in the inputs of their operations (see operation.ts).
 import { z } from 'zod'
 import { durationForm, parseDurationMs } from '../base/duration.ts'
 import { parseExactJson } from '../base/exact-json.ts'
 import { jsonMistake } from '../base/json-mistake.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 
-/** A whole number. */
 export const whole = z.number().int()
 
 export const wholeFrom = (least: number, most: number = Number.MAX_SAFE_INTEGER) => whole.min(least).max(most)
@@ -13,7 +13,7 @@ export const text = (maxCharacters: number) => z.string().min(1).max(maxCharacte
 
 export const flagField = z.stringbool({ truthy: ['true', '1', ''], falsy: ['false', '0'] })
 
-/** For those who poll. `effect` says what a large store then gives up. */
+/** A flag for callers that poll. `effect` says what the answer then lacks in a large store. */
 export const quickField = (effect: string) =>
   z.boolean().default(false).describe(`avoid a full scan: ${effect}`)
 
@@ -29,23 +29,23 @@ export const consistencyField = z
     "read consistency; 'serializable' reads this node's own replica, which works without a quorum but may be stale",
   )
 
-/** Time for the call on the store: at most a minute. */
+/** The timeout of the store call: at most a minute. */
 export const timeoutField = durationField
   .refine((ms) => ms > 0 && ms <= 60_000, 'more than 0 and at most 60s')
   .optional()
   .describe("the timeout of the call, such as '2s'; default '5s'")
 
-/** What a field says as JSON. Throws `invalid-argument`. */
+/** Parses a field as JSON. Throws `invalid-argument`. */
 export function jsonFrom(field: string, given: string): unknown {
   try {
-    // Windows saves files with a mark in front.
+    // Windows saves files with a byte-order mark.
     return parseExactJson(given.replace(/^\uFEFF/, ''), 'shared')
   } catch {
     throw invalidArgument(field, given, `JSON: ${jsonMistake(given)}`)
   }
 }
 
-/** The time in a field, in Unix milliseconds. Throws `invalid-argument`. */
+/** Parses a field as a time, in Unix milliseconds. Throws `invalid-argument`. */
 export function momentFrom(field: string, given: string): number {
   const atMs = Date.parse(given)
   if (Number.isNaN(atMs)) throw invalidArgument(field, given, 'a time such as 2026-01-31T12:00:00Z')

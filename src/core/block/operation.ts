@@ -5,64 +5,64 @@ import type { CallOptions, Store } from '../contracts/store.ts'
 import type { Disk, World } from '../contracts/world.ts'
 import type { SecretKeys } from '../contracts/secret-keys.ts'
 
-/** What an operation takes, by name. */
+/** The schemas of an operation's inputs, by name. */
 export type Fields = Readonly<Record<string, z.ZodType>>
 
-/** Returns the store behind the name of a home of actors. The caller does not close it. */
+/** Returns the store of an actor home, by its name. The caller does not close it. */
 export type OpenHome = (name: string) => Promise<Store>
 
-/** What the place that runs an operation gives it: a node for its HTTP callers, or a command. */
+/** The services that an operation gets from the node or the command that runs it. */
 export interface OperationContext {
-  /** The store, with the rights of who asks. */
+  /** The store, with the caller's permissions. */
   readonly store: Store
   readonly world: World
-  /** Where topics are kept, with the rights of who asks. Default: in the store's own log. */
+  /** Opens the log of topics, with the caller's permissions. Default: the store's own log. */
   readonly openLog?: (() => Promise<Log>) | undefined
-  /** Where the bytes of files are kept, with the rights of who asks. Default: in the store's own blobs. */
+  /** Opens the blobs of files, with the caller's permissions. Default: the store's own blobs. */
   readonly openBlobs?: (() => Promise<Blobs>) | undefined
   /** Absent where only the main store can be reached. */
   readonly openHome?: OpenHome | undefined
-  /** Any folder of this machine. Only a command has it: a node opens no files for its callers. */
+  /** Opens any folder of this machine. Only a command has it: a node opens no files for its callers. */
   readonly openDisk?: ((folder: string) => Disk) | undefined
   /** Shows a line to the user. Only a command has it. */
   readonly warn?: ((text: string) => void) | undefined
-  /** Callers may register health checks that run a program. */
+  /** Whether callers may register health checks that run a program. */
   readonly allowsScripts?: boolean | undefined
-  /** Throws `invalid-argument` or `not-found` where the keys that were set up cannot be read. */
+  /** Returns the master keys. Throws `invalid-argument` or `not-found` if they cannot be read. */
   secrets(): SecretKeys
-  /** The name to record for a change: that of who has signed in, else the given one. `undefined`: nobody is named. */
+  /** Returns the author to record for a change: the signed-in user, else the given name, else `undefined`. */
   signer(given: string | undefined): string | undefined
-  /** Asks a node for what is in no store. Absent where the store is no cluster's. */
+  /** Asks a node for information that is in no store. Present only on a cluster. */
   ask?(call: string, argument: unknown): Promise<unknown>
 }
 
-/**
- * One thing that users and operators can do with a block. The HTTP route, its entry in the OpenAPI document, the command and the console's client follow from
- * it.
- */
+/** One action that a block offers. Its HTTP route, OpenAPI entry, command and console client derive from this. */
 export interface Operation<Input extends Fields = Fields, Answer extends z.ZodType = z.ZodType> {
   /** A `read` changes nothing. */
   readonly kind: 'read' | 'change'
-  /** One line: it stands in the help of the command too. */
+  /** One line, which also appears in the command's help. */
   readonly summary: string
   readonly description?: string
   readonly input?: Input
   readonly answer: Answer
   /** The HTTP headers that `run` may set. */
   readonly headers?: readonly string[]
-  /** Where it differs from `GET` (a read) or `POST` `/BLOCK/{name}/OPERATION`, as in `DELETE /cron/{name}`. */
+  /** The route, such as `DELETE /cron/{name}`. Default: `/BLOCK/{name}/OPERATION`, with `GET` or else `POST`. */
   readonly http?: `${'GET' | 'PUT' | 'POST' | 'DELETE'} /${string}`
-  /** Of the OpenAPI document. Default: the names of block and operation. */
+  /** The id in the OpenAPI document. Default: the names of the block and the operation. */
   readonly id?: string
-  /** Of the body of a request. Default 8 KiB. With 0, the input comes in the query. */
+  /** The size limit of the request body. Default 8 KiB. With 0, the input comes in the query. */
   readonly bytesMax?: number
-  /** Who may ask for it. Default: whoever has signed in, as the keys allow. `'overview'`: who may read every key, and operators. `'operator'`: who has the right `admin`. */
+  /**
+   * Who may call it. `'overview'`: operators, and users who may read every key. `'operator'`: users with the `admin`
+   * permission. Default: any signed-in user, subject to key permissions.
+   */
   readonly access?: 'overview' | 'operator'
-  /** The audit log has a line for each call. Default: for each change. Not where the input may hold secrets. */
+  /** Whether calls go to the audit log. Default: true for changes. Turn it off if the input may hold secrets. */
   readonly isAudited?: boolean
-  /** What the command takes where its user gives nothing. Other fields that are needed are its arguments, in their order. */
+  /** The command's defaults. The other required fields become its positional arguments, in order. */
   readonly commandDefaults?: Readonly<Record<string, string>>
-  /** The answer as a terminal shows it. Default: as JSON. */
+  /** Formats the answer for a terminal. Default: JSON. */
   show?(answer: Sent<z.output<Answer>>, input: Given<Input>, nowMs: number): string
   /** Text that precedes that of `show`. It goes to standard error, so that scripts can rely on the output. */
   remark?(answer: Sent<z.output<Answer>>, input: Given<Input>): string
@@ -74,11 +74,11 @@ export interface OperationCall extends CallOptions {
   setHeader?(name: string, value: string): void
 }
 
-/** All that a block's module of operations exports. */
+/** The exports of a block's module of operations. */
 export interface BlockOperations {
-  /** What one does with the block, for the help of its command. */
+  /** Describes the block in the help of its command. */
   readonly about: string
-  /** In the OpenAPI document. Default: the block's name. */
+  /** The tag in the OpenAPI document. Default: the block's name. */
   readonly tag?: string
   readonly operations: Readonly<Record<string, Operation>>
 }
@@ -87,7 +87,7 @@ export type Given<Input extends Fields> = {
   readonly [Name in keyof Input]: z.output<Input[Name]>
 }
 
-/** Values that are sent, and changed by nobody. */
+/** The deeply read-only form of a value that is sent. */
 export type Sent<T> = 0 extends 1 & T
   ? T
   : T extends object
@@ -98,14 +98,14 @@ export type Sent<T> = 0 extends 1 & T
 export type ClientOf<Operations, Options = never> = {
   readonly [Name in keyof Operations]: Operations[Name] extends Operation<infer Input, infer Answer>
     ? (
-        ...given: Record<never, never> extends Asked<Input>
-          ? [input?: Asked<Input>, options?: Options]
-          : [input: Asked<Input>, options?: Options]
+        ...given: Record<never, never> extends ClientInput<Input>
+          ? [input?: ClientInput<Input>, options?: Options]
+          : [input: ClientInput<Input>, options?: Options]
       ) => Promise<Sent<z.output<Answer>>>
     : never
 }
 
-type Asked<Input extends Fields> = Readonly<z.input<z.ZodObject<Input>>>
+type ClientInput<Input extends Fields> = Readonly<z.input<z.ZodObject<Input>>>
 
 type Declaration<Service, Input extends Fields, Answer extends z.ZodType> = Omit<
   Operation<Input, Answer>,
@@ -114,7 +114,7 @@ type Declaration<Service, Input extends Fields, Answer extends z.ZodType> = Omit
   run(service: Service, input: Given<Input>, call: OperationCall): Promise<Sent<z.output<Answer>>>
 }
 
-/** Declares operations on a service, which is made once for each desk. */
+/** Declares operations on a service, which `make` creates once for each caller's environment. */
 export function operationsOn<Service>(make: (context: OperationContext) => Service) {
   const services = new WeakMap<OperationContext, { readonly service: Service }>()
   const serviceAt = (context: OperationContext): Service => {
@@ -140,10 +140,7 @@ type Plain<T> = T extends readonly (infer Item)[]
     ? { -readonly [Key in keyof T]: Plain<T[Key]> }
     : T
 
-/**
- * The schema of values of this type: `satisfies Describes<T>` makes the compiler compare the two, so that a field added to the type and forgotten in the schema
- * does not pass.
- */
+/** A schema for this type. With `satisfies Describes<T>`, the compiler catches a field that the schema lacks. */
 export type Describes<T> = z.ZodType<Plain<T>>
 
 /** The type of a schema's values. Published types use {@link Describes} instead, so that they need no zod. */

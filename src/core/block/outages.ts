@@ -1,11 +1,11 @@
-// What the `maxOutage` option of `open` changes.
+// The effects of the `maxOutage` option of `open`: longer leases, and store calls that retry through an outage.
 import type { World } from '../contracts/world.ts'
 import { ttlToOutlastMs } from '../leases/renewal/local-deadline.ts'
 import { insist } from './insist.ts'
 
 const minShiftTtlMs = 3_000
 
-/** The TTL of a lease that owns running work. */
+/** Returns the TTL for a lease that owns running work, raised so that the lease outlasts `maxOutage`. */
 export function outlastingTtlMs(
   world: Pick<World, 'maxOutageMs' | 'isMaxOutageDefault' | 'shifts'>,
   ttlMs: number,
@@ -14,7 +14,7 @@ export function outlastingTtlMs(
   const { maxOutageMs, isMaxOutageDefault, shifts } = world
   if (shifts !== undefined) {
     const usualMs = outlastingTtlMs({ ...world, shifts: undefined }, ttlMs, isTtlGiven)
-    // No work outlasts its call, so a longer lease would only delay the successor of a killed invocation.
+    // Serverless work ends with its call, so a longer lease would only delay the successor of a killed invocation.
     return Math.min(usualMs, Math.max(minShiftTtlMs, Math.ceil(shifts.lengthMs)))
   }
   if (maxOutageMs === undefined || (isTtlGiven && isMaxOutageDefault === true)) return ttlMs

@@ -1,5 +1,6 @@
-// How a workflow or job names its owner, and what the owner hears (docs/decisions/0147-endings-are-jobs.md).
-import type { Store, TxnRequest } from '../contracts/store.ts'
+// A workflow or job may have an owner: an actor or an `onEnd` hook. These types describe how the work names its
+// owner, and how the owner learns of its end (docs/decisions/0147-endings-are-jobs.md).
+import type { CallOptions, Store, TxnRequest } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { checkedName, randomId } from './names.ts'
 
@@ -47,51 +48,65 @@ export interface EndingHook extends AsyncDisposable {
 export interface Ownership {
   /** The actor that started it. */
   readonly startedBy?: { readonly kind: 'actor'; readonly name: string; readonly id: string } | undefined
-  /** The id of the start, the hook that hears of each ending, and the actor's method behind that hook. */
+  /** The id of the start, the hook that receives each ending, and the actor's method behind that hook. */
   readonly owner?:
     | { readonly start: string; readonly hook?: string | undefined; readonly method?: string | undefined }
     | undefined
 }
 
 export interface Outcome extends Pick<Ending, 'state' | 'error'> {
-  /** JSON text. A notice leaves out a large result. */
+  /** The result as JSON. A notice leaves out a large one. */
   readonly result?: string | undefined
 }
 
 /** An ending on its way to the owner. */
 export interface Notice extends Ownership, Outcome, Pick<Ending, 'kind' | 'name' | 'id' | 'key' | 'atMs'> {
-  /** A key that exists while the work is open. */
+  /** A key that exists while the work is unfinished. */
   readonly mark: string
-  /** Of the delivery to an actor's host. It orders the endings of one start. */
+  /** The token of the delivery to an actor's host. It orders the endings of one start. */
   readonly token?: number
 }
 
-/** What the commit that ends some work adds to tell its owner itself, without a job. `undefined`: it needs the job. */
+/** Returns writes by which the work's final commit notifies the owner directly, or `undefined` if a job must. */
 export type Shortcut = (notice: Notice) => Required<Pick<TxnRequest, 'compare' | 'then'>> | undefined
 
-/** What an owner needs of a workflow or queue. */
+/** The interface through which an owner controls a workflow or queue. */
 export interface WorkPort extends Pick<Ending, 'kind' | 'name'> {
   readonly store: Store
-  /** `token` grows with each delivery. Work that ends in this process may use `shortcut` for its first notice. */
+  /** Subscribes to a hook's notices. `token` grows with each delivery. Local work may use `shortcut` once. */
   listen(hook: string, hear: (notice: Notice, token: number) => unknown, shortcut?: Shortcut): EndingHook
-  /** This process works on it, and is behind. */
+  /** Whether this process runs the work, and has a backlog. */
   isBusy(): boolean
   endingOf(notice: Notice): Promise<Ending>
-  /** Sends the ending `duplicate`, unless the open work with this id is the owner's. */
+  /** Sends the ending `duplicate`, unless the unfinished work with this id is the owner's. */
   reportDuplicate(id: string, ownership: Ownership): Promise<void>
-  /** Whether the work of this start is open, or could run again. With the start as its id, ended work counts too. */
+  /** Whether this start's work is unfinished, or could run again. If `id` is the start, ended work counts too. */
   isStored(id: string, start: string): Promise<boolean>
   /** Stops and deletes the work, unless another start has taken its id. */
   erase(id: string, start: string): Promise<void>
 }
 
-/** Of each workflow and queue handle. */
-export const workPorts = new WeakMap<object, WorkPort>()
+/** The work that a call looks for. A stop also passes its workflow or queue as `handle`. */
+export type Work = Pick<Ending, 'kind' | 'name' | 'id'> & { readonly handle?: object }
+
+/** A stop delivers the pending start itself. Other calls wait for the host, which keeps an actor's starts in order. */
+export type Urgency = 'deliver' | 'wait'
+
+/** An actor type that starts the work of one workflow or queue. */
+export interface Starter extends Pick<Ending, 'kind' | 'name'> {
+  /** Resolves once the committed starts with this id are delivered. */
+  deliver(id: string, call: CallOptions, urgency: Urgency): Promise<void>
+}
+
+/** Returns the port of a workflow or queue handle, and `undefined` for any other object. */
+export function workPortOf(handle: { readonly workPort?: WorkPort } | object): WorkPort | undefined {
+  return 'workPort' in handle ? handle.workPort : undefined
+}
 
 /** The option of `start` and `add` under which an actor passes its {@link Ownership}. */
 export const ownedBy = Symbol('althing.ownedBy')
 
-/** Throws `invalid-argument`. */
+/** Reads the ownership from a call's options. Throws `invalid-argument`. */
 export function ownershipIn(
   world: World,
   options: { readonly onEnd?: string; readonly [ownedBy]?: Ownership },

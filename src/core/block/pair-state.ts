@@ -1,9 +1,13 @@
 // The rules of a pairing, as a pure state machine. `pairing.ts` reads both sides, and carries out each step.
+//
+// The sides are a store, and a part of its data that is kept elsewhere, such as a bucket. Both record a generation
+// that rises every minute, so a restored side lags. An incarnation identifies one copy of a side's data, and a run
+// one server process. After a change of run, a claim asks whether the recorded run is still in use.
 type SideName = 'store' | 'part'
 
-/** Both sides store one. */
+/** The record that each side stores. */
 export interface PairRecord {
-  /** Rises in the store first, and then in the part. */
+  /** The generation rises in the store first, and then in the part. */
   readonly generation: number
   readonly atMs: number
   /** The incarnations of the two sides. */
@@ -13,7 +17,7 @@ export interface PairRecord {
   readonly isMigrated?: boolean
   /** The server process of each side. A restart, a failover and a physical copy all change it. */
   readonly runs?: Partial<Record<SideName, string>>
-  /** Set by a process that knows only another run. The recorded run's users clear it, to show that they are alive. */
+  /** Set by a process that uses another run. The recorded run's users clear it, to show that they are alive. */
   readonly claimedAtMs?: number
   /** The store's run that left a claim unanswered. It may take the part back. */
   readonly former?: { readonly run: string; readonly generation: number }
@@ -21,15 +25,15 @@ export interface PairRecord {
 
 interface SideView {
   readonly record: PairRecord | undefined
-  /** Empty for an original, and `undefined` if the engine cannot tell. */
+  /** Empty for the original data, and `undefined` if the engine cannot tell. */
   readonly incarnation: string | undefined
   readonly runs?: readonly string[] | undefined
 }
 
 export interface PartTraits {
-  /** The part's data never changes, so an older copy can only lack some, which its readers notice. */
+  /** True if the part's data never changes. An older copy can then only lack some, which its readers notice. */
   readonly isImmutable?: boolean
-  /** Nobody polls the part for claims. Another run of the store must wait until the record is abandoned. */
+  /** True if nobody polls the part for claims. Another run must then wait until the record is abandoned. */
   readonly isUnattended?: boolean
 }
 
@@ -43,7 +47,7 @@ export interface PairState extends PartTraits, Record<SideName, SideView> {
   readonly atMs: number
 }
 
-/** Sides are written in order. If another process was first, the phase stays, unless the write `isOptional`. */
+/** The next action. Sides are written in order. After a lost race the phase stays, unless the write `isOptional`. */
 type PairStep =
   | { do: 'refuse'; problem: string; isOldCopy?: true }
   | { do: 'finish' | 'postpone' | 'wait' | 'take-back' | 'exclude' }
@@ -52,28 +56,28 @@ type PairStep =
 
 /** The sides may differ by one generation, so a failover that loses less than this stops nothing. */
 export const generationMs = 60_000
-/** How often a part's users look for a claim. */
+/** How often a part's users check for a claim. */
 export const answerMs = 2_000
 const claimMs = 3 * answerMs
 /** Nobody uses a part whose record is this old. */
 const abandonedMs = 5 * generationMs
-/** After that, a former run that returns is more likely an old primary than the original. */
+/** A former run that returns after this many generations is more likely an old primary than the original. */
 const formerGenerations = 60
 
 export function nextStep(state: PairState): PairStep {
-  const reading = compared(state)
-  const { phase, store, part, now, lead, isBack } = reading
+  const comparison = compared(state)
+  const { phase, store, part, now, lead, isBack } = comparison
   const write = { do: 'write', sides: ['store', 'part'], record: now, next: 'done' } as const
   const raised = { ...now, generation: now.generation + 1 }
   if (phase === 'adopt') return { ...write, record: { ...now, former: undefined }, next: 'exclude' }
-  if (isOldCopy(reading)) return { do: 'refuse', problem: 'is an old copy of one in use', isOldCopy: true }
-  const problem = problemIn(reading)
+  if (isOldCopy(comparison)) return { do: 'refuse', problem: 'is an old copy of one in use', isOldCopy: true }
+  const problem = problemIn(comparison)
   if (problem !== undefined) return { do: 'refuse', problem }
   if (phase === 'exclude' || phase === 'advance') {
     if (lead !== 0) return { ...write, next: phase }
     return { ...write, record: raised, next: phase === 'exclude' ? 'advance' : 'done' }
   }
-  const claim = claimStep(reading)
+  const claim = claimStep(comparison)
   if (claim !== undefined || phase === 'check') return claim ?? { do: 'finish' }
   // Either a failover, or a fresh clone runs beside its original. Only one of those two may go on.
   if (lead < 0 || isBack) return { do: isBack ? 'take-back' : 'exclude' }
@@ -85,17 +89,17 @@ export function nextStep(state: PairState): PairStep {
   return isCurrent ? { do: 'finish' } : { ...write, isOptional: true }
 }
 
-type Reading = ReturnType<typeof compared>
+type Comparison = ReturnType<typeof compared>
 
-/** `now` has the newer generation, with the present incarnations. The store is `lead` generations ahead. */
+/** Compares the sides. `now` is an up-to-date record, and the store is `lead` generations ahead of the part. */
 function compared(state: PairState) {
   const { store, part, atMs } = state
   const ours = store.record?.generation ?? 0
   const theirs = part.record?.generation ?? 0
   const { runs, former } = part.record ?? {}
-  const isStranger = isUnknown(runs?.store, store)
+  const isUnknownRun = isUnknown(runs?.store, store)
   const isFormer = former !== undefined && !isUnknown(former.run, store) && ours >= former.generation - 1
-  const lastOwner = former ?? (isStranger ? { run: runs?.store as string, generation: theirs } : undefined)
+  const lastOwner = former ?? (isUnknownRun ? { run: runs?.store as string, generation: theirs } : undefined)
   const now = {
     generation: Math.max(ours, theirs),
     atMs,
@@ -107,19 +111,19 @@ function compared(state: PairState) {
     former: isFormer || theirs - (lastOwner?.generation ?? 0) > formerGenerations ? undefined : lastOwner,
   }
   // This store is the `former` run, so the one that took the part was a clone.
-  const isBack = isStranger && isFormer && store.record?.runs?.store !== runs?.store
+  const isBack = isUnknownRun && isFormer && store.record?.runs?.store !== runs?.store
   return { ...state, now, lead: ours - theirs, isBack }
 }
 
-/** A part that has moved is up to date, or its original is abandoned. A clone of the store may have any copy. */
-function isOldCopy({ store, part, now, lead, atMs, isImmutable }: Reading): boolean {
+/** Whether the store was pointed at an outdated copy of a part that is still in use. A cloned store may use any. */
+function isOldCopy({ store, part, now, lead, atMs, isImmutable }: Comparison): boolean {
   const { record } = store
   if (isImmutable !== true || record === undefined || part.record === undefined || lead <= 1) return false
   const isSameStore = record.store === now.store && !isUnknown(record.runs?.store, store)
   return isSameStore && record.part !== now.part && atMs - record.atMs < abandonedMs
 }
 
-function problemIn({ store, part, now, lead, isBack, isImmutable }: Reading): string | undefined {
+function problemIn({ store, part, now, lead, isBack, isImmutable }: Comparison): string | undefined {
   const { record } = part
   const canTell = record !== undefined && store.incarnation !== undefined && part.incarnation !== undefined
   const isOtherStore = canTell && record.store !== now.store
@@ -133,7 +137,15 @@ function problemIn({ store, part, now, lead, isBack, isImmutable }: Reading): st
 }
 
 /** If only one side is on an unknown run, asks through the other side whether the recorded run is still in use. */
-function claimStep({ store, part, now, isBack, claim, atMs, isUnattended }: Reading): PairStep | undefined {
+function claimStep({
+  store,
+  part,
+  now,
+  isBack,
+  claim,
+  atMs,
+  isUnattended,
+}: Comparison): PairStep | undefined {
   const isNewStore = isUnknown(part.record?.runs?.store, store) && !isBack
   const isNewPart = isUnknown(store.record?.runs?.part, part)
   if (isNewStore === isNewPart || part.record?.part !== now.part || claim === 'denied') return undefined

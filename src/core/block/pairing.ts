@@ -11,7 +11,7 @@ import { answerMs, nextStep, type PairRecord, type PairState, type PartTraits } 
 export { answerMs, generationMs, type PairRecord } from './pair-state.ts'
 
 export type SideState = PairState['store'] & {
-  /** False if another process has written since the read. */
+  /** Writes the record. Returns false if another process has written since the read. */
   replace(record: PairRecord): Promise<boolean>
 }
 
@@ -21,7 +21,7 @@ export interface PairingOptions extends PartTraits {
   readonly world: Pick<World, 'clock' | 'timers' | 'logger'>
   readonly store: Side
   readonly part: Side
-  /** Such as "the home 'east'". */
+  /** Names the part in errors, such as "the home 'east'". */
   readonly title: string
   readonly remedy: string
 }
@@ -31,7 +31,7 @@ export function diverged(message: string, details: object = {}): AlthingError {
   return refusal('conflict', message, { ...details, reason: 'diverged' })
 }
 
-/** A migrated store that lags has not failed over: its original is still in use, and must keep the part. */
+/** Marks a migrated store's record. If that store lags, its original is still in use, and must keep the part. */
 export async function markMigrated(kv: KeyValue): Promise<Rewrite> {
   return { key: kv.key, record: { ...recordIn<PairRecord>(kv), isMigrated: true } satisfies PairRecord }
 }
@@ -56,7 +56,7 @@ export class Pairing {
     this.#options = options
   }
 
-  /** Takes nothing from another store. Rejects with `conflict` if the sides have diverged. False as for {@link renew}. */
+  /** Rejects with `conflict` if the sides have diverged. Never takes over the part. Returns like {@link renew}. */
   check(): Promise<boolean> {
     return this.#run('check')
   }

@@ -1,41 +1,27 @@
-// An actor commits a start before its workflow or queue knows of it. A call that finds nothing asks those actors.
+// An actor commits the start of a workflow or job before delivering it. So a call that does not find the work asks
+// the actors that may have such a pending start, and then tries again.
 import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
-import type { CallOptions, Store } from '../contracts/store.ts'
-import type { World } from '../contracts/world.ts'
-import type { Ending, WorkPort } from './owned-work.ts'
-
-/** A stop delivers the start itself. Other calls wait for the host, which keeps the order of an actor's starts. */
-export type Urgency = 'deliver' | 'wait'
-
-type Client = { readonly store: Store; readonly world: World }
-/** A stop passes its workflow or queue as `handle`. */
-export type Work = Pick<Ending, 'kind' | 'name' | 'id'> & { readonly handle?: object }
-
-interface Starter extends Pick<Ending, 'kind' | 'name'> {
-  /** Resolves once the committed starts with this id are delivered. */
-  deliver(id: string, call: CallOptions, urgency: Urgency): Promise<void>
-}
+import type { CallOptions } from '../contracts/store.ts'
+import { clientStateOf } from './client-state.ts'
+import { openedStores } from './opened-store.ts'
+import type { Starter, Urgency, Work, WorkPort } from './owned-work.ts'
+import type { StoreParts } from './store-parts.ts'
 
 export interface StoredStarts {
-  deliverStoredStarts(client: Client, work: Work, call: CallOptions): Promise<boolean>
+  deliverStoredStarts(client: StoreParts, work: Work, call: CallOptions): Promise<boolean>
 }
 
-const starters = new WeakMap<Store, Set<Starter>>()
-/** Delivers the starts of the actor types that this process has not opened. False: the store has no actors. */
-export const storedStarters = new WeakMap<Store, (work: Work, call: CallOptions) => Promise<boolean>>()
-
-/** Returns what removes it again. */
+/** Registers an actor type that starts this port's work. Returns a function that removes it. */
 export function addStarter({ store, kind, name }: WorkPort, deliver: Starter['deliver']): () => void {
   const starter = { kind, name, deliver }
-  const all = starters.get(store) ?? new Set()
-  starters.set(store, all.add(starter))
-  return () => void all.delete(starter)
+  const starters = clientStateOf(store).starters.add(starter)
+  return () => void starters.delete(starter)
 }
 
 /** Runs `change`, and again after the pending starts if it changed nothing. */
 export async function reachingPendingStarts<Result extends boolean | undefined>(
-  client: Client,
+  client: StoreParts,
   work: Work,
   call: CallOptions,
   change: () => Promise<Result>,
@@ -47,7 +33,7 @@ export async function reachingPendingStarts<Result extends boolean | undefined>(
 
 /** Runs `find`, and again after the pending starts if it rejects with `not-found`. */
 export async function awaitingPendingStarts<Result>(
-  client: Client,
+  client: StoreParts,
   work: Work,
   call: CallOptions,
   find: () => Promise<Result>,
@@ -60,9 +46,9 @@ export async function awaitingPendingStarts<Result>(
   }
 }
 
-/** False if there was no actor type to ask. */
+/** Has the pending starts delivered. Returns false if there was no actor type to ask. */
 async function askStarters(
-  { store, world }: Client,
+  { store, world }: StoreParts,
   work: Work,
   { signal, timeoutMs }: CallOptions,
   urgency: Urgency,
@@ -70,13 +56,16 @@ async function askStarters(
   const { kind, name, id } = work
   const call = { signal, timeoutMs }
   const failed = (error: unknown): true => {
-    // The caller still hears that nothing was found. An outage of an actor's home must not fail its call.
+    // The caller still gets `not-found`. An outage of an actor's store must not fail its call.
     reportFailure(world, 'could not check whether an actor is about to start this work', error, { name, id })
     return true
   }
-  const asked = [...(starters.get(store) ?? [])].filter((each) => each.kind === kind && each.name === name)
-  for (const starter of asked) await starter.deliver(id, call, urgency).catch(failed)
+  const starters = [...clientStateOf(store).starters].filter(
+    (each) => each.kind === kind && each.name === name,
+  )
+  for (const starter of starters) await starter.deliver(id, call, urgency).catch(failed)
   // A role may not list all actor types, and each attempt would be audited as a denial.
-  const asksStore = work.handle !== undefined && store.hasRole !== true
-  return (asksStore && (await storedStarters.get(store)?.(work, call).catch(failed))) || asked.length > 0
+  if (work.handle === undefined || store.hasRole === true) return starters.length > 0
+  const hasActors = await openedStores.get(store)?.deliverStoredStarts?.(work, call).catch(failed)
+  return hasActors === true || starters.length > 0
 }

@@ -17,14 +17,14 @@ export interface ProcessReporterOptions {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
-  /** Of the key: the rest is drawn at random. */
+  /** The prefix of the report's key, which ends with a random id. */
   readonly prefix: string
-  /** For the log: what cannot be told while the store is away. */
+  /** Names the report in the log, when it cannot be written. */
   readonly what: string
   readonly report: () => unknown
 }
 
-/** Tells operators how this process does, every five seconds if anything has changed. */
+/** Publishes a report about this process in the store, every five seconds if it has changed. */
 export class ProcessReporter {
   readonly #closing = new AbortController()
   readonly #running: Promise<void>
@@ -33,18 +33,18 @@ export class ProcessReporter {
   constructor({ store, world, keeper, prefix, what, report }: ProcessReporterOptions) {
     const { signal } = this.#closing
     const key = prefix + randomId(world)
-    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what }
-    const rest = (delayMs: number, ended: AbortSignal): Promise<void> =>
+    const leaseOptions = { world, keeper, ttl: leaseTtl, retryMs, what }
+    const sleep = (delayMs: number, ended: AbortSignal): Promise<void> =>
       withAnySignal([ended, this.#hurry.signal], (either) => pause(forUpkeep(world), delayMs, either))
     const run = async (): Promise<void> => {
-      await rest(world.random.integer(0, everyMs), signal)
-      await onOwnLease(lasting, signal, async (lease, ended) => {
-        for (let written = ''; !ended.aborted; await rest(everyMs, ended)) {
+      await sleep(world.random.integer(0, everyMs), signal)
+      await onOwnLease(leaseOptions, signal, async (lease, ended) => {
+        for (let written = ''; !ended.aborted; await sleep(everyMs, ended)) {
           this.#hurry = new AbortController()
-          const shown = report()
-          const text = JSON.stringify(shown)
+          const content = report()
+          const text = JSON.stringify(content)
           if (text === written) continue
-          const put = { op: 'put', key, value: jsonBytes(shown), lease: lease.id } as const
+          const put = { op: 'put', key, value: jsonBytes(content), lease: lease.id } as const
           await store.txn({ then: [put] }, { signal: ended })
           written = text
         }
@@ -54,12 +54,12 @@ export class ProcessReporter {
     this.#running = world.isServerless === true ? Promise.resolve() : detached(run)
   }
 
-  /** There is something to tell that should not wait. */
+  /** Publishes the next report at once. */
   hurry(): void {
     this.#hurry.abort()
   }
 
-  /** Takes the report back. Idempotent. */
+  /** Removes the report. Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#running

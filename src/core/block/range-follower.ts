@@ -16,15 +16,15 @@ export interface RangeFollowerOptions {
   readonly world: Pick<World, 'timers' | 'random' | 'logger' | 'clock'>
   readonly range: KeySpan
   readonly signal: AbortSignal
-  /** The range changed, or was read for the first time. Not called for what lies between two states that arrive together. */
+  /** Called after the first read, and after each change. Changes that arrive together cause one call. */
   readonly onState: (state: RangeState) => void
-  /** The store answered or reported something, up to this revision (0: that it is there). Called after `onState`. */
+  /** Called after `onState`, whenever the store answers, with the revision that it confirmed or else 0. */
   readonly onHeard?: (revision: number) => void
-  /** The first read found no quorum, and one replica has this state. Called at most once, before any `onState`. */
+  /** Called with one replica's state if the first read found no quorum. It runs at most once, before `onState`. */
   readonly onLastKnown?: (state: RangeState) => void
-  /** Once the range has been read, a refusal is logged and retried. For followers with no caller to reject. */
+  /** If true, a denial after the first read is logged and retried. For followers with no caller to reject. */
   readonly survivesDenial?: boolean
-  /** Called for each refusal that is retried. The copy is stale until the next `onState`. */
+  /** Called for each denial that is retried. The local copy is stale until the next `onState`. */
   readonly onDenied?: () => void
   /** See `WatchRequest.progressMs`. */
   readonly progressMs?: number
@@ -33,7 +33,7 @@ export interface RangeFollowerOptions {
 export interface RangeState {
   readonly revision: number
   readonly kvs: ReadonlyMap<ByteString, KeyValue>
-  /** The keys that may differ from the state before; absent when any may. */
+  /** The keys that may differ from the previous state. Absent if any key may. */
   readonly changed?: readonly ByteString[]
 }
 
@@ -41,10 +41,9 @@ const pauses = { minMs: 100, maxMs: 2_000 }
 const minSilenceMs = 5_000
 
 /**
- * Holds a copy of a range and keeps it up to date: reads it once, then follows its watch. What it knows stays while the store cannot be
- * reached; it tries again for ever, with pauses from 100 ms to 2 s.
- *
- * Resolves when the signal fires. Rejects with `closed` when the store is closed, and with what trying again cannot mend.
+ * Keeps a local copy of a key range up to date: reads it once, then follows its watch. The copy survives an outage,
+ * during which it retries for ever, with pauses from 100 ms to 2 s. Resolves when the signal fires. Rejects with
+ * `closed` when the store closes, and with any error that a retry cannot fix.
  */
 export function followRange(options: RangeFollowerOptions): Promise<void> {
   return detached(() => follow(options))
@@ -108,8 +107,8 @@ async function followFrom(
     signal,
     progressMs: options.progressMs,
   })
-  const over = new AbortController()
-  const ended = anySignal([signal, over.signal])
+  const stop = new AbortController()
+  const ended = anySignal([signal, stop.signal])
   void probeWhereWatchesAreSilent({ ...options, onHeard }, ended)
   if (options.progressMs !== undefined)
     void untilSilent(options.world, options.progressMs, () => answers, ended).then(() => watch.close())
@@ -123,12 +122,12 @@ async function followFrom(
       onHeard(revision)
     }
   } finally {
-    over.abort()
+    stop.abort()
     watch.close()
   }
 }
 
-/** The watch may be on a node that is cut off from the others. Reading again finds the majority. */
+/** Resolves when the watch goes silent. Its node may be cut off, and a new read then finds the majority. */
 async function untilSilent(
   world: Pick<World, 'timers'>,
   progressMs: number,
@@ -142,8 +141,8 @@ async function untilSilent(
 }
 
 /**
- * Asks whether the store is there, on engines whose watches report progress too rarely. Otherwise a quiet range would
- * look stale. A broken watch is for the engine to notice. Never rejects.
+ * Pings the store on engines whose watches report progress too rarely. Otherwise a quiet range would look stale. The
+ * engine itself must notice a broken watch. Never rejects.
  */
 async function probeWhereWatchesAreSilent(options: RangeFollowerOptions, signal: AbortSignal): Promise<void> {
   const { store, world, range, progressMs } = options
@@ -160,7 +159,7 @@ async function probeWhereWatchesAreSilent(options: RangeFollowerOptions, signal:
   }
 }
 
-/** The keys that changed; `undefined` when none did. */
+/** Applies a batch to the copy. Returns the keys that changed, or `undefined` if none did. */
 function applyBatch(
   kvs: Map<ByteString, KeyValue>,
   batch: WatchBatch,

@@ -1,6 +1,7 @@
+// Reads key ranges that may not fit in one reply.
 import type { KeyRange, KeyValue, RangeRequest, ReadOptions, Store } from '../contracts/store.ts'
 
-/** The whole of a range at one revision, in as many reads as it needs. `limit` bounds each read, not the result. */
+/** Reads a whole range at one revision. `limit` bounds each read, not the result. */
 export async function readWholeRange(
   store: Pick<Store, 'range'>,
   request: Pick<RangeRequest, 'key' | 'end' | 'keysOnly' | 'limit' | 'revision'>,
@@ -36,12 +37,12 @@ export async function hasKeys(
   return (await store.range(firstKeyOf(range), options)).count > 0
 }
 
-/** The reply's keys in the order in which they were made. */
+/** Sorts keys by their create revision. */
 export function byCreation(kvs: readonly KeyValue[]): KeyValue[] {
   return [...kvs].sort((a, b) => a.createRevision - b.createRevision || (a.key < b.key ? -1 : 1))
 }
 
-/** A range of any size, a page at a time. No page is empty. Without a `revision`, each page shows its own moment. */
+/** Yields a range page by page. No page is empty. Without a `revision`, the pages are not one snapshot. */
 export async function* pagesIn(
   store: Pick<Store, 'range'>,
   request: RangeRequest,

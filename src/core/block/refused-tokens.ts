@@ -4,15 +4,15 @@ import type { ReadOptions, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import type { Fence } from './fencing.ts'
 
-/** The last time that the store refused a write under a right that had ended. */
+/** The latest write that the store refused for a stale fencing token. Metrics and alerts show it. */
 export interface RefusedToken extends Fence {
-  /** By the clock of the program that was refused. */
+  /** The time, on the clock of the process that was refused. */
   readonly atMs: number
 }
 
 export const refusedKey = '/althing/fencing/refused'
 
-/** Tells operators. Returns at once, and never fails. */
+/** Records the refusal for operators. Returns at once, and never fails. */
 export function noteRefusedToken(store: Store, world: World, { key, token }: Fence): void {
   const value = jsonBytes({ key, token, atMs: world.clock.wallMs() } satisfies RefusedToken)
   store.txn({ then: [{ op: 'put', key: refusedKey, value }] }).catch((error: unknown) => {
@@ -30,6 +30,6 @@ export async function lastRefusedToken(
 ): Promise<RefusedToken | undefined> {
   const { kvs } = await store.range({ key: refusedKey }, options)
   const { key, token, atMs } = objectFromBytes<RefusedToken>(kvs[0]?.value ?? new Uint8Array()) ?? {}
-  const isWhole = typeof key === 'string' && typeof token === 'number' && typeof atMs === 'number'
-  return isWhole ? { key, token, atMs } : undefined
+  const isComplete = typeof key === 'string' && typeof token === 'number' && typeof atMs === 'number'
+  return isComplete ? { key, token, atMs } : undefined
 }

@@ -11,6 +11,7 @@ export interface ResultOptions extends Pick<CallOptions, 'signal'> {
   readonly timeout?: Duration | undefined
 }
 
+/** Runs `wait` with a signal that fires at the caller's timeout or cancellation. */
 export async function awaitResult<T>(
   world: World,
   options: ResultOptions,
@@ -18,8 +19,9 @@ export async function awaitResult<T>(
 ): Promise<T> {
   const { signal, timeoutMs = Infinity } = callOptions<CallOptions>(options)
   if (timeoutMs === Infinity) return await wait(signal)
-  const late = () => refusal('timeout', `no result within ${formatDurationMs(timeoutMs)}; the work continues`)
-  const limit = new WaitLimit().endWith(signal).endAfter(world, timeoutMs, late)
+  const timeoutError = () =>
+    refusal('timeout', `no result within ${formatDurationMs(timeoutMs)}; the work continues`)
+  const limit = new WaitLimit().endWith(signal).endAfter(world, timeoutMs, timeoutError)
   try {
     return await wait(limit.signal)
   } catch (error) {

@@ -7,8 +7,8 @@ import { callOptions } from '../contracts/known-options.ts'
 /** Something held under a lease and a fencing token: a lock, permits, a leadership or a cron run. */
 export interface Right {
   /**
-   * Fires with a `lost` error before another process can take over. After a forced release, it fires as soon
-   * as the store reports it. It does not fire on a normal release.
+   * Fires with a `lost` error before another process can take over. After a forced release, it fires as soon as the
+   * store reports it. It does not fire on a normal release.
    */
   readonly lost: AbortSignal
   /** Returns the time until which ownership is currently certain, in milliseconds on the monotonic clock. */
@@ -17,15 +17,9 @@ export interface Right {
   guard(operations: readonly Operation[]): TxnRequest
   /** Builds a transaction that applies these writes only while you are still the holder. */
   guard(writes: EndWrites): TxnRequest
-  /**
-   * Runs a fenced transaction. If you are no longer the holder, it changes nothing and rejects with
-   * `stale-token`.
-   */
+  /** Runs a fenced transaction. If you are no longer the holder, it rejects with `stale-token` and changes nothing. */
   txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
-  /**
-   * Runs a fenced transaction. If you are no longer the holder, it changes nothing and rejects with
-   * `stale-token`.
-   */
+  /** Runs a fenced transaction. If you are no longer the holder, it rejects with `stale-token` and changes nothing. */
   txn(transaction: TxnRequest, options?: CallOptions): Promise<TxnReply>
 }
 
@@ -37,7 +31,7 @@ export interface KeyRight extends Right {
   compare(): Compare
 }
 
-/** One handle on a hold; where several share it, each is given up by itself. */
+/** The base class of lock and leadership handles. Several may share one hold, and each is released separately. */
 export class RightHandle implements KeyRight {
   readonly #hold: ExclusiveHold
   #isGivenUp = false
@@ -80,7 +74,7 @@ export class RightHandle implements KeyRight {
     return await this.#hold.txn(request, callOptions(options))
   }
 
-  /** True at the first call. */
+  /** Marks this handle as released. Returns true at the first call. */
   protected giveUp(): boolean {
     const isFirst = !this.#isGivenUp
     this.#isGivenUp = true

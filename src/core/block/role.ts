@@ -7,18 +7,18 @@ import type { World } from '../contracts/world.ts'
 import { ExclusiveHold } from './exclusive-hold.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 
-/** A duty of a block that one process at a time performs, such as giving out tasks. */
+/** A task that one process at a time performs for a block, such as scheduling. Processes compete for its key. */
 export interface Role {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly ttlMs: number
   readonly key: ByteString
-  /** Named in errors and in the log: `the role of the scheduler`. */
+  /** The name in errors and logs, such as `the role of the scheduler`. */
   readonly what: string
 }
 
-/** One term of office. The role is given up when it settles, so its late writes under the fence are refused. */
+/** The work to do while holding the role. When it settles, the role is released, and late fenced writes fail. */
 type Term = (hold: ExclusiveHold, lease: LeaseId) => Promise<void>
 
 const retryMs = 500

@@ -1,3 +1,4 @@
+// The contract between workflows and the bus, by which a live stream ends and expires together with its run.
 import type { CallOptions, Fence } from '../contracts/store.ts'
 
 /** A live stream that belongs to a workflow's run. Pass the result of `bus.live`. */
@@ -25,6 +26,6 @@ export const followRun = Symbol('althing.followRun')
 
 export interface FollowsRun {
   readonly name: string
-  /** It calls `readRun` after it has read the stream, so that an older state never replaces a newer one. */
+  /** Reads the stream first and calls `readRun` after, so that an older state never replaces a newer one. */
   [followRun](readRun: () => Promise<RunState | undefined>, fence?: Fence): Promise<void>
 }

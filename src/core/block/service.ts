@@ -27,21 +27,20 @@ export interface ServiceOptions {
 
 export const serviceOptionNames: readonly string[] = ['store', 'world', 'keeper', 'accept', 'program']
 
-/** A service's options without objects and functions. Programs give one set of such parts to all their services. */
+/** Keeps only a service's plain settings, without the dependencies (objects and functions) that services share. */
 export function withoutParts(options: ServiceOptions): object {
   const isSetting = (value: unknown): boolean => typeof value !== 'object' && typeof value !== 'function'
   return Object.fromEntries(Object.entries(options).filter(([, value]) => isSetting(value)))
 }
 
 /**
- * The base class of all blocks. A subclass passes its name and requirements to `super`, and registers a
- * cleanup function in `held` for each resource that it hands out. Its public methods are traced as
- * `althing.<name>.<method>`.
+ * The base class of all blocks. A subclass passes its name and requirements to `super`, and registers a cleanup in
+ * `held` for each resource that it hands out. Its public methods are traced as `althing.<name>.<method>`.
  */
 export abstract class Service {
   protected readonly store: Store
   protected readonly world: World
-  /** What ends with the service, and how. Who gives a thing up before takes it out. */
+  /** The cleanup of each resource that ends with the service. Remove a resource that is released earlier. */
   protected readonly held = new Map<object, () => unknown>()
   readonly #recipe: string
   readonly #closing = sharedAbortController()
@@ -49,7 +48,7 @@ export abstract class Service {
   #ownKeeper: LeaseKeeper | undefined
   #closed: Promise<void> | undefined
 
-  /** `handles`: classes of what is handed out, whose methods are operations too. Throws `missing-guarantee`. */
+  /** `handles` lists the classes that the service hands out, to trace them too. Throws `missing-guarantee`. */
   constructor(
     block: string,
     requirements: Requirements,
@@ -67,10 +66,10 @@ export abstract class Service {
   /** Drains all of a service's workers. Rejects with the first failure after all have ended. */
   static async drain(service: Service, budget = new ShutdownBudget(service.world)): Promise<void> {
     const ends = await Promise.allSettled(
-      [...service.atWork].map(async (each: Drainable) => {
-        if (each[drainWithin] !== undefined) await each[drainWithin](budget)
-        else if (each instanceof Service) await Service.drain(each, budget)
-        else await budget.wait(Promise.resolve(each.drain?.()), () => [])
+      [...service.atWork].map(async (worker: Drainable) => {
+        if (worker[drainWithin] !== undefined) await worker[drainWithin](budget)
+        else if (worker instanceof Service) await Service.drain(worker, budget)
+        else await budget.wait(Promise.resolve(worker.drain?.()), () => [])
       }),
     )
     for (const end of ends) if (end.status === 'rejected') throw end.reason
@@ -93,12 +92,12 @@ export abstract class Service {
     return this.#ownKeeper
   }
 
-  /** `althing.drain()` drains each of these that is {@link Drainable}. */
+  /** The active workers. `althing.drain()` drains each that is {@link Drainable}. */
   protected get atWork(): Iterable<object> {
     return this.held.keys()
   }
 
-  /** Fires with `closed`. */
+  /** Fires with a `closed` error when the service closes. */
   protected get closing(): AbortSignal {
     return this.#closing.signal
   }
@@ -107,7 +106,7 @@ export abstract class Service {
     if (this.closing.aborted) throw this.closing.reason
   }
 
-  /** Work that ends with the service (`closed`) or with `signal` (`aborted`). It keeps the process alive. */
+  /** Runs work that ends with the service (`closed`) or with `signal` (`aborted`). It keeps the process alive. */
   protected async whileOpen<T>(
     signal: AbortSignal | undefined,
     work: (either: AbortSignal) => Promise<T>,
@@ -124,7 +123,7 @@ export abstract class Service {
     }
   }
 
-  /** The key now and after each change, as `read` makes of it; a slow reader skips to the newest. Ends with the signal and with the service. */
+  /** Yields `read` of a key, now and after each change, until the signal or `close()`. Slow readers skip ahead. */
   protected follow<T>(
     key: string,
     read: (kv: KeyValue | undefined, revision: number) => T,
@@ -156,7 +155,7 @@ export abstract class Service {
 
   async #close(): Promise<void> {
     this.#closing.abort(refusal('closed', `the ${this.#recipe} service was closed`))
-    await Promise.allSettled([...this.held.values()].map(async (giveUp) => await giveUp()))
+    await Promise.allSettled([...this.held.values()].map(async (release) => await release()))
     await this.#ownKeeper?.close()
   }
 }

@@ -9,7 +9,7 @@ type Found = readonly (KeyValue | undefined)[]
 
 const maxKeys = 96
 
-/** Reads of single keys that are asked for in one turn of the loop go to the store as one transaction. */
+/** Batches the key reads of one turn of the event loop into one transaction. */
 export class SharedReads {
   readonly #store: Store
   readonly #world: World
@@ -20,7 +20,7 @@ export class SharedReads {
     this.#world = world
   }
 
-  /** As {@link readKeys}. */
+  /** Like {@link readKeys}. */
   async read(wanted: readonly ByteString[]): Promise<Found> {
     if (this.#next === undefined || this.#next.keys.length + wanted.length > maxKeys) {
       const keys: ByteString[] = []
@@ -31,7 +31,7 @@ export class SharedReads {
     return (await found)?.slice(end - wanted.length, end) ?? (await readKeys(this.#store, wanted))
   }
 
-  /** `undefined`: together they are too large for one reply. */
+  /** Sends the batch. Returns `undefined` if it is too large for one reply; each caller then reads alone. */
   async #send(keys: readonly ByteString[]): Promise<Found | undefined> {
     await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
     if (this.#next?.keys === keys) this.#next = undefined

@@ -11,25 +11,22 @@ export interface QueueWrite {
   readonly then: readonly Operation[]
 }
 
-interface DueWrite extends QueueWrite {
+interface PendingWrite extends QueueWrite {
   readonly isWritten: Deferred<number | undefined>
 }
 
-/** More would wait for the disk, and not share a transaction. */
+/** Further transactions would only wait for the disk, when their writes could share one. */
 const maxInFlight = 3
 type AddsWork = (operations: readonly Operation[]) => boolean
 
 const maxBytes = 256 * 1024
 
-/**
- * Writes that are due at the same moment, or while others are in flight, go to the store as one transaction.
- * Where a comparison does not hold, each is written by itself.
- */
+/** Batches concurrent conditional writes into one transaction. If a comparison fails, each is retried alone. */
 export class SharedWrites {
   readonly #store: Store
   readonly #maxOperations: number
   readonly #addsWork: AddsWork
-  #due: DueWrite[] = []
+  #pending: PendingWrite[] = []
   #inFlight = 0
   #isFlushing = false
 
@@ -39,10 +36,10 @@ export class SharedWrites {
     this.#maxOperations = limitsOf(store.capabilities).txnOperationsMax
   }
 
-  /** The revision; `undefined` when a comparison did not hold. */
+  /** Resolves with the write's revision, or `undefined` if one of its comparisons failed. */
   async write(write: QueueWrite): Promise<number | undefined> {
     const isWritten = createDeferred<number | undefined>()
-    this.#due.push({ ...write, isWritten })
+    this.#pending.push({ ...write, isWritten })
     if (!this.#isFlushing) {
       this.#isFlushing = true
       detached(() => microtask(() => this.#flush()))
@@ -52,15 +49,15 @@ export class SharedWrites {
 
   #flush(): void {
     this.#isFlushing = false
-    while (this.#due.length > 0 && this.#inFlight < maxInFlight) void this.#send(this.#takeGroup())
+    while (this.#pending.length > 0 && this.#inFlight < maxInFlight) void this.#send(this.#takeGroup())
   }
 
-  #takeGroup(): readonly DueWrite[] {
+  #takeGroup(): readonly PendingWrite[] {
     const keys = new Set<string>()
     let compares = 0
     let operations = 0
     let bytes = 0
-    const fits = ({ compare, then }: DueWrite): boolean => {
+    const fits = ({ compare, then }: PendingWrite): boolean => {
       compares += compare.length
       operations += then.length
       for (const operation of then) {
@@ -76,13 +73,13 @@ export class SharedWrites {
       )
     }
     let count = 0
-    while (count < this.#due.length && fits(this.#due[count] as DueWrite)) count += 1
-    const group = this.#due.slice(0, Math.max(1, count))
-    this.#due = this.#due.slice(group.length)
+    while (count < this.#pending.length && fits(this.#pending[count] as PendingWrite)) count += 1
+    const group = this.#pending.slice(0, Math.max(1, count))
+    this.#pending = this.#pending.slice(group.length)
     return group
   }
 
-  async #send(group: readonly DueWrite[]): Promise<void> {
+  async #send(group: readonly PendingWrite[]): Promise<void> {
     this.#inFlight += 1
     try {
       const { succeeded, revision } = await this.#store.txn({
@@ -93,7 +90,7 @@ export class SharedWrites {
       if (succeeded || group.length === 1) for (const { isWritten } of group) isWritten.resolve(writtenAt)
       else for (const write of group) void this.#send([write])
     } catch (error) {
-      // One of them may be refused for what a program has added to it.
+      // One write may have been refused for operations that the user added to it.
       const isRefused = isAlthingError(error) && error.outcome === 'none' && !error.retryable
       if (isRefused && group.length > 1) for (const write of group) void this.#send([write])
       else for (const { isWritten } of group) isWritten.reject(error)
@@ -103,8 +100,8 @@ export class SharedWrites {
   }
 }
 
-/** Otherwise a new job would enter the reserve of a full store together with the end of another. */
-function newWorkFirst(group: readonly DueWrite[], addsWork: AddsWork): readonly DueWrite[] {
+/** Puts new work first. Otherwise a full store would admit a new job into its reserve, behind another job's end. */
+function newWorkFirst(group: readonly PendingWrite[], addsWork: AddsWork): readonly PendingWrite[] {
   const at = group.findIndex(({ then }) => addsWork(then))
   return at <= 0 ? group : [...group.slice(at), ...group.slice(0, at)]
 }

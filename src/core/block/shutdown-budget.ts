@@ -12,14 +12,14 @@ export interface UnfinishedWork {
   readonly ids: readonly string[]
 }
 
-/** The method by which `althing.drain()` drains something that a service holds. A symbol keeps it out of the public API. */
+/** The method by which `althing.drain()` drains a service's worker. A symbol keeps it out of the public API. */
 export const drainWithin = Symbol('drainWithin')
 
-/** Something that runs users' code. */
+/** A worker, or anything else that runs users' code. */
 export interface Drainable {
-  /** Stops taking work, hands back what has not started, and waits for the rest. It sets no time limit of its own. */
+  /** Stops taking work, returns unstarted work, and waits for the rest. It sets no time limit of its own. */
   [drainWithin]?(budget: ShutdownBudget): unknown
-  /** Used instead by those that have nothing to report. */
+  /** The alternative for workers that report no unfinished work. */
   drain?(): unknown
 }
 
@@ -47,15 +47,12 @@ export class ShutdownBudget {
     return this.expired.aborted ? 0 : Math.max(0, this.#endMs - this.#clock.monotonicMs())
   }
 
-  /** True while some block is finishing its work. Stand-ins do not count, or they would keep each other going. */
+  /** True while some block is draining. A stand-in only serves others meanwhile, so it does not count. */
   get isInUse(): boolean {
     return this.#userCount > 0 && !this.expired.aborted
   }
 
-  /**
-   * Waits for the promise `drained`. If the grace period ends first, it calls `running`, and reports the work
-   * that this returns as unfinished.
-   */
+  /** Waits for `drained`. If the grace period ends first, the work that `running` returns is reported unfinished. */
   async wait(
     drained: Promise<unknown>,
     running: () => readonly UnfinishedWork[],

@@ -3,7 +3,7 @@ import type { World } from '../contracts/world.ts'
 const slowMs = 10_000
 const message = 'close() is still waiting for running work; a handler or loop must not await its own close()'
 
-/** For a `close()` that waits for handlers, and so may be waiting for its own caller. */
+/** Warns if a `close()` that waits for handlers takes long: it may be waiting for its own caller. */
 export function warningIfSlow(
   world: World,
   fields: Readonly<Record<string, string>>,

@@ -1,13 +1,14 @@
-// Options that several processes state for one shared thing. An omitted option says nothing, and a stated one holds for all.
+// Merges the options that several processes give one shared resource, such as a queue. An option that any process
+// sets applies to all, and an omitted one has no effect.
 import type { StuckWork } from './stuck-work.ts'
 
-/** The options that one process has set, without defaults. Values are JSON, in one spelling: milliseconds, not `'1m'`. */
+/** The options that one process has set, without defaults. Values are normalized JSON: milliseconds, not `'1m'`. */
 export interface Statement<Options> {
   readonly program: string
   readonly options: Partial<Options>
 }
 
-/** For each option that has a safer side: which of two values holds while they disagree. Otherwise the newer does. */
+/** For each option, a function that picks the safer of two conflicting values. Without one, the newer wins. */
 export type SaferValues<Options> = {
   readonly [Name in keyof Options]?: (
     older: NonNullable<Options[Name]>,
@@ -22,7 +23,7 @@ export interface OptionConflict {
 }
 
 export interface MergedOptions<Options> {
-  /** Lacks the options that nobody states. Apply the defaults afterwards. */
+  /** Lacks the options that no process sets. Apply the defaults afterwards. */
   readonly options: Partial<Options>
   readonly conflicts: readonly OptionConflict[]
 }
@@ -55,7 +56,7 @@ export function mergeStated<Options extends object>(
   return { options, conflicts }
 }
 
-/** For running processes, none of which may be refused. `title` is such as `the queue 'mails'`. Pass it to `reportStuck`. */
+/** Describes conflicts among running processes for `reportStuck`. `title` is such as `the queue 'mails'`. */
 export function conflictFinding(
   title: string,
   conflicts: readonly OptionConflict[],

@@ -1,3 +1,4 @@
+// Internal hooks between a workflow step and other blocks. Symbols keep them out of the step's public types.
 import type { Timers } from '../contracts/world.ts'
 
 /** Where a step's context keeps its {@link StepOrigin}. */
@@ -7,9 +8,9 @@ export const stepOrigin: unique symbol = Symbol.for('althing.stepOrigin')
 export interface StepOrigin {
   /** When the workflow was first started. */
   readonly startedMs: number
-  /** Names this step. A restart that runs the step again changes it. */
+  /** Identifies this step. A restart that runs the step again changes it. */
   readonly tag: string
-  /** Whether the tag is of this workflow, but a restart has separated that step from this one. */
+  /** Whether the tag belongs to this workflow, but to a step that a restart has discarded. */
   isForgotten(tag: string): boolean
 }
 
@@ -25,7 +26,7 @@ export interface StepLife {
   readonly timers: Timers
   /** False if a cancellation reaches the step only through its heartbeats. */
   readonly hearsCancel: boolean
-  /** Starts the step's `heartbeatTimeout` again. */
+  /** Restarts the step's `heartbeatTimeout`. */
   touch(this: void): void
 }
 
@@ -46,7 +47,7 @@ export interface WithStepEffect {
   readonly [stepEffect]?: StepEffect | undefined
 }
 
-/** In a step's options: its function is Althing's own, and never calls the workflow. */
+/** A step option which says that the function is Althing's own, and never calls the workflow. */
 export const leafStep: unique symbol = Symbol.for('althing.leafStep')
 
 export function withEffect<Options extends object>(effect: StepEffect, options: Options): Options {

@@ -1,4 +1,4 @@
-// A limit that the user did not set stops nothing. Work that takes long is named here, and its result is kept.
+// Reports work that is slow or stuck to operators. A default limit never stops work; it only triggers a report.
 import { detached } from '../base/async-context.ts'
 import { forUpkeep } from '../contracts/beat.ts'
 import { isAlthingError } from '../contracts/errors.ts'
@@ -6,6 +6,7 @@ import type { LeaseId, Store } from '../contracts/store.ts'
 import { untraced } from '../contracts/tracing.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
+import { clientStateOf } from './client-state.ts'
 import { failureReportsPrefix } from './failure-reports.ts'
 import { putJson } from './key-operations.ts'
 import { randomId } from './names.ts'
@@ -17,9 +18,9 @@ export interface StuckWork {
   /** Names the work, but never quotes its data. */
   readonly message: string
   readonly advice: string
-  /** From {@link commandLine}. */
+  /** The command that helps, from {@link commandLine}. */
   readonly command: string
-  /** For how long it has been so already. */
+  /** How long the work has been stuck. */
   readonly forMs?: number
 }
 
@@ -33,11 +34,10 @@ export interface Reporter {
 export const stuckAfterMs = 300_000
 const renewMs = 15_000
 const call = { timeoutMs: 2_000 }
-/** An outage of a service makes all work slow at once, and a few names are enough to find it. */
+/** The limit on one client's reports. An outage makes all work slow at once, and a few names suffice to find it. */
 const maxNamed = 5
-const namedCounts = new WeakMap<Store, number>()
 
-/** A name that a shell would change, or a command take for a flag, is left to fill in. */
+/** Returns the name, or the placeholder `NAME` if a shell would change it or a command take it for a flag. */
 export function shellWord(name: string): string {
   return /^(?!-)[\w./:-]+$/.test(name) ? name : 'NAME'
 }
@@ -52,8 +52,8 @@ export function logStuck({ logger }: World, work: Pick<StuckWork, 'message'> & P
 }
 
 /**
- * Logs what only this process can see, and publishes it until `signal` fires or the process ends. It never throws.
- * Stuck work that shows in the store needs no report: return `stuckFinding` from the block's metrics.
+ * Logs stuck work that only this process can see, and publishes it until `signal` fires. It never throws. Stuck work
+ * that shows in the store needs no report: return `stuckFinding` from the block's metrics.
  */
 export function reportStuck(reporter: Reporter, work: StuckWork, signal: AbortSignal): void {
   logStuck(reporter.world, work)
@@ -61,36 +61,35 @@ export function reportStuck(reporter: Reporter, work: StuckWork, signal: AbortSi
 }
 
 /**
- * Reports slow work until the returned function is called. Returns `undefined` while the client names enough other
- * work, so ask again later. It suits a block that samples its running work, and so needs no timer for each item.
+ * Reports slow work until the returned function is called. Returns `undefined` if the client has too many reports, so
+ * try again later. It suits a block that samples its running work, and so needs no timer for each item.
  */
 export function nameSlowWork(reporter: Reporter, work: StuckWork): (() => void) | undefined {
-  const { store } = reporter
-  const count = (change: number): void => void namedCounts.set(store, (namedCounts.get(store) ?? 0) + change)
-  if ((namedCounts.get(store) ?? 0) >= maxNamed) return undefined
+  const client = clientStateOf(reporter.store)
+  if (client.slowWorkReports >= maxNamed) return undefined
   const report = new AbortController()
-  count(1)
-  report.signal.addEventListener('abort', () => count(-1))
+  client.slowWorkReports++
+  report.signal.addEventListener('abort', () => client.slowWorkReports--)
   reportStuck(reporter, work, report.signal)
   return () => report.abort()
 }
 
 /**
- * Takes the place of a default timeout: names the work once it has run for {@link stuckAfterMs}, and lets it go on.
- * Call the returned function when the work ends. After a sign of life, call it and start again.
+ * Reports the work once it has run for {@link stuckAfterMs}, and lets it go on. Call the returned function when the
+ * work ends. After a sign of life, call it and start again.
  */
 export function nameWhenSlow(reporter: Reporter, describe: () => StuckWork): () => void {
   const { clock, timers } = reporter.world
   const sinceMs = clock.monotonicMs()
-  let unname: (() => void) | undefined
-  const look = (): void => {
-    unname = nameSlowWork(reporter, { ...describe(), forMs: clock.monotonicMs() - sinceMs })
-    if (unname === undefined) timer = timers.after(stuckAfterMs, look)
+  let withdraw: (() => void) | undefined
+  const report = (): void => {
+    withdraw = nameSlowWork(reporter, { ...describe(), forMs: clock.monotonicMs() - sinceMs })
+    if (withdraw === undefined) timer = timers.after(stuckAfterMs, report)
   }
-  let timer = timers.after(stuckAfterMs, look)
+  let timer = timers.after(stuckAfterMs, report)
   return () => {
     timer.cancel()
-    unname?.()
+    withdraw?.()
   }
 }
 

@@ -4,7 +4,7 @@ import { didYouMean, noSuchName } from '../contracts/no-such-name.ts'
 
 type List = () => Promise<readonly { readonly name: string }[]>
 
-/** For an operation that has changed nothing. Throws `not-found`. */
+/** Throws `not-found` unless the name is listed. Call it after an operation that changed nothing. */
 export async function checkNameExists(kind: string, name: string, list: List): Promise<void> {
   const names = await namesIn(list)
   if (names !== undefined && !names.includes(name)) throw noSuchName(kind, name, names)
@@ -22,7 +22,7 @@ export function suggestingName(name: string, list: List): (error: unknown) => Pr
   }
 }
 
-/** `undefined` if the caller may not list them. */
+/** Returns `undefined` if the caller may not list the names. */
 async function namesIn(list: List): Promise<string[] | undefined> {
   return (await list().catch(ifError('permission-denied')))?.map(({ name }) => name)
 }

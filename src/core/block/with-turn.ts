@@ -4,6 +4,7 @@ import { isAlthingError } from '../contracts/errors.ts'
 /** The callers that hold or await a turn, in order of arrival. */
 type WaitQueue = Set<Deferred<void>>
 
+/** The owner is usually a store, which may be the user's own object. */
 const queuesByOwner = new WeakMap<object, Map<string, WaitQueue>>()
 
 /**
@@ -18,18 +19,18 @@ export async function withTurn<T>(
   work: (turn: (key: string) => Promise<void>) => Promise<T>,
   width = 1,
 ): Promise<T> {
-  let place: ReturnType<typeof join> | undefined
-  let admitted = width
+  let ticket: ReturnType<typeof join> | undefined
+  let admitCount = width
   try {
     return await work((key) => {
-      if (place?.isQueued() !== true) place = join(owner, key, width)
-      return place.reached
+      if (ticket?.isQueued() !== true) ticket = join(owner, key, width)
+      return ticket.reached
     })
   } catch (error) {
-    if (isAlthingError(error) && isOutage(error.code, error.details)) admitted = Infinity
+    if (isAlthingError(error) && isOutage(error.code, error.details)) admitCount = Infinity
     throw error
   } finally {
-    place?.leave(admitted)
+    ticket?.leave(admitCount)
   }
 }
 
@@ -40,21 +41,21 @@ function isOutage(code: string, details: Readonly<Record<string, unknown>> | und
 function join(owner: object, key: string, width: number) {
   const queues = queuesByOwner.get(owner) ?? new Map<string, WaitQueue>()
   const queue: WaitQueue = queues.get(key) ?? new Set()
-  const own = createDeferred<void>()
-  queuesByOwner.set(owner, queues.set(key, queue.add(own)))
-  if (queue.size <= width) own.resolve()
+  const admission = createDeferred<void>()
+  queuesByOwner.set(owner, queues.set(key, queue.add(admission)))
+  if (queue.size <= width) admission.resolve()
   return {
-    reached: own.promise,
-    isQueued: () => queue.has(own),
-    leave(admitted: number): void {
-      own.resolve()
-      if (!queue.delete(own)) return
+    reached: admission.promise,
+    isQueued: () => queue.has(admission),
+    leave(admitCount: number): void {
+      admission.resolve()
+      if (!queue.delete(admission)) return
       let count = 0
       for (const next of queue) {
-        if (count++ >= admitted) break
+        if (count++ >= admitCount) break
         next.resolve()
       }
-      if (admitted === Infinity) queue.clear()
+      if (admitCount === Infinity) queue.clear()
       if (queue.size === 0) queues.delete(key)
     },
   }

@@ -10,9 +10,9 @@ export async function withinTime<T>(
   ended: AbortSignal | undefined,
   call: (signal: AbortSignal) => T | Promise<T>,
 ): Promise<T> {
-  const late = () =>
+  const timeoutError = () =>
     new AlthingError('timeout', `no answer within ${formatDurationMs(timeoutMs)}`, { retryable: false })
-  const limit = new WaitLimit().endWith(ended).endAfter(world, timeoutMs, late)
+  const limit = new WaitLimit().endWith(ended).endAfter(world, timeoutMs, timeoutError)
   try {
     limit.throwIfEnded()
     return await untilAborted(Promise.resolve(call(limit.signal)), limit.signal, ({ reason }) => reason)

@@ -1,16 +1,16 @@
+// Parses and formats network addresses.
 import { invalidArgument } from './errors.ts'
 
 export interface HostPort {
-  /** A name or an address; IPv6 without its brackets. */
+  /** A host name or IP address. IPv6 has no brackets. */
   readonly host: string
-  /** 0..65535 */
   readonly port: number
 }
 
-/** What a message says where a text is no address. */
+/** Describes a valid address in error messages. */
 export const hostPortForm = "HOST:PORT, such as '127.0.0.1:8080' or '[::1]:8080'"
 
-/** The parts of `HOST:PORT`, with an IPv6 host in brackets; `undefined` for anything else. */
+/** Parses `HOST:PORT`, with an IPv6 host in brackets. Returns `undefined` for anything else. */
 export function parseHostPort(text: string): HostPort | undefined {
   const match = /^(?:\[([\da-f:.]+(?:%\w+)?)\]|([^\s:[\]/\\@?#,=%]+)):(\d{1,5})$/i.exec(text)
   const host = match?.[1] ?? match?.[2]
@@ -18,7 +18,7 @@ export function parseHostPort(text: string): HostPort | undefined {
   return host === undefined || port > 65_535 ? undefined : { host, port }
 }
 
-/** As {@link parseHostPort}; throws `invalid-argument` in the name of `field`. */
+/** Like {@link parseHostPort}, but throws `invalid-argument` for `field`. */
 export function parseAddress(address: string, field = 'address'): HostPort {
   const parts = parseHostPort(address)
   if (parts === undefined) throw invalidArgument(field, address, hostPortForm)
@@ -31,18 +31,18 @@ export function formatAddress(host: string | undefined, port: number | undefined
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** The host of an address as it stands there, an IPv6 host with its brackets. A text without a colon is a host. */
+/** Returns an address without its port. An IPv6 host keeps its brackets. */
 export function hostOf(address: string): string {
   const colon = address.lastIndexOf(':')
   return colon < 0 ? address : address.slice(0, colon)
 }
 
-/** The hosts of those texts that are a `HOST:PORT`, without brackets. */
+/** Returns the hosts of the valid addresses, without brackets. */
 export function hostsOf(addresses: readonly string[]): string[] {
   return addresses.flatMap((address) => parseHostPort(address)?.host ?? [])
 }
 
-/** Of a host without brackets. */
+/** Whether a host, without brackets, is an IP address. */
 export function isIpAddress(host: string): boolean {
   return host.includes(':') || /^\d+(\.\d+){3}$/.test(host)
 }
@@ -66,14 +66,14 @@ function paddedGroups(groups: string): string {
   return groups.split(':').reduce((digits, group) => digits + group.padStart(4, '0'), '')
 }
 
-/** Of a `HOST:PORT` that other machines cannot reach. */
+/** Whether other machines cannot reach this `HOST:PORT`. */
 export function isLoopback(address: string): boolean {
   return /^(127(\.\d{1,3}){3}|localhost|\[::1\]):\d{1,5}$/.test(address)
 }
 
 const maxUrlChars = 1_024
 
-/** The address of something on the web that others may read: so it has no password in it. Throws `invalid-argument`. */
+/** Checks an HTTP URL that others may read, and that must therefore have no password. Throws `invalid-argument`. */
 export function httpUrlArgument(field: string, text: string): string {
   const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : undefined
   const isHttp = url !== undefined && ['http:', 'https:'].includes(url.protocol)

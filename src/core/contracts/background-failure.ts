@@ -1,3 +1,4 @@
+// Logs the failures of background loops, which no caller sees, without flooding the log during an outage.
 import { loggedFailure, thrownIn } from './log-user-error.ts'
 import { type ErrorCode, isAlthingError } from './errors.ts'
 import { pause } from './waiting.ts'
@@ -15,14 +16,14 @@ interface Streak {
 
 export type FailureListener = (message: string, error: unknown, subject: Subject) => void
 
-const permanent: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const permanentCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'permission-denied',
   'unauthenticated',
   'missing-guarantee',
 ])
 
-/** The same call cannot succeed, but the loop's next round can. */
-const routine: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+/** Errors after which the same call cannot succeed, but the loop's next round can. */
+const routineCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'compacted',
   'lease-not-found',
   'lost',
@@ -36,47 +37,54 @@ const forgetMs = 180_000
 const maxRecheckMs = 30_000
 const maxStreaks = 1_000
 
-/** Kept with the logger, so that a thousand loops in one outage write one line. */
-const streaksByLogger = new WeakMap<Logger, Map<string, Streak>>()
+interface LoggerState {
+  /** Shared by all loops, so that a thousand of them in one outage write one line. */
+  readonly streaks: Map<string, Streak>
+  readonly listeners: Set<FailureListener>
+  /** The stores whose outage is already in the log. Their failed calls get no further warnings. */
+  readonly storesDown: Set<object>
+}
 
-const listenersByLogger = new WeakMap<Logger, Set<FailureListener>>()
+/** Kept outside the loggers, which may be the user's own objects. */
+const states = new WeakMap<Logger, LoggerState>()
 
-/** For each logger, the stores whose outage it has reported. Their failed calls get no further warnings. */
-const mutedLoggers = new WeakMap<Logger, Set<object>>()
+function stateOf(logger: Logger): LoggerState {
+  if (!states.has(logger))
+    states.set(logger, { streaks: new Map(), listeners: new Set(), storesDown: new Set() })
+  return states.get(logger) as LoggerState
+}
 
-/** Mutes the failures that a store's outage causes. Afterwards they count anew, so the next outage is as quiet. */
+/** Mutes or unmutes the failures that a store's outage causes. Unmuting resets their counts. */
 export function muteOutage(logger: Logger, store: object, isMuted: boolean): void {
-  const stores = mutedLoggers.get(logger) ?? new Set()
-  if (isMuted) mutedLoggers.set(logger, stores.add(store))
-  else if (stores.delete(store)) streaksByLogger.delete(logger)
+  const { storesDown, streaks } = stateOf(logger)
+  if (isMuted) storesDown.add(store)
+  else if (storesDown.delete(store)) streaks.clear()
 }
 
 /** The level for a failed call: `debug` if the log already says that the store is down. */
 export function outageLevel(logger: Logger, error: unknown): 'warn' | 'debug' {
-  return isAlthingError(error) && error.retryable && mutedLoggers.get(logger)?.size ? 'debug' : 'warn'
+  return isAlthingError(error) && error.retryable && stateOf(logger).storesDown.size > 0 ? 'debug' : 'warn'
 }
 
-/** These hear of every background failure that belongs in this log, even if no line is due. */
+/** The listeners that get every background failure of this logger, even if no warning is due. */
 export function failureListeners(logger: Logger): Set<FailureListener> {
-  if (!listenersByLogger.has(logger)) listenersByLogger.set(logger, new Set())
-  return listenersByLogger.get(logger) as Set<FailureListener>
+  return stateOf(logger).listeners
 }
 
 /** Counts a failure towards the process's health report, without logging it. */
 export function noteFailure(logger: Logger, message: string, error: unknown, subject: Subject = {}): void {
-  for (const listener of listenersByLogger.get(logger) ?? []) listener(message, error, subject)
+  for (const listener of failureListeners(logger)) listener(message, error, subject)
 }
 
-/** Only an operator can fix this error. A loop that has a waiting caller must pass it on. */
+/** Whether only an operator can fix this error. A loop that has a waiting caller must pass it on. */
 export function isPermanent(error: unknown): boolean {
-  return isAlthingError(error) && !error.retryable && permanent.has(error.code)
+  return isAlthingError(error) && !error.retryable && permanentCodes.has(error.code)
 }
 
 /**
  * Logs a failure that no caller will see. An outage becomes a warning when it recurs after five seconds, and any
- * other error at once. The warning is repeated every minute, unless the error is permanent.
- *
- * Returns the shortest pause before the next round: 0, or up to 30 seconds after a permanent error.
+ * other error at once. The warning is repeated every minute, unless the error is permanent. Returns the shortest
+ * pause before the next round: 0, or up to 30 seconds after a permanent error.
  */
 export function reportFailure(
   { logger, clock }: Pick<World, 'logger' | 'clock'>,
@@ -87,13 +95,12 @@ export function reportFailure(
   const code = isAlthingError(error) ? error.code : 'internal'
   if (code === 'closed' || code === 'aborted') return 0
   const nowMs = clock.monotonicMs()
-  const isOutage = (isAlthingError(error) && error.retryable) || routine.has(code)
+  const isOutage = (isAlthingError(error) && error.retryable) || routineCodes.has(code)
   const streak = extendStreak(logger, isOutage ? message : JSON.stringify([message, code, subject]), nowMs)
-  const isDue =
-    !(isOutage && mutedLoggers.get(logger)?.size) &&
-    (streak.warnedMs === undefined
-      ? !isOutage || nowMs - streak.firstMs >= graceMs
-      : !isPermanent(error) && nowMs - streak.warnedMs >= reminderMs)
+  const isMuted = isOutage && stateOf(logger).storesDown.size > 0
+  const isFirstDue = !isOutage || nowMs - streak.firstMs >= graceMs
+  const isReminderDue = !isPermanent(error) && nowMs - (streak.warnedMs ?? nowMs) >= reminderMs
+  const isDue = !isMuted && (streak.warnedMs === undefined ? isFirstDue : isReminderDue)
   if (isDue) streak.warnedMs = nowMs
   const fields = { ...subject, code, error: loggedFailure(error) }
   thrownIn.set(fields, { thrown: error })
@@ -116,8 +123,7 @@ export async function loopFailed(
 }
 
 function extendStreak(logger: Logger, key: string, nowMs: number): Streak {
-  const streaks = streaksByLogger.get(logger) ?? new Map<string, Streak>()
-  streaksByLogger.set(logger, streaks)
+  const { streaks } = stateOf(logger)
   let streak = streaks.get(key)
   if (streak === undefined || nowMs - streak.lastMs > forgetMs) {
     if (streaks.size >= maxStreaks) streaks.clear()

@@ -1,14 +1,12 @@
+// Aligns periodic work on common instants, so that it shares wake-ups, packets and disk syncs.
 import type { Clock, Timers, World } from './world.ts'
 
-/** Batches leave at multiples of their period on the wall clock. So reads and writes share a packet, and processes share a sync. */
+/** Returns the delay until the next multiple of the period on the wall clock, which all processes share. */
 export function untilBeatMs(clock: Clock, periodMs: number, lagMs = 0): number {
   return periodMs === 0 || clock.isFake ? 0 : periodMs - ((clock.wallMs() + periodMs - lagMs) % periodMs)
 }
 
-/**
- * The delay for periodic background work: until the next multiple of its period on the monotonic clock.
- * All such work on one machine then shares its wake-ups and packets, while different machines stay out of step.
- */
+/** Returns the delay until the next multiple of the period on the monotonic clock, which differs between machines. */
 export function untilTickMs(clock: Pick<Clock, 'monotonicMs'>, periodMs: number): number {
   // Rounding must not give the current tick again.
   const marginMs = 0.5
@@ -23,8 +21,8 @@ export function onTicks(world: Pick<World, 'clock' | 'timers'>): Pick<Timers, 'a
 }
 
 /**
- * The world for heartbeats, polls and sweeps. Under fake timers they skip rounds, so that a test can skip days.
- * A poll that waits for a known time passes it as `withinMs`, and is not late for that.
+ * Returns the world for heartbeats, polls and sweeps. Under fake timers they skip rounds, so that a test can skip
+ * days. A poll that waits for a known time passes it as `withinMs`, and is not late for that.
  */
 export function forUpkeep<Given extends Pick<World, 'timers'>>(world: Given, withinMs = Infinity): Given {
   return world.timers.upkeep === undefined ? world : { ...world, timers: world.timers.upkeep(withinMs) }

@@ -1,4 +1,5 @@
-// Binary formats that are declared once, for writing and reading. The store's commands and the batches of topics are coded by hand, for speed.
+// Combinators that declare a binary format once, for both writing and reading. The store's commands and the batches
+// of topics are coded by hand, for speed.
 import type { ByteString } from '../base/bytes.ts'
 import { BinaryReader, BinaryWriter, readFlag, writeFlag } from './binary.ts'
 
@@ -17,13 +18,13 @@ export const uint: Format<number> = {
 
 export const flag: Format<boolean> = { write: writeFlag, read: readFlag }
 
-/** Read as a view of the input. */
+/** Bytes that are read as a view of the input. */
 export const bytes: Format<Uint8Array> = {
   write: (writer, value) => writer.bytes(value),
   read: (reader) => reader.bytes(),
 }
 
-/** Read as a copy, so keeping it does not keep the input. */
+/** Bytes that are read as a copy, so that keeping them does not keep the input. */
 export const ownBytes: Format<Uint8Array> = { ...bytes, read: (reader) => reader.value() }
 
 export const text: Format<string> = {
@@ -104,7 +105,7 @@ export function list<Value>(format: Format<Value>, maxLength = Infinity): Format
   }
 }
 
-/** `isSorted`: in the order of its keys, none of them empty, so that equal maps have equal bytes. */
+/** With `isSorted`, keys are written in order and must not be empty, so that equal maps have equal bytes. */
 export function map<Value>(format: Format<Value>, isSorted = false): Format<ReadonlyMap<string, Value>> {
   return {
     write(writer, given) {
@@ -149,7 +150,7 @@ type Variant<Tag extends string, Bodies> = {
   [Kind in keyof Bodies]: Readonly<Record<Tag, Kind>> & ValueOf<Bodies[Kind]>
 }[keyof Bodies]
 
-/** One of several records, named by the field `tag`. The first byte is its place in `bodies`, counted from `first`: add at the end. */
+/** A tagged union. The first byte is `first` plus the variant's position in `bodies`, so only append to those. */
 export function union<Tag extends string, Bodies extends Formats>(
   tag: Tag,
   bodies: Bodies,

@@ -3,7 +3,7 @@ import { asBuffer, type ByteString } from '../base/bytes.ts'
 import { pooledCopy } from '../base/pooled-bytes.ts'
 import { AlthingError } from './errors.ts'
 
-/** An array of up to so many bytes lies within V8's own heap: a memory block of its own would cost more than the copy. */
+/** V8 keeps arrays up to this size in its own heap, so a loop copies them faster than a native call. */
 const maxCopiedInLoop = 64
 
 /**
@@ -15,15 +15,12 @@ export type ValuesAre = 'copies' | 'views' | 'pooled'
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/**
- * Writes numbers, texts and bytes in a compact form, in a buffer that grows. Unsigned integers take 7 bits a byte, lowest first (LEB128); all that has a
- * length stands after its length.
- */
+/** Writes values into a growing buffer. Integers are varints (LEB128); strings and bytes follow their length. */
 export class BinaryWriter {
   #buffer: Buffer
   #length = 0
 
-  /** `bytesExpected` saves growing; more is possible. */
+  /** `bytesExpected` is the initial capacity. */
   constructor(bytesExpected = 256) {
     this.#buffer = Buffer.allocUnsafe(bytesExpected)
   }
@@ -37,7 +34,7 @@ export class BinaryWriter {
     this.#buffer[this.#length++] = value
   }
 
-  /** An integer from 0 to 2^53-1. */
+  /** Writes an integer from 0 to 2^53-1. */
   uint(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, 'not an unsigned integer', { value })
     this.#reserve(8)
@@ -49,7 +46,7 @@ export class BinaryWriter {
     this.#buffer[this.#length++] = rest
   }
 
-  /** An integer of 0 or more, in the same form. */
+  /** Writes a non-negative integer of any size. */
   bigUint(value: bigint): void {
     assert(value >= 0n, 'not an unsigned integer', { value })
     let rest = value
@@ -82,31 +79,31 @@ export class BinaryWriter {
     this.raw(value)
   }
 
-  /** Without a length. */
+  /** Writes bytes without their length. */
   raw(value: Uint8Array): void {
     this.#reserve(value.length)
     this.#buffer.set(value, this.#length)
     this.#length += value.length
   }
 
-  /** Leaves room for a length of four bytes, and returns its place for {@link BinaryWriter.endFrame}. */
+  /** Reserves four bytes for a length, and returns their offset for {@link BinaryWriter.endFrame}. */
   beginFrame(): number {
     this.#reserve(4)
     this.#length += 4
     return this.#length - 4
   }
 
-  /** Fills in the length of what was written since, in little endian. */
+  /** Fills in the length of everything written since `beginFrame`, in little endian. */
   endFrame(place: number): void {
     this.#buffer.writeUInt32LE(this.#length - place - 4, place)
   }
 
-  /** What was written; the writer must not be used any more. */
+  /** Returns a view of the written bytes. The writer must not be used afterwards. */
   finish(): Uint8Array {
     return this.#buffer.subarray(0, this.#length)
   }
 
-  /** What was written, in an array of its own and without spare room: for what a user keeps. */
+  /** Returns a copy of the written bytes without spare capacity, for a value that a user keeps. */
   copy(): Uint8Array {
     return new Uint8Array(this.finish())
   }
@@ -120,10 +117,7 @@ export class BinaryWriter {
   }
 }
 
-/**
- * Reads what {@link BinaryWriter} wrote. Anything else throws `corrupt`, with the offset. Nothing is allocated by a length before as many bytes have been
- * seen to be there.
- */
+/** Reads what {@link BinaryWriter} wrote, or throws `corrupt`. It checks each length before it allocates. */
 export class BinaryReader {
   readonly #buffer: Buffer
   readonly #what: string
@@ -144,7 +138,7 @@ export class BinaryReader {
     return this.#at >= this.#end
   }
 
-  /** From here on the input is what stands from `start` to `end`. */
+  /** Restricts the reader to the bytes from `start` to `end`. */
   narrow(start: number, end: number): void {
     this.#start = start
     this.#at = start
@@ -182,7 +176,7 @@ export class BinaryReader {
     throw this.corrupt('has an integer that is too large')
   }
 
-  /** A number of things that each take `bytesEach` or more bytes, all still to come. */
+  /** Reads the length of a list, and checks that the input has room for that many items of `bytesEach`. */
   count(bytesEach = 1): number {
     const count = this.uint()
     if (count * bytesEach > this.#end - this.#at) throw this.corrupt('is truncated')
@@ -215,13 +209,13 @@ export class BinaryReader {
     return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + start, length)
   }
 
-  /** Passes over what {@link BinaryReader.bytes} would give. */
+  /** Skips the bytes that {@link BinaryReader.bytes} would return. */
   skipBytes(): void {
     const length = this.count()
     this.#at += length
   }
 
-  /** Bytes that the store keeps; see {@link ValuesAre}. */
+  /** Reads bytes that the store will keep; see {@link ValuesAre}. */
   value(): Uint8Array {
     if (this.#values === 'views') return this.bytes()
     const length = this.count()
@@ -237,7 +231,7 @@ export class BinaryReader {
     return copy
   }
 
-  /** A view of all that is left. */
+  /** Returns a view of the remaining bytes. */
   rest(): Uint8Array {
     const start = this.#at
     this.#at = this.#end
@@ -253,7 +247,7 @@ export class BinaryReader {
     return new AlthingError('corrupt', `${this.#what} ${why} (${place})`)
   }
 
-  /** One number has one form: a needless zero at the end is refused, and so is a number that is not exact. */
+  /** Each number has one encoding, so trailing zero bytes and unsafe integers are refused. */
   #checkedUint(value: number, lastByte: number, index: number): number {
     if (lastByte === 0 && index > 0) throw this.corrupt('has an integer that is longer than needed')
     if (!Number.isSafeInteger(value)) throw this.corrupt('has an integer that is too large')

@@ -1,3 +1,4 @@
+// The argument checks that all engines of `Blobs` share. Each throws `invalid-argument` or `too-large`.
 import {
   type BlobAttributes,
   type BlobBody,
@@ -12,7 +13,6 @@ import {
 import { type AlthingError, invalidArgument, refusal } from './errors.ts'
 import { wholeNumber } from './whole-number.ts'
 
-/** The checks that all engines of `Blobs` make alike. Each throws `invalid-argument` or `too-large`. */
 export function checkBlobKey(key: unknown, field = 'key', mayBeEmpty = false): string {
   if (typeof key !== 'string' || (key === '' && !mayBeEmpty) || /\p{Surrogate}|\0/u.test(key))
     throw invalidArgument(field, key, 'a non-empty string without U+0000')
@@ -58,7 +58,7 @@ export function checkConditions({ ifMatch, ifAbsent }: BlobConditions): void {
     throw invalidArgument('ifAbsent', true, 'omitted when ifMatch is set')
 }
 
-/** Throws `conflict` unless the conditions hold for a blob with this etag; `undefined`: there is none. */
+/** Throws `conflict` unless the conditions hold. `etag` is `undefined` if the blob does not exist. */
 export function assertConditions(
   key: string,
   etag: string | undefined,
@@ -76,7 +76,7 @@ export function checkFence(fence: BlobFence): void {
   wholeNumber('fence.token', fence.token, 1)
 }
 
-/** The bytes of a blob of `size` that a `get` asks for: `start <= end <= size`. Without `size` it only checks. */
+/** Returns the byte range that a `get` asks for, clamped to `size`. Without `size`, it only checks the options. */
 export function spanOf(
   { offset = 0, length }: GetBlobOptions,
   size = 0,
@@ -86,7 +86,7 @@ export function spanOf(
   return { start: Math.min(offset, size), end: Math.min(size, offset + (length ?? size)) }
 }
 
-/** With the defaults filled in; `''` where there is no delimiter, or no `after`. */
+/** Returns the options with their defaults. A missing string becomes `''`. */
 export function checkListing(
   options: ListBlobsOptions,
 ): Required<Pick<ListBlobsOptions, 'prefix' | 'delimiter' | 'after' | 'limit'>> {
@@ -117,7 +117,7 @@ export function checkPartNames(parts: readonly PartName[]): void {
   }
 }
 
-/** The stored parts that are named, in their order. */
+/** Returns the uploaded parts that `names` selects, in that order. */
 export function chosenParts<Part extends BlobPart>(
   names: readonly PartName[],
   stored: readonly Part[],

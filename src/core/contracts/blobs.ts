@@ -70,7 +70,7 @@ export interface Blobs {
 export interface BlobCapabilities {
   /** How durably a write is stored before it is acknowledged. */
   readonly durability: 'memory' | 'disk' | 'replicated'
-  /** `ifMatch` and `ifAbsent` are checked at the moment of the write. Otherwise they are refused with `missing-guarantee`. */
+  /** Whether `ifMatch` and `ifAbsent` are atomic with the write. If not, they fail with `missing-guarantee`. */
   readonly conditionalWrites: boolean
   /** Damaged bytes never reach a reader: a read fails with `corrupt` instead. */
   readonly verifiesReads: boolean
@@ -78,9 +78,7 @@ export interface BlobCapabilities {
   readonly partBytesMin: number
 }
 
-/**
- * A blob's content. You may reuse a chunk's buffer once the engine asks for the next chunk, or the call ends.
- */
+/** A blob's content. You may reuse a chunk's buffer once the engine asks for the next, or the call ends. */
 export type BlobBody = Uint8Array | AsyncIterable<Uint8Array>
 
 export interface BlobAttributes {
@@ -120,10 +118,7 @@ export interface PutPartOptions extends CallOptions {
 }
 
 export interface PutBlobOptions extends PutPartOptions, BlobAttributes, BlobConditions {
-  /**
-   * Rejects the write if this token is stale (see {@link Blobs.raiseFence}). Without fencing, `openBlobs`
-   * refuses it.
-   */
+  /** Rejects the write if this token is stale: see {@link Blobs.raiseFence}. The engine must support fencing. */
   readonly fence?: BlobFence
 }
 
@@ -147,9 +142,7 @@ export interface BlobContent {
 export interface ListBlobsOptions extends CallOptions {
   /** Lists only keys that start with this. */
   readonly prefix?: string
-  /**
-   * Groups keys like folders: keys that contain the delimiter after `prefix` are rolled up into `prefixes`.
-   */
+  /** Groups keys like folders: keys with the delimiter after `prefix` are rolled up into `prefixes`. */
   readonly delimiter?: string
   /** Lists only keys and prefixes that sort after this one. */
   readonly after?: string

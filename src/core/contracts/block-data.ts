@@ -1,3 +1,4 @@
+// Each block declares the data that it keeps, so that backup, migration, quotas and `doctor` need not know blocks.
 import type { ByteString, KeySpan } from '../base/bytes.ts'
 import type { KeyValue, LeaseId, Store } from './store.ts'
 import type { World } from './world.ts'
@@ -10,23 +11,24 @@ import type { World } from './world.ts'
  */
 export type Lifetime = 'durable' | 'expiring' | 'process' | 'local'
 
+/** The keys under one prefix, and how a migration treats them. */
 export interface KeyFamily {
-  /** `*` stands for one segment of the key. */
+  /** In the prefix, `*` stands for one segment of the key. */
   readonly prefix: string
   readonly lifetime: Lifetime | ((kv: KeyValue) => Lifetime)
   /** Throws for a value that the block could not read. */
   readonly decode?: (kv: KeyValue) => unknown
-  /** Its lease is renewed by its own ttl, so a migration keeps the whole ttl and not the remaining time. */
+  /** True if renewals restart the lease's TTL. A migration then keeps the whole TTL, not the remaining time. */
   readonly isRenewable?: boolean
-  /** The block reads an order or a token from revisions. A migration keeps the order under each prefix, with higher revisions. */
+  /** Set if the block derives an order or a token from revisions. A migration keeps that order under each prefix. */
   readonly order?: KeyOrder
-  /** For a value that refers to revisions: what it must be after a migration. */
+  /** Rewrites a value that refers to revisions, at the end of a migration. */
   readonly rewrite?: (kv: KeyValue, move: Move) => Promise<Rewrite | undefined>
 }
 
 export interface KeyOrder {
   readonly by: 'createRevision' | 'modRevision'
-  /** Whether it may share a revision with earlier, smaller keys. That saves transactions. */
+  /** Whether the key may share a revision with earlier, smaller keys. That saves transactions. */
   readonly mayTie?: (kv: KeyValue) => boolean
 }
 
@@ -34,32 +36,32 @@ export interface KeyOrder {
 export interface Move {
   /** The new store has all keys at this revision. */
   readonly newRevision: number
-  /** Reads the old store, by default as it ended. */
+  /** Reads the old store, by default at its last revision. */
   keys(range: KeySpan, revision?: number): AsyncGenerator<KeyValue>
   /** Reads the new store, without values. */
   copies(keys: readonly ByteString[]): Promise<ReadonlyMap<ByteString, KeyValue>>
-  /** Tells the operator of something that stays behind. */
+  /** Reports data that stays behind to the operator. */
   leave(what: string): void
 }
 
 export interface Rewrite {
   readonly key: ByteString
-  /** Stored as JSON. Absent: the key is deleted. */
+  /** The new value, stored as JSON. If absent, the key is deleted. */
   readonly record?: object
-  /** Of the old store. */
+  /** The key's lease in the old store. */
   readonly lease?: LeaseId
 }
 
-/** Data that a block keeps in an engine's plain keys where there are such, and else in store keys. */
+/** Data that a block keeps in the engine's plain keys, or in store keys if the engine has none. */
 export type PlainData = { readonly prefix: string; readonly storePrefix: string } & (
   | {
       /** A migration copies each value to a store key of the same name, which lives until this time. */
       untilMs(value: Uint8Array): number
     }
   | {
-      /** A migration leaves it behind, and says so in these words. */
+      /** A migration leaves the data behind, and reports it in these words. */
       readonly left: string
-      /** Store keys that were copied have missed changes since the old store began to use plain keys. */
+      /** True if the copied store keys have missed the changes since the old store began to use plain keys. */
       readonly isStaleInStore?: boolean
     }
 )
@@ -71,7 +73,6 @@ export interface WorkerKeys {
   readonly prefix: string
 }
 
-/** What data a block has, and where. Backup, migration, quotas and `doctor` work from this. */
 export interface BlockData {
   /** Keys that hold topic offsets. While any exists, topics cannot move to a log that renumbers them. */
   readonly offsetKeys?: { readonly prefix: string; readonly advice: string }
@@ -84,9 +85,9 @@ export interface BlockData {
   /** Prefix of the keys of its blobs. */
   readonly blobs?: ByteString
   readonly plain?: PlainData
-  /** As {@link KeyFamily.rewrite}, for records that span several keys. */
+  /** Like {@link KeyFamily.rewrite}, for records that span several keys. */
   readonly rewrites?: (move: Move) => AsyncIterable<Rewrite>
-  /** How an operator frees its room in a full store. `doctor` prints it. */
+  /** How an operator frees the block's space in a full store. `doctor` prints it. */
   readonly toFree?: string
   /** Checks what single keys cannot show, and resolves with the problems. Changes nothing. */
   check?(parts: { readonly store: Store; readonly world: World }): Promise<readonly string[]>

@@ -7,24 +7,24 @@ export interface StreamSize {
 }
 
 export interface StreamOptions<T> {
-  /** What may wait for the reader before the source is told to stop: so many items. */
+  /** `push` asks the source to stop once this many items are buffered. */
   readonly itemsMax: number
-  /** And so many bytes; default no bound. */
+  /** The same limit in bytes. Default: none. */
   readonly bytesMax?: number
-  /** What an item counts; default one item without bytes. */
+  /** Measures an item. Default: one item of 0 bytes. */
   readonly sizeOf?: (item: T) => StreamSize
-  /** The reader has read all that was held after `push` has said `false`: more is welcome. */
+  /** Called when the reader has emptied a full buffer, so that the source may resume. */
   readonly onDrained?: () => void
-  /** The stream has ended, from either side. Called once. */
+  /** Called once, when either side ends the stream. */
   readonly onEnded?: () => void
   /** Closes the stream when it fires. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** A bounded hand-over between a source that pushes and one loop that pulls. */
+/** A bounded buffer with backpressure, between a source that pushes and one reader that iterates. */
 export class BoundedStream<T> implements AsyncIterableIterator<T> {
   readonly #options: StreamOptions<T>
-  #held: T[] = []
+  #buffered: T[] = []
   #items = 0
   #bytes = 0
   #isFull = false
@@ -48,12 +48,12 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
     return this.#isEnded
   }
 
-  /** `push` has said `false`, and the reader has not read all since. */
+  /** True from when `push` returns false until the reader has emptied the buffer. */
   get isFull(): boolean {
     return this.#isFull
   }
 
-  /** Takes the item unless the stream has ended. `false`: send no more before `onDrained`. */
+  /** Adds the item, unless the stream has ended. If it returns false, push no more before `onDrained`. */
   push(item: T): boolean {
     if (this.#isEnded) return false
     const reader = this.#reader
@@ -62,14 +62,14 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
       reader.resolve({ done: false, value: item })
       return true
     }
-    this.#held.push(item)
+    this.#buffered.push(item)
     this.#count(item, 1)
     const { itemsMax, bytesMax = Infinity } = this.#options
     this.#isFull = this.#items >= itemsMax || this.#bytes >= bytesMax
     return !this.#isFull
   }
 
-  /** Ends the stream, with an error if there is one, once all that is held has been read. */
+  /** Ends the stream, optionally with an error. The reader still gets the buffered items first. */
   end(error?: Error): void {
     if (this.#isEnded) return
     this.#isEnded = true
@@ -82,10 +82,10 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
     this.#options.onEnded?.()
   }
 
-  /** Ends the stream at once: what is held is dropped. */
+  /** Ends the stream at once, and drops the buffered items. */
   close(): void {
     if (this.#isEnded) return
-    this.#held = []
+    this.#buffered = []
     this.end()
   }
 
@@ -94,10 +94,10 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T>> {
-    if (this.#held.length > 0) {
-      const item = this.#held.shift() as T
+    if (this.#buffered.length > 0) {
+      const item = this.#buffered.shift() as T
       this.#count(item, -1)
-      if (this.#isFull && this.#held.length === 0) {
+      if (this.#isFull && this.#buffered.length === 0) {
         this.#isFull = false
         this.#options.onDrained?.()
       }

@@ -11,7 +11,7 @@ const byteUnits: Readonly<Record<string, number>> = {
   T: 1024 ** 4,
 }
 
-/** `512MiB`, `2GiB`, or a plain number of bytes. */
+/** Parses a size such as `512MiB` or `2GiB`, or a plain number of bytes. Throws `invalid-argument`. */
 export function byteCount(field: string, text: ByteSize): number {
   const [, digits = '', unit = ''] = /^(\d+(?:\.\d+)?) ?(?:([KMGT])iB)?$/i.exec(String(text).trim()) ?? []
   const bytes = Math.round(Number(digits) * (byteUnits[unit.toUpperCase()] ?? 0))
@@ -20,7 +20,7 @@ export function byteCount(field: string, text: ByteSize): number {
   return bytes
 }
 
-/** In the units that a person thinks in: `1.4 MiB`. */
+/** Formats a size for people, such as `1.4 MiB`. */
 export function formatBytes(bytes: number): string {
   const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
   let value = bytes

@@ -4,7 +4,7 @@ import type { AttributeValue } from './tracing.ts'
 
 export type FigureLabels = Readonly<Record<string, AttributeValue>>
 
-/** What was counted, once. */
+/** One increment of a user's counter. */
 export interface Increment {
   readonly name: string
   readonly by: number
@@ -21,8 +21,8 @@ const noLabels: FigureLabels = {}
 const maxLabels = 8
 const nameForm = /^(?!althing)[a-z][a-z0-9_.]{0,99}$/i
 const nameRule = "a letter and up to 99 more letters, digits, '_' or '.', without 'althing' in front"
-/** The nodes say these of each figure. */
-const ownLabels: ReadonlySet<string> = new Set(['cluster', 'node', 'service'])
+/** Nodes add these labels to every counter. */
+const reservedLabels: ReadonlySet<string> = new Set(['cluster', 'node', 'service'])
 
 /**
  * Increments a custom counter by `by` (default 1). It costs almost nothing while tracing is off.
@@ -47,11 +47,11 @@ function checkLabels(labels: FigureLabels): void {
   const names = Object.keys(labels)
   if (names.length > maxLabels) throw invalidArgument('labels', names.length, `at most ${maxLabels}`)
   for (const name of names) {
-    if (!nameForm.test(name) || ownLabels.has(name))
+    if (!nameForm.test(name) || reservedLabels.has(name))
       throw invalidArgument(
         'the name of a label',
         name,
-        `${nameRule}, and none of ${[...ownLabels].join(', ')}`,
+        `${nameRule}, and none of ${[...reservedLabels].join(', ')}`,
       )
     const value: unknown = labels[name]
     if (!['string', 'number', 'boolean'].includes(typeof value))
@@ -59,7 +59,7 @@ function checkLabels(labels: FigureLabels): void {
   }
 }
 
-/** Each figure goes to the first who listens, so that nothing is counted twice. Returns what ends it. */
+/** Subscribes to increments, and returns a function that stops it. Each goes only to the first subscriber. */
 export function takeCounts(take: (counter: Increment) => void): () => void {
   const listen = (message: unknown): void => {
     const counter = message as Published

@@ -1,7 +1,7 @@
 import { type Duration, durationForm, parseDurationMs } from '../base/duration.ts'
 import { invalidArgument } from './errors.ts'
 
-/** Milliseconds of a duration given by a user. Throws `invalid-argument`, with an example of the form, unless there are at least `minMs`. */
+/** Parses a user's duration into milliseconds. Throws `invalid-argument` if it is malformed or below `minMs`. */
 export function durationArgument(field: string, duration: Duration, minMs = 0): number {
   const ms = parseDurationMs(duration)
   if (ms !== undefined && ms >= minMs) return ms

@@ -145,10 +145,7 @@ export const errorCodes = {
 /** The code of an `AlthingError`. */
 export type ErrorCode = keyof typeof errorCodes
 
-/**
- * For a mutating call that failed: `'none'`, it was not and will not be applied; `'unknown'`, it may have been applied,
- * or may be applied later.
- */
+/** The fate of a failed write. `'none'`: it is never applied. `'unknown'`: it may have been, or may be later. */
 export type Outcome = 'none' | 'unknown'
 
 export interface AlthingErrorOptions {
@@ -164,9 +161,7 @@ export interface AlthingErrorOptions {
 
 const brand = Symbol.for('althing.error')
 
-/**
- * The one error class of Althing. Recognise it with {@link isAlthingError} and decide by `code`, never by message text.
- */
+/** Althing's one error class. Recognise it with {@link isAlthingError}, and decide by `code`, not by message. */
 export class AlthingError extends Error {
   override readonly name = 'AlthingError'
   readonly [brand] = true
@@ -249,7 +244,7 @@ export function withOutcome(error: AlthingError, outcome: Outcome): AlthingError
   })
 }
 
-/** A `catch` handler for a step before the change itself. Whatever that step did, the call has changed nothing. */
+/** A `catch` handler that sets `outcome: 'none'`, for a step that comes before the call's actual change. */
 export function unchanged(error: unknown): never {
   throw isAlthingError(error) ? withOutcome(error, 'none') : error
 }
@@ -281,7 +276,7 @@ export function ifError<const Value = undefined>(
 
 /** Creates an `invalid-argument` error that names the field, the given value and the allowed values. */
 export function invalidArgument(field: string, given: unknown, allowed: string): AlthingError {
-  // A field may be named after what was given.
+  // The field's name may come from the user too, so it is cut.
   const name = cut(field)
   return new AlthingError(
     'invalid-argument',
@@ -311,7 +306,7 @@ function show(value: unknown): string {
   try {
     return JSON.stringify(value) ?? String(value)
   } catch {
-    // A circle, or a getter that throws: its kind must do.
+    // The value is circular or has a getter that throws, so show only its type.
     return Object.prototype.toString.call(value)
   }
 }

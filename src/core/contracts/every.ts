@@ -1,6 +1,6 @@
 import type { Timer, Timers } from './world.ts'
 
-/** Calls `work` until it is cancelled, with a pause before each call. The pause begins when its promise has resolved. It must not reject. */
+/** Like `setInterval`, but each pause starts only when `work` has settled. `work` must not reject. */
 export function every(timers: Pick<Timers, 'after'>, pauseMs: number, work: () => unknown): Timer {
   let isCancelled = false
   const arm = (): void => {

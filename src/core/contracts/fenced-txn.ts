@@ -51,8 +51,8 @@ export async function fencedTxn(
   )
   if (reply.succeeded) return reply
   for (const [i, each] of fences.entries()) {
-    const own = reply.replies[i]
-    const isHeld = own?.op === 'range' && own.kvs[0]?.createRevision === each.token
+    const fenceRead = reply.replies[i]
+    const isHeld = fenceRead?.op === 'range' && fenceRead.kvs[0]?.createRevision === each.token
     if (!isHeld) throw staleToken(each)
   }
   return { ...reply, replies: reply.replies.slice(fences.length) }
@@ -66,7 +66,7 @@ export function staleToken(fence: Fence): AlthingError {
   )
 }
 
-/** Every write that takes `{ fence }` goes through here. */
+/** Runs a transaction, fenced if the options have a `fence`. Every write that accepts one goes through here. */
 export function writeTxn(
   store: Pick<Store, 'txn'>,
   request: TxnRequest,
@@ -78,7 +78,7 @@ export function writeTxn(
   return fencedTxn(store, fence, request, call)
 }
 
-/** Throws `invalid-argument`, also for a lock or a token in place of its fence. */
+/** Normalizes fences to a list. Throws `invalid-argument`, also for a lock or a token in place of its fence. */
 export function fencesOf(fence: Fence | readonly Fence[]): readonly Fence[] {
   const fences = (Array.isArray(fence) ? fence : [fence]) as readonly Fence[]
   if (fences.length === 0) throw invalidArgument('fence', fence, 'at least one fence')

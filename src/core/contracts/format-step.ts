@@ -4,20 +4,20 @@ import type { World } from './world.ts'
 /** A block's part of `althing upgrade`: it brings the block's data from the level before to `level`. */
 export interface FormatStep {
   readonly level: number
-  /** The data that it moves, in the plural. */
+  /** Names the data that the step moves, in the plural. */
   readonly items: string
   /** Where the level keeps that data, as in "move 3 workflow runs to tables". */
   readonly place: string
-  /** Changes nothing. `undefined`: this engine has no such format. */
+  /** Prepares the step without changing anything. Returns `undefined` if this engine has no such format. */
   open(parts: { readonly store: Store; readonly world: World }): Promise<FormatChange | undefined>
 }
 
 export interface FormatChange {
-  /** Why this store cannot reach the level, if so. */
+  /** Returns why this store cannot reach the level, if it cannot. */
   obstacle(): Promise<string | undefined>
   /** How many items still have the earlier format. */
   count(): Promise<number>
-  /** Raises the level, and marks it `isMoving`. Idempotent. False: an older release has just started a worker. */
+  /** Raises the level and sets `isMoving`. Idempotent. Returns false if an older release has just started a worker. */
   raise(): Promise<boolean>
   /** Fails or answers as `raise` would, but changes nothing. */
   rehearse(): Promise<boolean>

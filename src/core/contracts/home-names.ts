@@ -1,6 +1,6 @@
 import { invalidArgument } from './errors.ts'
 
-/** The store that was given to `open()`. It holds the directory of the others. */
+/** A home is a named store for actors. The main one is the store of `open()`, which lists the others. */
 export const mainHome = 'main'
 
 export function checkedHomeName(name: unknown): string {

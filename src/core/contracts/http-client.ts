@@ -3,11 +3,11 @@ import type { HttpHeaders } from './http.ts'
 /** Sends HTTP requests to instances of services, as part of the world. */
 export interface HttpClient {
   /**
-   * Resolves with the head of the answer, whatever its status. Rejects with `unavailable` (`outcome` tells whether the request can have been seen), or with the reason of the
-   * signal. `address`: `host:port`.
+   * Sends a request to `host:port`, and resolves with the response head, whatever its status. Rejects with a signal's
+   * reason, or with `unavailable`, whose `outcome` says whether the server may have seen the request.
    */
   send(address: string, request: HttpCall): Promise<HttpAnswer>
-  /** Closes kept connections when no request is under way. Idempotent. */
+  /** Closes the keep-alive connections once no request is in flight. Idempotent. */
   close(): Promise<void>
 }
 
@@ -17,7 +17,7 @@ export interface HttpCall {
   readonly target: string
   readonly headers: Readonly<Record<string, string>>
   readonly body?: string | Uint8Array | undefined
-  /** Each ends the request, and the reading of its answer. */
+  /** Each signal aborts the request, and the reading of its response. */
   readonly signals: readonly (AbortSignal | undefined)[]
 }
 

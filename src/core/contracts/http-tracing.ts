@@ -1,3 +1,4 @@
+// Creates the spans of HTTP requests, with OpenTelemetry's attribute names.
 import type { HttpHeaders } from './http.ts'
 import { traceContextIn } from './trace-context.ts'
 import {
@@ -12,11 +13,11 @@ import { workStart } from './work-meter.ts'
 
 export interface TracedRequest {
   readonly method: string
-  /** Path, and query: that is not traced, since it may hold secrets. `undefined` leaves out the path too. */
+  /** The path and query. The query is not traced, since it may hold secrets. `undefined` omits the path too. */
   readonly target: string | undefined
 }
 
-/** A request that has come in, and has waited for admission since `arrivedMs`. `undefined` while nobody listens. */
+/** Begins a server span, backdated to `arrivedMs` to include the admission wait. `undefined` if not traced. */
 export function beginServed(
   request: TracedRequest & { readonly headers: HttpHeaders },
   service?: string,
@@ -37,7 +38,7 @@ export function beginServed(
   })
 }
 
-/** A request to another server. */
+/** Begins a client span, for a request to another server. */
 export function beginSent(
   request: TracedRequest,
   address: string,
@@ -53,9 +54,9 @@ export function beginSent(
 }
 
 export interface HttpEnd {
-  /** The pattern, by which the operation is named from then on: `/orders/{id}`. */
+  /** The route's pattern, such as `/orders/{id}`. It is added to the span's name. */
   readonly route?: string | undefined
-  /** Default: the status. */
+  /** The error to record. Default: the status. */
   readonly problem?: string | undefined
 }
 

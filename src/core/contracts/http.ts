@@ -43,10 +43,7 @@ export interface HttpProxyOptions {
 }
 
 export interface ServerTls {
-  /**
-   * The server's certificates. A client gets the first that matches its SNI host name, or else the first in
-   * the list.
-   */
+  /** The certificates. A client gets the first that matches its SNI host name, or else the first in the list. */
   readonly certificates: readonly ServerCertificate[]
 }
 
@@ -70,10 +67,7 @@ export interface HttpProxyServer {
   close(): Promise<void>
 }
 
-/**
- * HTTP headers by lower-case name. Repeated headers are joined with `, `, except `set-cookie`, which is an
- * array.
- */
+/** HTTP headers by lower-case name. Repeats are joined with `, `, except `set-cookie`, which is an array. */
 export type HttpHeaders = Readonly<Record<string, string | readonly string[] | undefined>>
 
 export interface ProxyRequest {
@@ -155,17 +149,14 @@ export type ProxyStep =
     }
 
 export interface AttemptFailure {
-  /** `connect`: nothing was sent, so the instance cannot have acted. `reply`: the request was sent, in part or whole, and no reply's head came. */
+  /** `connect`: nothing was sent, so the instance cannot have acted. `reply`: no response came to what was sent. */
   readonly phase: 'connect' | 'reply'
   /** The kind of failure. `too-large` means that the response headers exceed the proxy's limit. */
   readonly kind: 'refused' | 'timeout' | 'reset' | 'malformed' | 'too-large'
   readonly message: string
   /** The request, body included, can be sent again. */
   readonly canReplay: boolean
-  /**
-   * True if the instance closed an idle keep-alive connection as the request was sent. A new connection may
-   * succeed.
-   */
+  /** True if the instance closed an idle connection just as the request was sent. A new one may succeed. */
   readonly wasIdle: boolean
   /** The instance's address is not `HOST:PORT`. */
   readonly hasBadAddress?: boolean

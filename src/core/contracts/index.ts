@@ -1,4 +1,4 @@
-/** The contracts: what an engine offers, what a program needs from outside itself, and how failures and operations are told. */
+/** The contracts: the interfaces of engines and of the runtime environment, errors, and tracing. */
 export * from './errors.ts'
 export { operationsChannel, type TracedOperation } from './tracing.ts'
 export * from './store.ts'

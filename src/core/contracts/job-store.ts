@@ -22,7 +22,7 @@ export interface JobStore {
     ids: readonly string[],
     options?: CallOptions,
   ): Promise<readonly (StoredJob | undefined)[]>
-  /** Lists the first ids that start with `prefix`. For engines that index their jobs by id outside the store's keys. */
+  /** Lists the first ids that start with `prefix`. For engines that index jobs outside the store's keys. */
   idsWith?(
     queue: string,
     prefix: string,
@@ -71,10 +71,7 @@ export type EndedState = 'completed' | 'cancelled' | 'dead'
 export interface StoredJob {
   readonly id: string
   readonly state: StoredState
-  /**
-   * Changes with every claim and update, but not when the job becomes due. It is never reused for the same
-   * id.
-   */
+  /** Changes with every claim and update, but not when the job becomes due. It is never reused for this id. */
   readonly version: number
   /** The job's position in its queue. Lower values run first. */
   readonly order: number
@@ -84,19 +81,13 @@ export interface StoredJob {
   readonly key: string
   /** The number of times the job has been claimed. */
   readonly attempts: number
-  /**
-   * The time at which the job is due (`delayed`), was claimed (`active`) or finished. It is 0 in other
-   * states.
-   */
+  /** When the job is due (`delayed`), was claimed (`active`) or finished. It is 0 in other states. */
   readonly atMs: number
   /** The worker that runs the job, or an empty string if it is not active. */
   readonly worker: string
   /** A number that increases with each delivery, or 0 if the job is not active. */
   readonly delivery: number
-  /**
-   * The job's id is reserved until this time: it is not trimmed, and a completed or cancelled job is not
-   * replaced.
-   */
+  /** Until this time the job is not trimmed, and is not replaced once completed or cancelled. */
   readonly uniqueUntilMs: number
   /** The job's encoded header and payload. */
   readonly body: string
@@ -164,7 +155,7 @@ export type JobCommand = { readonly queue: string } & (
        */
       readonly wantsOffers?: true | undefined
     }
-  /** Removes, oldest first and without events, up to `most` jobs that are not among the newest `keep`, or that ended at least `ageMs` ago. */
+  /** Removes up to `most` jobs beyond the newest `keep` or older than `ageMs`, oldest first, without events. */
   | {
       readonly type: 'trim'
       readonly state: EndedState
@@ -201,12 +192,9 @@ export interface ClaimReply {
    * counting one window after the job is next updated.
    */
   readonly isRated: boolean
-  /**
-   * The worker's place on the idle list, after a claim with `wantsOffers`. Absent if the engine cannot make
-   * offers now.
-   */
+  /** The worker's place on the idle list, after a claim with `wantsOffers`. Absent if offers are off for now. */
   readonly idle?: 'unlisted' | 'listed' | 'newest' | undefined
-  /** True if the engine knows that the queue had no metadata at the claim. It saves a worker of keyed jobs a read. */
+  /** True if the queue is known to have had no metadata at the claim. It saves a worker of keyed jobs a read. */
   readonly hasNoMeta?: true | undefined
 }
 
@@ -217,10 +205,7 @@ interface JobFields {
   readonly note?: string
   /** For a `delayed` job, the number of milliseconds until it is due. */
   readonly delayMs?: number
-  /**
-   * For a `delayed` job, its due time, as an alternative to `delayMs`. For a finished job, its end time,
-   * which defaults to now.
-   */
+  /** A `delayed` job's due time, instead of `delayMs`. Or a finished job's end time, which defaults to now. */
   readonly atMs?: number
   /**
    * The job's position in the queue. The `when-due` values are for delayed jobs. By default, a new job goes
@@ -239,10 +224,7 @@ export interface JobToAdd extends JobFields {
   /** The initial state. Default `waiting`. */
   readonly state?: Exclude<StoredState, 'active'>
   readonly uniqueForMs?: number
-  /**
-   * Replaces an existing job with this id if it is dead, or is completed or cancelled and past its
-   * deduplication period.
-   */
+  /** Replaces a job with this id if it is dead, or completed or cancelled and past its deduplication period. */
   readonly replacesEnded?: boolean
 }
 
@@ -306,10 +288,7 @@ export interface QueueStatus {
   readonly workers: Readonly<Record<string, number>>
   readonly limits: QueueLimits
   readonly isPaused: boolean
-  /**
-   * The milliseconds until workers may start jobs again, after a temporary pause or because of the queue's
-   * rate limit.
-   */
+  /** The milliseconds until workers may start jobs again, after a temporary pause or under the rate limit. */
   readonly heldForMs: number
   readonly meta: Readonly<Record<string, string>>
   readonly lastNumber: number
@@ -340,10 +319,7 @@ export interface StoredJobPage {
   readonly cursor?: string | undefined
 }
 
-/**
- * A hint for workers. `work` means that more jobs may be available, and `taken` that an active job was taken
- * from its worker.
- */
+/** A hint for workers. `work`: more jobs may be available. `taken`: an active job was taken from its worker. */
 export type QueueNotice = 'work' | 'taken'
 
 export interface JobEventsOptions {
@@ -360,10 +336,7 @@ export type JobEventBatch =
   | { readonly kind: 'watching' | 'missed'; readonly position: string }
   | { readonly kind: 'events'; readonly events: readonly StoredJobEvent[] }
 
-/**
- * An entry in a queue's event log. It records that a job was added, changed state or was updated, or it
- * carries a custom event.
- */
+/** An entry in a queue's event log: a job was added, changed state or was updated, or a custom event. */
 export interface StoredJobEvent {
   /** The event's position in the stream, such as `12-3`. */
   readonly position: string

@@ -1,4 +1,5 @@
-// A misspelt option leaves its default in force, unnoticed. Its value is never shown: it may be a secret.
+// Checks option names, since a misspelt one would silently keep its default. Errors never show a value: it may be
+// secret.
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from './duration-argument.ts'
 import { invalidArgument, refusal } from './errors.ts'
@@ -16,7 +17,7 @@ export const readNames: readonly string[] = [
   ...callNames,
 ]
 
-/** The subjects by code, so that one kind of warning cannot crowd out the others. */
+/** The subjects that were warned about, by code, so that one kind of warning cannot crowd out the others. */
 const warned = new Map<string, Set<string>>()
 const maxWarnings = 100
 
@@ -32,8 +33,8 @@ export function assertKnownOptions(options: object, known: readonly string[], sh
 }
 
 /**
- * The first line of a call that takes `CallOptions`. Checks their names, and returns them with each duration in
- * milliseconds: `timeout` becomes `timeoutMs`, and likewise for every other `known` name that ends in `Ms`.
+ * Checks the names of a call's options, and returns them with each duration in milliseconds: `timeout` becomes
+ * `timeoutMs`, and likewise for every other `known` name that ends in `Ms`.
  */
 export function callOptions<Options extends object | undefined>(
   options: Options,
@@ -63,7 +64,7 @@ export function replaces(options: { readonly replace?: boolean }): boolean {
   return replace
 }
 
-/** For an option that similar calls honour, and this one cannot. Throws `invalid-argument`. */
+/** Refuses an option that similar calls honour, but this one cannot. Throws `invalid-argument`. */
 export function refuseOption(call: string, options: object | undefined, name = 'transaction'): void {
   if ((options as Record<string, unknown> | undefined)?.[name] === undefined) return
   const reason =
@@ -71,7 +72,7 @@ export function refuseOption(call: string, options: object | undefined, name = '
   throw refusal('invalid-argument', `${call} cannot take the option ${name}${reason}`, { field: name })
 }
 
-/** For valid options that do nothing in this case. Warns once of each that is set and not `false`. */
+/** Warns once about each of these options that is set, although it has no effect in this case. */
 export function warnOfNoEffect<Options>(
   options: Options,
   names: readonly (keyof Options & string)[],
@@ -82,7 +83,7 @@ export function warnOfNoEffect<Options>(
       warnOnce('ALTHING_NO_EFFECT', name + when, `the option ${name} has no effect ${when}`)
 }
 
-/** For a write that cannot check a fence: its caller would believe that it is safe. Throws `invalid-argument`. */
+/** Refuses a fence on a write that cannot check it, since its caller would believe that it is safe. */
 export function refuseFence(options: object): void {
   if ((options as { fence?: unknown } | undefined)?.fence === undefined) return
   throw refusal('invalid-argument', 'this call cannot check a fencing token: remove the fence option', {
@@ -90,7 +91,7 @@ export function refuseFence(options: object): void {
   })
 }
 
-/** A process warning, once for each code and subject. */
+/** Emits a process warning, once for each code and subject. */
 export function warnOnce(code: string, subject: string, text: string): void {
   const subjects = warned.get(code) ?? new Set()
   if (subjects.has(subject) || subjects.size >= maxWarnings) return
@@ -98,7 +99,7 @@ export function warnOnce(code: string, subject: string, text: string): void {
   globalThis.process?.emitWarning(text, { type: 'AlthingWarning', code })
 }
 
-/** For test files that share a process. */
+/** Resets the warnings, for test files that share a process. */
 export function forgetWarnings(): void {
   warned.clear()
 }

@@ -1,7 +1,7 @@
 /** A list. `await` gives its first page, and `for await` gives every item of every page. */
 export type Listing<Item, Page = readonly Item[]> = Promise<Page> & AsyncIterable<Item>
 
-/** For a list that is read whole. */
+/** Creates a listing that has only one page. */
 export function listing<Page extends readonly unknown[]>(
   read: () => Promise<Page>,
 ): Listing<Page[number], Page> {

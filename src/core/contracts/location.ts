@@ -8,7 +8,7 @@ export interface NodeLocation {
   readonly zone?: string
 }
 
-/** In place of a leader's region: the region that most writes come from. No region has this name. */
+/** A leader-region setting that means the region with the most writes. No real region has this name. */
 export const writersRegion = 'writers'
 
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
@@ -18,7 +18,7 @@ export function isLocationName(name: unknown): name is string {
   return typeof name === 'string' && namePattern.test(name)
 }
 
-/** Throws `invalid-argument`. */
+/** Returns a valid region name, or throws `invalid-argument`. */
 export function checkRegion(field: string, region: unknown): string {
   if (isLocationName(region) && region !== writersRegion) return region
   throw invalidArgument(field, region, `${nameForm}, and not '${writersRegion}'`)
@@ -31,7 +31,7 @@ export function checkLocation({ region, zone }: NodeLocation, prefix = ''): Node
   return locationOf({ region, zone })
 }
 
-/** Only these two fields, and only where they are set. */
+/** Copies only the region and the zone, and only if they are set. */
 export function locationOf({ region, zone }: NodeLocation): NodeLocation {
   return { ...(region !== undefined && { region }), ...(zone !== undefined && { zone }) }
 }

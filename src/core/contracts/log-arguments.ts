@@ -1,4 +1,5 @@
-// What every engine checks before it asks a server. Each function throws `invalid-argument`, `too-large` or `missing-guarantee`.
+// The argument checks that all engines of `Log` share. Each throws `invalid-argument`, `too-large` or
+// `missing-guarantee`.
 import { invalidArgument, refusal } from './errors.ts'
 import {
   type AppendRequest,
@@ -25,7 +26,7 @@ export function checkTopicName(name: unknown): string {
   )
 }
 
-/** Returns the settings as {@link Log.topics} lists them: nothing else, and nothing that is the default. */
+/** Checks a topic's settings, and returns them as {@link Log.topics} lists them: without defaults or extras. */
 export function checkTopic(topic: TopicSettings, capabilities: LogCapabilities): TopicSettings {
   const { name, partitions, retentionMs, retentionBytes, compact = false } = topic
   checkTopicName(name)
@@ -33,8 +34,8 @@ export function checkTopic(topic: TopicSettings, capabilities: LogCapabilities):
   if (retentionMs !== undefined) wholeNumber('retentionMs', retentionMs, 1)
   if (retentionBytes !== undefined) wholeNumber('retentionBytes', retentionBytes, 1)
   if (typeof compact !== 'boolean') throw invalidArgument('compact', compact, 'true or false')
-  if (compact && !capabilities.compaction) throw lacking('compact topics by key')
-  if (retentionBytes !== undefined && !capabilities.retentionBySize) throw lacking('limit topics by size')
+  if (compact && !capabilities.compaction) throw unsupported('compact topics by key')
+  if (retentionBytes !== undefined && !capabilities.retentionBySize) throw unsupported('limit topics by size')
   return {
     name,
     partitions,
@@ -57,13 +58,13 @@ export function checkAppend(request: AppendRequest, capabilities: LogCapabilitie
   if (producer !== undefined) checkStamp(producer)
   if (transaction !== undefined) {
     if (capabilities.transactions !== 'markers')
-      throw lacking('commit or abort topic transactions with transaction markers')
+      throw unsupported('commit or abort topic transactions with transaction markers')
     wholeNumber('transaction', transaction, 1)
     if (producer === undefined) throw invalidArgument('producer', producer, 'given in a transaction')
     if (acks !== 'quorum') throw invalidArgument('acks', acks, "'quorum' in a transaction")
   }
   if (original === undefined) return
-  if (!capabilities.restoresOffsets) throw lacking('restore records at their former offsets')
+  if (!capabilities.restoresOffsets) throw unsupported('restore records at their former offsets')
   wholeNumber('original.offset', original.offset, 0, 2 ** 52)
   wholeNumber('original.timeMs', original.timeMs, 0)
 }
@@ -135,6 +136,6 @@ export function checkOneOf(field: string, value: string, allowed: readonly strin
     throw invalidArgument(field, value, `one of ${allowed.map((each) => `'${each}'`).join(', ')}`)
 }
 
-function lacking(what: string): Error {
+function unsupported(what: string): Error {
   return refusal('missing-guarantee', `this engine cannot ${what}`)
 }

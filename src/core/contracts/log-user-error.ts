@@ -10,13 +10,10 @@ const maxTextChars = 4_000
 /** `final`: the work is not retried. It is logged as an error. */
 export type FailureLevel = LogLevel | 'final'
 
-/** What was thrown, by the fields of its log line. Only the application's logger gets it. */
+/** The thrown value behind a log line's fields. Kept out of them, since only the application's logger may get it. */
 export const thrownIn = new WeakMap<object, { readonly thrown: unknown }>()
 
-/**
- * Logs what a user's function threw, as the fields `error` and `stack`. `subject` names what the function was working
- * on: the queue and the job's id, never the payload.
- */
+/** Logs what a user's function threw. `subject` names its work, such as the queue and job id, never the payload. */
 export function logUserError(
   world: Pick<World, 'logger' | 'isSimulated'>,
   level: FailureLevel,
@@ -46,12 +43,12 @@ export function callListener(listener: () => unknown, failed: (thrown: unknown) 
   }
 }
 
-/** The function only obeyed its signal, which is no error of its own. */
+/** Whether the function threw only because its signal fired. */
 export function isAbortOf(signal: AbortSignal, thrown: unknown): boolean {
   return signal.aborted && [thrown, (Object(thrown) as Partial<Error>).cause].includes(signal.reason)
 }
 
-/** Not by `instanceof`: errors from another realm, such as Jest's, have stacks too. */
+/** Returns the stacks of an error and its causes. It avoids `instanceof`, which fails across realms. */
 function stacksOf(thrown: unknown, depth = 0): string[] {
   const { stack, cause } = Object(thrown) as Partial<Error>
   if (typeof stack !== 'string' || depth > maxCauses) return []

@@ -1,9 +1,6 @@
 import { type AlthingError, refusal } from './errors.ts'
 
-/**
- * For stored data whose format is above `newest`. Check its checksum first: damage to the format's number is still
- * `corrupt`. The difference matters, since damaged data gets replaced or deleted.
- */
+/** The error for data in a newer format. Verify the checksum first: damaged data is `corrupt`, and gets replaced. */
 export function newerFormat(what: string, version: number, newest: number): AlthingError {
   return refusal(
     'incompatible-peer',

@@ -1,9 +1,6 @@
 import { AlthingError, isAlthingError } from './errors.ts'
 
-/**
- * Loads the client library of an outside engine, which the package names as an optional peer: who does not use the engine does not install it. Rejects with
- * `not-found` and the line that installs it where it is missing.
- */
+/** Loads an optional peer dependency. If it is missing, rejects with `not-found` and the command to install it. */
 export async function loadOptionalPackage<Library>(
   name: string,
   version: string,
@@ -33,6 +30,6 @@ function hasDefault<Library>(
 function isMissing(error: unknown, name: string): boolean {
   const { code, message } = error as { readonly code?: unknown; readonly message?: unknown }
   const isNotFound = code === 'ERR_MODULE_NOT_FOUND' || code === 'MODULE_NOT_FOUND'
-  // One of its own dependencies may be missing too: then the installation is broken, which is another matter.
+  // If one of the package's own dependencies is missing, the installation is broken, and that error must show.
   return isNotFound && String(message).includes(`'${name}'`)
 }

@@ -1,4 +1,4 @@
-// The queues, topics and keys in which Althing's blocks keep their state. Users may read them, but only their owner changes them.
+// Recognises the queues, topics and keys in which blocks keep their state. Users may read these, but not change them.
 import { refusal } from './errors.ts'
 
 /** Every key of a block starts with this. */
@@ -6,12 +6,12 @@ export const ownKeyPrefix = '/althing/'
 
 export type NameKind = 'queue' | 'topic' | 'key'
 
-/** Who keeps its state under a name. */
+/** The block that keeps its state under a name. */
 export interface NameOwner {
   readonly block: 'endings' | 'workflows' | 'caches' | 'streams' | 'store'
   /** For people, such as "the workflow 'order'". */
   readonly owner: string
-  /** What to do in place of changing it. */
+  /** What the user should do instead of changing it. */
   readonly advice: string
 }
 

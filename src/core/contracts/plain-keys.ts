@@ -73,9 +73,7 @@ export interface PlainPage {
 
 export interface PlainNotices {
   readonly partition: number
-  /**
-   * The revision of the previous notification. A listener that did not receive it has missed notifications.
-   */
+  /** The previous notification's revision. A listener that did not receive that one has missed notifications. */
   readonly after: number
   readonly notices: readonly PlainValue[]
 }
@@ -89,10 +87,7 @@ export interface TokenRequest {
    * size, or returns them if `wanted` is negative. Default: as many as there are.
    */
   readonly mode?: 'all' | 'force'
-  /**
-   * The number of unused tokens to return to the bucket before taking new ones. They are returned only if the
-   * bucket still matches `state`.
-   */
+  /** Unused tokens to return to the bucket first. They are returned only if the bucket still matches `state`. */
   readonly unused: number
   readonly state: number
 }

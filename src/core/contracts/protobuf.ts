@@ -4,13 +4,12 @@ import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { AlthingError, isAlthingError } from './errors.ts'
 
 /**
- * Messages of protocol buffers (proto3) by tables of fields, in their own form and in JSON; the wire format itself is a library's:
+ * Declares protocol-buffer messages (proto3) as tables of fields, for binary and JSON. A library does the wire
+ * format.
  *
- *     const keyValue = message({ key: one(1, latin1), modRevision: one(3, int), ... })
- *     keyValue.encode({ key: 'a' })      keyValue.decode(bytes).modRevision
- *
- * Absent fields decode to the zero of their type, absent messages to `undefined`; unknown fields are passed over; zeros are not written, as the format has it: where
- * they are, etcd takes an empty `range_end` for no end at all.
+ * A message is `message({ key: one(1, latin1), modRevision: one(3, int) })`, and has `encode` and `decode`. Absent
+ * fields decode to their type's zero, and absent messages to `undefined`. Unknown fields are skipped. Zeros are not
+ * written, as proto3 requires: etcd would take a written empty `range_end` for no end at all.
  */
 export interface FieldType<In, Out> {
   readonly wireType: WireType
@@ -18,14 +17,14 @@ export interface FieldType<In, Out> {
   isZero(value: In): boolean
   write(writer: BinaryWriter, value: In): void
   read(reader: BinaryReader): Out
-  /** From the value's form in JSON. Throws `corrupt`. */
+  /** Reads the value's JSON form. Throws `corrupt`. */
   fromJson(value: unknown): Out
 }
 
 export interface Field<In, Out> {
   readonly number: number
   readonly wireType: WireType
-  /** A list of numbers may come one by one too. */
+  /** A packed list of numbers may also arrive one by one. */
   readonly isPacked?: boolean
   initial(): Out
   write(writer: BinaryWriter, value: In): void
@@ -66,7 +65,7 @@ export function one<In, Out>(number: number, type: FieldType<In, Out>): Field<In
   }
 }
 
-/** One of several that exclude each other: that it is there says something even when it is zero. */
+/** A member of a `oneof`. It is written even when it is zero, because its presence has meaning. */
 export function choice<In, Out>(number: number, type: FieldType<In, Out>): Field<In, Out> {
   return one(number, { ...type, isZero: () => false })
 }
@@ -76,7 +75,7 @@ export function optional<In, Out>(number: number, type: FieldType<In, Out>): Fie
   return { ...choice(number, type), initial: () => undefined }
 }
 
-/** For messages and byte strings; numbers are {@link packed}. */
+/** A repeated field of messages or byte strings. For numbers, use {@link packed}. */
 export function many<In, Out>(
   number: number,
   type: FieldType<In, Out>,
@@ -121,12 +120,12 @@ export function packed(number: number): Field<readonly number[], number[]> {
   }
 }
 
-/** A 64-bit integer that is read as a number. Beyond 2^53 it is the nearest that there is, and no safe integer any more. */
+/** A 64-bit integer that is read as a number. Beyond 2^53 it is rounded, and no longer a safe integer. */
 export const int: FieldType<number | bigint, number> = {
   wireType: WireType.Varint,
   zero: () => 0,
   isZero: (value) => value === 0 || value === 0n,
-  // The same bytes either way, and the narrow form needs no bigint.
+  // Both calls write the same bytes, and `uint32` needs no bigint.
   write: (writer, value) =>
     typeof value === 'number' && value >>> 0 === value ? writer.uint32(value) : writer.int64(value),
   read: (reader) => Number(reader.int64()),
@@ -141,7 +140,7 @@ export const exactInt: FieldType<number | bigint, bigint> = {
   fromJson: (value) => BigInt(given(isWholeNumber, value)),
 }
 
-/** A 64-bit integer that may be beyond what a number holds. Not negative. */
+/** An unsigned 64-bit integer, as a bigint. */
 export const wideInt: FieldType<bigint, bigint> = {
   wireType: WireType.Varint,
   zero: () => 0n,
@@ -179,7 +178,7 @@ export const bool: FieldType<boolean, boolean> = {
   fromJson: (value) => given(isBoolean, value),
 }
 
-/** Bytes as a byte string: keys. */
+/** Bytes that are read as a byte string, for keys. */
 export const latin1: FieldType<string, string> = {
   wireType: WireType.LengthDelimited,
   zero: () => '',
@@ -189,7 +188,7 @@ export const latin1: FieldType<string, string> = {
   fromJson: (value) => fromBase64(value).toString('latin1'),
 }
 
-/** Bytes in hexadecimal digits: ids. They are such in JSON too, where other bytes are Base64. */
+/** Bytes as hexadecimal digits, for ids. Their JSON form is hexadecimal too, unlike that of other bytes. */
 export const hex: FieldType<string, string> = {
   wireType: WireType.LengthDelimited,
   zero: () => '',
@@ -208,7 +207,7 @@ export const utf8: FieldType<string, string> = {
   fromJson: (value) => given(isText, value),
 }
 
-/** What is read is a copy: it holds nothing of the message alive. */
+/** Bytes that are read as a copy, so that they do not keep the message in memory. */
 export const bytes: FieldType<Uint8Array, Uint8Array> = {
   wireType: WireType.LengthDelimited,
   zero: () => new Uint8Array(0),
@@ -219,17 +218,17 @@ export const bytes: FieldType<Uint8Array, Uint8Array> = {
 }
 
 export function message<F extends Fields>(fields: F): Message<MessageIn<F>, MessageOut<F>> {
-  const all = Object.entries(fields)
-  const byNumber = new Map(all.map(([name, field]) => [field.number, { name, field }]))
+  const entries = Object.entries(fields)
+  const byNumber = new Map(entries.map(([name, field]) => [field.number, { name, field }]))
   const writeFields = (writer: BinaryWriter, value: Readonly<Record<string, unknown>>): void => {
-    for (const [name, field] of all) {
+    for (const [name, field] of entries) {
       const given = value[name]
       if (given !== undefined) field.write(writer, given as never)
     }
   }
   const readFields = (reader: BinaryReader, end: number): MessageOut<F> => {
     const value: Record<string, unknown> = {}
-    for (const [name, field] of all) value[name] = field.initial()
+    for (const [name, field] of entries) value[name] = field.initial()
     while (reader.pos < end) {
       const [number, wireType] = reader.tag()
       const known = byNumber.get(number)
@@ -264,7 +263,7 @@ export function message<F extends Fields>(fields: F): Message<MessageIn<F>, Mess
       if (typeof json !== 'object' || json === null || Array.isArray(json))
         throw malformed('expected an object')
       const value: Record<string, unknown> = {}
-      for (const [name, field] of all) {
+      for (const [name, field] of entries) {
         const given = (json as Readonly<Record<string, unknown>>)[name] ?? undefined
         value[name] = given === undefined ? field.initial() : field.fromJson(given)
       }
@@ -273,7 +272,7 @@ export function message<F extends Fields>(fields: F): Message<MessageIn<F>, Mess
   }
 }
 
-/** A message that is defined further down: for one that holds its own kind. */
+/** Refers to a message that is defined later, for recursive types. */
 export function later<In, Out>(type: () => Message<In, Out>): FieldType<In, Out | undefined> {
   return {
     wireType: WireType.LengthDelimited,
@@ -292,7 +291,7 @@ function given<T>(isRight: (value: unknown) => value is T, value: unknown): T {
 
 const isText = (value: unknown): value is string => typeof value === 'string'
 const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
-/** 64-bit integers are texts in JSON, or numbers. */
+/** In JSON, a 64-bit integer is a string or a number. */
 const isWholeNumber = (value: unknown): value is number | string =>
   typeof value === 'number' ? Number.isInteger(value) : isText(value) && /^-?\d{1,20}$/.test(value)
 const isNumber = (value: unknown): value is number | string =>
@@ -302,7 +301,7 @@ function fromBase64(value: unknown): Buffer {
   return Buffer.from(given(isText, value), 'base64')
 }
 
-/** The library throws errors of its own at what is cut or damaged. */
+/** Converts the library's errors about truncated or damaged input to `corrupt`. */
 function decoded<T>(read: () => T): T {
   try {
     return read()

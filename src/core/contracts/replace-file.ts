@@ -1,6 +1,6 @@
 import type { Disk } from './world.ts'
 
-/** After a crash at any point the file holds its former content or `bytes`, whole. Durable when resolved. Concurrent writers each need their own `temporary`. */
+/** Replaces a file atomically and durably, even across a crash. Concurrent writers need distinct `temporary` paths. */
 export async function replaceFile(
   disk: Disk,
   path: string,

@@ -5,7 +5,7 @@ export function isShed(error: unknown): boolean {
   return isAlthingError(error) && typeof error.details?.['place'] === 'string' && retryAfterMsOf(error) > 0
 }
 
-/** For how long the one who refused wants to be left alone. 0: it has not said. */
+/** Returns how long the server asked callers to wait before a retry, or 0 if it did not say. */
 export function retryAfterMsOf(error: unknown): number {
   const after = isAlthingError(error) ? error.details?.['retryAfterMs'] : undefined
   return typeof after === 'number' && after > 0 ? after : 0

@@ -1,19 +1,19 @@
-// After a move, the old place refuses writes with a note that names the new one. Reads still work.
+// After a migration, the old store is sealed: it refuses writes with a note that names the new one. Reads still work.
 import { decorated } from '../base/decorated.ts'
 import { objectFromBytes } from '../base/json-bytes.ts'
 import { type AlthingError, ifError, refusal } from './errors.ts'
 import type { KeyValue, Operation, ReadOptions, Store } from './store.ts'
 
-/** `store` is the keys and the jobs. */
+/** The parts that are sealed separately. `store` covers the keys and the jobs. */
 export const sealedParts = ['store', 'log', 'blobs'] as const
 export type SealedPart = (typeof sealedParts)[number]
 /** The forwarding note of each sealed part. */
 export type Seals = Readonly<Partial<Record<SealedPart, string>>>
 
-/** Where a migration writes down what it has done, on both sides. */
+/** A migration records its progress under this key, in both stores. */
 export const migrationKey = '\u0001althing/migration'
 export const sealKey = '\u0001althing/migration-seal'
-/** A migration writes it again and again, until the new store's revision has passed the old one's. */
+/** A migration rewrites this key until the new store's revision has passed the old one's. */
 export const raiseKey = '\u0001althing/migration-revision'
 
 export function sealsIn(kv: KeyValue | undefined): Seals {
@@ -24,18 +24,18 @@ export async function readSeals(store: Store, call?: ReadOptions): Promise<Seals
   return sealsIn((await store.range({ key: sealKey }, call).catch(ifError('permission-denied')))?.kvs[0])
 }
 
-/** Every release treats this code as one that only an operator can fix. */
+/** The error of a refused write. Every release treats its code as one that only an operator can fix. */
 export function sealedError(note: string): AlthingError {
   return refusal('permission-denied', note)
 }
 
-/** The cluster's own keys and the migration's markers sort before the seal, and stay writable. */
+/** Whether a seal forbids the operation. The cluster's and the migration's keys sort before it, and stay writable. */
 export function breaksSeal(operation: Operation): boolean {
   const { op, key, end = key } = { end: undefined, ...operation }
   return op !== 'range' && (end === null || end > sealKey)
 }
 
-/** Seals a client, where no server can. */
+/** Makes a client refuse its `writes` methods, for servers that cannot be sealed. */
 export function withSeal<T extends object>(client: T, writes: readonly (keyof T)[], note?: string): T {
   if (note === undefined) return client
   const refuse = () => Promise.reject(sealedError(note))

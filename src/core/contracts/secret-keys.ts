@@ -1,4 +1,4 @@
-/** Encryption that also authenticates (AES-256-GCM, NIST SP 800-38D): 32-byte keys, 12-byte nonces that are never used twice with one key. */
+/** Authenticated encryption (AES-256-GCM, NIST SP 800-38D). Keys have 32 bytes; 12-byte nonces must never repeat. */
 export interface AuthenticatedCipher {
   /** Encrypts `plain` with `bound` as associated data, and returns the ciphertext and its tag. */
   seal(key: Uint8Array, nonce: Uint8Array, plain: Uint8Array, bound: Uint8Array): Uint8Array

@@ -1,13 +1,9 @@
 import { invalidArgument } from './errors.ts'
 
-/** Of one secret. */
 export const minSecretBytes = 16
 const maxSecrets = 4
 
-/**
- * The secrets of a text with one a line; empty lines and lines that begin with `#` are passed over. Throws `invalid-argument`, which never shows a
- * secret, unless there are 1 to 4.
- */
+/** Parses 1 to 4 secrets, one per line, skipping blank and `#` lines. Its `invalid-argument` never shows a secret. */
 export function secretsIn(text: string): readonly string[] {
   const secrets = text
     .split('\n')
@@ -18,7 +14,7 @@ export function secretsIn(text: string): readonly string[] {
   return secrets
 }
 
-/** As {@link secretsIn}, and also refuses a short secret. */
+/** Like {@link secretsIn}, and also refuses a short secret. */
 export function secretsLongEnough(text: string): readonly string[] {
   const secrets = secretsIn(text)
   for (const secret of secrets) {

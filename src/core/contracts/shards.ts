@@ -6,9 +6,7 @@ export type Division = (typeof divisions)[number]
 
 /** Replication modes that order all writes of a shard, and so support every store feature. */
 export const orderedReplications = ['raft', 'primary-backup', 'chain'] as const
-/**
- * Replication modes in which any replica accepts writes. They do not support conditions, leases or watches.
- */
+/** Replication modes in which any replica accepts writes. They support no conditions, leases or watches. */
 export const convergentReplications = ['quorum', 'multi-primary'] as const
 export const replications = [...orderedReplications, ...convergentReplications] as const
 export type Replication = (typeof replications)[number]
@@ -75,10 +73,7 @@ export const newShardsFields = [...fixedSettings, ...tunableSettings, 'count', '
 /** The settings that can be changed after creation. `leaderRegion: ''` clears the preferred region. */
 export type ShardTuning = Partial<Pick<ShardSettings, (typeof tunableSettings)[number]>>
 
-/**
- * How stale a replica's non-linearizable reads have been since it started, measured by comparing a sample
- * with other replicas.
- */
+/** How stale a replica's non-linearizable reads have been since it started, from a sample compared with peers. */
 export interface Staleness {
   readonly checked: number
   /** The number of sampled reads that missed a write. */
@@ -136,9 +131,7 @@ export interface ShardStatus {
   readonly bytes: number
   /** The total call rate of all the shard's replicas. */
   readonly callsPerSecond: number
-  /**
-   * True if the shard's call rate exceeds `splitCallsPerSecond`, or twice the average of the other shards.
-   */
+  /** True if the shard's call rate exceeds `splitCallsPerSecond`, or twice the average of the other shards. */
   readonly isHot: boolean
   /** True while the shard's replicas are moving to other nodes. */
   readonly isMoving: boolean
@@ -163,10 +156,7 @@ export interface ShardsStatus {
 }
 
 export interface SplitOptions extends CallOptions {
-  /**
-   * With `by: 'range'`, the first key of the new shard. Default: the key that halves the load, or else the
-   * key count.
-   */
+  /** With `by: 'range'`, the new shard's first key. Default: the key that halves the load, or else the key count. */
   readonly at?: string
   /** The new shard's replication: `raft`, `primary-backup` or `chain`. Default: the store's setting. */
   readonly replication?: Replication
@@ -178,10 +168,7 @@ export interface SplitOptions extends CallOptions {
  * `conflict`. The shard count of `quorum` and `multi-primary` stores is fixed.
  */
 export interface ShardAdmin {
-  /**
-   * Creates a sharded store, and returns whether it is new. Rejects with `conflict` if it exists with
-   * different settings.
-   */
+  /** Creates a sharded store, and returns whether it is new. Rejects with `conflict` if its settings differ. */
   create(shards: NewShards, options?: CallOptions): Promise<boolean>
   /** Lists the settings of all sharded stores. */
   list(options?: CallOptions): Promise<readonly ShardSettings[]>
@@ -195,10 +182,7 @@ export interface ShardAdmin {
   grow(name: string, options?: CallOptions): Promise<number>
   /** Moves all keys of `shard` to the shard `into`, then removes `shard`. */
   merge(name: string, shard: number, into: number, options?: CallOptions): Promise<void>
-  /**
-   * Assigns all keys whose first path segment is `directory` to `shard`. Applies only to stores sharded with
-   * `by: 'directory'`.
-   */
+  /** Assigns all keys whose first path segment is `directory` to `shard`. Requires `by: 'directory'`. */
   assign(name: string, directory: string, shard: number, options?: CallOptions): Promise<void>
   /** Moves a shard's replicas to these nodes. The first node is the preferred leader. */
   move(name: string, shard: number, nodes: readonly number[], options?: CallOptions): Promise<void>

@@ -12,32 +12,33 @@ export interface Duty {
   look(signal: AbortSignal): Promise<number>
   /** Call {@link Shifts.changed} when this may have become false. */
   isBusy?(): boolean
-  /** There may be new work, or more time. */
+  /** Called when there may be new work, or more time. */
   wake?(): void
   /** Stops the running work, and returns it to the store. */
   handOver?(): Promise<unknown>
 }
 
+/** The view that workers have of a serverless client's shifts. */
 export interface Shifts {
-  /** No job or step may start: there is no shift, or it is about to end. */
+  /** True if no job or step may start: there is no shift, or it is about to end. */
   readonly isShort: boolean
   /** The time that the longest call of the latest shift was given. */
   readonly lengthMs: number
-  /** These may store something just before the running work is handed over. */
+  /** Hooks that may store something just before the running work is handed over. */
   readonly beforeHandOver: Set<() => Promise<unknown>>
-  /** Returns what removes it. */
+  /** Registers a worker. Returns a function that removes it. */
   add(duty: Duty): () => void
-  /** Some work has begun or ended, so the shift must look again before it ends. */
+  /** Call this when work has begun or ended, so that the shift checks again before it ends. */
   changed(): void
   /** Whether work that began at this monotonic time has had about all the time that a call can give. */
   hasHadWholeCall(sinceMs: number): boolean
-  /** A commit has made work due after this delay. */
+  /** Records that a commit has made work due after this delay. */
   due(delayMs: number, queue?: string): void
-  /** Tells the `wake` hook of the due work, in the caller's async context. Never rejects. */
+  /** Reports the due work to the user's `wake` hook, in the caller's async context. Never rejects. */
   tell(): Promise<void>
 }
 
-/** Work that has had a whole call this often, and was cut off each time, is taken to never fit. */
+/** Work that was cut off this often, each time after a whole call, is assumed never to fit. */
 export const maxOverruns = 3
 
 export function neverFits(what: string, { lengthMs }: Shifts): string {

@@ -3,12 +3,9 @@ import type { SqlTransaction } from './sql-transaction.ts'
 
 export type { SqlTransaction }
 
-/** Changes of jobs that commit with the user's own transaction. Until it commits, they block no producer and no worker. */
+/** Job changes that commit with the user's own SQL transaction. Until then, they block no producer or worker. */
 export interface SqlJobs {
-  /**
-   * Adds jobs in a SQL transaction, and returns whether each id was free. A job whose id is taken by commit
-   * time is skipped.
-   */
+  /** Adds jobs, and returns whether each id was free. A job whose id is taken by commit time is skipped. */
   add(
     transaction: SqlTransaction,
     queue: string,

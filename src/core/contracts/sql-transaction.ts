@@ -29,7 +29,7 @@ export interface SqlResult<Row> {
  */
 export type SqlQuery = <Row = never>(sql: string, values?: readonly SqlParameter[]) => Promise<SqlResult<Row>>
 
-/** How long a call in a user's transaction waits for work on another connection. Such transactions may hold them all. */
+/** How long a call inside a user's transaction waits for a second connection: such transactions may hold them all. */
 export const secondConnectionMs = 500
 
 export type SqlLibrary = keyof typeof libraries
@@ -145,7 +145,7 @@ export function joinTransaction(transaction: unknown, field = 'transaction'): Sq
   throw refusal('invalid-argument', message, { field })
 }
 
-/** For our own statements. Kysely's plugins would change their rows, such as by parsing text that looks like JSON. */
+/** Strips Kysely's plugins, which would change our statements' rows, such as by parsing JSON-like text. */
 export function withoutPlugins<Connection>(connection: Connection): Connection {
   return (connection as { withoutPlugins?(): Connection } | undefined)?.withoutPlugins?.() ?? connection
 }

@@ -1,5 +1,5 @@
-// One client's view of its store, which every block asks (docs/decisions/0191-one-view-of-the-stores-health.md).
-// The engine reports each call and each answer. When answers stay away, one probe looks for the server.
+// One client's view of its store's health, which every block consults. The engine reports each call and answer. When
+// answers stop, a single probe checks the server (docs/decisions/0191-one-view-of-the-stores-health.md).
 import { detached } from '../base/async-context.ts'
 import { SlotTable } from '../base/slot-table.ts'
 import { muteOutage } from './background-failure.ts'
@@ -25,7 +25,7 @@ export interface HealthView {
 /** Where an engine's calls find the view. It stays empty unless a client follows the store's health. */
 export interface HealthSlot {
   health?: StoreHealth | undefined
-  /** Present if the store was down when it was opened. */
+  /** Present if the store was down when it was opened. It holds the latest reason. */
   readonly whyDown?: { error: AlthingError | undefined }
 }
 
@@ -35,12 +35,12 @@ export const despiteOutage = { [isAlwaysSent]: true } as CallOptions
 
 const alwaysUp: HealthView = { state: 'up', follow: () => () => {}, refusal: () => undefined }
 
-/** The view of a store. It is always `up` for `memory:` and `file:`. */
+/** Returns a store's health. It is always `up` for `memory:` and `file:`. */
 export function healthOf(store: Pick<Store, 'control'>): HealthView {
   return store.control?.healthSlot?.health ?? alwaysUp
 }
 
-/** The error says that no server has answered. */
+/** Whether the error means that no server answered. */
 export function isUnanswered(error: unknown): error is AlthingError {
   return isAlthingError(error, 'unavailable') || isAlthingError(error, 'timeout')
 }
@@ -53,19 +53,19 @@ export function refuseSoon(world: Pick<World, 'timers'>, outage: AlthingError): 
 const tickMs = 250
 const slowMs = 500
 const minTimeoutMs = 5_000
-/** The grace period ends this long before a call's timeout. An idle client may notice an outage half a second late. */
+/** The grace period ends this long before a call's timeout, since an idle client may notice an outage late. */
 const marginMs = 750
 
-/** The wait for any answer, or for the answer to a write. */
+/** Measures how long the store has not answered: either any call, or any write. */
 interface Silence {
   readonly probe: (options: CallOptions) => Promise<unknown>
   readonly probeAfterMs: number
   ms: number
   /** Set while an answer is due: the start of the current tick. */
   fromMs?: number | undefined
-  /** It outlasts an answer, so that a busy client needs no timer for each call. */
+  /** The timer outlasts an answer, so that a busy client needs no timer for each call. */
   timer?: Timer | undefined
-  /** The timer was set for an earlier silence. */
+  /** True if the timer was set for an earlier silence. */
   isTimerEarly?: boolean
   isProbing?: boolean
   lastError?: (() => AlthingError | undefined) | undefined
@@ -74,11 +74,11 @@ interface Silence {
 
 export class StoreHealth implements HealthView {
   state: StoreState = 'up'
-  /** Without credentials. */
+  /** The store's URL without credentials. */
   readonly name: string
   readonly #world: World
   readonly #timeoutMs: number
-  readonly #any: Silence
+  readonly #anyCall: Silence
   readonly #writes: Silence
   readonly #listeners = new SlotTable<(state: StoreState) => void>()
   readonly #loggers: readonly World['logger'][]
@@ -98,7 +98,7 @@ export class StoreHealth implements HealthView {
     const read = (call: CallOptions) => store.range({ key: '/althing/', countOnly: true }, call)
     // No lease has this id. So the call takes the path of a write, and changes nothing.
     const write = (call: CallOptions) => store.revokeLease(Number.MAX_SAFE_INTEGER, call)
-    this.#any = { probe: read, probeAfterMs: 0, ms: 0 }
+    this.#anyCall = { probe: read, probeAfterMs: 0, ms: 0 }
     this.#writes = { probe: write, probeAfterMs: 2 * slowMs, ms: 0 }
   }
 
@@ -111,36 +111,36 @@ export class StoreHealth implements HealthView {
   refusal(isWrite: boolean, options: CallOptions = {}): AlthingError | undefined {
     if (this.state !== 'down' && !(isWrite && this.state === 'read-only')) return undefined
     if (isAlwaysSent in options || (options.timeoutMs ?? 0) > this.#timeoutMs) return undefined
-    const { cause } = this.state === 'down' ? this.#any : this.#writes
+    const { cause } = this.state === 'down' ? this.#anyCall : this.#writes
     const what = this.state === 'down' ? 'is unavailable' : 'takes no writes'
     const message = `the store ${this.name} ${what}: ${cause?.message ?? 'it does not answer'}`
     return new AlthingError('unavailable', message, { outcome: 'none', cause, details: { store: this.name } })
   }
 
-  /** A call has begun. `lastError` tells why its attempts fail. */
+  /** Records that a call has begun. `lastError` returns why its attempts fail. */
   asked(isWrite: boolean, lastError?: () => AlthingError | undefined): void {
-    this.#await(this.#any, lastError)
-    if (isWrite) this.#await(this.#writes, lastError)
+    this.#startSilence(this.#anyCall, lastError)
+    if (isWrite) this.#startSilence(this.#writes, lastError)
   }
 
-  /** The server has answered, even if with a refusal. */
+  /** Records an answer from the server, even a refusal. */
   answered(isWrite: boolean): void {
-    endSilence(this.#any)
+    endSilence(this.#anyCall)
     // A read-only server may answer a write that had nothing to change. So only the probe ends that state.
     if (isWrite && this.state !== 'read-only') endSilence(this.#writes)
-    if (this.state !== 'up') this.#judge()
+    if (this.state !== 'up') this.#updateState()
   }
 
-  /** The store could not be opened, so no grace period applies. */
+  /** Starts in the state `down`, without a grace period, because the store could not be opened. */
   startDown(lastError: () => AlthingError | undefined): void {
     this.asked(false, lastError)
-    Object.assign(this.#any, { ms: this.#timeoutMs - marginMs, cause: lastError() })
-    this.#judge()
+    Object.assign(this.#anyCall, { ms: this.#timeoutMs - marginMs, cause: lastError() })
+    this.#updateState()
   }
 
   close(): void {
     this.#isClosed = true
-    for (const silence of [this.#any, this.#writes]) {
+    for (const silence of [this.#anyCall, this.#writes]) {
       endSilence(silence)
       silence.timer?.cancel()
     }
@@ -149,7 +149,7 @@ export class StoreHealth implements HealthView {
     for (const logger of this.#loggers) muteOutage(logger, this, false)
   }
 
-  #await(silence: Silence, lastError: Silence['lastError']): void {
+  #startSilence(silence: Silence, lastError: Silence['lastError']): void {
     silence.lastError ??= lastError
     if (silence.fromMs !== undefined || this.#isClosed) return
     silence.fromMs = this.#world.clock.monotonicMs()
@@ -171,17 +171,17 @@ export class StoreHealth implements HealthView {
       return this.#tickAfter(silence, tickMs - elapsedMs)
     silence.fromMs = nowMs
     this.#tickAfter(silence, tickMs)
-    // While the server answers nothing, writes say nothing more about it.
-    if (silence === this.#writes && this.#any.ms >= slowMs) return
+    // While the server answers nothing at all, unanswered writes add no information.
+    if (silence === this.#writes && this.#anyCall.ms >= slowMs) return
     // After a pause of this process, timers fire before the answers are read. So a pause counts as one tick.
     silence.ms += elapsedMs < slowMs ? elapsedMs : tickMs
     silence.cause = silence.lastError?.() ?? silence.cause
-    this.#judge()
+    this.#updateState()
     if (silence.ms >= silence.probeAfterMs && silence.isProbing !== true)
       void detached(() => this.#probe(silence))
   }
 
-  /** It waits as long as any call, so that a slow server can end an outage. */
+  /** Probes the server. It waits as long as any call, so that a slow server can end an outage. */
   async #probe(silence: Silence): Promise<void> {
     silence.isProbing = true
     silence.lastError = undefined
@@ -198,11 +198,11 @@ export class StoreHealth implements HealthView {
     }
   }
 
-  #judge(): void {
+  #updateState(): void {
     const graceMs = this.#timeoutMs - marginMs
-    let state: StoreState = this.#any.ms >= slowMs ? 'slow' : 'up'
+    let state: StoreState = this.#anyCall.ms >= slowMs ? 'slow' : 'up'
     if (this.#writes.ms >= graceMs) state = 'read-only'
-    if (this.#any.ms >= graceMs) state = 'down'
+    if (this.#anyCall.ms >= graceMs) state = 'down'
     if (state === this.state) return
     this.state = state
     detached(() => {

@@ -1,12 +1,10 @@
 /**
- * Which writes a full store still takes. Above its quota lies a reserve for finishing work and freeing room:
+ * The share of its reserve that a full store grants to each kind of write. The reserve lies above the quota:
  *
- *     quota |-- start --|------- finish -------|-- upkeep --|
- *           0          1/4                    3/4           1
+ * `quota | start (to 1/4) | finish (to 3/4) | upkeep (to 1)`
  *
- * Workers stop starting work long before its ends stop fitting, and the last part stays free for clean-up.
- * The keys of a transaction decide its share. So no request needs a flag.
- * Each block declares its keys in its `block.ts`.
+ * Workers stop starting work long before its results stop fitting, and the last part stays free for clean-up. A
+ * transaction's keys decide its share, so no request needs a flag. Each block declares its keys in its `block.ts`.
  */
 import { isAlthingError } from './errors.ts'
 import type { Compare, Operation } from './store.ts'
@@ -18,7 +16,7 @@ export const reserveSize = { share: 1 / 16, minBytes: 8 * 1024 * 1024 } as const
 
 const blocksPrefix = '/althing/'
 
-/** Matches keys by their prefix below `/althing/`. A pattern is a regular expression in which `*` stands for one name. */
+/** Matches keys by their prefix below `/althing/`. Patterns are regular expressions, where `*` is one segment. */
 export function keysUnder(patterns: readonly string[]): RegExp {
   return new RegExp(`^${blocksPrefix}(?:${patterns.join('|').replaceAll('*', '[^/]+') || '(?!)'})`)
 }
@@ -31,27 +29,23 @@ export interface ReservedKeys {
   readonly inFlight?: readonly string[]
   /** Writes that begin by putting one get no reserve, whatever else they do. */
   readonly newWork?: readonly string[]
-  /** Work that must move from one key to another before it can run. Moving takes room, so it stops before starting does. */
+  /** Work that must move to a `moved` key before it can run. Moving takes space, so it stops before starting does. */
   readonly unmoved?: readonly string[]
   readonly moved?: readonly string[]
-  /** Needed to start work, but traffic can multiply them. */
+  /** Keys that are needed to start work, but that traffic can multiply. */
   readonly start?: readonly string[]
   /** Keys of live processes, positions, and the records that a deletion or a cancellation leaves. */
   readonly upkeep?: readonly string[]
 }
 
-/**
- * A full store keeps some space in reserve, so that work in flight can finish. This function returns the
- * fraction of that reserve, from 0 to 1, that a transaction may use: the lowest that any of its puts is
- * allowed.
- */
+/** Returns the fraction of a full store's reserve that a transaction may use: the lowest among its puts. */
 export type ReserveShare = (txn: {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
   readonly else: readonly Operation[]
 }) => number
 
-/** Other `no-space` errors name a `limit`, such as that of the keys on a lease. Freeing room does not help those. */
+/** Whether freeing space would help. Other `no-space` errors name a `limit`, such as the keys on a lease. */
 export function isStoreFull(error: unknown): boolean {
   return isAlthingError(error, 'no-space') && error.details?.['limit'] === undefined
 }

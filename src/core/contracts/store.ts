@@ -27,15 +27,9 @@ export interface Store {
   txn(request: TxnRequest, options?: InMilliseconds<TxnOptions>): Promise<TxnReply>
   /** Grants a lease of `ttlMs` (bounds: {@link storeLimits}). */
   grantLease(request: GrantLeaseRequest, options?: InMilliseconds<CallOptions>): Promise<LeaseGrant>
-  /**
-   * Renews a lease: its TTL restarts at some moment during the call. Rejects with `lease-not-found` if it has
-   * expired.
-   */
+  /** Restarts a lease's TTL, at some moment during the call. Rejects with `lease-not-found` if it has expired. */
   keepLeaseAlive(lease: LeaseId, options?: InMilliseconds<CallOptions>): Promise<LeaseGrant>
-  /**
-   * Renews up to 1,000 leases in one call, and returns a grant or an error for each, in order. Not all
-   * engines have it.
-   */
+  /** Renews up to 1,000 leases at once, if the engine can. Returns a grant or an error for each, in order. */
   keepLeasesAlive?(
     leases: readonly LeaseId[],
     options?: InMilliseconds<CallOptions>,
@@ -62,7 +56,7 @@ export interface Store {
   watch(request: WatchRequest): Watch
   /** True if this client may be authenticated with a role that restricts its keys. */
   readonly hasRole?: boolean
-  /** Names or IP addresses of the servers that this client dials. Blocks that open a port listen on the local address that leads there. */
+  /** The hosts that this client dials. Blocks that open a port listen on the local address that leads there. */
   readonly serverHosts?: readonly string[] | undefined
   /** Present if the store stops working when the application ends a pool or connection that it passed in. */
   readonly borrowed?: BorrowedConnection | undefined
@@ -113,7 +107,7 @@ export interface Siblings<Value> {
 export interface Broadcast {
   /** This client's address, if the engine can deliver a message to one client. */
   readonly address?: string | undefined
-  /** Set where other stores share the channel. A listener must drop the messages of a sender with another scope. */
+  /** Set if other stores share the channel. A listener must drop the messages of a sender with another scope. */
   readonly scope?: string | undefined
   /**
    * Sends a message to all listeners, including the sender. Rejects with `too-large` if it exceeds the
@@ -128,7 +122,7 @@ export interface Broadcast {
   listen(hear: (message: Uint8Array) => void, options?: CallOptions): Promise<() => void>
 }
 
-/** How to start a thread that renews leases of this store: `world.threads.start(entry, { engine, shared, ... })`. */
+/** How to start a thread that renews this store's leases: `world.threads.start(entry, { engine, shared, ... })`. */
 export interface RenewalSource {
   readonly entry: ThreadEntry<RenewalThreadData>
   /** Engine-specific connection settings. They must be structured-cloneable. */
@@ -142,10 +136,7 @@ export interface RenewalThreadData {
    * acknowledged renewal was sent.
    */
   readonly shared: SharedArrayBuffer
-  /**
-   * The thread stops renewing leases once the application's event loop has been blocked for this many
-   * milliseconds.
-   */
+  /** The thread stops renewing once the application's event loop has been blocked for this many milliseconds. */
   readonly maxStallMs: number
 }
 
@@ -244,33 +235,21 @@ export type Consistency = (typeof consistencies)[number]
 export interface StoreSession {
   /** Returns a counter's value, or 0 if it is unknown. */
   get(name: string): number
-  /**
-   * Records how far this session has read or written: raises the named counter to `value`, unless it is
-   * already higher.
-   */
+  /** Raises the named counter to `value`, unless it is already higher. */
   raise(name: string, value: number): void
-  /** Removes one of the counters that record how far this session has read or written. */
+  /** Removes a counter. */
   forget(name: string): void
-  /** Lists the names of the counters that record how far this session has read or written. */
+  /** Lists the names of the counters. */
   names(): Iterable<string>
 }
 
 /** Read and write options that matter only for sharded stores. */
 export interface ReplicaOptions extends CallOptions {
-  /**
-   * The session to which `sequential`, `causal` and `session` consistency apply. Default: one session for the
-   * whole client.
-   */
+  /** The session for `sequential`, `causal` and `session` consistency. Default: one for the whole client. */
   readonly session?: StoreSession
-  /**
-   * With `quorum` replication: the request is sent to `n` replicas. A read waits for `r` of them, and a write
-   * for `w`.
-   */
+  /** With `quorum` replication: of `n` replicas, a read waits for `r`, and a write for `w`. */
   readonly quorum?: { readonly n?: number; readonly r?: number; readonly w?: number }
-  /**
-   * With `keep-siblings`, the `context` of the {@link Siblings} that this write replaces. Other concurrent
-   * versions are kept.
-   */
+  /** With `keep-siblings`, the `context` of the {@link Siblings} that this write replaces. Others are kept. */
   readonly replaces?: string
 }
 
@@ -315,10 +294,7 @@ export interface KeyRange {
 }
 
 export interface RangeRequest extends KeyRange {
-  /**
-   * The maximum number of keys. Default 0, which means no limit other than the reply size
-   * ({@link storeLimits}).
-   */
+  /** The maximum number of keys. Default 0: only the reply size limits them ({@link storeLimits}). */
   readonly limit?: number
   /** The sort order of the keys. Default `'ascending'`. */
   readonly order?: 'ascending' | 'descending'
@@ -358,7 +334,7 @@ export interface RangeReply {
   readonly more: boolean
 }
 
-/** All comparisons must hold for `then` to be taken. A missing key has version, create and mod revision and lease 0, and no value. */
+/** A condition of a transaction. A missing key has no value, and its version, revisions and lease are 0. */
 export type Compare =
   | { readonly target: 'value'; readonly key: ByteString; readonly op: CompareOp; readonly value: Uint8Array }
   | {
@@ -368,10 +344,7 @@ export type Compare =
       readonly value: number
     }
 
-/**
- * A comparison operator. Values are compared bytewise, and any comparison with a missing key's value is
- * false.
- */
+/** A comparison operator. Values compare bytewise, and any comparison with a missing key's value is false. */
 export type CompareOp = '=' | '!=' | '<' | '>'
 
 export type Operation =
@@ -442,10 +415,7 @@ export interface WatchRequest extends KeyRange {
   readonly fromRevision?: number
   /** Includes the previous value with each change. Default false. */
   readonly previous?: boolean
-  /**
-   * Makes an idle watch report the latest revision (`kind: 'progress'`) at about this interval, in
-   * milliseconds. Default: never.
-   */
+  /** Makes an idle watch send a `progress` batch at about this interval, in milliseconds. Default: never. */
   readonly progressMs?: number
   /** Ends the watch. */
   readonly signal?: AbortSignal

@@ -16,12 +16,12 @@ export interface TraceContext {
   readonly program?: string | undefined
 }
 
-const form = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/
+const traceparentPattern = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/
 const zeros = /^0+$/
 
-/** `undefined` where the field is missing or not of its form: the trace begins anew then. */
+/** Parses a `traceparent` header. Returns `undefined` if it is missing or malformed, and a new trace then begins. */
 export function parseTraceparent(text = ''): TraceContext | undefined {
-  const match = form.exec(text.trim())
+  const match = traceparentPattern.exec(text.trim())
   if (match === null) return undefined
   const [, version, traceId = '', spanId = '', flags = '', rest] = match
   // A later version may add fields; this one has none.
@@ -38,7 +38,7 @@ const maxStateMembers = 32
 const stateKey = /^[a-z0-9][a-z0-9_\-*/@]{0,255}$/
 const stateValue = /^[\x20-\x2b\x2d-\x3c\x3e-\x7e]{0,255}[\x21-\x2b\x2d-\x3c\x3e-\x7e]$/
 
-/** As it is to be passed on; `undefined` where it is empty or breaks a rule, which makes all of it void. */
+/** Normalizes a `tracestate` header. Returns `undefined` if it is empty or any member is invalid. */
 export function parseTracestate(text: string): string | undefined {
   const members = text
     .split(',')
@@ -52,9 +52,9 @@ export function parseTracestate(text: string): string | undefined {
   return members.length === 0 || members.length > maxStateMembers ? undefined : members.join(',')
 }
 
-/** The trace that a request belongs to. */
+/** Reads the trace context from a request's headers. */
 export function traceContextIn(headers: HttpHeaders): TraceContext | undefined {
-  // Node.js joins several fields of one name, and then it is not of its form.
+  // Node.js joins repeated headers, which makes a repeated `traceparent` malformed.
   const context = parseTraceparent(textOf(headers, 'traceparent'))
   if (context === undefined) return undefined
   const state = parseTracestate(textOf(headers, 'tracestate'))
@@ -72,7 +72,7 @@ function textOf(headers: HttpHeaders, name: string): string {
   return typeof value === 'string' ? value : (value?.join(',') ?? '')
 }
 
-/** Fields that tell who is asked of the trace. */
+/** Returns the headers that pass the trace on to another server. */
 export function traceHeaders(context: TraceContext | undefined): Readonly<Record<string, string>> {
   if (context === undefined) return {}
   const { state, baggage } = context
@@ -83,11 +83,11 @@ export function traceHeaders(context: TraceContext | undefined): Readonly<Record
   }
 }
 
-/** Bounds of W3C Baggage that every system must keep. */
+/** The limits of W3C Baggage that every system must support. */
 const maxBaggageEntries = 64
 const maxBaggageBytes = 8_192
 
-/** What travels with a request for all that handle it. Entries that are not of their form are left out. */
+/** Parses a `baggage` header. Malformed entries are skipped. */
 export function parseBaggage(text: string): ReadonlyMap<string, string> {
   const entries = new Map<string, string>()
   if (text.length > maxBaggageBytes) return entries
@@ -99,7 +99,7 @@ export function parseBaggage(text: string): ReadonlyMap<string, string> {
     try {
       entries.set(key, decodeURIComponent(pair.slice(at + 1).trim()))
     } catch {
-      // A percent sign that begins no character.
+      // The value has an invalid percent escape.
     }
   }
   return entries

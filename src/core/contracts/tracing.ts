@@ -1,12 +1,13 @@
+// Blocks publish each call as an operation on a diagnostics channel, and tracers turn operations into spans.
 import { channel } from 'node:diagnostics_channel'
 import { Ambient } from '../base/ambient.ts'
 import type { TraceContext } from './trace-context.ts'
 import type { Timer } from './world.ts'
 
-/** Name of the diagnostics channel on which every block publishes its operations: each {@link TracedOperation} when it starts, and again when it has ended. */
+/** The diagnostics channel that gets each {@link TracedOperation} when it starts, and again when it ends. */
 export const operationsChannel = 'althing.operations'
 
-/** The attribute by which an operation says how many bytes it moves. Nodes count them. */
+/** The attribute for the number of bytes that an operation moves. Nodes count them. */
 export const bytesAttribute = 'althing.bytes'
 
 /** Marks a request as a console's polling. Our own tracer drops its span. */
@@ -41,7 +42,7 @@ export interface OperationDetails {
   readonly isSampled?: boolean
 }
 
-/** One call of a method of a block, or something else that takes time. The same object is published at its start and at its end. */
+/** A call of a block's method, or other timed work. The same object is published at its start and its end. */
 export interface TracedOperation extends OperationDetails {
   readonly subject: string | undefined
   readonly cause: TracedOperation | undefined
@@ -61,7 +62,7 @@ export interface TracedOperation extends OperationDetails {
 
 /** Head sampling. It does not listen on the channel, so unsampled requests create no operations. */
 export interface Sampler {
-  /** Asked once for each request. */
+  /** Decides whether to sample a request. It is called once for each. */
   samples(traceparent: unknown): boolean
   /** Gets each operation of a sampled request at its start and at its end. */
   readonly hear: (operation: TracedOperation) => void
@@ -72,17 +73,17 @@ export interface Sampler {
 type Method = (this: unknown, ...args: unknown[]) => unknown
 
 const published = channel(operationsChannel)
-/** `null` inside {@link untraced}. */
+/** The current operation, or `null` inside {@link untraced}. */
 const current = new Ambient<Operation | undefined | null>()
-/** Of the process, like the channel. The first one decides. */
+/** The samplers of this process. The first one decides. */
 const samplers: Sampler[] = []
-/** Each keeps a call from the instrumentations of an OpenTelemetry SDK. */
+/** Wrappers that hide a call from the instrumentations of an OpenTelemetry SDK. */
 export const suppressors: (<T>(call: () => T) => T)[] = []
-/** The trace of the attempt that ended with each error. */
+/** For each error that a user's code threw, the trace of the attempt that it ended. */
 const failures = new WeakMap<object, TraceContext>()
-/** Has an entry while {@link inTraceOfFailure} runs. */
-const reported: (TraceContext | undefined)[] = []
-const mark = Symbol('traced')
+/** A stack of traces, with an entry for each running {@link inTraceOfFailure}. */
+const failureTraces: (TraceContext | undefined)[] = []
+const isTracedMark = Symbol('traced')
 const noAttributes: Readonly<Record<string, AttributeValue>> = {}
 const noLinks: readonly TraceContext[] = []
 
@@ -107,9 +108,9 @@ class Sample {
   }
 }
 
-/** An operation under way. */
+/** An operation in flight. */
 class Operation implements TracedOperation {
-  /** May become more exact while it goes on. */
+  /** The name may be refined while the operation runs. */
   name: string
   readonly subject: string | undefined
   readonly kind: OperationKind
@@ -141,7 +142,7 @@ class Operation implements TracedOperation {
     published.publish(this)
   }
 
-  /** What begins in the course of `work` has this one as its cause. */
+  /** Runs `work` with this operation as the parent of all that it starts. */
   run<T>(work: () => T): T {
     if (!published.hasSubscribers) return current.runHeld(this, work)
     const { around } = this
@@ -153,7 +154,7 @@ class Operation implements TracedOperation {
     this.attributes = Object.assign({}, this.attributes, attributes)
   }
 
-  /** To an attribute that is a number: of several waits, the sum. */
+  /** Adds to a numeric attribute, such as the sum of several waits. */
   add(name: string, by: number): void {
     this.set({ [name]: Number(this.attributes[name] ?? 0) + by })
   }
@@ -164,7 +165,7 @@ class Operation implements TracedOperation {
     if (ms >= 1) this.set({ [attribute]: ms })
   }
 
-  /** The first time counts. */
+  /** Ends the operation. Later calls are ignored. */
   end(outcome: 'succeeded' | 'failed', error?: unknown): void {
     if (this.outcome !== undefined) return
     this.outcome = outcome
@@ -179,7 +180,7 @@ class Operation implements TracedOperation {
 
 export type { Operation }
 
-/** Returns the function that removes it. */
+/** Adds a sampler, and returns a function that removes it. */
 export function addSampler(sampler: Sampler): () => void {
   samplers.push(sampler)
   return () => {
@@ -191,7 +192,7 @@ export function isHeadSampling(): boolean {
   return samplers.length > 0
 }
 
-/** Whether head sampling takes the request that begins now. Pass the answer on as {@link OperationDetails.isSampled}. */
+/** Whether head sampling selects a new request. Pass the answer on as {@link OperationDetails.isSampled}. */
 export function samples(traceparent?: unknown): boolean {
   return samplers.length > 0 && (samplers[0] as Sampler).samples(traceparent)
 }
@@ -206,13 +207,13 @@ export function isAnyTraced(): boolean {
   return published.hasSubscribers || current.isOn
 }
 
-/** For what is no single call: the caller ends it. `undefined` while nobody listens. */
+/** Begins an operation, which the caller must end. Returns `undefined` while nobody listens. */
 export function beginOperation(details: OperationDetails): Operation | undefined {
   if (!published.hasSubscribers && samplers.length === 0) return undefined
-  // Those that were asked from outside have their cause there.
-  const isAsked = details.kind === 'server' || details.kind === 'consumer'
-  if (!isAsked && current.value === null) return undefined
-  const cause = details.cause ?? (isAsked ? undefined : currentOperation())
+  // An incoming request or message has its parent in another process.
+  const isIncoming = details.kind === 'server' || details.kind === 'consumer'
+  if (!isIncoming && current.value === null) return undefined
+  const cause = details.cause ?? (isIncoming ? undefined : currentOperation())
   const sample = sampleOf(details, cause)
   return published.hasSubscribers || sample !== undefined ? new Operation(details, cause, sample) : undefined
 }
@@ -226,7 +227,7 @@ function sampleOf(
   return (isSampled ?? ((remote?.flags ?? 0) & 1) === 1) ? new Sample(samplers[0] as Sampler) : undefined
 }
 
-/** Does the work as an operation of its own. The caller gets what the work returned, not a promise made of it: the order of things is the same whether somebody listens or not. */
+/** Runs `work` as an operation. It returns the work's own promise, so tracing never changes the order of events. */
 export function traceOperation<T>(details: OperationDetails, work: () => T): T {
   const operation = beginOperation(details)
   return operation === undefined ? work() : runToEnd(operation, work)
@@ -276,9 +277,9 @@ export function withinOperation<T>(operation: Operation | undefined, work: () =>
   return operation === undefined ? current.runHeld(undefined, work) : operation.run(work)
 }
 
-/** The place in its trace of what is under way, to be sent along with what it asks of others. */
+/** Returns the current trace context, to send along with requests and messages. */
 export function currentTrace(): TraceContext | undefined {
-  return reported.at(-1) ?? currentOperation()?.context
+  return failureTraces.at(-1) ?? currentOperation()?.context
 }
 
 /** Like {@link withinOperation}, for the rest of the caller's own code. Returns the function that undoes it. */
@@ -290,7 +291,7 @@ export function enterOperation(operation: Operation | undefined): () => void {
   }
 }
 
-/** Ties an error, or a job that may fail, to an attempt. An error that ends the attempt's own span is tied already. */
+/** Links an error, or a job that may fail, to an attempt. An error that ends the attempt's span is linked already. */
 export function noteFailure(error: unknown, attempt: TracedOperation | undefined): void {
   if (attempt?.context !== undefined && typeof error === 'object' && error !== null)
     failures.set(error, attempt.context)
@@ -298,11 +299,11 @@ export function noteFailure(error: unknown, attempt: TracedOperation | undefined
 
 /** Puts a log line into the trace of the attempt that failed, although its span has ended. */
 export function inTraceOfFailure(error: unknown, log: () => void): void {
-  reported.push(reported.at(-1) ?? failures.get(error as object))
+  failureTraces.push(failureTraces.at(-1) ?? failures.get(error as object))
   try {
     log()
   } finally {
-    reported.pop()
+    failureTraces.pop()
   }
 }
 
@@ -312,14 +313,11 @@ export function uninstrumented<T>(call: () => T): T {
   return suppress === undefined ? call() : suppress(call)
 }
 
-/**
- * Publishes each call of the methods of `type` that are its own, not inherited, on {@link operationsChannel}. While nobody listens a call costs one look at the
- * channel. Idempotent.
- */
+/** Traces each call of the class's own methods. While nobody listens, a call costs one check. Idempotent. */
 export function traceMethods(block: string, type: { readonly prototype: object }): void {
   const { prototype } = type
-  if (Object.hasOwn(prototype, mark)) return
-  Object.defineProperty(prototype, mark, { value: true })
+  if (Object.hasOwn(prototype, isTracedMark)) return
+  Object.defineProperty(prototype, isTracedMark, { value: true })
   for (const [method, property] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
     const call: unknown = property.value
     if (method === 'constructor' || typeof call !== 'function') continue
@@ -328,7 +326,7 @@ export function traceMethods(block: string, type: { readonly prototype: object }
   }
 }
 
-/** Methods by which others get something to do. */
+/** The methods that hand work to others, whose spans are of the kind `producer`. */
 const producers: ReadonlySet<string> = new Set([
   'althing.queues.add',
   'althing.queues.addMany',
@@ -348,7 +346,7 @@ function traced(name: string, call: Method): Method {
   }
 }
 
-/** What was handed out knows its name. Otherwise the name comes first among the arguments: by itself, in a list or in an object. */
+/** Finds a span's subject: a handle's own name, or a first argument that is a name, a list or an object with one. */
 function subjectOf(value: unknown): string | undefined {
   if (typeof value === 'string') return value
   if (typeof value !== 'object' || value === null) return undefined

@@ -2,7 +2,7 @@ import { refusal } from './errors.ts'
 
 type Upload = AsyncIterable<unknown> & { readonly truncated: unknown }
 
-/** At its size limit, busboy ends a file's stream as if it were whole, and only sets `truncated`. */
+/** Makes a truncated upload fail. At its size limit, busboy ends the stream normally, and only sets `truncated`. */
 export function unlessTruncated<Data>(data: Data): Data {
   if (!isUpload(data)) return data
   const iterate = (): AsyncIterator<unknown> => {

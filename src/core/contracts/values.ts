@@ -1,4 +1,5 @@
-// The one rule for users' values: see docs/guides/store.md. Each function throws `invalid-argument`, naming the place, and gives '' for `undefined`.
+// Serializes users' values by the rules of docs/guides/store.md. Each function throws `invalid-argument` with the
+// path of a part that it refuses, and returns '' for `undefined`.
 import { isResponse } from '../base/any-realm.ts'
 import { errorText } from '../base/error-text.ts'
 import {
@@ -23,7 +24,7 @@ export const valueDialects = {
   store: 'store+dates+types',
 } as const satisfies Record<BaseDialect, JsonDialect>
 
-/** Work in progress must not fail over a field that it may never use. */
+/** `lossless` holds work in progress, which must not fail over a field that it may never use. */
 function refusesLoss(dialect: JsonDialect): boolean {
   return keepsTypes(dialect) && !dialect.startsWith('lossless')
 }
@@ -33,7 +34,7 @@ export function storedJson(field: string, value: unknown, dialect: JsonDialect =
   return checkedJson(field, value, dialect, ({ kind }) => kind === 'converted')
 }
 
-/** For a job, message or input. Without `+types`, it writes a `NaN` as `null` and a `Map` as `{}`, and warns of each such loss once. */
+/** For a job, message or input. Without `+types`, `NaN` becomes `null` and a `Map` `{}`, with one warning each. */
 export function valueJson(field: string, value: unknown, dialect: ValueDialect = 'internal'): string {
   return checkedJson(field, value, dialect, (misfit) => {
     if (misfit.kind === 'lost' && refusesLoss(dialect)) return false
@@ -42,7 +43,7 @@ export function valueJson(field: string, value: unknown, dialect: ValueDialect =
   })
 }
 
-/** For work that Althing has set aside, such as partial results and checkpoints. It keeps a `NaN`, `Map`, `Set` or typed array. */
+/** Parses intermediate data, such as checkpoints. It keeps a `NaN`, `Map`, `Set` or typed array. */
 export function parseWorkingJson(text: string): unknown {
   return text === '' ? undefined : parseExactJson(text, 'lossless')
 }
@@ -57,7 +58,7 @@ export function unchangedJson(field: string, value: unknown, dialect: JsonDialec
   return checkedJson(field, value, dialect, (misfit) => isKeptBigint(misfit, dialect))
 }
 
-/** As {@link unchangedJson}, for a value that is not frozen. So it can hold the bytes and typed arrays that come back as such. */
+/** Like {@link unchangedJson}, for a value that is not frozen, and so may hold bytes and typed arrays. */
 export function itemJson(field: string, value: unknown, dialect: JsonDialect): string {
   return checkedJson(field, value, dialect, (misfit) => {
     const { kind, part } = misfit
@@ -86,7 +87,7 @@ export function resultJson(field: string, value: unknown, dialect: ValueDialect 
   })
 }
 
-/** The value as other processes read it: as JSON gives it back, so without its class. Never throws: refusals are left to the write. */
+/** Returns the value as other processes will read it, without its class. Never throws: the write does that. */
 export function asStored<Value>(value: Value, dialect: JsonDialect): Value {
   let isConverted = typeof value === 'object'
   try {

@@ -1,3 +1,4 @@
+// Waits, polls and retries that use the world's timers and end with an abort signal.
 import { listenForAbort } from '../base/listen-for-abort.ts'
 import { type BackoffRange, backoffMs } from '../base/backoff.ts'
 import { createDeferred } from '../base/deferred.ts'
@@ -12,7 +13,7 @@ export function abortedError(signal: AbortSignal): AlthingError {
   })
 }
 
-/** Settles like `promise`, or rejects as soon as `signal` fires with what `reason` makes of it. The promise goes on by itself. */
+/** Settles like `promise`, or rejects with `reason(signal)` once the signal fires. The promise is not cancelled. */
 export async function untilAborted<T>(
   promise: Promise<T>,
   signal: AbortSignal | undefined,
@@ -32,7 +33,7 @@ export async function untilAborted<T>(
   }
 }
 
-/** For a call that waits for background work, whose own timers keep no process alive on `memory:`. */
+/** Keeps the process alive during a wait for background work, whose own timers do not do so on `memory:`. */
 export function keepingAlive<T>(world: Pick<World, 'timers'>, waiting: Promise<T>): Promise<T> {
   const release = world.timers.hold?.()
   return release === undefined ? waiting : waiting.finally(release)
@@ -43,7 +44,7 @@ export async function untilFired(signal: AbortSignal): Promise<void> {
   await untilAborted(new Promise<never>(() => {}), signal).catch(() => {})
 }
 
-/** Resolves after `delayMs`, or at once when the signal fires: the caller looks at the signal. `isAwaited`: see `Timers.after`. */
+/** Resolves after `delayMs`, or early when the signal fires. For `isAwaited`, see `Timers.after`. */
 export async function pause(
   world: Pick<World, 'timers'>,
   delayMs: number,
@@ -60,20 +61,20 @@ export async function pause(
   unlisten?.()
 }
 
-/** Resolves once `promise` has settled in either way, or after `delayMs`. The promise goes on by itself. `isAwaited`: see `Timers.after`. */
+/** Resolves once `promise` has settled, or after `delayMs`. For `isAwaited`, see `Timers.after`. */
 export async function settledWithin(
   world: { readonly timers: Pick<World['timers'], 'after'> },
   promise: Promise<unknown>,
   delayMs: number,
   isAwaited = true,
 ): Promise<void> {
-  const over = createDeferred<void>()
-  const timer = world.timers.after(delayMs, over.resolve, isAwaited)
+  const done = createDeferred<void>()
+  const timer = world.timers.after(delayMs, done.resolve, isAwaited)
   promise.then(
-    () => over.resolve(),
-    () => over.resolve(),
+    () => done.resolve(),
+    () => done.resolve(),
   )
-  await over.promise
+  await done.promise
   timer.cancel()
 }
 
@@ -83,15 +84,15 @@ export interface PollOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Looks again and again until `isSo` says yes. False when the time is up, or when the signal fires. */
+/** Polls until the condition holds. Returns false when the time is up, or when the signal fires. */
 export async function pollUntil(
   world: Pick<World, 'timers' | 'clock'>,
-  isSo: () => boolean | Promise<boolean>,
+  condition: () => boolean | Promise<boolean>,
   { everyMs, timeoutMs, signal }: PollOptions,
 ): Promise<boolean> {
   const endMs = world.clock.monotonicMs() + timeoutMs
   for (;;) {
-    if (await isSo()) return true
+    if (await condition()) return true
     if (signal?.aborted === true || world.clock.monotonicMs() >= endMs) return false
     await pause(world, everyMs, signal, true)
   }
@@ -100,12 +101,12 @@ export async function pollUntil(
 export interface RetryOptions {
   readonly timeoutMs: number
   readonly backoff: BackoffRange
-  /** Whether the failure may pass. */
+  /** Whether the error is worth a retry. */
   readonly mayRepeat: (error: unknown) => boolean
   readonly signal?: AbortSignal | undefined
 }
 
-/** Repeats `attempt` while it fails of what may pass. Rejects with the last failure when the time is up, or when the signal fires. */
+/** Retries `attempt` with backoff. Rejects with the last error when the time is up, or when the signal fires. */
 export async function retry<T>(
   world: Pick<World, 'timers' | 'clock' | 'random'>,
   attempt: (leftMs: number) => Promise<T>,
@@ -124,7 +125,7 @@ export async function retry<T>(
   }
 }
 
-/** Several reasons to stop waiting, in one signal whose reason is the first of them. */
+/** Combines signals and timeouts into one signal, whose reason comes from the first to fire. */
 export class WaitLimit {
   readonly #controller = new AbortController()
   readonly #release: (() => void)[] = []
@@ -155,16 +156,13 @@ export class WaitLimit {
     if (this.signal.aborted) throw this.signal.reason
   }
 
-  /** Lets go of timers and listeners. */
+  /** Cancels the timers and removes the listeners. */
   dispose(): void {
     for (const release of this.#release.splice(0)) release()
   }
 }
 
-/**
- * For a call that was ended by the caller's signal or by the closing of its service: the error to throw. Closing says `closed`, unless
- * the caller left first.
- */
+/** Replaces an `aborted` error by `closed` if the service's closing, and not the caller's signal, ended the call. */
 export function closedOr(error: unknown, closing: AbortSignal, caller: AbortSignal | undefined): unknown {
   const isEnded = isAlthingError(error, 'aborted') && closing.aborted && caller?.aborted !== true
   return isEnded ? closing.reason : error

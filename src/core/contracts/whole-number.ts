@@ -1,6 +1,6 @@
 import { invalidArgument } from './errors.ts'
 
-/** Both bounds are included. */
+/** Whether the value is an integer from `min` to `max`, inclusive. */
 export function isWholeNumber(value: unknown, min = 0, max = Number.MAX_SAFE_INTEGER): value is number {
   return Number.isInteger(value) && (value as number) >= min && (value as number) <= max
 }

@@ -1,4 +1,4 @@
-// Work is counted here, before sampling, so that rates and percentiles describe all of it.
+// Counts requests, jobs, workflows and actor calls before sampling, so that rates and percentiles cover them all.
 import type { Clock } from './world.ts'
 
 export const workKinds = ['request', 'job', 'workflow', 'actor_call'] as const
@@ -9,10 +9,10 @@ export interface WorkMeter {
   add(kind: WorkKind, name: string, durationMs: number, hasFailed: boolean): void
 }
 
-/** Of the process, like the tracers. Only the first one counts. */
+/** The meters of this process. Only the first one counts. */
 const meters: WorkMeter[] = []
 
-/** Returns the function that removes it. */
+/** Adds a meter, and returns a function that removes it. */
 export function addMeter(meter: WorkMeter): () => void {
   meters.push(meter)
   return () => {
@@ -20,7 +20,7 @@ export function addMeter(meter: WorkMeter): () => void {
   }
 }
 
-/** The time for {@link countSince}. While tracing is off, it reads no clock and returns `undefined`. */
+/** Returns the start time for {@link countSince}, or `undefined`, without reading a clock, while tracing is off. */
 export function workStart(): number | undefined {
   return meters.length === 0 ? undefined : meters[0]?.clock.monotonicMs()
 }
@@ -38,7 +38,7 @@ export function countSince(
   if (startMs !== undefined) countWork(kind, name, (workStart() ?? startMs) - startMs, hasFailed)
 }
 
-/** Returns what `work` returned, not a promise made of it. `isFailure` is for work that resolves with its errors. */
+/** Runs and counts `work`, and returns its own promise. `isFailure` is for work that resolves with its errors. */
 export function counted<T>(
   kind: WorkKind,
   name: string,

@@ -1,9 +1,6 @@
 import type { Shifts } from './shifts.ts'
 
-/**
- * Provides time, randomness, network, disk and threads. Code that uses them only through this interface runs
- * unchanged in the deterministic simulator.
- */
+/** Provides time, randomness, network, disk and threads. Code that uses only these runs unchanged in the simulator. */
 export interface World {
   readonly clock: Clock
   readonly timers: Timers
@@ -16,15 +13,15 @@ export interface World {
   readonly logger: Logger
   /** @internal Absent where a process's death cannot be proved. */
   readonly presence?: Presence | undefined
-  /** True in the simulator. Stack traces are not stored or sent there: they differ from one folder to the next, and a seed must replay exactly. */
+  /** True in the simulator. Stack traces are omitted there: they contain paths, and a seed must replay exactly. */
   readonly isSimulated?: boolean
-  /** Called after each slice of long work, such as loading a snapshot. It tells a slow start from a stuck one. */
+  /** Called after each slice of long work, such as loading a snapshot, to tell a slow start from a stuck one. */
   readonly onProgress?: () => void
   /** The `maxOutage` option of `open`, in milliseconds. */
   readonly maxOutageMs?: number | undefined
   /** @internal True if `maxOutageMs` is only the default, which yields to a block's own `ttl`. */
   readonly isMaxOutageDefault?: boolean
-  /** @internal The process may be frozen between calls, so nothing may run in the background. */
+  /** @internal True if the process may be frozen between calls, so that nothing may run in the background. */
   readonly isServerless?: boolean
   /** @internal In the blocks of a serverless client: when their workers run. */
   readonly shifts?: Shifts
@@ -32,16 +29,16 @@ export interface World {
 
 /** @internal Proves to other processes on this machine that a process has ended. */
 export interface Presence {
-  /** Leaves a sign of this process on its machine. Resolves with `undefined` if there is no place for one. */
+  /** Leaves a sign (a marker) of this process on its machine. Resolves with `undefined` if it cannot. */
   announce(): Promise<OwnPresence | undefined>
-  /** Resolves with `undefined` if this machine does not know the sign. The signal frees what `changed` holds. */
+  /** Looks up another process's sign, or resolves with `undefined`. The signal ends the wait for `changed`. */
   check(sign: string, signal: AbortSignal): Promise<PresenceCheck | undefined>
 }
 
 /** @internal */
 export interface OwnPresence {
   readonly sign: string
-  /** Others learn it only from this machine, after the process has died. */
+  /** Other processes can read it only on this machine, and only after this process has died. */
   readonly secret: string
   /** Removes the sign. Nothing can be proved afterwards. */
   close(): Promise<void>
@@ -52,11 +49,11 @@ export type PresenceCheck = { readonly secret: string } | { readonly changed: Pr
 
 export interface Clock {
   /**
-   * Milliseconds, fractional, since an arbitrary origin. Never goes back, and is shared by all threads of the machine.
-   * Goes on while the process is stopped. Its rate may differ from other machines' by the drift of their oscillators.
+   * Fractional milliseconds since an arbitrary origin, which all threads of the machine share. It never goes back,
+   * and keeps running while the process is stopped. Its rate may drift from that of other machines.
    */
   monotonicMs(): number
-  /** Milliseconds since 1970-01-01T00:00:00Z. May step forwards and back: never use it to measure a length of time. */
+  /** Unix milliseconds. It may jump forwards and back, so never use it to measure a duration. */
   wallMs(): number
   /** The total time that this thread's event loop has been idle. Absent on a simulated clock. */
   idleMs?(): number
@@ -80,10 +77,7 @@ export interface Timers {
   after(delayMs: number, callback: () => void, isAwaited?: boolean): Timer
   /** Calls `callback` after pending I/O has been handled, like `setImmediate`. */
   immediate(callback: () => void): void
-  /**
-   * Keeps the process alive until the returned function is called. Present only if timers do not already do
-   * so.
-   */
+  /** Keeps the process alive until the returned function is called. Absent if timers already do so. */
   hold?(): () => void
   /** @internal See `forUpkeep`. */
   upkeep?(withinMs: number): Timers
@@ -107,14 +101,11 @@ export interface Random {
 export interface Network {
   /** True if connections are authenticated with a certificate or a secret. */
   readonly isSecured?: boolean
-  /**
-   * Whether the network can authenticate connections with the `peerKeys` and `peerKey` options. False on
-   * runtimes whose TLS has no pre-shared keys.
-   */
+  /** Whether `peerKeys` and `peerKey` work. False on runtimes whose TLS has no pre-shared keys. */
   readonly supportsPeerKeys?: boolean
   /** Identifies the machine and its network namespace. Processes with the same id share their ports. */
   stackId?(): string | undefined
-  /** The local IP address that leads to these hosts, or `undefined` if they are on loopback. Rejects with `unavailable` when none has a route. */
+  /** The local IP address that leads to these hosts, or `undefined` for loopback. Without a route: `unavailable`. */
   localHostFor?(hosts: readonly string[]): Promise<string | undefined>
   /** Whether this process's certificate is valid for the IP address. */
   hasCertificateFor?(ip: string): boolean
@@ -185,8 +176,8 @@ export interface Listener {
 }
 
 /**
- * A two-way connection. A frame that is damaged, over {@link maxFrameBytes}, or not Althing's own framing closes it. The owner sets
- * the handler synchronously in `accept`, or right after `connect` resolves; no frame is delivered before.
+ * A two-way connection. A damaged frame, or one over {@link maxFrameBytes}, closes it. Set the handler synchronously
+ * in `accept`, or right after `connect` resolves; no frame is delivered before.
  */
 export interface Connection {
   readonly remoteAddress: string
@@ -196,15 +187,9 @@ export interface Connection {
   readonly isLocal?: boolean
   /** The peer's identity. Absent on an unsecured network. */
   readonly identity?: ConnectionIdentity
-  /**
-   * The bytes passed to `send` that are not yet handed to the operating system. The caller must keep this
-   * from growing without limit.
-   */
+  /** The bytes passed to `send` that the operating system has not taken yet. The caller must bound them. */
   readonly queuedBytes: number
-  /**
-   * The bytes received so far, if known. It grows while a large frame arrives, which distinguishes a slow
-   * connection from a dead one.
-   */
+  /** The bytes received so far, if known. It grows during a large frame, which tells slow from dead. */
   readonly receivedBytes?: number
   /** Sets the handler for the connection's frames and events. */
   handle(handler: ConnectionHandler): void
@@ -228,32 +213,23 @@ export interface ConnectionHandler {
   drained?(): void
 }
 
-/**
- * Sends UDP packets, which may be lost, duplicated or reordered. They are never encrypted or authenticated,
- * even if {@link Network} is.
- */
+/** Sends UDP packets, which may be lost, duplicated or reordered. They are never encrypted or authenticated. */
 export interface Datagrams {
-  /** Binds `host:port`; port 0 takes a free one. Rejects with `unavailable` when the address is taken or not of this machine. */
+  /** Binds `host:port`; port 0 picks a free one. Rejects with `unavailable` if the address is taken or foreign. */
   bind(address: string): Promise<DatagramSocket>
 }
 
-/**
- * A bound UDP socket. Set its handler synchronously after `bind` resolves; no packet is delivered before
- * that.
- */
+/** A bound UDP socket. Set its handler synchronously after `bind` resolves; no packet is delivered before. */
 export interface DatagramSocket {
   /** The bound address, as `host:port`. */
   readonly address: string
   /** The number of outgoing packets dropped because the send queue exceeded {@link maxDatagramQueueBytes}. */
   readonly droppedCount: number
-  /**
-   * Sets the handler for incoming packets. `from` is the sender's `host:port`. Packets that arrive too fast
-   * are dropped.
-   */
+  /** Sets the handler for incoming packets. `from` is the sender's `host:port`. Excess packets are dropped. */
   handle(handler: (packet: Uint8Array, from: string) => void): void
   /**
-   * Sends one packet to `host:port`. A host given by name is looked up each time. Throws `too-large` over {@link maxDatagramBytes}; does
-   * nothing after close. The bytes are not changed afterwards by the caller.
+   * Sends one packet to `host:port`, and looks up a host name each time. Do not modify the bytes afterwards. Throws
+   * `too-large` over {@link maxDatagramBytes}. Does nothing after `close`.
    */
   send(packet: Uint8Array, to: string): void
   /** Closes the socket. Idempotent. */
@@ -263,13 +239,10 @@ export interface DatagramSocket {
 /** The maximum UDP payload over IPv4. Packets over about 1,200 bytes may be fragmented. */
 export const maxDatagramBytes = 65_507
 
-/** Bytes of packets that wait to be taken by the system (when sending) or by the program (when receiving); more are dropped. */
+/** The size limit of a socket's send and receive queues. Further packets are dropped. */
 export const maxDatagramQueueBytes = 1024 * 1024
 
-/**
- * TCP, HTTP and command probes for health checks. Each rejects with `timeout` after `timeoutMs`, or with
- * `aborted`.
- */
+/** TCP, HTTP and command probes for health checks. Each may reject with `timeout` or `aborted`. */
 export interface Probes {
   /** Opens a TCP connection to `host:port`, and closes it. Rejects with `unavailable` on failure. */
   tcp(address: string, options: ProbeOptions): Promise<void>
@@ -279,7 +252,8 @@ export interface Probes {
    */
   http(request: HttpProbe, options: ProbeOptions): Promise<HttpProbeReply>
   /**
-   * Runs a program, without a shell, in an environment that has `PATH` only, and kills it with its children at the time-out. Rejects with `not-found` when there is no such program.
+   * Runs a program without a shell, with only `PATH` in its environment. At the timeout, it kills the program and its
+   * children. Rejects with `not-found` if there is no such program.
    */
   command(argv: readonly [string, ...string[]], options: ProbeOptions): Promise<CommandResult>
 }
@@ -318,28 +292,25 @@ export const maxProbeTextBytes = 4_096
 /** The maximum frame size, 16 MiB. A larger frame closes the connection before any of it is buffered. */
 export const maxFrameBytes = 16 * 1024 * 1024
 
-/** Files. Paths are relative to the world's data folder; separators are `/`. Every failure rejects with the system's error as `cause`. */
+/** File access. Paths use `/`, and are relative to the data folder. Errors have the system's error as `cause`. */
 export interface Disk {
   /** True on Windows: a file that is open cannot be replaced, and its name may outlast its removal. */
   readonly pinsOpenFiles?: boolean
-  /** @internal A disk that reaches a file which the user has named, wherever it is. */
+  /** @internal Returns a disk that can reach a file which the user has named, wherever it is. */
   reaching?(file: string): Disk
-  /** Opens for reading and writing. Without `create` a missing file rejects with `not-found`; with `create` it is made when missing. */
+  /** Opens a file for reading and writing. A missing file rejects with `not-found`, unless `create` is set. */
   open(path: string, options?: { readonly create?: boolean }): Promise<DiskFile>
   /** Reads a whole file. Rejects with `not-found` if it does not exist. */
   read(path: string): Promise<Uint8Array>
-  /** Names (no paths) of the entries of a folder, sorted; empty when the folder does not exist. */
+  /** Returns the sorted names of a folder's entries, or none if the folder does not exist. */
   list(directory: string): Promise<string[]>
   /** Makes the folder and its parents. */
   makeDirectory(path: string): Promise<void>
-  /**
-   * Atomically renames a file, replacing `to`, which must be closed. The change is durable only after
-   * {@link Disk.syncDirectory}.
-   */
+  /** Atomically renames a file, replacing `to`, which must be closed. Durable after {@link Disk.syncDirectory}. */
   rename(from: string, to: string): Promise<void>
-  /** Removes a file, or a folder that is empty. Does nothing when it is missing. Durable only after {@link Disk.syncDirectory}. */
+  /** Removes a file or an empty folder, if it exists. Durable after {@link Disk.syncDirectory}. */
   remove(path: string): Promise<void>
-  /** Bytes that may still be written to the file system that the folder is on; `undefined` where the system does not say. */
+  /** Returns the free bytes on the folder's file system, or `undefined` if the system does not say. */
   freeBytes(directory: string): Promise<number | undefined>
   /** Makes creations, renames and removals in the folder durable (fsync of the folder). */
   syncDirectory(path: string): Promise<void>
@@ -349,8 +320,8 @@ export interface Disk {
    */
   lock(directory: string): Promise<{ release(): Promise<void> }>
   /**
-   * Opens the embedded engine in an existing folder, which must be empty if `isNew`. Rejects with `missing-guarantee` where the engine is not installed,
-   * and with `corrupt` or `disk-failed`. On a disk without this member, stores stay in memory.
+   * Opens the embedded engine in an existing folder, which must be empty if `isNew`. Rejects with `missing-guarantee`
+   * if it is not installed, or `corrupt` or `disk-failed`. Without this member, stores stay in memory.
    */
   openEngine?: ((directory: string, isNew: boolean) => Promise<StorageEngine>) | undefined
 }
@@ -369,8 +340,8 @@ export interface StorageEngine {
    */
   view(epoch?: number): EngineView
   /**
-   * Durably removes the records whose keys begin with `prefix`, and frees their space. Resolves with false, and does nothing, while a view with
-   * `from <= epoch < end` may be in use. Call it when all writes are settled. An engine without this member ignores epochs.
+   * Durably removes the records under `prefix`, and frees their space. It does nothing and resolves with false while
+   * a view with `from <= epoch < end` may be in use. Call it after `settle`. Without it, epochs are ignored.
    */
   drop?(prefix: string, from: number, end: number): Promise<boolean>
   /**
@@ -403,11 +374,11 @@ export interface DiskFile {
   size(): Promise<number>
   /** Reads `length` bytes at `offset`. It returns fewer only at the end of the file. */
   read(offset: number, length: number): Promise<Uint8Array>
-  /** Writes all of `chunks`, one after the other, from `offset`. Not durable before `sync`. A rejected write may have been done in part. */
+  /** Writes the chunks in order, from `offset`. Not durable before `sync`. A failed write may be partly done. */
   write(offset: number, chunks: readonly Uint8Array[]): Promise<void>
   /** Writes and syncs in one call, which can be cheaper than `write` followed by `sync`. */
   writeDurably(offset: number, chunks: readonly Uint8Array[]): Promise<void>
-  /** Makes the content written so far, and the size, durable (fdatasync). After a rejection nothing can be said about the writes before it. */
+  /** Makes the content and size durable (fdatasync). After a failure, the earlier writes may be lost. */
   sync(): Promise<void>
   /** Sets the size; new bytes are zero. */
   truncate(size: number): Promise<void>
@@ -418,8 +389,8 @@ export interface DiskFile {
 /** Starts worker threads, which keep running while the caller's event loop is blocked. */
 export interface Threads {
   /**
-   * Starts `entry.run` in a thread of its own, with a world of its own (same clock, disk folder and network). In the Node
-   * world the module is loaded anew there, so `run` sees only what `data` (structured-cloneable) and messages bring.
+   * Starts `entry.run` in a new thread, with its own world (same clock, data folder and network). Node.js loads the
+   * module again there, so `run` sees only `data`, which must be structured-cloneable, and its messages.
    */
   start<Data>(entry: ThreadEntry<Data>, data: Data): Thread
 }

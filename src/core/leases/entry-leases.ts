@@ -4,6 +4,7 @@ import type { World } from '../contracts/world.ts'
 
 /** Stores bound the keys on one lease. */
 const maxKeys = 4_000
+/** A lease accepts new entries for this share of its TTL. */
 const windowShare = 1 / 8
 
 interface SharedLease {
@@ -13,8 +14,8 @@ interface SharedLease {
 }
 
 /**
- * Leases on which entries leave the store by themselves. Nobody renews them. Entries that are written within a while and are to last about as long share one, so that an entry costs no lease of
- * its own; each stays for at least its time, and at most for little more than twice that.
+ * Provides shared leases that are never renewed, so that entries expire by themselves. Entries with similar TTLs and
+ * write times share one. Each stays for at least its TTL, and at most for a little over twice that.
  */
 export class EntryLeases {
   readonly #store: Store
@@ -26,7 +27,7 @@ export class EntryLeases {
     this.#world = world
   }
 
-  /** Writes so many keys that are to last `keepMs`: twice where the lease turns out to be gone. */
+  /** Writes this many keys that should last `keepMs`. It retries once if the lease turns out to be gone. */
   async write<T>(keepMs: number, keys: number, write: (lease: LeaseId) => Promise<T>): Promise<T> {
     try {
       return await write(await this.leaseFor(keepMs, keys))
@@ -37,7 +38,7 @@ export class EntryLeases {
     }
   }
 
-  /** A lease for so many keys that are to last `keepMs`. Who writes them calls {@link forget} on `lease-not-found`. */
+  /** Returns a lease for this many keys that should last `keepMs`. On `lease-not-found`, call {@link forget}. */
   async leaseFor(keepMs: number, keys: number): Promise<LeaseId> {
     const { leaseTtlMsMin, leaseTtlMsMax } = limitsOf(this.#store.capabilities)
     const classMs = 2 ** Math.ceil(Math.log2(Math.max(keepMs, leaseTtlMsMin, 1_000)))
@@ -55,7 +56,7 @@ export class EntryLeases {
     return await lease.granting
   }
 
-  /** One of them is gone. */
+  /** Forgets all leases, because one of them is gone. */
   forget(): void {
     this.#leases.clear()
   }

@@ -11,23 +11,17 @@ export interface KeptLease {
   readonly id: LeaseId
   /** The lease's TTL in milliseconds. */
   readonly ttlMs: number
-  /**
-   * Returns the monotonic time until which the lease is safely held: a tenth of its TTL before it could
-   * expire.
-   */
+  /** The monotonic time until which the lease is safely held: a tenth of its TTL before it could expire. */
   validUntilMs(): number
   /**
    * Whether the lease is still safely held. It reads the clock on each access. Once false, it stays false.
    */
   readonly isValid: boolean
-  /**
-   * Aborts with a `lost` error when {@link validUntilMs} is reached, or as soon as the store reports that the
-   * lease has ended.
-   */
+  /** Fires with a `lost` error at {@link validUntilMs}, or as soon as the store reports the lease's end. */
   readonly lost: AbortSignal
   /** Calls `listener` when the lease is lost, or immediately if it already is. */
   onLost(listener: (reason: AlthingError) => void): void
-  /** Stops the renewal at once, and ends the lease in the store together with its keys. `lost` does not fire. Idempotent. */
+  /** Stops renewing, and revokes the lease together with its keys. `lost` does not fire. Idempotent. */
   release(options?: CallOptions): Promise<void>
   /**
    * Returns the lease to the keeper for reuse. No key may be attached to it, and no write under it may be in
@@ -38,20 +32,21 @@ export interface KeptLease {
   abandon(): void
 }
 
-/** What a kept lease needs of its keeper. */
+/** The keeper, as its leases see it. */
 export interface KeptLeaseOwner {
   readonly world: World
   readonly slots: SharedSlots
-  /** Names the cause of a lapse. Called before anything about the lease is forgotten. */
+  /** Creates the error for a lease that was not renewed in time. Called before `forget`. */
   lapseError(lease: KeptLeaseHandle): AlthingError
-  /** Half of the ttl has passed without a renewal, which was due after a third. */
+  /** Called when half of the TTL has passed without a renewal, which was due after a third. */
   overdue(lease: KeptLeaseHandle): void
-  /** The lease ended here: renew it no more. */
+  /** Stops renewing a lease that has ended in this process. */
   forget(lease: LeaseId): void
   takeBack(lease: KeptLeaseHandle): void
   revoke(lease: LeaseId, options?: CallOptions): Promise<void>
 }
 
+/** Tracks one lease's local deadline, from the renewal times in its slot of shared memory. */
 export class KeptLeaseHandle implements KeptLease {
   readonly id: LeaseId
   readonly ttlMs: number
@@ -59,7 +54,7 @@ export class KeptLeaseHandle implements KeptLease {
   readonly #owner: KeptLeaseOwner
   readonly #lost = new LazySignal()
   #deadline: Timer | undefined
-  /** Set when the lease has ended: from then on the slot belongs to another. */
+  /** Set when the lease has ended. Its slot may then belong to another lease. */
   #endedAt: { readonly validUntilMs: number } | undefined
   #released: Promise<void> | undefined
 
@@ -93,13 +88,13 @@ export class KeptLeaseHandle implements KeptLease {
   get isValid(): boolean {
     if (this.#endedAt !== undefined) return false
     if (this.#owner.world.clock.monotonicMs() < this.validUntilMs()) return true
-    // Whoever reads this must not have listeners run under its feet: they are told on the next turn.
+    // A getter must not run listeners under its caller, so `lost` fires on the next turn.
     const error = this.#end(() => this.#owner.lapseError(this))
     this.#owner.world.timers.immediate(() => this.#lost.abort(error))
     return false
   }
 
-  /** The lease is lost for a cause that is known: fires at once. */
+  /** Ends the lease for a known cause, and fires `lost` at once. */
   lose(error: AlthingError): void {
     if (this.#endedAt !== undefined) return
     this.#end(() => error)

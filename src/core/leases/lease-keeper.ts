@@ -40,9 +40,9 @@ const defaults = { maxStall: '30s', maxLeases: 4096 } as const
 const maxGrants = 256
 const longTtlMs = 40_000
 
-/** How long a lease that was given back waits for its next use before it is revoked. */
+/** How long a returned lease waits for its next use before it is revoked. */
 const idleMs = 5_000
-/** Bound on those that wait; more are revoked at once. */
+/** The limit on such idle leases. Further ones are revoked at once. */
 const maxIdle = 256
 const revokeTimeoutMs = 1_000
 
@@ -63,15 +63,15 @@ export class LeaseKeeper {
   readonly #freeSlots: number[]
   readonly #slotOf = new Map<LeaseId, number>()
   readonly #kept = new Map<LeaseId, KeptLeaseHandle>()
-  /** Given back, and renewed until they are used again or revoked: the oldest first. */
+  /** Returned leases, oldest first. They are renewed until they are reused or revoked. */
   readonly #idle = new Map<LeaseId, { readonly lease: KeptLeaseHandle; readonly sinceMs: number }>()
   #idleTimer: Timer | undefined
   readonly #failures = new Map<LeaseId, string>()
   readonly #watch: LoopWatch
   readonly #owner: KeptLeaseOwner
-  /** Leases that are asked for, and not there yet. */
   /** A TTL counts from the request, so grants must not queue in the engine. */
   readonly #grants = new EntryGate(maxGrants)
+  /** The number of grants in flight. */
   #granting = 0
   #renewer: Renewer | undefined
   #lateStart: Timer | undefined
@@ -86,7 +86,7 @@ export class LeaseKeeper {
     this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))
     const maxLeases = wholeNumber('maxLeases', options.maxLeases ?? defaults.maxLeases, 1, 1_000_000)
     this.#maxLeases = maxLeases
-    // Leases that wait for their next use take no place from those in use.
+    // Idle leases do not count against `maxLeases`.
     const slots = maxLeases + maxIdle
     this.#slots = SharedSlots.allocate(slots)
     this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + slots - 1 - index)
@@ -99,7 +99,7 @@ export class LeaseKeeper {
     this.#owner = this.#createOwner()
   }
 
-  /** How many leases are in use now. */
+  /** The number of leases in use. */
   get size(): number {
     return this.#kept.size - this.#idle.size
   }
@@ -111,8 +111,8 @@ export class LeaseKeeper {
   async keep(ttl: Duration, options: CallOptions = {}): Promise<KeptLease> {
     const ttlMs = leaseTtlMs('ttl', ttl)
     this.#assertOpen()
-    const firstLook = this.holders?.start(options.signal)
-    if (firstLook !== undefined) await firstLook.then(() => this.#assertOpen())
+    const firstCheck = this.holders?.start(options.signal)
+    if (firstCheck !== undefined) await firstCheck.then(() => this.#assertOpen())
     const idle = options.signal?.aborted === true ? undefined : this.#takeIdle(ttlMs)
     if (idle !== undefined) return idle
     const slot = this.size + this.#granting < this.#maxLeases ? this.#freeSlots.pop() : undefined
@@ -168,7 +168,7 @@ export class LeaseKeeper {
   async #grant(ttlMs: number, options: CallOptions): Promise<{ grant: LeaseGrant; sentMs: number }> {
     const { signal, ...rest } = options
     const { clock } = this.#world
-    const ask = async (served?: () => void) => {
+    const sendGrant = async (served?: () => void) => {
       signal?.throwIfAborted()
       const sentMs = clock.monotonicMs()
       const grant = await this.#store.grantLease({ ttlMs }, rest)
@@ -176,11 +176,12 @@ export class LeaseKeeper {
       return { grant, sentMs }
     }
     if (signal?.aborted !== true) {
-      const granting = rest.timeoutMs === undefined ? this.#grants.pass(clock, signal, ask) : ask()
+      const granting =
+        rest.timeoutMs === undefined ? this.#grants.pass(clock, signal, sendGrant) : sendGrant()
       try {
         return await untilAborted(granting, signal)
       } catch (error) {
-        // The caller has left: a lease that is granted now belongs to nobody.
+        // The caller has left, so a lease that is still granted belongs to nobody.
         granting.then(({ grant }) => this.#revokeQuietly(grant.lease)).catch(() => {})
         throw error
       }
@@ -220,7 +221,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** The one used last, so that the others grow old and go. */
+  /** Reuses the most recently returned lease, so that the others age and are revoked. */
   #takeIdle(ttlMs: number): KeptLease | undefined {
     const nowMs = this.#world.clock.monotonicMs()
     for (const { lease } of [...this.#idle.values()].reverse()) {
@@ -231,7 +232,7 @@ export class LeaseKeeper {
     return undefined
   }
 
-  /** Its former user keeps a handle that has ended; the next one gets another. */
+  /** Makes a returned lease idle. It gets a new handle, since its former user keeps the ended one. */
   #takeBack({ id, ttlMs, slot }: KeptLeaseHandle): void {
     const lease = new KeptLeaseHandle(this.#owner, { lease: id, ttlMs, slot })
     this.#kept.set(id, lease)
@@ -284,7 +285,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** Stands for all the renewals that fake timers have skipped. */
+  /** Makes up for the renewals that a jump of fake timers has skipped. */
   readonly #outlastAdvance = (): void => {
     for (const kept of this.#kept.values()) this.#extend(kept)
   }
@@ -324,7 +325,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** A starting thread slows the first work down. It can wait while each lease would outlast the longest stall without it. */
+  /** Starts the renewer. A starting thread slows the first work, so it waits if the TTL outlasts any allowed stall. */
   #startRenewalFor(ttlMs: number): void {
     const start = (): void => this.#renewWith(this.#startRenewer())
     const outlastsStall =
@@ -392,7 +393,7 @@ export class LeaseKeeper {
     })
   }
 
-  /** Without its thread the keeper is weaker, but keeps what it has. */
+  /** Falls back to renewing on the event loop. */
   #onThreadExit(thread: Renewer, error: Error | undefined): void {
     if (this.#isClosed || this.#renewer !== thread) return
     const isMissing = (error as { readonly code?: unknown } | undefined)?.code === 'MODULE_NOT_FOUND'
@@ -433,7 +434,7 @@ export class LeaseKeeper {
           : lostError('store-unreachable', `lease ${lease} was not renewed in time`, { lease }),
       )
     }
-    // After the lease has ended here: the slot goes to another now.
+    // Free the slot only now, since the lease's handle reads it until it has ended.
     this.#freeSlotOf(lease)
   }
 

@@ -2,7 +2,7 @@ import { formatDurationMs } from '../base/duration.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { LoopStall } from './renewal/loop-watch.ts'
 
-/** Why a lease was lost; `details.cause` of the error that says so. */
+/** Why a lease was lost. It is `details.cause` of the `lost` error. */
 export type LossCause =
   | 'event-loop-blocked'
   | 'process-stopped'
@@ -11,7 +11,7 @@ export type LossCause =
   | 'removed'
   | 'closed'
 
-/** What is known at the moment of a loss by time. */
+/** The facts that are known when a lease passes its deadline. */
 export interface LapseCircumstances {
   readonly nowMs: number
   /** When the last acknowledged renewal was sent. */
@@ -19,10 +19,10 @@ export interface LapseCircumstances {
   readonly ttlMs: number
   /** The application's longest stall since then. */
   readonly stall: LoopStall | undefined
-  /** Of the renewing thread; absent when the application's own loop renews. */
+  /** The renewal thread's state. Absent if the application's own loop renews. */
   readonly thread: { readonly aliveMs: number; readonly stall: LoopStall } | undefined
   readonly maxStallMs: number
-  /** What the last failed renewal said. */
+  /** The message of the last failed renewal. */
   readonly lastFailure: string | undefined
 }
 
@@ -67,25 +67,25 @@ export function lostError(
 
 function lapseCause(circumstances: LapseCircumstances): LossCause {
   const { stall, thread, ttlMs, maxStallMs } = circumstances
-  // A shorter stall than this leaves time for another try.
+  // A shorter stall would have left time for another try.
   if (stall === undefined || stall.lengthMs < ttlMs * 0.3) return 'store-unreachable'
-  // The loop that stood still is the one that renews.
+  // Without a thread, the blocked loop was the one that renews.
   if (thread === undefined) return 'event-loop-blocked'
   if (threadStoodStill(stall, thread, circumstances.nowMs)) return 'process-stopped'
   return stall.lengthMs > maxStallMs ? 'event-loop-blocked' : 'store-unreachable'
 }
 
-/** A thread that renews a short lease shows at least this often that it runs. */
+/** A thread that renews a short lease reports that it is alive at least this often. */
 const threadTicksMs = 300
 
-/** The thread's loop is idle in between, so when both loops were silent through the same time, it was the process. */
+/** Whether the thread stalled together with the application. It is mostly idle, so then the whole process did. */
 function threadStoodStill(
   stall: LoopStall,
   thread: { readonly aliveMs: number; readonly stall: LoopStall },
   nowMs: number,
 ): boolean {
   const halfMs = stall.lengthMs / 2
-  // It may not have run yet since, or it may have noticed already.
+  // The thread has either not run since the stall, or has already recorded its own.
   if (nowMs - thread.aliveMs > Math.max(halfMs, threadTicksMs)) return true
   return thread.stall.lengthMs > halfMs && thread.stall.endMs > stall.endMs - stall.lengthMs
 }

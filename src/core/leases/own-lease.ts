@@ -12,15 +12,15 @@ export interface OwnLeaseOptions {
   readonly keeper: LeaseKeeper
   readonly ttl: string
   readonly retryMs: number
-  /** For the log: what cannot be told while the store is away. */
+  /** Names the published data in the log, when the store is unreachable. */
   readonly what: string
   /** Called with each failure, before the next attempt. */
   readonly onError?: (error: unknown) => void
 }
 
 /**
- * For what a program tells of itself in the store for as long as it runs. Calls `work` with a lease, and with a signal that fires when the lease is lost or `signal` fires; again with
- * another lease when it is over. Resolves when `signal` fires or the store is closed. Never rejects.
+ * Keeps data about this process published while it runs. Calls `work` with a lease, and a signal that fires when that
+ * is lost; then again with a new lease. Resolves when `signal` fires or the store closes. Never rejects.
  */
 export async function onOwnLease(
   { world, keeper, ttl, retryMs, what, onError }: OwnLeaseOptions,
@@ -40,7 +40,7 @@ export async function onOwnLease(
       onError?.(error)
       await loopFailed(world, signal, `could not publish ${what} to the store; retrying`, error)
     }
-    // All programs lose the store at the same time, and must not all come back at the same time.
+    // All processes lose the store together, and must not all return together.
     await pause(world, backoffMs(world.random, { minMs: retryMs, maxMs: retryMs }, 0), signal)
   }
 }

@@ -1,7 +1,7 @@
 import type { World } from '../contracts/world.ts'
 import type { KeptLease } from './kept-lease.ts'
 
-/** For a caller who has left already: waits a second at most, and never rejects. A lease that the store does not hear of ends by itself. */
+/** Releases a lease for a caller that has left. Waits at most a second and never rejects, since it expires anyway. */
 export async function releaseQuietly({ logger }: Pick<World, 'logger'>, lease: KeptLease): Promise<void> {
   try {
     await lease.release({ timeoutMs: 1_000 })

@@ -9,8 +9,8 @@ import type { LeaseStore } from './renewal/renewal-runner.ts'
 import type { SharedSlots } from './renewal/shared-slots.ts'
 
 /**
- * Renews an overdue lease once, over the application's own connection. The thread needs a second connection, which the
- * server may refuse. It keeps trying, and takes over again when it succeeds. Never rejects.
+ * Renews an overdue lease once, over the application's own connection, since the server may refuse the thread's
+ * second one. The thread keeps trying, and takes over again when it succeeds. Never rejects.
  */
 export async function renewForThread(
   { store, world, slots }: { readonly store: LeaseStore; readonly world: World; readonly slots: SharedSlots },
@@ -28,7 +28,7 @@ export async function renewForThread(
       await pause(world, retryPauseMs(ttlMs, failures), lease.lost)
       continue
     }
-    // The slot of a lease that has ended may belong to another.
+    // The slot of an ended lease may belong to another lease.
     if (!lease.isValid) return
     if (lease.sentMs === lastSentMs)
       reportFailure(

@@ -3,13 +3,13 @@ import { refusal } from '../contracts/errors.ts'
 import { resultJson, type ValueDialect } from '../contracts/values.ts'
 import { dataText } from './message.ts'
 
-/** Of an input or result of a step, a workflow or an actor's call. Each of them can keep what another hands it. */
+/** The size limit of an input or result. Steps, workflows and actors share it, so each accepts the others' values. */
 export const maxPayloadBytes = 16 * 1024 * 1024
 
-/** Leaves room for the record around it in a value of any engine. */
+/** The default limit. It leaves room for the surrounding record in a value of any engine. */
 const bytesMaxDefault = 512 * 1024
 
-/** A user's value as JSON; no bytes for `undefined`. Throws `invalid-argument` or `too-large`. */
+/** Encodes a user's value as JSON, or as no bytes for `undefined`. Throws `invalid-argument` or `too-large`. */
 export function boundedJson(
   field: string,
   value: unknown,
@@ -19,7 +19,7 @@ export function boundedJson(
   return bounded(field, dataText(value, field, dialect), maxBytes)
 }
 
-/** The same for what a handler has returned. */
+/** Like {@link boundedJson}, by the more lenient rules for a handler's result. */
 export function boundedResult(
   field: string,
   value: unknown,
@@ -29,7 +29,7 @@ export function boundedResult(
   return bounded(field, resultJson(field, value, dialect), maxBytes)
 }
 
-/** Throws `too-large`. */
+/** Encodes a text. Throws `too-large` above `maxBytes`. */
 export function bounded(field: string, text: string, maxBytes: number): Uint8Array {
   const bytes = bytesFromText(text)
   if (bytes.length <= maxBytes) return bytes

@@ -16,7 +16,7 @@ export interface CloudEvent {
   readonly [extension: string]: unknown
 }
 
-/** Our names of what CloudEvents leaves to extensions, and theirs. */
+/** Maps our header fields to the names of CloudEvents extensions. */
 const extensions = {
   version: 'dataversion',
   correlationId: 'correlationid',
@@ -25,7 +25,7 @@ const extensions = {
   traceparent: 'traceparent',
 } as const
 
-const ownNames: readonly string[] = [
+const reservedNames: readonly string[] = [
   ...['specversion', 'id', 'source', 'type', 'subject', 'time', 'datacontenttype', 'data', 'data_base64'],
   ...Object.values(extensions),
 ]
@@ -39,15 +39,15 @@ export function toCloudEvent(
 ): CloudEvent {
   const { id, data, atMs, subject, headers = {} } = message
   for (const name of Object.keys(headers))
-    if (!/^[a-z0-9]{1,20}$/.test(name) || ownNames.includes(name))
+    if (!/^[a-z0-9]{1,20}$/.test(name) || reservedNames.includes(name))
       throw invalidArgument(
         'headers',
         name,
         'names of 1 to 20 lower-case letters and digits that CloudEvents does not use',
       )
-  const named = Object.entries(extensions).map(([own, name]) => [
+  const named = Object.entries(extensions).map(([field, name]) => [
     name,
-    message[own as keyof typeof extensions],
+    message[field as keyof typeof extensions],
   ])
   return {
     specversion: '1.0',
@@ -61,10 +61,7 @@ export function toCloudEvent(
   }
 }
 
-/**
- * Converts a CloudEvent to the `data` and options for `publish` or `add`. Throws `invalid-argument` unless it
- * is a valid CloudEvents 1.0 event.
- */
+/** Converts a CloudEvents 1.0 event to the `data` and options for `publish` or `add`. Throws `invalid-argument`. */
 export function fromCloudEvent(event: CloudEvent): MessageOptions & { readonly data: unknown } {
   for (const field of ['id', 'source', 'type'] as const)
     if (typeof event[field] !== 'string' || event[field] === '')
@@ -72,7 +69,7 @@ export function fromCloudEvent(event: CloudEvent): MessageOptions & { readonly d
   if (event.specversion !== '1.0') throw invalidArgument('specversion', event.specversion, "'1.0'")
   const { type, source, subject, data, datacontenttype: contentType } = event
   const { version, correlationId, priority, ttlMs: ttl, traceparent } = extensions
-  const others = Object.entries(event).filter(([name]) => !ownNames.includes(name))
+  const others = Object.entries(event).filter(([name]) => !reservedNames.includes(name))
   const given = {
     ...{ type, source, subject, contentType, version: event[version], correlationId: event[correlationId] },
     ...{ priority: event[priority], ttl: event[ttl], traceparent: event[traceparent] },

@@ -1,4 +1,4 @@
-/** The items in order, in lists within both limits. An item above `bytesMax` has a list to itself. */
+/** Splits items, in order, into chunks within both limits. An oversized item gets a chunk to itself. */
 export function* inChunks<Item>(
   items: readonly Item[],
   bytesOf: (item: Item) => number,

@@ -61,7 +61,7 @@ export interface MessageOptions {
   readonly headers?: Headers
 }
 
-/** The names of {@link MessageOptions}, and of the options of any call. */
+/** The names of {@link MessageOptions}, plus those that every call accepts. */
 export const sendOptionNames = [
   ...['subject', 'type', 'version', 'source', 'correlationId', 'priority', 'ttl', 'traceparent'],
   ...['contentType', 'headers', 'signal', 'timeoutMs'],
@@ -71,13 +71,13 @@ const maxTextChars = 256
 export const maxPriority = 1_000_000_000
 const maxHeaders = 64
 
-/** Of the operation that sends the message; where nobody traces, of the request on whose behalf it is sent. */
+/** Returns the `traceparent` of the current operation, or without a tracer, that of the request being handled. */
 export function currentTraceparent(): string | undefined {
   const trace = currentTrace() ?? currentScope()?.trace
   return trace === undefined ? undefined : formatTraceparent(trace)
 }
 
-/** Throws `invalid-argument`. */
+/** Checks the options, and builds the header. Throws `invalid-argument`. */
 export function messageHeader(options: MessageOptions, atMs: number): MessageHeader {
   const { subject, type, version, source, correlationId, priority, ttl } = options
   const { traceparent = currentTraceparent() } = options
@@ -97,22 +97,20 @@ export function messageHeader(options: MessageOptions, atMs: number): MessageHea
   }
 }
 
-/** Throws `invalid-argument`. */
 export function checkedPriority(priority: number | undefined): number | undefined {
   return priority === undefined ? undefined : wholeNumber('priority', priority, -maxPriority, maxPriority)
 }
 
-/** Throws `invalid-argument`. */
 export function checkedHeaders(field: string, headers: Headers): Headers {
   const values: readonly unknown[] | undefined =
     typeof headers === 'object' && headers !== null ? Object.values(headers) : undefined
-  const isRight = values?.every((value) => ['string', 'number', 'boolean'].includes(typeof value)) === true
-  if (isRight && values !== undefined && values.length <= maxHeaders) return headers
+  const areScalars = values?.every((value) => ['string', 'number', 'boolean'].includes(typeof value)) === true
+  if (areScalars && values !== undefined && values.length <= maxHeaders) return headers
   const allowed = `an object of at most ${maxHeaders} strings, numbers and booleans`
   throw invalidArgument(field, headers, allowed)
 }
 
-/** What is sent, as JSON; empty for `undefined`. Throws `invalid-argument`. */
+/** Encodes a payload as JSON, or as '' for `undefined`. Throws `invalid-argument`. */
 export function dataText(data: unknown, field = 'data', dialect?: ValueDialect): string {
   return valueJson(field, data, dialect)
 }

@@ -7,7 +7,7 @@ interface StartTime {
   readonly delayMs: number | undefined
 }
 
-/** When a job or workflow may start. Of `delay` and `at`, the later holds. Throws `invalid-argument`. */
+/** Computes when a job or workflow may start: the later of `delay` and `at`. Throws `invalid-argument`. */
 export function startTimeOf(
   { delay, at }: { readonly delay?: Duration | undefined; readonly at?: Date | undefined },
   nowMs: number,

@@ -2,12 +2,12 @@ import { type ByteString, prefixRange } from '../base/bytes.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import { nameOfSegment } from '../block/names.ts'
 
-/** The names in keys of the form `PREFIX/NAME/...`. Each costs one read, however many keys it has. */
+/** Lists the names in keys of the form `PREFIX/NAME/...`. Each costs one read, however many keys it has. */
 export async function storedNames(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
   return (await storedSegments(store, prefix, call)).map(nameOfSegment)
 }
 
-/** The same names, as they are encoded in the keys. */
+/** Like {@link storedNames}, without decoding the names. */
 export async function storedSegments(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
   const segments: string[] = []
   for (let { key, end } = prefixRange(prefix); ; ) {

@@ -8,15 +8,15 @@ export interface HandledMessage {
   readonly header: Pick<MessageHeader, 'traceparent'>
   /** The queue, or the pattern of a subscription. */
   readonly destination: string
-  /** It was due for so long, and nobody took it. */
+  /** How long the message was due before a worker took it. */
   readonly waitedMs?: number
   /** Set for the jobs of a queue, and only for those. */
   readonly isRateLimited?: boolean
-  /** One of very many that were sent together: it begins a trace of its own, with a link to theirs. */
+  /** True if it is part of a large batch. It then begins its own trace, with a link to the sender's. */
   readonly isOneOfMany?: boolean | undefined
 }
 
-/** Has a message or job handled as a part of the trace in which it was sent. */
+/** Runs the handler of a message or job inside the sender's trace, and counts it. */
 export function handleTraced<T>(
   message: HandledMessage,
   handle: () => T,

@@ -1,4 +1,4 @@
-/** Counts durations by the upper bounds of buckets, in seconds. It has the shape of `Durations`. */
+/** Counts durations in buckets, whose upper bounds are in seconds. It has the shape of `Durations`. */
 export class Histogram {
   readonly buckets: readonly { readonly seconds: number; count: number }[]
   count = 0
@@ -8,18 +8,18 @@ export class Histogram {
     this.buckets = bounds.map((seconds) => ({ seconds, count: 0 }))
   }
 
-  /** Returns the place of its bucket, or the number of buckets if it is above all bounds. */
+  /** Counts a duration. Returns its bucket's index, or the number of buckets if it is above all bounds. */
   add(seconds: number): number {
     this.count += 1
     this.secondsTotal += seconds
-    let place = 0
+    let index = 0
     for (const bucket of this.buckets) {
       if (seconds <= bucket.seconds) {
         bucket.count += 1
         break
       }
-      place++
+      index++
     }
-    return place
+    return index
   }
 }

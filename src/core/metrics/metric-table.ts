@@ -1,17 +1,18 @@
+// Declares Prometheus metrics as tables of functions, which are read at each scrape.
 import type { Metric, Registry } from 'prom-client'
 
 type Labels = Readonly<Record<string, string>>
 
 /** One line of a scrape. */
 export interface MetricValue {
-  /** Default: the name of the metric. Histograms add their endings. */
+  /** Default: the name of the metric. Histograms add their suffixes. */
   readonly metricName?: string
   readonly labels: Readonly<Record<string, string | number>>
   readonly value: number
   readonly exemplar?: Exemplar | null | undefined
 }
 
-/** One value of a metric, as a node has it now. */
+/** The current value of a metric on a node. */
 export interface Sample {
   readonly name: string
   readonly labels: Labels
@@ -31,14 +32,14 @@ type Reading = number | boolean | undefined
 export type Series = readonly [...labels: string[], reading: Reading]
 
 /**
- * Metrics that are read from a `Source` at each scrape. A key is written as in `docs/reference/metrics.md`, without `althing_`: `queue_jobs{queue,state}`.
- * Names that end in `_total` are counters, and the others gauges.
+ * Maps each metric to its help text and reader. A key is written as in `docs/reference/metrics.md`, without
+ * `althing_`: `queue_jobs{queue,state}`. Names that end in `_total` are counters, and the others gauges.
  */
 export type MetricTable<Source> = Readonly<
   Record<string, readonly [help: string, read: (source: Source) => Reading | readonly Series[]]>
 >
 
-/** While `source` gives `undefined`, the metrics have no values. */
+/** Registers a table's metrics. They have no values while `source` returns `undefined`. */
 export function registerTable<Source>(
   registry: Registry,
   table: MetricTable<Source>,
@@ -54,7 +55,7 @@ export function registerTable<Source>(
   }
 }
 
-/** Scrapers refuse a series that comes twice: the last one counts. */
+/** Scrapers refuse duplicate series, so the last one wins. */
 function valuesOf(labelNames: readonly string[], all: readonly Series[]): MetricValue[] {
   const values = new Map<string, MetricValue>()
   for (const series of all) {
@@ -65,7 +66,7 @@ function valuesOf(labelNames: readonly string[], all: readonly Series[]): Metric
   return [...values.values()]
 }
 
-/** For values that are kept elsewhere: the library only writes them down. */
+/** Registers a metric whose values are kept elsewhere. The library only formats them. */
 export function registerMetric(
   registry: Registry,
   name: string,
@@ -78,12 +79,12 @@ export function registerMetric(
 }
 
 export interface Durations {
-  /** Each counts the durations above the bound before it, up to its own. */
+  /** Each bucket counts the durations between the previous bound and its own. */
   readonly buckets: readonly { readonly seconds: number; readonly count: number }[]
-  /** Includes those above the last bound. */
+  /** The number of all durations, including those above the last bound. */
   readonly count: number
   readonly secondsTotal: number
-  /** For each bucket, and then for the rest. */
+  /** One exemplar for each bucket, and one for the durations above them. */
   readonly exemplars?: readonly (Exemplar | undefined)[]
 }
 
@@ -114,7 +115,7 @@ export function byName<Field extends string>(all: readonly Named<NoInfer<Field>>
   return all.map((each) => [each.name, each[field]])
 }
 
-/** The name of each field is the value of the second label. */
+/** Returns a series for each item and field, labelled with the item's name and the field's. */
 export function byField<Field extends string>(
   all: readonly Named<NoInfer<Field>>[],
   fields: readonly Field[],

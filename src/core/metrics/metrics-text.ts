@@ -6,7 +6,7 @@ export interface MetricsText {
   readonly contentType: string
 }
 
-/** In the format that the scraper asks for (`Accept`): that of Prometheus, or OpenMetrics, which has exemplars. */
+/** Formats the metrics as the scraper's `Accept` header asks: Prometheus text, or OpenMetrics with exemplars. */
 export async function metricsText(registry: Registry, accept = ''): Promise<MetricsText> {
   if (!prefersOpenMetrics(accept))
     return { text: await registry.metrics(), contentType: registry.contentType }
@@ -25,7 +25,7 @@ function prefersOpenMetrics(accept: string): boolean {
   return open > 0 && open >= plain
 }
 
-/** The library's own writer renames counters for good, so that the other format would lose their endings. */
+/** The library's own writer renames counters permanently, so the Prometheus format would lose their `_total`. */
 async function openMetricsText(registry: Registry): Promise<string> {
   const metrics = await registry.getMetricsAsJSON()
   const names = new Set(metrics.map(({ name }) => name))
@@ -41,13 +41,13 @@ async function openMetricsText(registry: Registry): Promise<string> {
       readonly type: string
       readonly values?: readonly MetricValue[]
     }
-    const counted = name.replace(/_total$/, '')
-    // A gauge has the name that this counter's family would have: its type is left open then.
-    const isCounter = type === 'counter' && counted !== name && !names.has(counted)
-    const family = isCounter ? counted : name
-    const shown = isCounter || type !== 'counter' ? type : 'unknown'
+    const withoutTotal = name.replace(/_total$/, '')
+    // If a gauge already has this counter's family name, the counter's type is given as `unknown`.
+    const isCounter = type === 'counter' && withoutTotal !== name && !names.has(withoutTotal)
+    const family = isCounter ? withoutTotal : name
+    const shownType = isCounter || type !== 'counter' ? type : 'unknown'
     const lines = values.map((value) => line(name, value))
-    return [`# TYPE ${family} ${shown}`, `# HELP ${family} ${escaped(help)}`, ...lines].join('\n')
+    return [`# TYPE ${family} ${shownType}`, `# HELP ${family} ${escaped(help)}`, ...lines].join('\n')
   })
   return `${families.join('\n')}\n# EOF\n`
 }

@@ -6,12 +6,12 @@ import type { AttributeValue } from '../contracts/tracing.ts'
 
 const maxText = 4_096
 
-/** Masked, and short enough to export. */
+/** Masks a text, and cuts it short enough to export. */
 export function bounded(text: string): string {
   return maskedText(text.slice(0, maxText))
 }
 
-/** What is no text, number or truth value becomes text. */
+/** Converts log fields or span attributes for export. Anything but a string, number or boolean becomes text. */
 export function plainFields(fields: Readonly<Record<string, unknown>>): Record<string, AttributeValue> {
   return Object.fromEntries(
     Object.entries(fields)

@@ -1,4 +1,4 @@
-// A transaction beyond the limits of clients. Only a leader makes one, from the effects of a block's model.
+// A bulk transaction exceeds the limits for clients. Only a leader builds one, from the effects of a block's model.
 import { BinaryReader, BinaryWriter, readList, type ValuesAre, writeList } from '../contracts/binary.ts'
 import { type Compare, type Operation, storeLimits } from '../contracts/store.ts'
 import {
@@ -39,7 +39,7 @@ export function encodeBulkTxn(compare: readonly Compare[], then: readonly Operat
   return writer.finish()
 }
 
-/** As `decodeClientCommand`, for bytes from a trusted leader. */
+/** Like `decodeClientCommand`, but also accepts bulk transactions, since the bytes come from a trusted leader. */
 export function decodeLoggedCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
   refuseNewerFormat('a command in the log', bytes[0], newestFormat)
   if (bytes[0] !== bulkFormat) return decodeClientCommand(bytes, values)

@@ -1,10 +1,10 @@
 import type { ByteString } from '../base/bytes.ts'
 import { mixBits } from '../base/mix-bits.ts'
 
-/** With the 40,000 keys of a usual layer, about one answer in thirty is a false yes. */
+/** The filter's size. With the 40,000 keys of a usual layer, about one lookup in thirty is a false positive. */
 const words = 2 ** 14
 
-/** A Bloom filter of the keys that a layer has written, by {@link hashOf}. It spares most reads the search of the layer's trees. It only grows, so clones share it. */
+/** A Bloom filter of the keys that a layer has written, so that most reads skip it. Clones share it: it only grows. */
 export class ChangedKeys {
   readonly #words = new Int32Array(words)
 

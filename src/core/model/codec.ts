@@ -4,6 +4,7 @@ import {
   readList,
   readNumbers,
   type ValuesAre,
+  writeList,
   writeNumbers,
 } from '../contracts/binary.ts'
 import type { Compare, CompareOp, KeyRange, LeaseId, Operation, RangeRequest } from '../contracts/store.ts'
@@ -20,14 +21,13 @@ import { validateCount } from './validate.ts'
 import { type Numbering, wideLimits } from './wide-txn.ts'
 
 /**
- * The form of a command in the replicated log:
+ * Encodes the store's commands for the replicated log, as `format (1 byte) | type (1 byte) | stamp | fields`. Only
+ * mutations have a stamp: their session, sequence and acknowledged numbers.
  *
- *     format (1 byte) | type (1 byte) | session, sequence, acknowledged (of a mutation) | fields
- *
- * A log is read by later versions of the program: a change of the form takes a new format byte, and the old one stays readable. Format 2 is format 1
- * with more types; a command is written in the oldest format that has its type, so that what members of the previous version can read is written so that they can.
- * Format 3 is in `bulk-txn.ts`. Format 4 is a wide transaction: that of format 1, followed by its numberings.
- * Format 5 is a `compact` with `isSkip`.
+ * Later releases read the log, so any change needs a new format byte. A command uses the oldest format that has its
+ * type, so that members of the previous release can read it. Format 2 adds types to format 1. Format 3 is in
+ * `bulk-txn.ts`. Format 4 is a wide transaction: format 1, then its numberings. Format 5 is a `compact` with
+ * `isSkip`.
  */
 const formats = [1, 2]
 const wideFormat = 4
@@ -40,7 +40,7 @@ const compareTargets = ['value', 'version', 'createRevision', 'modRevision', 'le
 const compareOps: readonly CompareOp[] = ['=', '!=', '<', '>']
 const operationTypes = ['range', 'put', 'delete'] as const
 
-/** The least bytes that an element of a list takes: what a hostile count is measured by. */
+/** The minimum size of a list entry. A count that the input cannot hold is refused before anything is allocated. */
 const minCompareBytes = 4
 const minOperationBytes = 3
 
@@ -55,7 +55,7 @@ export function encodeCommand(command: StoreCommand): Uint8Array {
   return writer.finish()
 }
 
-/** The bytes of the command that `mutation` is with this stamp, without making it. */
+/** Encodes a mutation with a stamp, without allocating the merged command. */
 export function encodeMutation(mutation: StoreMutation, stamp: SessionStamp): Uint8Array {
   const writer = beginCommand(mutation)
   writer.uint(stamp.session)
@@ -75,7 +75,7 @@ function beginCommand(command: StoreCommand | StoreMutation): BinaryWriter {
   return writer
 }
 
-/** Throws `corrupt` when `bytes` are not the exact form of a command. */
+/** Throws `corrupt` unless `bytes` are exactly one command. */
 export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
   const reader = new BinaryReader(bytes, 'a store command', values)
   const format = reader.byte()
@@ -94,7 +94,7 @@ export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): 
   return isSkip && command.type === 'compact' ? { ...command, isSkip } : command
 }
 
-/** As {@link decodeCommand}, for the log of a cluster's store, which alone takes wide transactions. */
+/** Like {@link decodeCommand}, but also accepts wide transactions, which only a cluster's store takes. */
 export function decodeClientCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
   if (bytes[0] !== wideFormat) return decodeCommand(bytes, values)
   const reader = new BinaryReader(bytes, 'a wide transaction', values)
@@ -121,11 +121,11 @@ export function bytesExpected(command: StoreCommand | StoreMutation): number {
 }
 
 function writeTxn(writer: BinaryWriter, txn: Extract<StoreMutation, { type: 'txn' }>): void {
-  writeList(writer, txn.compare, (compare) => writeCompare(writer, compare))
-  writeList(writer, txn.then, (operation) => writeOperation(writer, operation))
-  writeList(writer, txn.else, (operation) => writeOperation(writer, operation))
+  writeList(writer, txn.compare, writeCompare)
+  writeList(writer, txn.then, writeOperation)
+  writeList(writer, txn.else, writeOperation)
   if (txn.numberings === undefined) return
-  writeList(writer, txn.numberings, ({ put, from, compare, then }) => {
+  writeList(writer, txn.numberings, (_, { put, from, compare, then }) => {
     writer.uint(put)
     writer.uint(from)
     writeNumbers(writer, compare)
@@ -137,7 +137,7 @@ function readNumbering(reader: BinaryReader): Numbering {
   return { put: reader.uint(), from: reader.uint(), compare: readNumbers(reader), then: readNumbers(reader) }
 }
 
-/** Without a copy of the stamp: nearly every command is one of these. */
+/** Builds the command in one literal, without a spread, since nearly every command is a transaction. */
 function readTxn(reader: BinaryReader, maxEntries?: number): Extract<StoreCommand, { type: 'txn' }> {
   const session = reader.uint()
   const sequence = reader.uint()
@@ -164,8 +164,8 @@ export function writeCompare(writer: BinaryWriter, compare: Compare): void {
 }
 
 export function readCompare(reader: BinaryReader): Compare {
-  const target = member(reader, compareTargets, 'comparison target')
-  const op = member(reader, compareOps, 'comparison')
+  const target = readEnum(reader, compareTargets, 'comparison target')
+  const op = readEnum(reader, compareOps, 'comparison')
   const key = reader.byteString()
   return target === 'value'
     ? { target, key, op, value: reader.value() }
@@ -192,7 +192,7 @@ export function writeOperation(writer: BinaryWriter, operation: Operation): void
 }
 
 export function readOperation(reader: BinaryReader): Operation {
-  const op = member(reader, operationTypes, 'operation')
+  const op = readEnum(reader, operationTypes, 'operation')
   if (op === 'range') {
     const range = readRange(reader)
     // Most read one key. An object made by a spread is several times slower to make and to read.
@@ -200,7 +200,7 @@ export function readOperation(reader: BinaryReader): Operation {
   }
   if (op === 'put') return readPut(reader)
   const range = readKeyRange(reader)
-  if (flags(reader, 1) === 1) return { op, ...range, previous: true }
+  if (readFlags(reader, 1) === 1) return { op, ...range, previous: true }
   return range.end === undefined ? { op, key: range.key } : { op, ...range }
 }
 
@@ -212,12 +212,12 @@ function isOneKey(range: RangeRequest): boolean {
 function readPut(reader: BinaryReader): Operation {
   const key = reader.byteString()
   const value = reader.value()
-  const set = flags(reader, putFlags.previous | putFlags.keepLease)
-  const lease: LeaseId | 'keep' = (set & putFlags.keepLease) !== 0 ? 'keep' : reader.uint()
-  const isPlain = lease === 0 && (set & putFlags.previous) === 0
+  const bits = readFlags(reader, putFlags.previous | putFlags.keepLease)
+  const lease: LeaseId | 'keep' = (bits & putFlags.keepLease) !== 0 ? 'keep' : reader.uint()
+  const isPlain = lease === 0 && (bits & putFlags.previous) === 0
   if (isPlain) return { op: 'put', key, value }
   const put = { op: 'put', key, value, ...(lease === 0 ? {} : { lease }) } as const
-  return (set & putFlags.previous) !== 0 ? { ...put, previous: true } : put
+  return (bits & putFlags.previous) !== 0 ? { ...put, previous: true } : put
 }
 
 function writeRange(writer: BinaryWriter, request: RangeRequest): void {
@@ -235,22 +235,23 @@ function writeRange(writer: BinaryWriter, request: RangeRequest): void {
 
 function readRange(reader: BinaryReader): RangeRequest {
   const range = readKeyRange(reader)
-  const set = flags(reader, 31)
-  if (set === 0) return range
+  const bits = readFlags(reader, 31)
+  if (bits === 0) return range
   return {
     ...range,
-    ...((set & rangeFlags.descending) !== 0 ? { order: 'descending' as const } : {}),
-    ...((set & rangeFlags.keysOnly) !== 0 ? { keysOnly: true } : {}),
-    ...((set & rangeFlags.countOnly) !== 0 ? { countOnly: true } : {}),
-    ...((set & rangeFlags.limit) !== 0 ? { limit: reader.uint() } : {}),
-    ...((set & rangeFlags.revision) !== 0 ? { revision: reader.uint() } : {}),
+    ...((bits & rangeFlags.descending) !== 0 ? { order: 'descending' as const } : {}),
+    ...((bits & rangeFlags.keysOnly) !== 0 ? { keysOnly: true } : {}),
+    ...((bits & rangeFlags.countOnly) !== 0 ? { countOnly: true } : {}),
+    ...((bits & rangeFlags.limit) !== 0 ? { limit: reader.uint() } : {}),
+    ...((bits & rangeFlags.revision) !== 0 ? { revision: reader.uint() } : {}),
   }
 }
 
-/** 0: one key. 1: to the end of the key space. 2: to the key that follows. */
+/** The byte after the key is 0 for one key, 1 for an open end, or 2 if the end follows. */
 function writeKeyRange(writer: BinaryWriter, range: KeyRange): void {
   writer.byteString(range.key)
-  writer.byte(range.end === undefined ? 0 : range.end === null ? 1 : 2)
+  if (range.end === undefined) return writer.byte(0)
+  writer.byte(range.end === null ? 1 : 2)
   if (typeof range.end === 'string') writer.byteString(range.end)
 }
 
@@ -262,12 +263,7 @@ function readKeyRange(reader: BinaryReader): KeyRange {
   return { key, end: kind === 1 ? null : reader.byteString() }
 }
 
-function writeList<T>(writer: BinaryWriter, list: readonly T[], write: (item: T) => void): void {
-  writer.uint(list.length)
-  for (const item of list) write(item)
-}
-
-/** A list of a transaction. Throws `too-large` before it is read, as {@link validateMutation} would after it. */
+/** Reads a list of a transaction. It throws `too-large` from the count alone, like {@link validateMutation}. */
 function readEntries<T>(
   reader: BinaryReader,
   field: string,
@@ -282,15 +278,15 @@ function readEntries<T>(
   return list
 }
 
-function member<T>(reader: BinaryReader, members: readonly T[], what: string): T {
+function readEnum<T>(reader: BinaryReader, members: readonly T[], what: string): T {
   const index = reader.byte()
   const found = members[index]
   if (found === undefined) throw reader.corrupt(`has an unknown ${what} ${index}`)
   return found
 }
 
-function flags(reader: BinaryReader, allowed: number): number {
-  const set = reader.byte()
-  if ((set & ~allowed) !== 0) throw reader.corrupt(`has unknown flags ${set}`)
-  return set
+function readFlags(reader: BinaryReader, allowed: number): number {
+  const bits = reader.byte()
+  if ((bits & ~allowed) !== 0) throw reader.corrupt(`has unknown flags ${bits}`)
+  return bits
 }

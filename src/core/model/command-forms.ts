@@ -1,4 +1,4 @@
-import type { BinaryReader, BinaryWriter } from '../contracts/binary.ts'
+import { type BinaryReader, type BinaryWriter, readNumbers, writeNumbers } from '../contracts/binary.ts'
 
 /** The value type of each kind of command field. */
 interface FieldValues {
@@ -33,20 +33,11 @@ export const mutationForms = {
   closeSession: { codes: [6, 7], fields: {}, reply: {} },
 } as const satisfies CommandForms
 
-/**
- * The encodings of idempotent commands, which need no session id and sequence number for deduplication.
- * Except for `openSession`, only the cluster sends them.
- */
+/** The encodings of idempotent commands, which need no stamp. Except for `openSession`, only the cluster sends them. */
 export const unstampedForms = {
-  /**
-   * Opens a session and replies with its id. A retry with the same random `ownerKey` returns the same
-   * session.
-   */
+  /** Opens a session and replies with its id. A retry with the same random `ownerKey` gets the same one. */
   openSession: { codes: [0, 6], fields: { ownerKey: 'text' }, reply: { session: 'uint' } },
-  /**
-   * Expires the leases whose TTL has elapsed, according to the node that tracks lease times. Missing leases
-   * are skipped.
-   */
+  /** Expires the leases that the node which times them has found due. Missing leases are skipped. */
   expireLeases: { codes: [1, 4], fields: { leases: 'uints' }, reply: { revision: 'uint', expired: 'uints' } },
   /**
    * Sets the quota; 0 selects the leader's default. The leader enforces it, so it does not affect the model's
@@ -68,7 +59,7 @@ const forms = { ...mutationForms, ...unstampedForms }
 export type FormedType = keyof typeof forms
 export const commandForms: Readonly<Record<FormedType, CommandForm>> = forms
 
-/** By their codes for commands (0) or replies (1). */
+/** Returns the command types, indexed by their command codes (0) or reply codes (1). */
 export function typesByCode(which: 0 | 1): (FormedType | undefined)[] {
   const types: (FormedType | undefined)[] = []
   for (const type of Object.keys(forms) as FormedType[]) types[forms[type].codes[which]] = type
@@ -80,10 +71,7 @@ export function writeFields(writer: BinaryWriter, fields: Fields, values: object
     const value = (values as Readonly<Record<string, unknown>>)[name]
     if (kind === 'uint') writer.uint(value as number)
     else if (kind === 'text') writer.text(value as string)
-    else {
-      writer.uint((value as readonly number[]).length)
-      for (const item of value as readonly number[]) writer.uint(item)
-    }
+    else writeNumbers(writer, value as readonly number[])
   }
 }
 
@@ -92,7 +80,7 @@ export function readFields(reader: BinaryReader, fields: Fields): object {
   for (const [name, kind] of Object.entries(fields)) {
     if (kind === 'uint') values[name] = reader.uint()
     else if (kind === 'text') values[name] = reader.text()
-    else values[name] = Array.from({ length: reader.count() }, () => reader.uint())
+    else values[name] = readNumbers(reader)
   }
   return values
 }

@@ -18,7 +18,7 @@ export interface RevisionChanges {
 
 interface RevisionRecord extends RevisionChanges {
   readonly events: WatchEvent[]
-  /** Of the `events` of this record and all before it, also those forgotten. */
+  /** The running total of the events' sizes up to this record, including records that were dropped. */
   bytesTotal: number
 }
 
@@ -41,7 +41,7 @@ export interface StoredHistory {
   read(page: HistoryPage): readonly WatchEvent[]
 }
 
-/** Reading `events` unpacks them each time. */
+/** A record whose events are packed into one buffer. Each read of `events` unpacks them. */
 class PackedRecord implements RevisionRecord {
   readonly revision: number
   readonly packed: PackedEvents
@@ -58,12 +58,12 @@ class PackedRecord implements RevisionRecord {
   }
 }
 
-/** The events of a revision, or fewer that include all those of the span. */
+/** Returns a revision's events for a key span. The result may also include events outside it. */
 export function eventsCovering(changes: RevisionChanges, span: KeySpan): readonly WatchEvent[] {
   return changes instanceof PackedRecord ? changes.packed.within(span) : changes.events
 }
 
-/** A smaller history costs the garbage collector little, and is faster to read unpacked. */
+/** Records are packed above this size. A smaller history is cheap to collect, and faster to read unpacked. */
 const packedFromBytes = 16 * 1024 * 1024
 
 const nothingStored: StoredHistory = { pages: [], read: () => [] }
@@ -75,14 +75,14 @@ const nothingStored: StoredHistory = { pages: [], read: () => [] }
 export class History {
   #stored = nothingStored
   #storedBytes = 0
-  /** Only ever appended to or packed, so views share it. The first `#count` belong to this history. */
+  /** Records are only appended or packed, so clones share the array. The first `#count` belong to this history. */
   #records: RevisionRecord[] = []
   #count = 0
-  /** The records with removals. */
-  #large: readonly RevisionRecord[] = []
+  /** The records that have bulk deletions. */
+  #withRemovals: readonly RevisionRecord[] = []
   /** `bytesTotal` of the newest record that was dropped. */
   #droppedBytes = 0
-  /** Pages may still have events up to here. */
+  /** Pages may still contain events up to this revision, which no longer count. */
   #compactRevision = 0
 
   /** The revision up to which history has been compacted. */
@@ -108,7 +108,7 @@ export class History {
   /** The size of the in-memory records in bytes. */
   get recordBytes(): number {
     let bytes = this.listedBytes
-    for (const { removals = [] } of this.#large)
+    for (const { removals = [] } of this.#withRemovals)
       for (const removal of removals) bytes += removal.bytes + removal.size * eventBytes(undefined)
     return bytes
   }
@@ -121,7 +121,7 @@ export class History {
 
   /** Whether part of the history must be read from disk. */
   get needsDisk(): boolean {
-    return this.#stored.pages.length + this.#large.length > 0
+    return this.#stored.pages.length + this.#withRemovals.length > 0
   }
 
   /** Appends a revision, taking ownership of the `events` array. */
@@ -129,8 +129,8 @@ export class History {
     let bytesTotal = this.#bytesTotal
     for (const event of events) bytesTotal += eventBytes(event.previous)
     const record: RevisionRecord = { revision, events, removals, bytesTotal }
-    if (removals !== undefined) this.#large = [...this.#large, record]
-    // A clone has appended first.
+    if (removals !== undefined) this.#withRemovals = [...this.#withRemovals, record]
+    // A clone has appended to the shared array, so this history needs its own.
     if (this.#records.length > this.#count) this.#records = this.#records.slice(0, this.#count)
     if (bytesTotal - this.#droppedBytes > packedFromBytes) this.#packLast()
     this.#count = this.#records.push(record)
@@ -153,7 +153,7 @@ export class History {
     copy.#storedBytes = this.#storedBytes
     copy.#records = this.#records
     copy.#count = this.#count
-    copy.#large = this.#large
+    copy.#withRemovals = this.#withRemovals
     copy.#droppedBytes = this.#droppedBytes
     return copy
   }
@@ -177,11 +177,11 @@ export class History {
     }
     this.#stored = first === undefined ? nothingStored : { ...stored, pages }
     this.#storedBytes = pages.reduce((sum, { bytes }) => sum + bytes, 0)
-    const dropped = this.#placeOf(revision + 1)
+    const dropped = this.#indexOf(revision + 1)
     this.#droppedBytes = this.#records[dropped - 1]?.bytesTotal ?? this.#droppedBytes
     this.#records = this.#records.slice(dropped, this.#count)
     this.#count = this.#records.length
-    this.#large = this.#large.filter((record) => record.revision > revision)
+    this.#withRemovals = this.#withRemovals.filter((record) => record.revision > revision)
   }
 
   /** Returns a history with the same in-memory records and different disk pages. */
@@ -194,7 +194,7 @@ export class History {
 
   /** Returns the in-memory records for a range of revisions. */
   records(from = 0, to = Infinity): readonly RevisionChanges[] {
-    return this.#records.slice(this.#placeOf(from), this.#placeOf(to + 1))
+    return this.#records.slice(this.#indexOf(from), this.#indexOf(to + 1))
   }
 
   /** Yields the disk pages that may contain events for these keys and revisions. */
@@ -207,9 +207,7 @@ export class History {
     }
   }
 
-  /**
-   * Yields the events for these keys and revisions. Iterate over a clone if the history may change meanwhile.
-   */
+  /** Yields the events for these keys and revisions. Iterate over a clone if the history may change meanwhile. */
   *events(span: KeySpan, from: number, to: number, wantsPrevious = true): Generator<WatchEvent> {
     const isWanted = (event: WatchEvent): boolean => isInRange(eventKey(event), span.key, span.end)
     for (const page of this.pages(span, from, to))
@@ -227,20 +225,17 @@ export class History {
     }
   }
 
-  /**
-   * Returns the next range of revisions, starting at `from`, whose events for the given keys must be read
-   * from disk: one page, extended to the end of its last revision.
-   */
+  /** Returns the next revisions whose events must be read from disk: one page, to the end of its last revision. */
   nextOnDisk(span: KeySpan, from: number): { readonly from: number; readonly to: number } | undefined {
     const [page] = this.pages(span, from)
     if (page !== undefined) return { from, to: page.lastRevision }
-    const large = this.#large.find(
+    const large = this.#withRemovals.find(
       ({ revision, removals = [] }) => revision >= from && removals.some((each) => each.count(span) > 0),
     )
     return large && { from: large.revision, to: large.revision }
   }
 
-  /** Packs a record while its objects are young, and so cheap to collect. A history with pages moves it to disk instead. */
+  /** Packs the last record while its objects are still cheap to collect. A disk-backed history has no need. */
   #packLast(): void {
     const last = this.#records.at(-1)
     if (last === undefined || last instanceof PackedRecord || this.needsDisk) return
@@ -254,7 +249,7 @@ export class History {
       : (this.#records[this.#count - 1] as RevisionRecord).bytesTotal
   }
 
-  #placeOf(revision: number): number {
+  #indexOf(revision: number): number {
     return Math.min(this.#count, Math.max(0, revision - (this.#records[0]?.revision ?? 0)))
   }
 }

@@ -31,39 +31,37 @@ export interface FrozenKeySpace {
   readonly history: History
 }
 
-/** Bytes of replies that may still be gathered; shared by the ranges of one transaction. */
+/** The bytes that a reply may still take. The ranges of one transaction share it. */
 export interface ReplyBudget {
   bytes: number
 }
 
 /**
- * Keys at all revisions since the last compaction.
+ * The store's keys at all revisions since the last compaction. `current` maps each live key to its newest version.
+ * `history` holds each revision's events, with the versions that they replaced.
  *
- *     current   key -> its newest version       (live keys only)
- *     history   revision -> what it changed, each event with the version before
+ * An older revision is read by undoing the events after it. So a write costs one tree change and one push, a deleted
+ * key leaves nothing in the tree, and compaction touches no key. The price is that a read at an older revision takes
+ * time in proportion to the changes since.
  *
- * An older revision is read by undoing the events after it. So a write costs one change of the tree and one push, a deleted key leaves
- * nothing in the tree, and compaction forgets a prefix of the history and touches no key. The price: a read at an older revision takes time in
- * proportion to the changes made since.
- *
- * A change is made in two steps: `put` and `delete` act on `current` at once and gather events; `commit` gives them the next revision. Whoever calls them has made
- * sure beforehand that nothing can fail between, and that no key is changed twice.
+ * `put` and `delete` change `current` at once, and `commit` gives their events the next revision. The caller must
+ * ensure that nothing can fail in between, and that no key is changed twice.
  */
 export class KeySpace {
   readonly history: History
-  /** A delete reads this much from disk. A larger one becomes a {@link Removal}. */
+  /** A delete may read this many bytes from disk. A larger one becomes a {@link Removal}. */
   largeDeleteBytes = Infinity
   #revision: number
   #compactRevision: number
   #current: VersionMap
   #pending: WatchEvent[] = []
   #removals: Removal[] | undefined
-  /** By the deletes since the last commit. */
+  /** The bytes that deletes have read since the last commit. */
   #readBytes = 0
-  /** Of the current versions. */
+  /** The size and checksum of the current versions. */
   readonly #sums: KeySums
 
-  /** `sums` are those of `state.current`. */
+  /** `sums` must describe `state.current`. */
   constructor(state?: FrozenKeySpace, sums: KeySums = new KeySums()) {
     this.#revision = state?.revision ?? 1
     this.#compactRevision = state?.compactRevision ?? 0
@@ -76,17 +74,16 @@ export class KeySpace {
     return this.#current
   }
 
-  /** Takes a map with the same content. */
+  /** Replaces the map by one with the same content. */
   set versions(versions: VersionMap) {
     this.#current = versions
   }
 
-  /** Of the current versions. */
   get sums(): KeySums {
     return this.#sums
   }
 
-  /** Of the keys and the history, by the formula of `store-size.ts`. */
+  /** The size of the keys and the history, by the formula of `store-size.ts`. */
   get bytes(): number {
     return this.#sums.bytes + this.historyBytes
   }
@@ -96,7 +93,6 @@ export class KeySpace {
     return this.history.bytes
   }
 
-  /** Of the current versions. */
   get digest(): StateDigest {
     return this.#sums.digest
   }
@@ -121,7 +117,7 @@ export class KeySpace {
     return this.#current.get(key)
   }
 
-  /** Takes `value` over: the caller must not change it afterwards. Returns the version before. */
+  /** Writes a key, and returns its previous version. The caller must not modify `value` afterwards. */
   put(key: ByteString, value: Uint8Array, lease: LeaseId | 'keep'): KeyValue | undefined {
     const revision = this.#revision + 1
     const kv = {
@@ -147,7 +143,7 @@ export class KeySpace {
     return previous
   }
 
-  /** Returns the version before; `undefined`, and no event, when there was none. */
+  /** Deletes a key, and returns its previous version. A missing key causes no event. */
   delete(key: ByteString): KeyValue | undefined {
     const previous = this.#current.delete(key)
     if (previous === undefined) return undefined
@@ -156,7 +152,7 @@ export class KeySpace {
     return previous
   }
 
-  /** Deletes the keys of a span, or the given keys, without reading them, if that would take long. Returns their number, or 0 if it has done nothing. */
+  /** Deletes a span, or the given keys, lazily if reading them would take long. Returns their number, or else 0. */
   deleteLarge(span: KeySpan, keys?: BTree<ByteString, true>): number {
     const current = this.#current
     if (!(current instanceof LayeredVersions)) return 0
@@ -180,7 +176,7 @@ export class KeySpace {
     return 0
   }
 
-  /** Makes what was changed since the last commit the next revision; `undefined` when nothing was. */
+  /** Commits the pending changes as the next revision. Returns `undefined` if there are none. */
   commit(): RevisionChanges | undefined {
     if (!this.#isChanging) return undefined
     const events = this.#pending
@@ -203,7 +199,7 @@ export class KeySpace {
     return { revision: this.#revision, kvs, count, more }
   }
 
-  /** The keys of a range as they are now, in order, whatever their number and size. */
+  /** Returns the current keys of a range, in order, without any limit. */
   keysIn(range: KeyRange): KeyValue[] {
     if (range.end !== undefined) return this.scan(range.key, range.end, Infinity, false)
     const kv = this.#current.get(range.key)
@@ -218,7 +214,7 @@ export class KeySpace {
     return kvs
   }
 
-  /** Throws `compacted` or `future-revision` when no read can be made there. */
+  /** Throws `compacted` or `future-revision` if this revision cannot be read. */
   assertReadable(revision: number): void {
     if (revision > this.#revision) throw futureRevision(revision, this.#revision)
     if (revision < this.#compactRevision) throw compacted(revision, this.#compactRevision)
@@ -240,7 +236,7 @@ export class KeySpace {
     return changes
   }
 
-  /** Forgets what is not needed to read at `revision` and later; a revision that was compacted already changes nothing. */
+  /** Drops the history that reads at `revision` and later do not need. Idempotent. */
   compact(revision: number): void {
     if (revision > this.#revision) throw futureRevision(revision, this.#revision)
     if (revision <= this.#compactRevision) return
@@ -248,7 +244,7 @@ export class KeySpace {
     this.#compactRevision = revision
   }
 
-  /** Drops the history, which can have no gaps. A revision that was already reached changes nothing. */
+  /** Skips ahead to a revision, if it is not reached yet. That drops the history, which can have no gaps. */
   skipTo(revision: number): void {
     if (revision > maxSkippedRevision) throw invalidArgument('revision', revision, 'at most 2^52')
     if (revision <= this.#revision) return
@@ -266,7 +262,7 @@ export class KeySpace {
     }
   }
 
-  /** Known without a walk, for a key that is there. Whoever holds a right watches its key from when it was made: thousands of them, and hardly ever does one change. */
+  /** A shortcut that spares a walk of the history. Thousands of lock holders watch keys that hardly ever change. */
   #isUnchangedSince(key: ByteString, revision: number): boolean {
     const kv = this.#current.get(key)
     return kv !== undefined && kv.modRevision < revision
@@ -276,7 +272,7 @@ export class KeySpace {
     return this.#pending.length > 0 || this.#removals !== undefined
   }
 
-  /** Right for this request only. */
+  /** Returns a view of an older revision, which is valid only for this request. */
   #versionsAt(request: RangeRequest, revision: number, { bytes }: ReplyBudget): VersionReader {
     this.assertReadable(revision)
     if (request.end === undefined && this.#isUnchangedSince(request.key, revision + 1)) return this.#current
@@ -285,16 +281,16 @@ export class KeySpace {
   }
 }
 
-/** Answers a range from a tree of keys. */
+/** Answers a range request from a map of versions. */
 export function rangeOfTree(
   tree: VersionReader,
   request: RangeRequest,
   budget: ReplyBudget,
 ): Omit<RangeReply, 'revision'> {
-  const found = new RangeCollector(request, budget)
+  const collector = new RangeCollector(request, budget)
   const end = rangeEnd(request)
   let count = 0
-  const visit = (kv: KeyValue): boolean => found.add(kv)
+  const visit = (kv: KeyValue): boolean => collector.add(kv)
   if (request.end === undefined) {
     const kv = tree.get(request.key)
     if (kv !== undefined) visit(kv)
@@ -304,7 +300,7 @@ export function rangeOfTree(
     if (request.order === 'descending') tree.scanBackwards(request.key, end, visit)
     else tree.scan(request.key, end, visit)
   }
-  return { kvs: found.kvs, count, more: found.more }
+  return { kvs: collector.kvs, count, more: collector.more }
 }
 
 /** Gathers the keys of one reply within the request's limit and the bytes allowed. */
@@ -322,7 +318,7 @@ class RangeCollector {
       request.limit === undefined || request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit
   }
 
-  /** False when nothing more is to be added. */
+  /** Returns false when the reply is full. */
   add(kv: KeyValue): boolean {
     if (this.#request.countOnly === true) return false
     const shown = this.#request.keysOnly === true ? { ...kv, value: noBytes() } : kv

@@ -13,14 +13,14 @@ export function spanOf(range: KeyRange): KeySpan {
   return { key: range.key, end: rangeEnd(range) }
 }
 
-/** `undefined` when it is empty. */
+/** Returns the intersection of two spans, or `undefined` if it is empty. */
 export function overlap(a: KeySpan, b: KeySpan): KeySpan | undefined {
   const key = a.key > b.key ? a.key : b.key
   const end = a.end === null || (b.end !== null && b.end < a.end) ? b.end : a.end
   return end === null || key < end ? { key, end } : undefined
 }
 
-/** Counted against the bound on a reply's bytes: key, value, and the numbers about as they go over the wire. */
+/** The size of a key in a reply: its name, its value, and roughly its numbers on the wire. */
 export function keyValueBytes(kv: KeyValue): number {
   return kv.key.length + kv.value.byteLength + 32
 }
@@ -33,7 +33,7 @@ export function eventKey(event: WatchEvent): ByteString {
   return event.type === 'put' ? event.kv.key : event.key
 }
 
-/** The end of a range as a bound: the successor of the key itself when the range is one key. */
+/** Returns a range's exclusive end. For a single key, that is the key's successor. */
 export function rangeEnd(range: KeyRange): ByteString | null {
   return range.end === undefined ? `${range.key}\u0000` : range.end
 }
@@ -42,7 +42,7 @@ export function isInRange(key: ByteString, from: ByteString, end: ByteString | n
   return key >= from && (end === null || key < end)
 }
 
-/** The order of a history. */
+/** Orders events as the history does: by revision, then by key. */
 export function isEarlier(a: WatchEvent, b: WatchEvent): boolean {
   const later = eventRevision(b) - eventRevision(a)
   return later === 0 ? eventKey(a) < eventKey(b) : later > 0

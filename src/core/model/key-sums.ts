@@ -8,36 +8,27 @@ import { versionBytes } from './store-size.ts'
 export class KeySums {
   #bytes: number
   readonly #digest: StateDigest
-  /** Still part of the two sums, since their versions have not all been read. */
-  #owed: Removal[] = []
+  /** Large range deletes that are still part of the sums, since their versions have not all been read. */
+  #pendingRemovals: Removal[] = []
 
   constructor(bytes = 0, lanes?: StateDigest['lanes']) {
     this.#bytes = bytes
     this.#digest = new StateDigest(lanes)
   }
 
-  /**
-   * Whether the size and checksum already reflect all large range deletes, which are subtracted in the
-   * background.
-   */
+  /** Whether the sums already reflect all large range deletes, which are subtracted in the background. */
   get isSettled(): boolean {
-    return this.#owed.length === 0
+    return this.#pendingRemovals.length === 0
   }
 
-  /**
-   * The total size of the keys and values in bytes. It is an estimate while large range deletes are still
-   * being subtracted.
-   */
+  /** The total size of the keys and values. It is an estimate until {@link isSettled}. */
   get bytes(): number {
     let bytes = this.#bytes
-    for (const removal of this.#owed) bytes -= removal.bytes
+    for (const removal of this.#pendingRemovals) bytes -= removal.bytes
     return Math.max(0, bytes)
   }
 
-  /**
-   * The checksum of all keys and values. Reading it first subtracts all pending range deletes synchronously,
-   * which may be slow.
-   */
+  /** The checksum of all keys and values. Reading it settles all pending deletes at once, which may be slow. */
   get digest(): StateDigest {
     runToEnd(this.settle())
     return this.#digest
@@ -46,7 +37,7 @@ export class KeySums {
   /** Returns an independent copy. */
   clone(): KeySums {
     const copy = new KeySums(this.#bytes, this.#digest.lanes)
-    copy.#owed = [...this.#owed]
+    copy.#pendingRemovals = [...this.#pendingRemovals]
     return copy
   }
 
@@ -69,17 +60,14 @@ export class KeySums {
 
   /** Queues a large range delete, to be subtracted from the size and checksum when {@link settle} runs. */
   removeLater(removal: Removal): void {
-    this.#owed.push(removal)
+    this.#pendingRemovals.push(removal)
   }
 
-  /**
-   * Subtracts the queued range deletes from the size and checksum, in steps of about a millisecond.
-   * Concurrent callers and clones share the work.
-   */
+  /** Subtracts the queued deletes in steps of about a millisecond. Concurrent callers and clones share the work. */
   *settle(): Generator<void, void, undefined> {
-    for (let first = this.#owed[0]; first !== undefined; first = this.#owed[0]) {
+    for (let first = this.#pendingRemovals[0]; first !== undefined; first = this.#pendingRemovals[0]) {
       if (first.sumUp()) {
-        this.#owed.shift()
+        this.#pendingRemovals.shift()
         this.#bytes -= first.bytes
         this.#digest.removeAll(first.digest)
       }

@@ -1,3 +1,5 @@
+// The keys of a store that outgrows memory: a layer of recent changes, over immutable versions "below" it. Those are
+// on disk, or in a sealed layer that is being flushed. A version is a key with its value and revisions.
 import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { firstWhere } from '../base/first-where.ts'
@@ -10,15 +12,15 @@ import { everyKey, isInRange, type KeySpan, overlap } from './key-span.ts'
 import { versionBytes } from './store-size.ts'
 import type { VersionMap, VersionVisitor } from './version-map.ts'
 
-/** The keys on disk cannot be read. It is never the reply to a command: the other replicas apply that command. */
+/** A disk read failed. This is never a command's reply, because the other replicas do apply that command. */
 export class UnreadableKeys extends AlthingError {}
 
-/** Versions that never change. Every member throws {@link UnreadableKeys} rather than give a wrong answer. */
+/** An immutable set of versions. Every member throws {@link UnreadableKeys} rather than give a wrong answer. */
 export interface FixedVersions {
   readonly size: number
   /** With `isOnce`, the version stays out of the cache. `hash` is `hashOf(key)`, which all layers share. */
   get(key: ByteString, isOnce?: boolean, hash?: number): KeyValue | undefined
-  /** Reads keys into the cache, for a later {@link get}. `undefined` when there is nothing to wait for. It never fails: that is left to `get`. */
+  /** Reads keys into the cache for {@link get}, which also reports any failure. `undefined`: nothing to wait for. */
   prefetch?(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined
   /** The number of smaller keys. */
   rank(key: ByteString): number
@@ -26,27 +28,27 @@ export interface FixedVersions {
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[]
 }
 
-/** What lies under a layer. A flush puts the same content, on disk, in its place: for all clones at once. */
+/** The versions under a layer. A flush replaces them by the same content on disk, for all clones at once. */
 export interface Below {
   versions: FixedVersions
 }
 
-/** `low` and `high` are the ranks of its bounds below. */
+/** A deleted key range. `low` and `high` are the ranks of its bounds among the keys below. */
 export interface ClearedSpan extends KeySpan {
   readonly low: number
   readonly high: number
 }
 
-/** The difference between a layer and what lies under it. A key is in one tree at most. */
+/** The difference between a layer and the versions below it. A key is in at most one tree. */
 export interface Changes {
-  /** Not below. */
+  /** Keys that do not exist below. */
   readonly added: BTree<ByteString, KeyValue>
   readonly updated: BTree<ByteString, KeyValue>
-  /** Outside the cleared spans. */
+  /** Keys that were deleted one by one, outside the cleared spans. */
   removed: BTree<ByteString, true>
-  /** In order, and disjoint. Their keys below are removed too, except those in `updated`. */
+  /** Sorted, disjoint spans. Their keys below are deleted, except those in `updated`. */
   cleared: readonly ClearedSpan[]
-  /** About the memory that they take. */
+  /** An estimate of the memory that the changes take. */
   bytes: number
 }
 
@@ -55,17 +57,16 @@ export function noChanges(): Changes {
 }
 
 const removalBytes = 64
-/** Far more than it takes, so that a layer has few: each slows its reads. */
+/** The size charged for a large delete. It is inflated so that a layer has few, since each slows its reads. */
 const largeDeleteBytes = 64 * 1024
 /** A scan lists few keys first, since most scans end early. */
 const listedFirst = 8
 const maxListed = 512
 
-/** Recent changes in memory, over versions that are on disk or on their way there. */
 export class LayeredVersions implements VersionMap, FixedVersions {
   #below: Below
   #changes: Changes
-  /** Has every key of `added`, `updated` and `removed`. Absent where those were filled elsewhere. */
+  /** Contains every key of `added`, `updated` and `removed`. Absent if those were filled elsewhere. */
   #written: ChangedKeys | undefined
 
   constructor(below: Below, changes: Changes = noChanges(), written?: ChangedKeys) {
@@ -96,15 +97,15 @@ export class LayeredVersions implements VersionMap, FixedVersions {
 
   get(key: ByteString, isOnce = false, hash = hashOf(key)): KeyValue | undefined {
     if (this.#mayHave(hash)) {
-      const own = this.#own(key)
-      if (own !== undefined || this.#changes.removed.has(key)) return own
+      const changed = this.#changedVersion(key)
+      if (changed !== undefined || this.#changes.removed.has(key)) return changed
     }
     return this.#clearedAt(key) === undefined ? this.#below.versions.get(key, isOnce, hash) : undefined
   }
 
   prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
     return this.#below.versions.prefetch?.(
-      keys.filter((key) => !this.#mayHave(hashOf(key)) || this.#own(key) === undefined),
+      keys.filter((key) => !this.#mayHave(hashOf(key)) || this.#changedVersion(key) === undefined),
       values,
     )
   }
@@ -114,8 +115,8 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     changes.bytes += versionBytes(kv)
     const hash = hashOf(key)
     const isNew = !this.#mayHave(hash)
-    const own = isNew ? undefined : (changes.added.replace(key, kv) ?? changes.updated.replace(key, kv))
-    if (own !== undefined) return this.#released(own)
+    const changed = isNew ? undefined : (changes.added.replace(key, kv) ?? changes.updated.replace(key, kv))
+    if (changed !== undefined) return this.#uncount(changed)
     this.#written?.add(hash)
     if (!isNew && changes.removed.delete(key) === true) {
       changes.bytes -= key.length + removalBytes
@@ -133,11 +134,11 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return previous
   }
 
-  /** Deletes the keys of a span, which is not empty. Its time depends on this layer's changes, not on the keys below. */
+  /** Deletes a non-empty span. Its cost depends on this layer's changes, not on the keys below. */
   clear(span: KeySpan): void {
     const changes = this.#changes
     for (const tree of [changes.added, changes.updated])
-      for (const key of tree.keys(span.key, span.end)) this.#released(tree.delete(key))
+      for (const key of tree.keys(span.key, span.end)) this.#uncount(tree.delete(key))
     for (const key of changes.removed.keys(span.key, span.end)) changes.removed.delete(key)
     const before = changes.cleared.filter(({ end }) => end !== null && end < span.key)
     const after = changes.cleared.filter(({ key }) => span.end !== null && key > span.end)
@@ -192,13 +193,13 @@ export class LayeredVersions implements VersionMap, FixedVersions {
   /** Undoes the last {@link seal}, whose layer was not flushed. */
   unseal({ layer }: SealedLayer): void {
     const { added, updated, removed, cleared } = this.#changes
-    const both = layer.clone()
-    for (const span of cleared) both.clear(span)
-    both.deleteAll(removed)
-    for (const tree of [added, updated]) for (const kv of tree.values()) both.set(kv.key, kv)
-    this.#below = both.#below
-    this.#changes = both.#changes
-    this.#written = both.#written
+    const combined = layer.clone()
+    for (const span of cleared) combined.clear(span)
+    combined.deleteAll(removed)
+    for (const tree of [added, updated]) for (const kv of tree.values()) combined.set(kv.key, kv)
+    this.#below = combined.#below
+    this.#changes = combined.#changes
+    this.#written = combined.#written
   }
 
   rank(key: ByteString): number {
@@ -238,7 +239,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return this.walk(everyKey, false, this, true)
   }
 
-  /** The versions of a span, or only those that `index` lists. */
+  /** Yields the versions of a span, or only those that `index` lists. */
   *walk(span: KeySpan, isDescending = false, index: KeyIndex = this, isOnce = false): Generator<KeyValue> {
     for (const key of walkKeys(index, span, isDescending)) {
       const kv = this.get(key, isOnce)
@@ -251,15 +252,15 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return this.#written?.mayHave(hash) !== false
   }
 
-  #own(key: ByteString): KeyValue | undefined {
+  #changedVersion(key: ByteString): KeyValue | undefined {
     return this.#changes.updated.get(key) ?? this.#changes.added.get(key)
   }
 
-  /** The key exists. */
+  /** Removes a key that exists. */
   #remove(key: ByteString): void {
     const changes = this.#changes
-    if (this.#released(changes.added.delete(key)) !== undefined) return
-    this.#released(changes.updated.delete(key))
+    if (this.#uncount(changes.added.delete(key)) !== undefined) return
+    this.#uncount(changes.updated.delete(key))
     if (this.#clearedAt(key) !== undefined) return
     this.#written?.add(hashOf(key))
     changes.removed.set(key, true)
@@ -275,7 +276,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return undefined
   }
 
-  /** How many smaller keys the cleared spans remove. `rank` is that of `end` below. */
+  /** Counts the keys before `end` that the cleared spans remove. `rank` is the rank of `end` below. */
   #clearedBefore(end: ByteString | null, rank: number): number {
     let count = 0
     for (const span of this.#changes.cleared) {
@@ -292,7 +293,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
       for (const key of walkKeys(this.#below.versions, span)) if (!updated.has(key)) yield key
   }
 
-  /** The keys below that were not removed: at least `limit`, if there are so many. */
+  /** Lists keys below that were not removed: at least `limit`, if there are that many. */
   #keptKeys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
     const { removed } = this.#changes
     const kept: ByteString[] = []
@@ -310,7 +311,9 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     }
   }
 
-  /** A queue removes its first keys again and again. Without this jump, each look at its head would walk through all of them. */
+  /**
+   * Skips a run of removed keys. A queue keeps removing its first keys, so each read of its head would walk them all.
+   */
   #endOfRemovedRun(start: ByteString, direction: 1 | -1): ByteString {
     const { removed } = this.#changes
     const { versions } = this.#below
@@ -324,7 +327,7 @@ export class LayeredVersions implements VersionMap, FixedVersions {
     return keyAt(firstWhere(Math.min(reach, available), hasGap) - 1)
   }
 
-  #released(kv: KeyValue | undefined): KeyValue | undefined {
+  #uncount(kv: KeyValue | undefined): KeyValue | undefined {
     if (kv !== undefined) this.#changes.bytes -= versionBytes(kv)
     return kv
   }

@@ -5,7 +5,7 @@ import { isInRange, type KeySpan } from './key-span.ts'
 
 type KeyTree = BTree<ByteString, true>
 
-/** The names of the keys on each lease, in order. */
+/** An index from each lease to the sorted names of its keys. */
 export class LeasedKeys {
   /** Most leases have one key, and need no tree. A lease without keys has no entry. */
   readonly #keys = new Map<LeaseId, ByteString | KeyTree>()
@@ -27,7 +27,7 @@ export class LeasedKeys {
     return typeof keys === 'string' ? [keys] : (keys?.keys('', null) ?? [])
   }
 
-  /** Forgets the keys of a lease, and returns them. */
+  /** Removes the keys of a lease from the index, and returns them. */
   take(lease: LeaseId): KeyTree {
     const keys = treeOf(this.#keys.get(lease))
     this.#keys.delete(lease)
@@ -37,8 +37,11 @@ export class LeasedKeys {
   /** Moves a key from one lease to another. Lease 0 means no lease. */
   move(key: ByteString, from: LeaseId, to: LeaseId): void {
     if (from === to) return
-    const left = this.#keys.get(from)
-    if (left === key || (typeof left === 'object' && left.delete(key) && left.size === 0))
+    const formerKeys = this.#keys.get(from)
+    if (
+      formerKeys === key ||
+      (typeof formerKeys === 'object' && formerKeys.delete(key) && formerKeys.size === 0)
+    )
       this.#keys.delete(from)
     if (to === 0) return
     const others = this.#keys.get(to)

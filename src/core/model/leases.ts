@@ -17,7 +17,7 @@ export class LeaseTable {
   readonly keys: LeasedKeys
   readonly #digest: StateDigest
 
-  /** `digest` is that of `state.ttls`. */
+  /** `digest` must describe `state.ttls`. */
   constructor(state?: FrozenLeases, digest: StateDigest = new StateDigest(), keys = new LeasedKeys()) {
     this.keys = keys
     this.#nextLease = state?.nextLease ?? 1
@@ -35,12 +35,10 @@ export class LeaseTable {
     return this.#digest
   }
 
-  /** The number of leases. */
   get size(): number {
     return this.#ttls.size
   }
 
-  /** Returns whether the lease exists. */
   has(lease: LeaseId): boolean {
     return this.#ttls.has(lease)
   }
@@ -53,7 +51,7 @@ export class LeaseTable {
     return lease
   }
 
-  /** Forgets the lease, and returns its keys in order; `undefined` when there is no such lease. */
+  /** Removes the lease, and returns its keys. Returns `undefined` if there is no such lease. */
   end(lease: LeaseId): BTree<ByteString, true> | undefined {
     const ttlMs = this.#ttls.delete(lease)
     if (ttlMs === undefined) return undefined

@@ -1,46 +1,42 @@
 import { Heap } from '../base/heap.ts'
 import type { LeaseId } from '../contracts/store.ts'
 
-interface Timed {
+interface TimedLease {
   readonly lease: LeaseId
   readonly ttlMs: number
   deadlineMs: number
-  /** `due` has handed it out; a renewal would come too late. */
+  /** True once `due` has returned the lease. A renewal would come too late. */
   isExpiring: boolean
 }
 
-/** A deadline as it was when it was put in the heap: a later one of the same lease makes it void. */
+/** A lease's entry in the heap. It is outdated if the lease's deadline has moved since. */
 interface Alarm {
-  readonly timed: Timed
+  readonly timed: TimedLease
   readonly atMs: number
 }
 
-/** Alarms of leases that ended before their time: so many may stay in the heap whatever the number of leases. */
+/** This many alarms of ended leases may always stay in the heap. */
 const maxStrayAlarms = 1_024
 
 /**
- * The time of leases, on the one node that measures it (the leader, or the only node). Pure: it is told the monotonic time. It decides nothing for good: a
- * lease ends when the log says so, and `due` only tells which ones to propose.
+ * Times the leases, on the leader or the only node. It reads no clock, and decides nothing: a lease ends when the log
+ * says so, and `due` only returns the leases whose expiry to propose.
  *
- *     granted / renewed -> running -> due -> expiring -> ended
- *                             ^                 |
- *                             +- expiryFailed --+
- *
- * A node that begins to measure gives all leases their full time anew, so that no change of leader ends one early.
+ * A new leader gives every lease its full TTL again, so that no change of leader ends one early.
  */
 export class Lessor {
-  readonly #leases = new Map<LeaseId, Timed>()
+  readonly #leases = new Map<LeaseId, TimedLease>()
   readonly #alarms = new Heap<Alarm>(
     (a, b) => a.atMs < b.atMs || (a.atMs === b.atMs && a.timed.lease < b.timed.lease),
   )
   #isMeasuring = false
 
-  /** Whether this node measures: between `promote` and `demote`. Otherwise nothing is due and nothing can be renewed. */
+  /** True between `promote` and `demote`. Otherwise nothing is due, and nothing can be renewed. */
   get isMeasuring(): boolean {
     return this.#isMeasuring
   }
 
-  /** Begins to measure. Every lease gets its full time from `nowMs`. */
+  /** Starts timing. Every lease gets its full TTL from `nowMs`. */
   promote(leases: Iterable<{ readonly lease: LeaseId; readonly ttlMs: number }>, nowMs: number): void {
     this.demote()
     this.#isMeasuring = true
@@ -53,7 +49,7 @@ export class Lessor {
     this.#alarms.clear()
   }
 
-  /** The log has granted the lease. One that `promote` brought already starts anew. */
+  /** Records a grant from the log. A lease that `promote` already brought is renewed. */
   granted(lease: LeaseId, ttlMs: number, nowMs: number): void {
     if (!this.#isMeasuring) return
     if (this.renewed(lease, nowMs) !== undefined) return
@@ -62,7 +58,7 @@ export class Lessor {
     this.#alarms.push({ timed, atMs: timed.deadlineMs })
   }
 
-  /** Starts the lease's time anew; its ttl, or `undefined` when it cannot be renewed: not there, or already expiring. */
+  /** Restarts a lease's TTL, and returns it. Returns `undefined` if the lease is unknown or already expiring. */
   renewed(lease: LeaseId, nowMs: number): number | undefined {
     const timed = this.#leases.get(lease)
     if (timed === undefined || timed.isExpiring) return undefined
@@ -70,13 +66,13 @@ export class Lessor {
     return timed.ttlMs
   }
 
-  /** The log has ended the lease. */
+  /** Records that the log has ended the lease. */
   ended(lease: LeaseId): void {
     this.#leases.delete(lease)
     if (this.#alarms.size > 2 * this.#leases.size + maxStrayAlarms) this.#dropStrayAlarms()
   }
 
-  /** Leases whose time is over, the longest overdue first, until `takes` says no to one. They are expiring from now on, until `ended` or `expiryFailed`. */
+  /** Returns expired leases, oldest first, while `takes` agrees. They stay expiring until `ended` or `expiryFailed`. */
   due(nowMs: number, takes: (lease: LeaseId) => boolean): LeaseId[] {
     const due: LeaseId[] = []
     for (;;) {
@@ -89,7 +85,7 @@ export class Lessor {
     return due
   }
 
-  /** The proposal to expire them was dropped: they are due again. */
+  /** Makes the leases due again, because the proposal to expire them was dropped. */
   expiryFailed(leases: Iterable<LeaseId>): void {
     for (const lease of leases) {
       const timed = this.#leases.get(lease)
@@ -99,13 +95,13 @@ export class Lessor {
     }
   }
 
-  /** Time left, 0 when it is over; `undefined` for a lease that is not measured here. */
+  /** Returns the time left, at least 0, or `undefined` for a lease that is not timed here. */
   remainingMs(lease: LeaseId, nowMs: number): number | undefined {
     const timed = this.#leases.get(lease)
     return timed === undefined ? undefined : Math.max(0, timed.deadlineMs - nowMs)
   }
 
-  /** When to ask `due` next; `undefined` when nothing is running. */
+  /** Returns when to call `due` next, or `undefined` if no lease is running. */
   nextDeadlineMs(): number | undefined {
     return this.#nextAlarm()?.atMs
   }
@@ -117,10 +113,7 @@ export class Lessor {
     }
   }
 
-  /**
-   * The first alarm that is still true. A renewal does not touch the heap: the alarm is moved to the new deadline when it comes up, so a lease has one alarm
-   * at most. Those of leases that ended early are swept out when they are the larger part.
-   */
+  /** Returns the first valid alarm. Renewals do not touch the heap, so an outdated alarm is moved here instead. */
   #nextAlarm(): Alarm | undefined {
     for (;;) {
       const alarm = this.#alarms.peek()

@@ -1,14 +1,14 @@
-/** Bounds of the state machine. Equal on every replica: they decide replies. */
+/** The limits of the store's state machine. They decide replies, so they must be equal on every replica. */
 export interface StoreModelLimits {
-  /** Open sessions. Past it the one that was least recently used (by the order of the log) is evicted. */
+  /** The number of open sessions. Beyond it, the least recently used one is evicted. */
   readonly sessionsMax: number
-  /** Replies kept for one session. Past it the session's new commands are refused with `overloaded`. */
+  /** The replies kept for one session. Beyond it, the session's new commands fail with `overloaded`. */
   readonly sessionRepliesMax: number
-  /** Bytes of the replies kept for one session. Past it the session's new commands are refused with `overloaded`. */
+  /** The same limit in bytes. */
   readonly sessionReplyBytesMax: number
-  /** Bytes of the replies kept for all sessions. Past it the least recently used sessions are evicted. */
+  /** The bytes of all sessions' replies. Beyond it, the least recently used sessions are evicted. */
   readonly replyBytesMax: number
-  /** Leases at one time. Past it `grantLease` is refused with `overloaded`. */
+  /** The number of leases. Beyond it, `grantLease` fails with `overloaded`. */
   readonly leasesMax: number
 }
 

@@ -8,12 +8,12 @@ const flags = { put: 1, previous: 2 } as const
 /** Fewer events save too little, and more would stall the event loop. */
 const minEvents = 8
 const maxEvents = 20_000
-/** On average. Packing copies the values, which must take less memory than the objects that it frees. */
+/** The average value size up to which packing pays, since it copies the values. */
 const maxValueBytes = 128
 
 /**
- * One revision's events in a single buffer. As objects, each event is five for the garbage collector to trace, and a history
- * of wide transactions holds millions. This form exists only in memory.
+ * One revision's events in a single buffer, in memory only. Unpacked, each event is five objects for the garbage
+ * collector to trace, and a history of wide transactions holds millions.
  */
 export class PackedEvents {
   readonly #revision: number
@@ -54,9 +54,9 @@ export class PackedEvents {
   /** Unpacks the events of these keys. */
   within({ key, end }: KeySpan): WatchEvent[] {
     const keys = this.#keys
-    const placeOf = (bound: ByteString) => firstWhere(keys.length, (at) => (keys[at] as ByteString) >= bound)
-    const from = placeOf(key)
-    const to = end === null ? keys.length : placeOf(end)
+    const indexOf = (bound: ByteString) => firstWhere(keys.length, (at) => (keys[at] as ByteString) >= bound)
+    const from = indexOf(key)
+    const to = end === null ? keys.length : indexOf(end)
     if (from >= to) return []
     const reader = new BinaryReader(this.#bytes, 'a revision of the history')
     reader.narrow(this.#offsets[from] as number, this.#bytes.length)
@@ -64,9 +64,9 @@ export class PackedEvents {
   }
 
   #read(reader: BinaryReader, key: ByteString): WatchEvent {
-    const has = reader.byte()
-    const kv = (has & flags.put) === 0 ? undefined : readVersion(reader, key)
-    const previous = (has & flags.previous) === 0 ? undefined : readVersion(reader, key)
+    const bits = reader.byte()
+    const kv = (bits & flags.put) === 0 ? undefined : readVersion(reader, key)
+    const previous = (bits & flags.previous) === 0 ? undefined : readVersion(reader, key)
     if (kv === undefined) return { type: 'delete', key, modRevision: this.#revision, previous }
     return previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous }
   }

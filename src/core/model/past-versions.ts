@@ -6,8 +6,9 @@ import { eventKey, eventRevision, isInRange, type KeySpan, keyValueBytes, spanOf
 import type { VersionMap, VersionReader, VersionVisitor } from './version-map.ts'
 
 /**
- * The keys at an older revision, as far as one request can see them. They are the current versions that are old enough, and those that later
- * events have replaced. Of the latter it keeps one more than the reply can hold, so a read from before a large delete stays small.
+ * A view of the keys at an older revision, for one range request. It combines the current versions that are old
+ * enough with those that later events replaced. Of the latter, it keeps only one more than the reply can hold, so
+ * that a read from before a large delete stays small.
  */
 export class PastVersions implements VersionReader {
   readonly #current: VersionMap
@@ -18,9 +19,9 @@ export class PastVersions implements VersionReader {
   readonly #replaced = new BTree<ByteString, KeyValue>()
   #roomBytes: number
   /** Set once the reply is sure to end before this key. */
-  #edge: ByteString | undefined
-  /** Keys deleted since, less those created. */
-  #lost = 0
+  #edgeKey: ByteString | undefined
+  /** The keys deleted since the revision, minus those created. */
+  #netDeleted = 0
 
   constructor(current: VersionMap, request: RangeRequest, revision: number, replyBytes: number) {
     this.#current = current
@@ -35,10 +36,10 @@ export class PastVersions implements VersionReader {
     const span = this.#span
     const pages = [...history.pages(span, this.#revision + 1)]
     for (const page of this.#isDescending ? pages.reverse() : pages) {
-      const isWhole =
+      const isPageCovered =
         page.firstRevision > this.#revision && page.key >= span.key && page.end <= (span.end ?? page.end)
-      if (isWhole && this.#isBeyond(this.#isDescending ? page.end : page.key))
-        this.#lost += page.deleted - page.created
+      if (isPageCovered && this.#isBeyond(this.#isDescending ? page.end : page.key))
+        this.#netDeleted += page.deleted - page.created
       else this.#undoEvents(history.stored.read(page))
     }
     for (const record of history.records(this.#revision + 1)) this.#undoRevision(record)
@@ -52,24 +53,24 @@ export class PastVersions implements VersionReader {
   }
 
   count(): number {
-    return this.#current.count(this.#span.key, this.#span.end) + this.#lost
+    return this.#current.count(this.#span.key, this.#span.end) + this.#netDeleted
   }
 
-  /** In the order of the request. */
+  /** Visits the versions in the request's order, whichever scan method is called. */
   scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void {
     const replaced = [...this.#replaced.values()]
     if (!this.#isDescending) replaced.reverse()
     let left = this.count()
-    const give = (kv: KeyValue): void => {
+    const emit = (kv: KeyValue): void => {
       left = visit(kv, kv.key) ? left - 1 : 0
     }
     this.#current[this.#isDescending ? 'scanBackwards' : 'scan'](from, end, (kv) => {
       while (left > 0 && replaced.length > 0 && !this.#isAfter((replaced.at(-1) as KeyValue).key, kv.key))
-        give(replaced.pop() as KeyValue)
-      if (left > 0 && kv.modRevision <= this.#revision) give(kv)
+        emit(replaced.pop() as KeyValue)
+      if (left > 0 && kv.modRevision <= this.#revision) emit(kv)
       return left > 0
     })
-    while (left > 0 && replaced.length > 0) give(replaced.pop() as KeyValue)
+    while (left > 0 && replaced.length > 0) emit(replaced.pop() as KeyValue)
   }
 
   scanBackwards(from: ByteString, end: ByteString | null, visit: VersionVisitor): void {
@@ -81,7 +82,7 @@ export class PastVersions implements VersionReader {
     this.#undoEvents(eventsCovering(changes, this.#span))
     if (removals === undefined) return
     for (const removal of removals) {
-      this.#lost += removal.count(this.#span)
+      this.#netDeleted += removal.count(this.#span)
       for (const kv of removal.versions(this.#span, this.#isDescending)) if (!this.#keep(kv)) break
     }
   }
@@ -90,13 +91,13 @@ export class PastVersions implements VersionReader {
     const { key, end } = this.#span
     for (const event of events) {
       if (!isInRange(eventKey(event), key, end) || eventRevision(event) <= this.#revision) continue
-      if (event.type === 'delete') this.#lost++
-      if (event.previous === undefined) this.#lost--
+      if (event.type === 'delete') this.#netDeleted++
+      if (event.previous === undefined) this.#netDeleted--
       else this.#keep(event.previous)
     }
   }
 
-  /** Returns whether the reply may reach its key. */
+  /** Keeps a replaced version for the reply. Returns false if the reply cannot reach its key. */
   #keep(version: KeyValue): boolean {
     if (this.#isBeyond(version.key)) return false
     if (version.modRevision > this.#revision) return true
@@ -106,17 +107,17 @@ export class PastVersions implements VersionReader {
     replaced.set(kv.key, kv)
     this.#roomBytes -= keyValueBytes(kv)
     while (replaced.size > limit || this.#roomBytes < 0) {
-      this.#edge = replaced.keyAt(this.#isDescending ? 0 : replaced.size - 1)
-      const roomBytes = this.#roomBytes + keyValueBytes(replaced.get(this.#edge) as KeyValue)
+      this.#edgeKey = replaced.keyAt(this.#isDescending ? 0 : replaced.size - 1)
+      const roomBytes = this.#roomBytes + keyValueBytes(replaced.get(this.#edgeKey) as KeyValue)
       if (replaced.size <= limit + 1 && roomBytes >= 0) break
-      replaced.delete(this.#edge)
+      replaced.delete(this.#edgeKey)
       this.#roomBytes = roomBytes
     }
     return true
   }
 
   #isBeyond(key: ByteString): boolean {
-    return this.#edge !== undefined && this.#isAfter(key, this.#edge)
+    return this.#edgeKey !== undefined && this.#isAfter(key, this.#edgeKey)
   }
 
   #isAfter(a: ByteString, b: ByteString): boolean {

@@ -8,22 +8,19 @@ import { type KeySpan, overlap } from './key-span.ts'
 
 const stepBytes = 64 * 1024
 
-/**
- * A large range delete in a disk-backed store. The deleted keys are not loaded up front: they are read on
- * demand from a snapshot taken before the delete.
- */
+/** A large range delete in a disk-backed store. Its keys are read on demand, from a snapshot taken before it. */
 export class Removal {
   readonly size: number
   /** The digest of the deleted versions. It is complete once {@link sumUp} returns true. */
   readonly digest = new StateDigest()
   readonly #before: LayeredVersions
   readonly #span: KeySpan
-  /** Absent: all keys of the span. */
+  /** The deleted keys. If absent, all keys of the span are deleted. */
   readonly #keys: BTree<ByteString, true> | undefined
   readonly #bytesEach: number
   readonly #summed = { count: 0, bytes: 0, next: '' }
 
-  /** `bytesEach` is a guess. */
+  /** `bytesEach` is the estimated size of a deleted version. */
   constructor(before: LayeredVersions, span: KeySpan, bytesEach: number, keys?: BTree<ByteString, true>) {
     this.#before = before
     this.#span = span
@@ -60,10 +57,7 @@ export class Removal {
       for (const key of walkKeys(this.#keys ?? this.#before, span)) yield { type: 'delete', key, modRevision }
   }
 
-  /**
-   * Adds the next batch of deleted keys and values to this delete's size and checksum. Returns true when all
-   * have been read.
-   */
+  /** Adds the next batch of deleted versions to the size and checksum. Returns true when all have been read. */
   sumUp(): boolean {
     const summed = this.#summed
     if (summed.count === this.size) return true
@@ -72,7 +66,7 @@ export class Removal {
     return true
   }
 
-  /** Any walk that passes the first version missing from the sums adds it, which saves reading it again. */
+  /** Walks the versions, and adds those that the sums still lack, which saves reading them again. */
   *#summing(within: KeySpan): Generator<KeyValue> {
     const summed = this.#summed
     const leavesNoGap = within.key <= summed.next

@@ -1,10 +1,9 @@
+// Encodes the replies that client sessions keep for retries, as part of a snapshot.
 import { type BinaryReader, type BinaryWriter, readFlag } from '../contracts/binary.ts'
 import { errorCodes, type ErrorJson } from '../contracts/errors.ts'
 import type { KeyValue, OperationReply, TxnReply } from '../contracts/store.ts'
 import { commandForms, readFields, typesByCode, writeFields } from './command-forms.ts'
 import type { StoreReply } from './types.ts'
-
-/** The form of a kept reply in a snapshot. */
 
 const errorCode = 0
 const txnCode = 1

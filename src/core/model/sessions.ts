@@ -25,11 +25,11 @@ export interface FrozenSessions {
 }
 
 /**
- * The sessions of clients (Ongaro's thesis, section 6.3): what makes a retry harmless.
+ * Client sessions, which make a retried command apply only once (Ongaro's thesis, section 6.3).
  *
- * The `outcome` of a refusal speaks of the sequence number, not of the copy of the command at hand: `none` only where no copy was or will be applied. So a
- * session that was once given out and is gone gives `unknown` (an earlier copy may have been applied before the eviction), and so does `overloaded` (the same
- * sequence, sent again, may be accepted). A client that knows that it sent one copy only may state `none` instead.
+ * A refusal's `outcome` covers every transmission of that sequence number. So an evicted session gives `unknown`,
+ * since an earlier transmission may have been applied. So does `overloaded`, since a later one may be accepted. A
+ * client that knows that it sent the command only once may report `none` instead.
  */
 export class SessionTable {
   readonly #limits: StoreModelLimits
@@ -40,7 +40,7 @@ export class SessionTable {
   /** The same sessions, least recently used first. */
   readonly #byUse = new Map<number, Session>()
   readonly #byOwner = new Map<string, number>()
-  /** Sessions in here have been copied since the last `freeze`, or made since. */
+  /** The sessions that no snapshot shares: those created or copied since the last `freeze`. */
   #unshared = new WeakSet<Session>()
 
   constructor(limits: StoreModelLimits, state?: FrozenSessions) {
@@ -59,7 +59,7 @@ export class SessionTable {
     return this.#sessions.size
   }
 
-  /** The same owner gets the same session, as long as it is open. */
+  /** Opens a session. The same owner gets the same session, as long as it is open. */
   open(ownerKey: string): number {
     const open = this.#byOwner.get(ownerKey)
     if (open !== undefined) {
@@ -92,7 +92,7 @@ export class SessionTable {
     this.#replyBytes -= session.replyBytes
   }
 
-  /** `undefined` when the command is to be applied now, and its reply to be kept; else the answer, and nothing is to be applied. */
+  /** Returns `undefined` if the command should be applied now. Otherwise returns the cached reply, or a refusal. */
   admit(stamp: SessionStamp): StoreReply | undefined {
     const session = this.#use(stamp.session)
     if (session === undefined) return this.#unknownSession(stamp.session)
@@ -105,7 +105,7 @@ export class SessionTable {
     return hasRoom ? undefined : tooManyReplies(stamp, session)
   }
 
-  /** Keeps the reply to a command that {@link admit} let pass. */
+  /** Caches the reply to a command that {@link admit} let pass. */
   keep(stamp: SessionStamp, reply: StoreReply): void {
     const session = this.#byUse.get(stamp.session)
     if (session === undefined) return
@@ -117,12 +117,12 @@ export class SessionTable {
       this.#evictLeastRecentlyUsed()
   }
 
-  /** Whether the reply to this command is kept: a repeat of it is answered from there, and changes nothing. */
+  /** Whether this command's reply is cached, so that a repeat changes nothing. */
   hasReply({ session, sequence }: SessionStamp): boolean {
     return this.#byUse.get(session)?.replies.has(sequence) ?? false
   }
 
-  /** Takes time in proportion to the number of sessions; the replies themselves are not looked at. */
+  /** Hashes the sessions, without reading their replies. */
   hash(): string {
     const digest = new StateDigest()
     for (const { id, ownerKey, lastUse, acknowledged, replies, replyBytes } of this.#byUse.values()) {
@@ -136,7 +136,7 @@ export class SessionTable {
     return { nextSession: this.#nextSession, uses: this.#uses, sessions: this.#sessions.clone() }
   }
 
-  /** The session as one that may be changed, now the most recently used. */
+  /** Returns a private, mutable copy of the session, and marks it as the most recently used. */
   #use(id: number): Session | undefined {
     let session = this.#byUse.get(id)
     if (session === undefined) return undefined
@@ -185,7 +185,7 @@ export class SessionTable {
   }
 }
 
-/** What a kept reply counts against the bounds: the keys and values it holds on to. */
+/** The size of a cached reply for the limits: the keys and values that it references. */
 export function replyBytes(reply: StoreReply): number {
   let bytes = 100
   if (!reply.ok || reply.type !== 'txn') return bytes

@@ -26,7 +26,7 @@ import { versionBytes } from './store-size.ts'
 import type { VersionHolder, VersionMap } from './version-map.ts'
 import { refuseNewerFormat } from '../contracts/newer-format.ts'
 
-/** More than the largest record, a reply of 8 MiB, can take. */
+/** This is well above the largest record, which is a reply of 8 MiB. */
 const maxRecordBytes = 64 * 1024 * 1024
 
 /** The state in a snapshot, together with the data derived from it. */
@@ -35,13 +35,10 @@ export interface SnapshotContent extends StoreState {
   readonly leaseTable: LeaseTable
 }
 
-/** Records, or keys, between two pauses: some milliseconds of work. */
+/** The records between two yields: a few milliseconds of work. */
 const recordsPerStep = 256
 
-/**
- * Reads and validates a snapshot in small steps that the caller schedules, so that it does not block the
- * event loop. Throws `corrupt` if the snapshot is damaged.
- */
+/** Reads and validates a snapshot in small steps, so that it does not block the event loop. Throws `corrupt`. */
 export class SnapshotReader implements VersionHolder {
   readonly #builder = new StateBuilder()
   #checksum = 0
@@ -62,10 +59,7 @@ export class SnapshotReader implements VersionHolder {
     return this.#builder.keySums.bytes
   }
 
-  /**
-   * The peak size of the versions while loading. It can exceed `versionBytes` if the snapshot's history has
-   * deletions.
-   */
+  /** The peak size of the versions while loading. It exceeds `versionBytes` if the history has deletions. */
   get peakBytes(): number {
     return Math.max(this.versionBytes, this.#builder.baseBytes)
   }
@@ -75,7 +69,7 @@ export class SnapshotReader implements VersionHolder {
     return this.#builder.history
   }
 
-  #checkSum(before: Buffer): void {
+  #verifyChecksum(before: Buffer): void {
     if (this.#builder.checksum !== crc32(before, this.#checksum)) throw corrupt('has a checksum mismatch')
   }
 
@@ -91,7 +85,7 @@ export class SnapshotReader implements VersionHolder {
       if (this.#builder.checksum !== undefined) throw corrupt('has trailing bytes')
       reader.narrow(start + lengthBytes, end)
       this.#builder.add(reader)
-      if (this.#builder.checksum !== undefined) this.#checkSum(bytes.subarray(0, start))
+      if (this.#builder.checksum !== undefined) this.#verifyChecksum(bytes.subarray(0, start))
       start = end
       if (++this.#records % recordsPerStep === 0) yield
     }
@@ -114,7 +108,7 @@ export function readSnapshot(chunks: Iterable<Uint8Array>): SnapshotContent {
 
 const lengthBytes = 4
 
-/** Infinity when the length itself is not there yet. */
+/** Returns where the record at this offset ends, or `Infinity` if its length has not arrived yet. */
 function recordEnd(bytes: Buffer, at: number): number {
   if (bytes.length - at < lengthBytes) return Number.POSITIVE_INFINITY
   const length = bytes.readUInt32LE(at)
@@ -131,13 +125,14 @@ interface Header {
   readonly quotaBytes: number
 }
 
+/** Builds the store's state from a snapshot's records, and checks their order and consistency. */
 class StateBuilder {
-  /** Of everything before the last record, once that has been read. */
+  /** The checksum in the last record, once that has been read. */
   checksum: number | undefined
   current: VersionMap = new BTree<ByteString, KeyValue>()
   readonly keySums = new KeySums()
   readonly history = new History()
-  /** Of the versions at the start of the history. */
+  /** The size of the versions at the start of the history. */
   baseBytes = 0
   #header: Header | undefined
   #kind = 0
@@ -188,7 +183,7 @@ class StateBuilder {
     return table
   }
 
-  /** Kinds come in the order of their numbers, but that the replies of a session follow it. */
+  /** Reads a record's kind. Kinds must ascend, except that a session may follow the replies of the previous one. */
   #nextKind(reader: BinaryReader): number {
     const kind = reader.byte()
     const goesBack = kind === recordKinds.session && this.#kind === recordKinds.reply
@@ -315,7 +310,7 @@ function readHeader(reader: BinaryReader, kind: number): Header {
   return header
 }
 
-function put(
+function putEvent(
   key: ByteString,
   value: Uint8Array,
   lease: LeaseId,
@@ -328,7 +323,7 @@ function put(
   return previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous }
 }
 
-/** `previousOf` is given the version before the event, if the record has it. */
+/** Reads an event. `previousOf` returns the version that it replaced, given the one in the record, if any. */
 export function readEvent(
   reader: BinaryReader,
   previousOf: (key: ByteString, inBase: KeyValue | undefined) => KeyValue | undefined,
@@ -342,7 +337,7 @@ export function readEvent(
     key,
     (flags & eventFlags.previousInBase) === 0 ? undefined : readKeyValue(reader),
   )
-  if (value !== undefined) return put(key, value, lease, revision, previous)
+  if (value !== undefined) return putEvent(key, value, lease, revision, previous)
   if (previous === undefined) throw reader.corrupt('deletes a key that is not there')
   return { type: 'delete', key, modRevision: revision, previous }
 }

@@ -10,14 +10,13 @@ import type { FrozenSessions, Session } from './sessions.ts'
 import { versionBytes } from './store-size.ts'
 
 /**
- * The form of a snapshot: a stream of records, cut into chunks without regard to their borders.
+ * A frozen state of the store, and the content of a snapshot. A snapshot is a stream of records, cut into chunks at
+ * arbitrary points. A record is `length (4 bytes, little endian) | kind (1 byte) | fields`. The stream is `header |
+ * lease ... | key ... | event ... | session, reply ... | end`.
  *
- *     record   length of what follows (4 bytes, little endian) | kind (1 byte) | fields
- *     stream   header | lease ... | key ... | event ... | session, reply ... | end
- *
- * The `key` records are the live keys that have not changed since the compaction; the `event` records hold what changed after it, from which the rest
- * follows. A version is written once: the first event of a key carries the version before it, which nothing else holds. `end` has the CRC-32 of all
- * before it. Equal states give equal bytes.
+ * `key` records are the live keys that have not changed since the compaction, and `event` records hold all later
+ * changes. A key's first event also carries the version that it replaced. `end` has the CRC-32 of all earlier
+ * records. Equal states give equal bytes.
  */
 export interface StoreState {
   readonly keys: FrozenKeySpace
@@ -28,7 +27,7 @@ export interface StoreState {
 }
 
 export const snapshotMagic = 'althing store'
-/** Format 2 has a quota in its header. Without one the older is written, which members of the previous version can read. */
+/** Format 2 adds a quota to the header. Without a quota, format 1 is written, which older members can read. */
 export const snapshotFormats = { withoutQuota: 1, withQuota: 2 } as const
 /** A checkpoint of a store on disk begins like a snapshot, with format 3 or this one. */
 export const checkpointFormat = 4
@@ -60,37 +59,37 @@ export function hashChunks(chunks: Iterable<Uint8Array>): string {
   return hash.digest('hex')
 }
 
-/** The revision that the `key` records show; the `event` records begin with the one after it. Revision 1 has no events. */
+/** The revision that the `key` records show. Events begin after it; revision 1 has none. */
 export function baseRevision(compactRevision: number): number {
   return Math.max(1, compactRevision)
 }
 
-/** Records are written straight into their chunk. A store has millions, so nothing is allocated or summed for each. */
+/** Writes records straight into chunks. A store has millions, so nothing is allocated or summed for each. */
 class RecordStream {
   #writer = newChunkWriter()
-  /** The place of the length of the record that is being written. */
-  #open: number | undefined
-  /** Of the chunks that were taken. */
+  /** The offset of the length field of the record that is being written. */
+  #openRecordAt: number | undefined
+  /** The checksum of the chunks that were taken. */
   #checksum = 0
 
   get isFull(): boolean {
     return this.#writer.length >= maxChunkBytes
   }
 
-  /** Begins a record, whose fields go to the writer that is returned. */
+  /** Begins a record, and returns the writer for its fields. */
   next(kind: number): BinaryWriter {
     this.#endRecord()
-    this.#open = this.#writer.beginFrame()
+    this.#openRecordAt = this.#writer.beginFrame()
     this.#writer.byte(kind)
     return this.#writer
   }
 
-  /** Of all records so far. */
+  /** Returns the checksum of all records so far. */
   checksum(): number {
     return crc32(this.written(), this.#checksum)
   }
 
-  /** What has not been taken yet. */
+  /** Returns the bytes that have not been taken yet. */
   written(): Uint8Array {
     this.#endRecord()
     return this.#writer.finish()
@@ -109,12 +108,12 @@ class RecordStream {
   }
 
   #endRecord(): void {
-    if (this.#open !== undefined) this.#writer.endFrame(this.#open)
-    this.#open = undefined
+    if (this.#openRecordAt !== undefined) this.#writer.endFrame(this.#openRecordAt)
+    this.#openRecordAt = undefined
   }
 }
 
-/** With room for most records that reach beyond the chunk's end. */
+/** Leaves room for most records that cross the chunk's end. */
 function newChunkWriter(): BinaryWriter {
   return new BinaryWriter(maxChunkBytes + 16 * 1024)
 }

@@ -68,16 +68,16 @@ export class StateDigest {
 const versionSeed = 0x2545f491
 const leaseSeed = 0x6c62272e
 const textSeed = 0x1b873593
-/** Odd, so that each step is a bijection of the lane: two inputs that differ in one word always differ in both lanes. */
+/** The factors are odd, so each step is a bijection: inputs that differ in one word differ in both lanes. */
 const highFactor = 0x85ebca6b
 const lowFactor = 0x27d4eb2f
 
-// The two lanes of the hash being computed. A hash is computed in one go, so they are never shared; returning two numbers from the innermost function of
-// every write would cost an allocation.
+// The two lanes of the hash in progress. Hashing is synchronous, so they are never shared. Returning two numbers
+// instead would cost an allocation on every write.
 let highLane = 0
 let lowLane = 0
 
-/** Of a text of any characters: each is mixed as a word of its own. */
+/** Hashes a text of any characters, with one word for each. */
 export function textDigest(text: string): number {
   begin(textSeed)
   for (let i = 0; i < text.length; i++) mix(text.charCodeAt(i))
@@ -85,7 +85,7 @@ export function textDigest(text: string): number {
   return highLane
 }
 
-/** The innermost work of every write: the lanes are local variables here, which stay in registers. */
+/** The inner loop of every write. The lanes are local variables here, so that they stay in registers. */
 function hashVersion({ key, value, createRevision, modRevision, version, lease }: KeyValue): void {
   let high = versionSeed
   let low = ~versionSeed
@@ -136,7 +136,7 @@ function rotate13(lane: number): number {
   return (lane << 13) | (lane >>> 19)
 }
 
-/** A number from 0 to 2^53-1, as two words. */
+/** Mixes in a number from 0 to 2^53-1, as two words. */
 function mixNumber(value: number): void {
   mix(value | 0)
   mix((value / 0x1_0000_0000) | 0)

@@ -55,10 +55,9 @@ export interface Applied {
 }
 
 /**
- * The store as a deterministic state machine: keys with revisions, transactions, leases, sessions, compaction. An empty store is at revision 1.
- *
- * A command that is refused is a reply like any other and changes nothing but its session. What `range`, `eventsBetween` and the changes
- * hand out is shared with the model and must not be changed.
+ * The store as a deterministic state machine: keys with revisions, transactions, leases, sessions and compaction. An
+ * empty store is at revision 1. A refused command gets an error reply, and changes only its session. The results of
+ * reads and changes share memory with the model, so do not modify them.
  */
 export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader, VersionHolder {
   readonly #limits: StoreModelLimits
@@ -67,13 +66,12 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   #sessions: SessionTable
   #quotaBytes = 0
 
-  /** `limits` must be the same for all replicas, for all time: they decide replies. */
+  /** `limits` decide replies, so they must be the same on all replicas, for ever. */
   constructor(limits: StoreModelLimits = storeModelLimits) {
     this.#limits = limits
     this.#sessions = new SessionTable(limits)
   }
 
-  /** The store's current revision. */
   get revision(): number {
     return this.#keys.revision
   }
@@ -137,7 +135,6 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     this.#keys.largeDeleteBytes = bytes
   }
 
-  /** The number of leases. */
   get leaseCount(): number {
     return this.#leases.size
   }
@@ -152,10 +149,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return this.#quotaBytes
   }
 
-  /**
-   * Applies a command and returns its reply. The model takes ownership of the command's values, so do not
-   * modify them afterwards.
-   */
+  /** Applies a command and returns its reply. The model keeps the command's values, so do not modify them. */
   apply(command: StoreCommand): StoreReply {
     return this.applyWithChange(command).reply
   }
@@ -166,7 +160,8 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     if (command.type === 'expireLeases') return this.#expireLeases(command.leases)
     if (command.type === 'closeSession') return this.#closeSession(command.session)
     if (command.type === 'setQuota') return this.#setQuota(command.bytes)
-    if (command.type === 'checkpoint') return unseen({ ok: true, type: 'checkpoint', ...this.stateHash() })
+    if (command.type === 'checkpoint')
+      return withoutChange({ ok: true, type: 'checkpoint', ...this.stateHash() })
     if (command.session === 0) return this.#mutate(command)
     const answered = this.#sessions.admit(command)
     if (answered !== undefined) return { reply: answered, change: undefined }
@@ -206,7 +201,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return this.#txnReply(txn).reply
   }
 
-  /** Whether a command was applied already and its reply is kept: a repeat will change nothing. */
+  /** Whether a command's reply is cached, so that a repeat changes nothing. */
   isRepeat(stamp: SessionStamp): boolean {
     return this.#sessions.hasReply(stamp)
   }
@@ -226,7 +221,6 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return this.#leases.ttls()
   }
 
-  /** Returns whether the lease exists. */
   hasLease(lease: LeaseId): boolean {
     return this.#leases.has(lease)
   }
@@ -330,15 +324,12 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
   #openSession(ownerKey: string): Applied {
     if (ownerKey.length === 0 || ownerKey.length > maxOwnerKeyLength) {
       const error = invalidArgument('ownerKey', ownerKey, `a string of 1 to ${maxOwnerKeyLength} characters`)
-      return { reply: { ok: false, error: error.toJSON() }, change: undefined }
+      return withoutChange({ ok: false, error: error.toJSON() })
     }
-    return {
-      reply: { ok: true, type: 'openSession', session: this.#sessions.open(ownerKey) },
-      change: undefined,
-    }
+    return withoutChange({ ok: true, type: 'openSession', session: this.#sessions.open(ownerKey) })
   }
 
-  /** A repeated closing finds no session; what was asked for is the case all the same. */
+  /** Closing a session twice succeeds too. */
   #closeSession(session: number): Applied {
     this.#sessions.close(session)
     return { reply: { ok: true, type: 'closeSession' }, change: undefined }
@@ -346,7 +337,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
 
   #setQuota(bytes: number): Applied {
     this.#quotaBytes = bytes
-    return unseen({ ok: true, type: 'setQuota', quotaBytes: bytes })
+    return withoutChange({ ok: true, type: 'setQuota', quotaBytes: bytes })
   }
 
   #mutate(mutation: StoreMutation): Applied {
@@ -418,7 +409,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return { reply, change: ended.length === 0 ? undefined : { ...this.#change(record), leasesEnded: ended } }
   }
 
-  /** Those that do not exist are passed over. All keys go at one revision. */
+  /** Ends the leases that exist, and deletes all their keys in one revision. */
   #endLeases(leases: readonly LeaseId[]): { ended: LeaseId[]; record: RevisionChanges | undefined } {
     const ended: LeaseId[] = []
     for (const lease of leases) {
@@ -466,8 +457,8 @@ export interface StoreStats {
   readonly historyBytes: number
 }
 
-/** A reply to what neither watchers nor timers of leases need to hear of. */
-function unseen(reply: StoreReply): Applied {
+/** Wraps a reply that affects no watch or lease timer. */
+function withoutChange(reply: StoreReply): Applied {
   return { reply, change: undefined }
 }
 

@@ -1,14 +1,10 @@
 import type { KeyValue, WatchEvent } from '../contracts/store.ts'
 
 /**
- * What the parts of a store count against its quota. A version is held while it is current, and as long as the history has the event that replaced it:
- *
- *     size = sum over the versions held of (key + value + 320)
- *          + 160 for each event of the history
- *          + 200 for each lease
- *
- * The constants are about what such an object takes in memory beside its bytes, measured with `npm run bench -- memory`. Sessions have bounds of their own
- * (`StoreModelLimits`) and do not count. The size follows from the state, so it is the same on all replicas that have applied the same entries.
+ * Computes the size that counts against a store's quota. A version counts while it is current, or while the history
+ * has the event that replaced it. Each version, event and lease also adds an overhead: about its size in memory,
+ * measured with `npm run bench -- memory`. Sessions do not count, since they have their own limits. The size follows
+ * from the state, so it is equal on all replicas.
  */
 const versionOverheadBytes = 320
 const eventOverheadBytes = 160
@@ -18,22 +14,22 @@ export function versionBytes(kv: Pick<KeyValue, 'key' | 'value'>): number {
   return kv.key.length + kv.value.length + versionOverheadBytes
 }
 
-/** Of many keys, given the `bytes` of their keys and values. */
+/** Returns the quota size of many keys, given the raw `bytes` of their names and values. */
 export function countedBytes({ keys, bytes }: { readonly keys: number; readonly bytes: number }): number {
   return bytes + keys * versionOverheadBytes
 }
 
-/** The sum of `keyValueBytes`, given that of {@link versionBytes}. */
+/** Converts a sum of {@link versionBytes} to the sum of `keyValueBytes`. */
 export function plainBytes(keys: number, bytes: number): number {
   return Math.max(0, bytes - keys * (versionOverheadBytes - 32))
 }
 
-/** What an event holds on to beyond the current versions: its own place, and the version that it replaced. */
+/** The size that an event adds to the current versions: its overhead, and the version that it replaced. */
 export function eventBytes(previous: KeyValue | undefined): number {
   return eventOverheadBytes + (previous === undefined ? 0 : versionBytes(previous))
 }
 
-/** With its new version, which in a store on disk nothing else keeps in memory. */
+/** Also counts the event's new version, which nothing else keeps in memory in a disk-backed store. */
 export function wholeEventBytes(event: WatchEvent): number {
   return eventBytes(event.previous) + (event.type === 'put' ? versionBytes(event.kv) : 0)
 }

@@ -4,8 +4,8 @@ import type { KeyRange, LeaseStatus, Operation, WatchEvent } from '../contracts/
 import type { StoreMutation } from './types.ts'
 
 /**
- * Keys that begin with the byte 0x00 are the cluster's own: users and roles, the descriptors of groups, settings. Clients of a store never see them: ranges
- * are cut to begin behind them, and naming one is refused. The rule is the same in every group. The local engine has no such keys.
+ * Keys that begin with the byte 0x00 belong to the cluster: users, roles, groups and settings. Clients never see them
+ * in any group: ranges are cut to begin after them, and naming one is refused. The local engine has none.
  */
 export const systemPrefix: ByteString = '\u0000'
 
@@ -26,15 +26,11 @@ export function touchesSystemKeys(events: readonly WatchEvent[]): boolean {
   return first !== undefined && isSystemKey(first.type === 'put' ? first.kv.key : first.key)
 }
 
-/** Throws `permission-denied`. */
 export function assertClientKey(key: ByteString): void {
   if (isSystemKey(key)) throw systemKeyRefused()
 }
 
-/**
- * The part of a range that clients may see; the range itself where that is all of it. Throws `permission-denied` for a single key, or a range, that lies among
- * the system keys.
- */
+/** Cuts a range to the part that clients may see. Throws `permission-denied` if it covers only system keys. */
 export function clientRange<Range extends KeyRange>(range: Range): Range {
   const { key, end } = range
   if (key >= clientKeysStart) return range
@@ -42,13 +38,13 @@ export function clientRange<Range extends KeyRange>(range: Range): Range {
     assertClientKey(key)
     return range
   }
-  // An empty range stays empty, and is no secret.
+  // An empty range reveals nothing.
   if (end !== null && end <= key) return range
   if (end === null || end > clientKeysStart) return { ...range, key: clientKeysStart }
   throw systemKeyRefused()
 }
 
-/** The mutation as a client may make it; the same object where nothing had to be cut. Throws `permission-denied`. */
+/** Cuts a mutation's ranges likewise, or returns the same object. Throws `permission-denied`. */
 export function clientMutation<Mutation extends StoreMutation>(mutation: Mutation): Mutation {
   if (mutation.type !== 'txn') return mutation
   for (const { key } of mutation.compare) assertClientKey(key)
@@ -58,7 +54,7 @@ export function clientMutation<Mutation extends StoreMutation>(mutation: Mutatio
   return { ...mutation, then, else: otherwise }
 }
 
-/** The leases as clients see them: without the cluster's own keys. */
+/** Removes the system keys from the leases' lists. */
 export function clientLeases(leases: readonly LeaseStatus[]): readonly LeaseStatus[] {
   if (!leases.some(({ keys }) => keys.some(isSystemKey))) return leases
   return leases.map((lease) => ({ ...lease, keys: lease.keys.filter((key) => !isSystemKey(key)) }))
@@ -66,7 +62,7 @@ export function clientLeases(leases: readonly LeaseStatus[]): readonly LeaseStat
 
 function clientOperations(operations: readonly Operation[]): readonly Operation[] {
   let hasChanged = false
-  const own = operations.map((operation): Operation => {
+  const visible = operations.map((operation): Operation => {
     if (operation.op === 'put') {
       assertClientKey(operation.key)
       return operation
@@ -75,7 +71,7 @@ function clientOperations(operations: readonly Operation[]): readonly Operation[
     if (cut !== operation) hasChanged = true
     return cut
   })
-  return hasChanged ? own : operations
+  return hasChanged ? visible : operations
 }
 
 function systemKeyRefused(): AlthingError {

@@ -1,3 +1,4 @@
+// Evaluates a transaction on the store's model: its comparisons, then a check of the branch, then its operations.
 import { compareBytes } from '../base/bytes.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { Compare, CompareOp, KeyValue, Operation, OperationReply } from '../contracts/store.ts'
@@ -9,13 +10,13 @@ import type { StoreMutation } from './types.ts'
 
 export type TxnMutation = Extract<StoreMutation, { type: 'txn' }>
 
-/** What a transaction needs of the keys and the leases: those of a store, or of a shard. */
+/** The keys and leases that a transaction works on: those of a store, or of a shard. */
 export type TxnKeys = Pick<KeySpace, 'get' | 'put' | 'delete' | 'keysIn' | 'range' | 'assertReadable'> & {
   deleteLarge(span: KeySpan): number
 }
 export type TxnLeases = Pick<LeaseTable, 'has' | 'move'> & Partial<Pick<LeaseTable, 'keys'>>
 
-/** Neither branch writes: the reply needs no place in the log. */
+/** Whether neither branch writes, so that the transaction needs no log entry. */
 export function isReadOnly(txn: TxnMutation): boolean {
   return txn.then.every(isRange) && txn.else.every(isRange)
 }
@@ -24,14 +25,13 @@ function isRange(operation: Operation): boolean {
   return operation.op === 'range'
 }
 
-/** Whether all comparisons hold. */
 export function evaluateCompares(keys: Pick<TxnKeys, 'get'>, compares: readonly Compare[]): boolean {
   return compares.every((compare) => evaluateCompare(keys.get(compare.key), compare))
 }
 
 /**
- * Throws the error for which the branch cannot be applied as a whole (`lease-not-found`, `compacted`, `future-revision`, `too-large`). After it,
- * {@link applyBranch} cannot fail. Returns the bytes that ranges may add to the reply beside the previous versions asked for.
+ * Throws `lease-not-found`, `compacted`, `future-revision` or `too-large` if the branch cannot be applied. After this
+ * check, {@link applyBranch} cannot fail. Returns the reply bytes that are left for ranges.
  */
 export function checkBranch(keys: TxnKeys, leases: TxnLeases, operations: readonly Operation[]): ReplyBudget {
   let bytes = storeLimits.rangeReplyBytesMax
@@ -47,7 +47,7 @@ export function checkBranch(keys: TxnKeys, leases: TxnLeases, operations: readon
   return { bytes }
 }
 
-/** Changes the keys as the operations say, up to but without the commit. The values become the store's own. */
+/** Applies the operations, without committing. The store keeps the values, so do not modify them. */
 export function applyBranch(
   keys: TxnKeys,
   leases: TxnLeases,
@@ -57,7 +57,7 @@ export function applyBranch(
   return operations.map((operation) => applyOperation(keys, leases, operation, budget))
 }
 
-/** As {@link applyBranch}, for a bulk transaction: nobody reads its replies. */
+/** Like {@link applyBranch}, for a bulk transaction, whose replies nobody reads. */
 export function applyWrites(keys: KeySpace, leases: TxnLeases, operations: readonly Operation[]): [] {
   for (const operation of operations) {
     if (operation.op === 'put') applyPut(keys, leases, operation)
@@ -158,7 +158,7 @@ function previousTooLarge(): AlthingError {
   )
 }
 
-/** For a read that is evaluated later, or repeated: its caller may reuse the buffers meanwhile. */
+/** Copies the compared values, for a read that runs later or is repeated: its caller may reuse the buffers. */
 export function withOwnConditions(txn: TxnMutation): TxnMutation {
   const compare = txn.compare.map(
     ({ key, target, op, value }) =>

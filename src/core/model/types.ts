@@ -16,23 +16,17 @@ import type { VersionMap } from './version-map.ts'
 import type { Numbering } from './wide-txn.ts'
 
 /**
- * A command of the store model: what the replicated log holds. `session` and `sequence` make a retry harmless: the model keeps the reply of
- * each command of a session until the client says (by `acknowledged`) that it has it, and answers a repeated one from there.
+ * A command of the store model, as the replicated log holds it. Its stamp makes a retry harmless: the model caches
+ * each reply until the client acknowledges it, and answers a repeat from that cache.
  */
 export type StoreCommand = (SessionStamp & StoreMutation) | FormedCommand<typeof unstampedForms>
 
 /** A hash of the store's state. Replicas that have applied the same log entries must have the same hash. */
 export interface StateHash {
   readonly revision: number
-  /**
-   * A hash of the keys, their metadata, the leases and the revision, as 16 hexadecimal digits. Compaction
-   * does not affect it.
-   */
+  /** A hash of the keys, leases and revision, as 16 hexadecimal digits. Compaction does not affect it. */
   readonly hash: string
-  /**
-   * A hash of each session's owner, last use, acknowledged sequence, and the count and size of its cached
-   * replies.
-   */
+  /** A hash of each session's owner, last use, acknowledged sequence, and the count and size of its replies. */
   readonly sessionsHash: string
 }
 
@@ -59,10 +53,7 @@ export type StoreMutation =
       readonly compare: readonly Compare[]
       readonly then: readonly Operation[]
       readonly else: readonly Operation[]
-      /**
-       * True for a transaction that the leader has built and validated itself, and that may exceed the size
-       * limits for clients.
-       */
+      /** True if the leader has built and validated it, so that it may exceed the limits for clients. */
       readonly isBulk?: true
       /**
        * Describes the keys that get sequence numbers from a counter, like ZooKeeper's sequential nodes. If it
@@ -75,10 +66,7 @@ export type StoreMutation =
       readonly isSkip?: true
     })
 
-/**
- * The reply to a command. A rejected command changes nothing; its error is the same on every replica and is
- * cached for retries.
- */
+/** A command's reply. A rejected command changes nothing, and has the same cached error on every replica. */
 export type StoreReply =
   | { readonly ok: true; readonly type: 'txn'; readonly reply: TxnReply }
   | FormedReply<typeof mutationForms & typeof unstampedForms>
@@ -88,7 +76,7 @@ export type StoreReply =
 export interface StoreChange {
   /** The store's revision after the command. */
   readonly revision: number
-  /** Events of this one revision, ordered by key; empty when no key changed. Each `put` and `delete` carries `previous` when there was one. */
+  /** This revision's events, sorted by key. Each has `previous` if the key existed before. */
   readonly events: readonly WatchEvent[]
   /** Large range deletes in a disk-backed store. The keys that they deleted are not listed in `events`. */
   readonly removals?: readonly Removal[]
@@ -110,9 +98,6 @@ export interface StoreReader {
   range(request: RangeRequest): RangeReply
   /** Lists all leases. */
   leases(): readonly LeaseStatus[]
-  /**
-   * Events of the revisions `from..to` (both included) in a range, grouped by revision. Throws `compacted` when `from` is below what is kept
-   * (`from` must be > compactRevision).
-   */
+  /** Returns a range's events from `from` to `to` inclusive. Throws `compacted` unless `from > compactRevision`. */
   eventsBetween(range: { key: string; end?: string | null }, from: number, to: number): readonly StoreChange[]
 }

@@ -15,8 +15,8 @@ const compareOps: readonly unknown[] = ['=', '!=', '<', '>']
 const compareTargets: readonly unknown[] = ['value', 'version', 'createRevision', 'modRevision', 'lease']
 
 /**
- * Checks a mutation that comes from outside against its types and the limits of the store. Throws `invalid-argument` or `too-large`, naming the field
- * (`then[2].key`), with `outcome` `none`. Engines call it before they propose; the model calls it again, so that every replica refuses alike.
+ * Checks a client's mutation against its types and the store's limits. Throws `invalid-argument` or `too-large`,
+ * naming the field (`then[2].key`). Engines call it first; the model repeats it, so that all replicas agree.
  */
 export function validateMutation(mutation: StoreMutation): void {
   const { type } = mutation
@@ -27,7 +27,7 @@ export function validateMutation(mutation: StoreMutation): void {
   for (const name of Object.keys(mutationForms[type].fields)) validateInteger(name, values[name] as number, 1)
 }
 
-/** Checks a read that comes from outside. Throws `invalid-argument` or `too-large`. */
+/** Checks a client's read. Throws `invalid-argument` or `too-large`. */
 export function validateRange(request: RangeRequest): void {
   const { key, end } = request
   const isPage = end !== undefined
@@ -36,10 +36,7 @@ export function validateRange(request: RangeRequest): void {
   validateRangeOptions(request, 'range')
 }
 
-/**
- * A page goes on at its last key followed by 0x00. After a key of the greatest length that is one byte too many, which a read may have. A
- * transaction may not.
- */
+/** Strips the 0x00 by which a page continues after a key of the maximum length, so that reads may have it. */
 export function withinLimit(bound: ByteString, maxKeyBytes: number): ByteString {
   const isAfterLongest = typeof bound === 'string' && bound.length === maxKeyBytes + 1 && bound.endsWith('\0')
   return isAfterLongest ? bound.slice(0, -1) : bound
@@ -60,7 +57,7 @@ export function validateLease(lease: number): void {
   validateInteger('lease', lease, 1)
 }
 
-/** The `ids` of `Store.leases`, sorted. `undefined` where all leases must be listed: etcd's own ids may be inexact as numbers. */
+/** Sorts the `ids` of `Store.leases`. Returns `undefined` to list all: for none, too many, or inexact etcd ids. */
 export function fewLeases(ids: readonly number[] = []): number[] | undefined {
   if (!Array.isArray(ids)) throw invalidArgument('ids', ids, 'an array of lease ids')
   const distinct = [...new Set<number>(ids)]
@@ -73,14 +70,7 @@ export function fewLeases(ids: readonly number[] = []): number[] | undefined {
 /** Checks the leases of one call for renewal. Throws `invalid-argument` or `too-large`. */
 export function validateRenewals(leases: readonly number[]): void {
   if (!Array.isArray(leases)) throw invalidArgument('leases', leases, 'an array')
-  const { renewalsMax } = storeLimits
-  if (leases.length > renewalsMax) {
-    throw refusal(
-      'too-large',
-      `leases has ${leases.length} entries, but at most ${renewalsMax} are allowed`,
-      { field: 'leases', limit: renewalsMax },
-    )
-  }
+  validateCount('leases', leases.length, storeLimits.renewalsMax)
   for (const [i, lease] of leases.entries()) validateInteger(`leases[${i}]`, lease, 1)
 }
 
@@ -135,7 +125,7 @@ function validateCompare(compare: Compare, index: number, limits: TxnLimits): nu
   return compare.key.length + compare.value.byteLength
 }
 
-/** A valid comparison of a number. This spares most comparisons the names of their fields. */
+/** The fast path: accepts a valid numeric comparison without building field names for errors. */
 function isPlainCompare(compare: Compare): boolean {
   if (typeof compare !== 'object' || compare === null || compare.target === 'value') return false
   const { key, op, target, value } = compare
@@ -159,7 +149,7 @@ function validateBranch(operations: readonly Operation[], branch: string, limits
   return bytes
 }
 
-/** The usual branch, which needs no sorting. Rarely false for distinct keys too. */
+/** A fast check that spares most branches the sort. It may rarely return false for distinct keys. */
 function areDistinctKeys(operations: readonly Operation[]): boolean {
   if (operations.some((each) => each.op === 'delete' && each.end !== undefined)) return false
   if (operations.length > 8)
@@ -167,7 +157,7 @@ function areDistinctKeys(operations: readonly Operation[]): boolean {
   return operations.every(({ key }, index) => operations.findIndex((each) => each.key === key) === index)
 }
 
-/** The size of a valid operation on one key, without options. This spares most operations the names of their fields. */
+/** The fast path: returns the size of a valid single-key operation without options, or else `undefined`. */
 function plainBytes(operation: Operation, { valueBytesMax }: TxnLimits): number | undefined {
   if (typeof operation !== 'object' || operation === null) return undefined
   const { key } = operation
@@ -214,7 +204,7 @@ interface Written {
   readonly index: number
 }
 
-/** The ranges written by the operations of a branch must not overlap, whatever keys there are: the answer must not depend on the state. */
+/** Checks that a branch's written ranges do not overlap. It ignores which keys exist, so it needs no state. */
 export function validateWrittenOnce(operations: readonly Operation[], branch: string): void {
   if (areDistinctKeys(operations)) return
   const written: Written[] = []

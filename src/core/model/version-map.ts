@@ -2,10 +2,7 @@ import type { ByteString } from '../base/bytes.ts'
 import type { ValuesAre } from '../contracts/binary.ts'
 import type { KeyValue } from '../contracts/store.ts'
 
-/**
- * An ordered map from each key to its current value and revisions. `BTree` implements it in memory, and
- * documents its methods. `LayeredVersions` implements it on disk.
- */
+/** An ordered map from each key to its current version: `BTree` in memory, or `LayeredVersions` on disk. */
 export interface VersionMap {
   readonly size: number
   /** Reads a key. Returns `undefined` if it does not exist. */
@@ -22,10 +19,7 @@ export interface VersionMap {
   count(from: ByteString, end: ByteString | null): number
   /** Returns up to `limit` keys with `from <= key < end`. */
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[]
-  /**
-   * Visits the entries with `from <= key < end` in ascending order, until `visit` returns false. `visit` must
-   * not modify the map.
-   */
+  /** Visits `from <= key < end` in ascending order, until `visit` returns false. It must not modify the map. */
   scan(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
   /** Like {@link scan}, but in descending order. */
   scanBackwards(from: ByteString, end: ByteString | null, visit: VersionVisitor): void
@@ -44,9 +38,6 @@ export interface VersionHolder {
   versions: VersionMap
   /** The size of the current versions in bytes, as counted for the quota. */
   readonly versionBytes: number
-  /**
-   * The peak size of the versions while loading. It can exceed `versionBytes` if the snapshot's history has
-   * deletions.
-   */
+  /** The peak size of the versions while loading. It exceeds `versionBytes` if the history has deletions. */
   readonly peakBytes?: number
 }

@@ -1,21 +1,19 @@
-/**
- * A client's transaction with room for the largest request of etcd or ZooKeeper, and with sequence numbers that are drawn when it is applied. Unlike a bulk
- * transaction, it has a session and replies, and every replica validates it.
- */
+// A wide transaction has room for the largest request of etcd or ZooKeeper, and may draw sequence numbers when it is
+// applied. Unlike a bulk transaction, it has a session and replies, and every replica validates it.
 import { type ByteString, bytesFromText } from '../base/bytes.ts'
 import { objectFromBytes } from '../base/json-bytes.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { KeyRange, KeyValue } from '../contracts/store.ts'
 import type { TxnKeys, TxnMutation } from './txn.ts'
 
-/** With the encoding of each entry, it stays within one frame of the transport. */
+/** With its encoding, a transaction within these limits fits in one frame of the transport. */
 export const wideLimits = {
   valueBytesMax: 4 * 1024 * 1024,
   txnOperationsMax: 192 * 1024,
   txnBytesMax: 13 * 1024 * 1024,
 } as const
 
-/** The value of a counter's key. `at` is the version of the key that it was made for. Each later version with the same value counts one more. */
+/** A counter's stored value, as of the key's version `at`. Each later version with this value counts one more. */
 export interface Counter {
   readonly cversion: number
   readonly next: number
@@ -37,13 +35,14 @@ export interface Numbering {
 }
 
 const digits = 10
+const closingBrace = 0x7d
 const counterLabels = ['{"cversion":', ',"next":', ',"at":']
 
 export function encodeCounter(cversion: number, next: number, at: number): Uint8Array {
   return bytesFromText(`{"cversion":${cversion},"next":${next},"at":${at}}`)
 }
 
-/** Reads what {@link encodeCounter} writes. Every replica does so twice for each new child, and `JSON.parse` is several times slower. */
+/** Parses what {@link encodeCounter} writes. It runs twice for each new child, and `JSON.parse` is far slower. */
 function plainCounter(value: Uint8Array): Counter | undefined {
   const numbers: number[] = []
   let at = 0
@@ -56,7 +55,7 @@ function plainCounter(value: Uint8Array): Counter | undefined {
     numbers.push(number)
   }
   const [cversion = 0, next = 0, madeFor = 0] = numbers
-  return at === value.length - 1 && value[at] === 125 && madeFor > 0
+  return at === value.length - 1 && value[at] === closingBrace && madeFor > 0
     ? { cversion, next, at: madeFor }
     : undefined
 }
@@ -65,7 +64,7 @@ function isDigit(code: number): boolean {
   return code >= 48 && code <= 57
 }
 
-/** Where the last ten digits of a key begin; -1 if its last digits are fewer. */
+/** Returns where the last ten digits of a key begin, or -1 if it has fewer. */
 function numberAt(key: ByteString): number {
   let end = key.length
   while (end > 0 && !isDigit(key.charCodeAt(end - 1))) end--
@@ -90,7 +89,7 @@ export function countOf(kv: KeyValue | undefined): number {
   return kv === undefined || at === undefined ? next : next + kv.version - at
 }
 
-/** Also for a path. */
+/** Adds `by` to the sequence number in a key or path. */
 export function renumbered(key: ByteString, by: number): ByteString {
   const at = numberAt(key)
   if (at < 0) return key
@@ -98,13 +97,13 @@ export function renumbered(key: ByteString, by: number): ByteString {
   return key.slice(0, at) + String(number).padStart(digits, '0') + key.slice(at + digits)
 }
 
-/** Holds every key that a numbered one can become. */
+/** Returns a range that contains every key that a numbered one can become. */
 export function numberedRange(key: ByteString): KeyRange {
   const stem = key.slice(0, Math.max(0, numberAt(key)))
   return { key: `${stem}0`, end: `${stem}:` }
 }
 
-/** Throws `invalid-argument`. The lists must be valid. */
+/** Checks the numberings of an otherwise valid transaction. Throws `invalid-argument`. */
 export function validateNumberings(txn: TxnMutation): void {
   const taken = new Set<number>()
   const take = (list: 'compare' | 'then', index: number, isFit: boolean): void => {
@@ -127,7 +126,7 @@ export function validateNumberings(txn: TxnMutation): void {
   }
 }
 
-/** The valid transaction with the numbers that its counters give now. Throws `corrupt`. */
+/** Returns the transaction with the numbers that its counters give now. Throws `corrupt`. */
 export function withNumbers(txn: TxnMutation, keys: Pick<TxnKeys, 'get'>): TxnMutation {
   const compare = [...txn.compare]
   const then = [...txn.then]

@@ -15,10 +15,8 @@ import { isErrorJson } from './reply-codec.ts'
 import type { StoreReply } from './types.ts'
 
 /**
- * Replies and reads as tuples of plain values, for a self-describing format (MessagePack): numbers, strings, booleans, null, arrays, and `Uint8Array`s for values. Byte
- * strings stay strings: their characters are at most U+00FF, which UTF-8 carries exactly. Commands have a form of their own (`codec.ts`).
- *
- * Each `decode` checks all of what it is given, and throws `corrupt`, naming the place, when it is not what the `encode` of the same name makes.
+ * Encodes the store's reads and replies as tuples of plain values, for MessagePack. Commands are in `codec.ts`. Byte
+ * strings stay strings, since UTF-8 carries them exactly. Each decoder validates its input, and throws `corrupt`.
  */
 export type Wire =
   | null
@@ -42,14 +40,14 @@ export function encodeRangeRequest(request: RangeRequest): Wire {
 
 export function decodeRangeRequest(wire: unknown): RangeRequest {
   const [key, kind, end, limit, flags, revision] = tuple(wire, 6, 'a range request')
-  const set = uint(flags, 'flags')
-  if (set > 7) throw malformed('flags', flags)
+  const bits = uint(flags, 'flags')
+  if (bits > 7) throw malformed('flags', flags)
   return {
     ...decodeKeyRange(key, kind, end),
     ...(uint(limit, 'limit') === 0 ? {} : { limit: limit as number }),
-    ...((set & 1) !== 0 ? { order: 'descending' as const } : {}),
-    ...((set & 2) !== 0 ? { keysOnly: true } : {}),
-    ...((set & 4) !== 0 ? { countOnly: true } : {}),
+    ...((bits & 1) !== 0 ? { order: 'descending' as const } : {}),
+    ...((bits & 2) !== 0 ? { keysOnly: true } : {}),
+    ...((bits & 4) !== 0 ? { countOnly: true } : {}),
     ...(uint(revision, 'revision') === 0 ? {} : { revision: revision as number }),
   }
 }
@@ -68,7 +66,7 @@ export function decodeRangeReply(wire: unknown): RangeReply {
   }
 }
 
-/** `[type, ...fields]` */
+/** Encodes a reply as `[type, ...fields]`. */
 export function encodeStoreReply(reply: StoreReply): Wire {
   if (!reply.ok) return ['error', { ...reply.error }]
   if (reply.type === 'txn') {
@@ -153,7 +151,7 @@ export function decodeWatchBatch(wire: unknown): WatchBatch {
   }
 }
 
-/** A reason that only a later release knows is passed over. */
+/** Ignores a reason that only a later release knows. */
 function decodeReason(wire: unknown): { reason?: 'slow' | 'compacted' } {
   return wire === 'slow' || wire === 'compacted' ? { reason: wire } : {}
 }
@@ -245,7 +243,7 @@ function decodeTxnReply(revision: unknown, succeeded: unknown, replies: unknown)
   }
 }
 
-/** 0: one key. 1: to the end of the key space. 2: to `end`. */
+/** The middle value is 0 for one key, 1 for an open end, or 2 if `end` applies. */
 function encodeKeyRange(range: RangeRequest): [string, number, string] {
   if (range.end === undefined) return [range.key, 0, '']
   return range.end === null ? [range.key, 1, ''] : [range.key, 2, range.end]
@@ -313,7 +311,8 @@ function tuple(value: unknown, length: number, what: string): readonly unknown[]
 }
 
 export function malformed(what: string, value: unknown): AlthingError {
-  const given = value === null ? 'null' : Array.isArray(value) ? `an array of ${value.length}` : typeof value
+  const type = value === null ? 'null' : typeof value
+  const given = Array.isArray(value) ? `an array of ${value.length}` : type
   return new AlthingError(
     'corrupt',
     `a network message is malformed: it has ${given} where ${what} was expected`,

@@ -4,7 +4,7 @@ import type { World } from '../contracts/world.ts'
 
 export const loopbackAddress = '127.0.0.1:0'
 
-/** A free port on the local address that leads to `hosts`, or on loopback. `option` names the setting that overrides it. */
+/** Returns a listen address that can reach `hosts`, or else loopback. `option` names the setting that overrides it. */
 export async function defaultPeerAddress(
   { network, logger }: Pick<World, 'network' | 'logger'>,
   hosts: readonly string[] | undefined,
@@ -22,7 +22,7 @@ export async function defaultPeerAddress(
   return loopbackAddress
 }
 
-/** What to do about a peer that cannot be reached. */
+/** Words the advice for a peer that cannot be reached. */
 export function unreachableAdvice(address: string, option: string): string {
   return isLoopback(address)
     ? `it listens on loopback, so if it runs on another machine, set ${option} there`

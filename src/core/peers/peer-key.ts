@@ -8,7 +8,7 @@ export function peerKeyOf(purpose: string, secret: string): PeerKey {
   return { id: derive('id').digest('hex').slice(0, 24), bytes: derive('key').digest() }
 }
 
-/** A key for each line of a user's secret, so that it can be rotated. Throws `invalid-argument`. */
+/** Derives a key from each line of a user's secret, so that it can be rotated. Throws `invalid-argument`. */
 export function peerKeysOf(purpose: string, secrets: string): PeerKey[] {
   return secretsLongEnough(secrets).map((secret) => peerKeyOf(purpose, secret))
 }

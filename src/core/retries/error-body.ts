@@ -1,4 +1,5 @@
-// What a provider says in the body of an error. SDKs keep it in a field, or pass it on as it is in mid-stream.
+// Reads a provider's status, retry delay and account problems from the body of an error. SDKs keep that body in a
+// field, or throw it as it is in the middle of a stream.
 import { isError } from '../base/any-realm.ts'
 import {
   type HttpFailure,
@@ -10,14 +11,14 @@ import {
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A stored error has these fields too, so its copy gets the same verdict. */
+/** A stored error keeps these fields, so it is classified the same way after a replay. */
 export interface ReportedFailure extends Partial<HttpFailure> {
-  /** The account needs an operator, whatever the status says. */
+  /** Set if the account needs an operator, whatever the status says. */
   readonly lacks?: 'credit' | 'credentials'
 }
 
-/** Messages count only by their start, since a provider may quote the user's text later on. */
-const signs = {
+/** The signs of an account problem. Messages match only at their start, since they may quote the user's text. */
+const accountSigns = {
   credit: {
     codes: /^(insufficient_quota|billing_(error|not_active|hard_limit_reached)|BILLING_DISABLED)$/,
     message:
@@ -28,15 +29,15 @@ const signs = {
     message: /^(API key (expired|not valid)|Incorrect API key provided)/,
   },
 }
-/** Shops and payment services say these too, about a customer. */
+/** Shops and payment services use these too, about a customer. So they count only from a model's SDK. */
 const commonSigns = /^(billing_error|authentication_error|Insufficient )/
-/** DynamoDB cancels a transaction with a 400, and gives a reason for each item. These pass by themselves. */
-const passingReasons = /^(None|TransactionConflict|ThrottlingError|ProvisionedThroughputExceeded)$/
+/** DynamoDB cancels a transaction with a 400 and a reason for each item. These reasons are temporary. */
+const temporaryReasons = /^(None|TransactionConflict|ThrottlingError|ProvisionedThroughputExceeded)$/
 const sdkNames = /^(AI_|Gateway\w+Error)/
 const maxBodyChars = 16_384
 const maxParts = 16
 
-/** The status, delay and cause that an error reports in its fields or its body. It does not look at causes. */
+/** Returns the failure that an error reports in its fields or its body. It ignores the error's causes. */
 export function reportedFailureOf(error: object): ReportedFailure {
   const http = httpFailureOf(error)
   // The body of a successful response is data.
@@ -47,9 +48,9 @@ export function reportedFailureOf(error: object): ReportedFailure {
   const status = http?.status ?? bodies.map(statusOf).find(Boolean)
   const isOfModel = isOfModelSdk(error) || !isError(error)
   const delayMs = http?.retryAfterMs ?? parts.map(delayMsOf).find((ms) => ms > 0)
-  const lacks = lackIn(parts, status, isOfModel)
+  const lacks = accountProblemIn(parts, status, isOfModel)
   return {
-    // A body that parses is the service's own.
+    // A body that parses comes from the service itself, and not from a proxy.
     ...(routeStatuses.includes(status) && (http === undefined || parts.length > 1) && { isRetryable: false }),
     ...http,
     ...(status !== undefined && { status }),
@@ -59,7 +60,7 @@ export function reportedFailureOf(error: object): ReportedFailure {
   }
 }
 
-/** The error itself, and then the objects that its body nests. */
+/** Returns the error itself, followed by the objects nested in its body. */
 function partsOf(error: Fields): Fields[] {
   const parts = [error]
   const add = (inner: unknown): void => {
@@ -96,13 +97,13 @@ function delayMsOf({ retryAfterMs, retryDelay, retry_after, retryAfterSeconds }:
   return Number(retryAfterMs) || Number(seconds ?? retry_after ?? retryAfterSeconds) * 1_000
 }
 
-/** The AI SDK names its errors, and those of OpenAI's and Anthropic's clients have a request's id beside the body. */
+/** Recognises the AI SDK by its error names, and OpenAI's and Anthropic's clients by a request id and a body. */
 function isOfModelSdk(error: object): boolean {
   const hasId = 'requestID' in error || 'request_id' in error
   return 'lacks' in error || sdkNames.test(String((error as Fields)['name'])) || (hasId && 'error' in error)
 }
 
-function lackIn(
+function accountProblemIn(
   parts: readonly Fields[],
   status: number | undefined,
   isOfModel: boolean,
@@ -113,16 +114,16 @@ function lackIn(
   if (status === 402 && sdkNames.test(String(name))) return 'credit'
   const matches = (pattern: RegExp, value: unknown) =>
     typeof value === 'string' && pattern.test(value) && (isOfModel || !commonSigns.test(value))
-  return (['credit', 'credentials'] as const).find((lack) =>
+  return (['credit', 'credentials'] as const).find((problem) =>
     parts.some(
       ({ code, type, reason, message }) =>
-        [code, type, reason].some((each) => matches(signs[lack].codes, each)) ||
-        (status !== undefined && status !== 402 && matches(signs[lack].message, message)),
+        [code, type, reason].some((each) => matches(accountSigns[problem].codes, each)) ||
+        (status !== undefined && status !== 402 && matches(accountSigns[problem].message, message)),
     ),
   )
 }
 
 function isContended({ CancellationReasons: reasons }: { readonly CancellationReasons?: unknown }): boolean {
   const codes = Array.isArray(reasons) ? reasons.map((reason?: Fields) => String(reason?.['Code'])) : []
-  return codes.some((code) => code !== 'None') && codes.every((code) => passingReasons.test(code))
+  return codes.some((code) => code !== 'None') && codes.every((code) => temporaryReasons.test(code))
 }

@@ -15,7 +15,7 @@ export type FailureKind = 'rate-limit' | 'outage' | 'credit' | 'credentials' | '
 
 const maxWrappers = 4
 
-/** Also reads a stored copy, and the `failed` error of a step or run. */
+/** Classifies a failure. It also reads a stored error, and the `failed` error of a step or run. */
 export function failureKind(failure: unknown, depth = 0): FailureKind {
   if (isAlthingError(failure, 'failed') && depth < maxWrappers)
     return failureKind(causeOf(failure), depth + 1)

@@ -1,11 +1,11 @@
-// Where HTTP clients and SDKs put a response's status and headers, in what they throw and in what they return.
+// Reads the status and retry advice from what HTTP clients and SDKs throw or return.
 import { isAlthingError } from '../contracts/errors.ts'
 import { retryAfterMsOf } from '../contracts/retry-after.ts'
 
 /** The `headers` of a response: those of `fetch`, or a plain object. */
 export type ResponseHeaders = { get(name: string): string | null } | Readonly<Record<string, unknown>>
 
-/** A stored error has these fields too, so its copy gets the same verdict. */
+/** A stored error keeps these fields, so it is classified the same way after a replay. */
 export interface HttpFailure {
   readonly status: number
   /** Set if the server or its SDK has said whether to try again. */
@@ -25,11 +25,11 @@ interface Carrier extends Partial<HttpFailure> {
   readonly $retryable?: unknown
 }
 
-/** The server is down or busy, whatever the request. */
+/** These statuses mean that the server is down or busy, whatever the request. */
 export const busyStatuses: readonly unknown[] = [429, 502, 503, 504]
-/** A proxy gives these for every path while its service is being deployed, and so does a service that lacks a route yet. */
+/** These may be temporary: a proxy returns them during a deploy, and so does a service that lacks a new route. */
 export const routeStatuses: readonly unknown[] = [404, 405, 421]
-/** Another server's mistake must not stop work for longer. */
+/** The cap on `Retry-After`, so that another server's mistake cannot stop work for longer. */
 export const maxRetryAfterMs = 86_400_000
 
 /** The status in the usual fields of an error or a response. */
@@ -38,19 +38,27 @@ export function statusIn(value: unknown): number | undefined {
   return [status, statusCode, response?.status, response?.statusCode].find((each) => typeof each === 'number')
 }
 
-/** The error status that this error or response reports. It does not look at causes. */
+/** Returns the error status that this error or response reports. It ignores causes. */
 export function httpFailureOf(value: object): HttpFailure | undefined {
-  const own = value as Carrier
-  const call = isAlthingError(value) && value.details?.['service'] !== undefined ? value.details : undefined
-  const status = call?.['status'] ?? statusIn(value) ?? own.$metadata?.httpStatusCode
+  const carrier = value as Carrier
+  const serviceCall =
+    isAlthingError(value) && value.details?.['service'] !== undefined ? value.details : undefined
+  const status = serviceCall?.['status'] ?? statusIn(value) ?? carrier.$metadata?.httpStatusCode
   if (typeof status !== 'number' || !(status >= 400 && status < 1_000)) return undefined
-  const headers = own.response?.headers ?? own.responseHeaders ?? own.$response?.headers ?? own.headers ?? {}
-  const said = headerIn(headers, 'x-should-retry') || headerIn(headers, 'stripe-should-retry')
-  const advice = /^(true|false)$/.test(said) ? said === 'true' : own.$retryable ? true : own.isRetryable
-  const isOwnAnswer = routeStatuses.includes(status) && (call !== undefined || isOfService(own, headers))
-  const isRetryable = advice ?? (isOwnAnswer ? false : undefined)
-  const toldMs = Number(headerIn(headers, 'retry-after-ms')) || retryAfterMsIn(headers)
-  const ms = toldMs || Number(own.retryAfterMs) || retryAfterMsOf(value)
+  const headers =
+    carrier.response?.headers ??
+    carrier.responseHeaders ??
+    carrier.$response?.headers ??
+    carrier.headers ??
+    {}
+  const shouldRetry = headerIn(headers, 'x-should-retry') || headerIn(headers, 'stripe-should-retry')
+  const sdkAdvice = carrier.$retryable ? true : carrier.isRetryable
+  const advice = /^(true|false)$/.test(shouldRetry) ? shouldRetry === 'true' : sdkAdvice
+  const isServiceAnswer =
+    routeStatuses.includes(status) && (serviceCall !== undefined || isOfService(carrier, headers))
+  const isRetryable = advice ?? (isServiceAnswer ? false : undefined)
+  const headerMs = Number(headerIn(headers, 'retry-after-ms')) || retryAfterMsIn(headers)
+  const ms = headerMs || Number(carrier.retryAfterMs) || retryAfterMsOf(value)
   return {
     status,
     ...(typeof isRetryable === 'boolean' && { isRetryable }),
@@ -58,7 +66,7 @@ export function httpFailureOf(value: object): HttpFailure | undefined {
   }
 }
 
-/** A service explains itself in JSON or XML, or by a code. Those of axios and got only repeat the status. */
+/** Whether the service answered, not a proxy: with JSON, XML or a code. Axios's and got's codes do not count. */
 function isOfService({ code, $metadata }: Carrier, headers: ResponseHeaders): boolean {
   const hasCode = typeof code === 'string' && !code.startsWith('ERR_')
   return hasCode || $metadata !== undefined || /json|xml/i.test(headerIn(headers, 'content-type'))
@@ -72,7 +80,7 @@ export function isClientResponse(result: unknown): result is object {
   return 'trailers' in result || isAxios || typeof Reflect.get(result, 'text') === 'function'
 }
 
-/** An unread body would keep its connection. */
+/** Discards a response's body, since an unread one would keep its connection. */
 export function discardBody(response: object): void {
   type Body = Partial<Record<'cancel' | 'dump', () => Promise<unknown>> & { resume(): unknown }>
   const stream: Body = (response as { readonly body?: Body | null }).body ?? response
@@ -83,7 +91,7 @@ export function discardBody(response: object): void {
 
 export function retryAfterMsIn(headers: ResponseHeaders): number | undefined {
   const text = headerIn(headers, 'retry-after')
-  // A date counts from the response's own, since the two clocks may differ.
+  // A date counts from the response's own `Date`, since the two clocks may differ.
   const ms = /^\d+(\.\d+)?$/.test(text)
     ? Number(text) * 1_000
     : Date.parse(text) - Date.parse(headerIn(headers, 'date'))

@@ -1,4 +1,5 @@
-// The one rule for failed user code in every block (docs/reference/retries.md, docs/decisions/0184-one-rule-for-failures.md).
+// Classifies a failure of user code as final, temporary or in need of an operator. Every block uses this one rule
+// (docs/reference/retries.md, docs/decisions/0184-one-rule-for-failures.md).
 import { isAlthingError } from '../contracts/errors.ts'
 import { type ReportedFailure, reportedFailureOf } from './error-body.ts'
 import {
@@ -14,22 +15,23 @@ import { causeOf, classNameOf } from './stored-error.ts'
 
 export interface Verdict extends ReportedFailure {
   /**
-   * - `repair`: attempts will fail until an operator fixes something, such as an API key.
-   * - `doubt`: it is a refusal, but may be a proxy's instead of the service's. It must not end work.
+   * `repair`: attempts will fail until an operator fixes something, such as an API key. `doubt`: a refusal that may
+   * come from a proxy instead of the service, so it must not end the work.
    */
   readonly action: 'fail' | 'retry' | 'repair' | 'doubt'
-  /** The receiver is down or busy, so the failure says nothing about the request. */
+  /** True if the receiver is down or busy, so that the failure says nothing about the request. */
   readonly isOutage: boolean
-  /** The receiver asks for fewer calls. */
+  /** True if the receiver asks for fewer calls. */
   readonly isThrottled?: true
 }
 
+/** An error in a chain of causes. */
 type Link = Readonly<Record<string, unknown>>
 
 const maxCauses = 4
 const statuses = { repair: [401, 403, 407], retry: [408, 409, 425, 429] }
 /** Names and codes of errors that come with no status, or with a misleading one. AWS throttles with 400. */
-const names = {
+const errorNames = {
   repair:
     /insufficient_quota|ExpiredToken|UnrecognizedClient|AccessDenied|CredentialsProviderError|Load(APIKey|Setting)Error|CERT_HAS_EXPIRED/,
   throttled: /Throttl|TooManyRequests|SlowDown|(Request|Bandwidth)LimitExceeded|ThroughputExceeded/,
@@ -44,7 +46,7 @@ const networkCodes =
 const lostConnection =
   /(connection|channel|socket|client) (is |was )?(closed|closing|ended|lost|refused|terminated|offline)|closed connection|no responders|stream isn't writeable/i
 
-/** Judges what user code threw, or the response that it returned. An unknown error is retried. Never throws, even if a getter does. */
+/** Classifies what user code threw or returned. An unknown error is retried. Never throws, even if a getter does. */
 export function judgeFailure(failure: unknown): Verdict {
   return judgeFrom(failure, 0)
 }
@@ -61,19 +63,19 @@ function judgeFrom(failure: unknown, firstDepth: number): Verdict {
     // A gateway's error has a status of its own, and the provider's headers and body in its cause.
     const retryAfterMs = reports.find((report) => report.retryAfterMs !== undefined)?.retryAfterMs
     const lacks = reports.find((report) => report.lacks !== undefined)?.lacks
-    const found = { ...(retryAfterMs && { retryAfterMs }), ...(lacks && { lacks }), isOutage }
+    const reported = { ...(retryAfterMs && { retryAfterMs }), ...(lacks && { lacks }), isOutage }
     for (const [index, link] of links.entries()) {
-      const report = { ...reports[index], ...found }
+      const report = { ...reports[index], ...reported }
       const { status } = report
       const label = `${String(classNameOf(link))} ${String(link['code'])}`
-      if (names.repair.test(label) || reports[index]?.lacks) return { ...report, action: 'repair' }
+      if (errorNames.repair.test(label) || reports[index]?.lacks) return { ...report, action: 'repair' }
       if (status !== undefined) {
         const action = lacks === undefined ? actionFor({ ...report, status }, label) : 'repair'
-        const isThrottled = action === 'retry' && (status === 429 || names.throttled.test(label))
+        const isThrottled = action === 'retry' && (status === 429 || errorNames.throttled.test(label))
         return { ...report, action, ...(isThrottled && { isThrottled }) }
       }
       if (isRefusedBySdk(link, label) && !isOutage) return { action: 'fail', isOutage }
-      // Its cause ended other work, such as a job that this code has awaited.
+      // The causes of an Althing error belong to other work, such as a job that this code has awaited.
       if (isAlthingError(link)) {
         // If that work was refused for good, another attempt gets the same answer.
         const depth = firstDepth + index + 1
@@ -81,21 +83,23 @@ function judgeFrom(failure: unknown, firstDepth: number): Verdict {
         return { action: isRefused ? 'fail' : 'retry', isOutage }
       }
     }
-    return { ...found, action: 'retry' }
+    return { ...reported, action: 'retry' }
   } catch {
     return { action: 'retry', isOutage: false }
   }
 }
 
-/** The AI SDK reports these without a status. An answer that breaks off or does not parse is not among them. */
+/** Recognises an invalid request, which the AI SDK reports without a status. A broken answer does not count. */
 function isRefusedBySdk(error: Link, label: string): boolean {
-  return names.invalid.test(label) || (label.startsWith('AI_StreamProviderError') && !error['isRetryable'])
+  return (
+    errorNames.invalid.test(label) || (label.startsWith('AI_StreamProviderError') && !error['isRetryable'])
+  )
 }
 
-/** What an error asks of the retry policy. The user's own `reject` or `retryAfter` wins. */
+/** Returns an error's hint for the retry policy. The user's own `reject` or `retryAfter` wins. */
 export function retryHintFor(error: unknown): RetryHint {
-  const own = retryHintOf(error)
-  if (Object.keys(own).length > 0) return own
+  const userHint = retryHintOf(error)
+  if (Object.keys(userHint).length > 0) return userHint
   const { action, retryAfterMs } = judgeFailure(error)
   if (action === 'fail') return { reason: 'rejected' }
   return {
@@ -105,7 +109,7 @@ export function retryHintFor(error: unknown): RetryHint {
   }
 }
 
-/** `fetch` resolves on any status, so code that returns it would count an outage or a refusal as done. */
+/** Returns an error for a failed HTTP response. `fetch` resolves on any status, which would count as success. */
 export function responseError(result: unknown): Error | undefined {
   const http = isClientResponse(result) ? httpFailureOf(result) : undefined
   if (http === undefined) return undefined
@@ -113,11 +117,8 @@ export function responseError(result: unknown): Error | undefined {
   const error = Object.assign(new Error(`the HTTP response has status ${http.status}`), http)
   // The code has run to its end and the server has said no, so a step has nothing to undo.
   const action = http.status < 500 ? judgeFailure(error).action : undefined
-  return action === 'fail'
-    ? reject(error)
-    : action === 'doubt'
-      ? withRetryHint(error, retryHintFor(error))
-      : error
+  if (action === 'fail') return reject(error)
+  return action === 'doubt' ? withRetryHint(error, retryHintFor(error)) : error
 }
 
 /** Returns the result of user code, or throws if it is a failed HTTP response. */
@@ -131,9 +132,12 @@ function actionFor({ status, isRetryable }: HttpFailure, label: string): Verdict
   // Servers and SDKs advise against retrying these, since they cannot wait for an operator.
   if (statuses.repair.includes(status)) return 'repair'
   if (isRetryable === undefined && routeStatuses.includes(status)) return 'doubt'
-  const mayPass =
-    status >= 500 || statuses.retry.includes(status) || names.busy.test(label) || names.retry.test(label)
-  return (isRetryable ?? mayPass) ? 'retry' : 'fail'
+  const isTemporary =
+    status >= 500 ||
+    statuses.retry.includes(status) ||
+    errorNames.busy.test(label) ||
+    errorNames.retry.test(label)
+  return (isRetryable ?? isTemporary) ? 'retry' : 'fail'
 }
 
 function showsOutage(error: unknown, depth: number): boolean {
@@ -144,7 +148,7 @@ function showsOutage(error: unknown, depth: number): boolean {
     (retriable ?? retryable) === true ||
     networkCodes.test(`${String(code)} ${String(message)}`) ||
     lostConnection.test(String(message)) ||
-    names.busy.test(String(classNameOf(error))) ||
+    errorNames.busy.test(String(classNameOf(error))) ||
     busyStatuses.includes(httpFailureOf(error)?.status) ||
     [causeOf(error), errors].flat().some((inner) => showsOutage(inner, depth + 1))
   )

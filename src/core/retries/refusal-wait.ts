@@ -1,4 +1,5 @@
-// Work that a resilience policy refuses has not failed: it waits (docs/decisions/0149-refused-work-waits.md).
+// Work that a resilience policy refuses has not failed, so it waits without using an attempt
+// (docs/decisions/0149-refused-work-waits.md).
 import { isAlthingError } from '../contracts/errors.ts'
 import { retryAfterMsOf } from '../contracts/retry-after.ts'
 import type { World } from '../contracts/world.ts'
@@ -11,13 +12,13 @@ export interface Refusal {
 }
 
 export interface RefusedWork {
-  /** The most attempts that the work may have. Work that may run only once does not wait, since it would run again. */
+  /** The work's limit on attempts. With a limit of 1 it does not wait, since it would then run twice. */
   readonly maxAttempts: number
   /** From the work's earlier {@link RefusalWait}, if it had one. */
   readonly refusedSinceMs: number | undefined
 }
 
-/** A wish for `decideRetry`. */
+/** A hint for `decideRetry`. */
 export interface RefusalWait extends RetryHint {
   readonly delayMs: number
   readonly isUncounted: true
@@ -31,11 +32,11 @@ const spread = { minMs: 1_000, maxMs: 300_000 }
 const refusers: readonly unknown[] = ['breaker', 'limit', 'bulkhead', 'level', 'operator']
 const maxCauses = 3
 
-/** The refusal that `error` is or was caused by, unless the user's `reject` or `retryAfter` has decided about it. */
+/** Returns the refusal behind an error, unless the user's `reject` or `retryAfter` has already decided. */
 export function refusalIn(error: unknown, depth = 0): Refusal | undefined {
   if (depth > maxCauses || Object.keys(retryHintOf(error)).length > 0) return undefined
   const isBusy = isAlthingError(error, 'overloaded') || isAlthingError(error, 'unavailable')
-  // Each further attempt repeats a call, so their number must stay bounded.
+  // The attempt has already made calls, which each retry would repeat. So its retries must stay bounded.
   if (isBusy && error.details?.['isMidway'] === true) return undefined
   const by = isBusy ? error.details?.['by'] : undefined
   if (refusers.includes(by)) return { by: by as string, retryAfterMs: retryAfterMsOf(error) }
@@ -43,8 +44,8 @@ export function refusalIn(error: unknown, depth = 0): Refusal | undefined {
 }
 
 /**
- * How long refused work waits, or `undefined` if this counts as a failure. A random part grows with the time
- * already waited, so a backlog neither returns at once nor spins against a limit.
+ * Returns how long refused work waits, or `undefined` if this counts as a failure. The jitter grows with the time
+ * already waited, so that a backlog neither returns at once nor spins against a limit.
  */
 export function refusalWait(
   { clock, random }: { readonly clock: { wallMs(): number }; readonly random: { float(): number } },
@@ -63,7 +64,7 @@ export function refusalWait(
 
 const logEveryMs = 60_000
 
-/** Logs the waits of one queue, workflow or the like. A whole backlog may be refused, so it writes one line a minute. */
+/** Logs the waits of one queue or workflow, at most once a minute, since a whole backlog may be refused. */
 export class RefusalLog {
   readonly #world: Pick<World, 'clock' | 'logger'>
   #loggedAtMs = -Infinity

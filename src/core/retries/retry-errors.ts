@@ -12,7 +12,7 @@ export interface RetryHint {
   readonly minDelayMs?: number | undefined
   /** Set if only an operator can fix the cause. */
   readonly needsRepair?: true | undefined
-  /** Set for a refusal that may be trouble. It is retried, but a workflow may catch it at once. */
+  /** Set for a refusal that may be temporary. It is retried, but a workflow may catch it at once. */
   readonly isDoubtful?: true | undefined
   readonly isUncounted?: boolean | undefined
   readonly hold?: 'queue' | 'key' | undefined
@@ -20,7 +20,8 @@ export interface RetryHint {
   readonly refusedSinceMs?: number | undefined
 }
 
-const wishes = new WeakMap<object, RetryHint>()
+/** Hints are kept outside the errors, which belong to the user. */
+const hints = new WeakMap<object, RetryHint>()
 
 /**
  * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
@@ -75,27 +76,24 @@ function delayMsOf(delay: Duration | ResponseHeaders): number | undefined {
   return isHeaders(delay) ? retryAfterMsIn(delay) : durationArgument('delay', delay)
 }
 
-/** Headers have text, so `{ minutes: 5 }` is refused as a duration. */
+/** Headers have string values, so `{ minutes: 5 }` is refused as a duration. */
 function isHeaders(delay: Duration | ResponseHeaders): delay is ResponseHeaders {
   if (typeof delay !== 'object' || delay === null || Array.isArray(delay)) return false
   return typeof delay.get === 'function' || Object.values(delay).some((value) => typeof value === 'string')
 }
 
-/**
- * For an error from checking data that every attempt would offer again. If it is too large or invalid, the
- * work ends. Not for data that the user's code may produce differently next time.
- */
+/** Makes a `too-large` or `invalid-argument` error final. Use it only for data that no retry would change. */
 export function finalIfRefused<Thrown>(error: Thrown): Thrown {
   if (isAlthingError(error, 'too-large') || isAlthingError(error, 'invalid-argument')) reject(error)
   return error
 }
 
 export function retryHintOf(error: unknown): RetryHint {
-  return wishes.get(error as object) ?? {}
+  return hints.get(error as object) ?? {}
 }
 
 export function withRetryHint(reason: string | Error, hint: RetryHint): Error {
   const error = typeof reason === 'string' ? new Error(reason) : reason
-  wishes.set(error, hint)
+  hints.set(error, hint)
   return error
 }

@@ -1,4 +1,4 @@
-// When failed user code runs again: jobs, steps, actors, tasks, cron runs and relays. Each block brings its defaults.
+// Decides when failed user code runs again: jobs, steps, actors, tasks, cron runs and relays. Each has its defaults.
 import { type BackoffRange, backoffMs, doubledMs } from '../base/backoff.ts'
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
@@ -15,7 +15,7 @@ export interface BackoffOption {
 }
 
 export interface RetryPolicy {
-  /** Including the first. */
+  /** The maximum number of attempts, including the first. */
   readonly attempts: number
   readonly backoff: BackoffRange
 }
@@ -46,7 +46,7 @@ export function backoffRange(given: BackoffOption, defaults: BackoffRange, field
   return { minMs, maxMs: Math.max(minMs, maxMs) }
 }
 
-/** Decides on a failure that follows `earlier` counted ones. */
+/** Decides whether and when to retry, after `earlier` counted failures and this one. */
 export function decideRetry(
   { attempts: maxAttempts, backoff }: RetryPolicy,
   earlier: number,

@@ -1,17 +1,18 @@
-// Lets a rate limit see that it has already passed a call of this attempt. To refuse the next would repeat that one.
+// Tracks the current attempt, so that a rate limit can see that it has already let one of its calls pass. Refusing
+// the next call would make the retry repeat the first.
 import { Ambient } from '../base/ambient.ts'
 
 /** One attempt of a job, step, tell, task or cron run. */
 export interface WorkAttempt {
   readonly owner: { readonly signal: AbortSignal }
-  /** The limits that have passed one of its calls. */
+  /** The limits that have let one of the attempt's calls pass. */
   readonly passed: WeakSet<object>
   isOver: boolean
 }
 
 const attempts = new Ambient<WorkAttempt>()
 
-/** Until this is called, attempts cost nothing. */
+/** Turns tracking on. Until then, attempts cost nothing. */
 export function trackAttempts(): void {
   attempts.hold()
 }

@@ -13,12 +13,12 @@ export type JsonSchema = Readonly<Record<string, JsonValue>>
 const requireHere = createRequire(import.meta.url)
 
 const maxSchemaChars = 65_536
-/** Past this product of the lengths of values and schema only the first mistake is told: each may quote a part of the schema. */
-const maxTelling = 16_000_000
+/** Above this product of value and schema lengths, only the first mistake is reported: each may quote the schema. */
+const maxReportWork = 16_000_000
 const maxMessageChars = 300
 const typeNames = ['null', 'boolean', 'object', 'array', 'number', 'integer', 'string']
 
-/** Only say that something below did not fit; what it was is said there. */
+/** Keywords whose errors only say that a nested value is invalid. The nested error has the reason. */
 const wrappers = new Set([
   'properties',
   'patternProperties',
@@ -31,7 +31,7 @@ const wrappers = new Set([
   'allOf',
 ])
 
-/** Call it at start-up. Node.js treats a package as missing for good once it has looked for it without a free file descriptor. */
+/** Call this at start-up: Node.js treats a package as missing for good after a load without free file descriptors. */
 export function preloadValidator(): void {
   try {
     validatorOf({}, true)
@@ -63,7 +63,7 @@ export class JsonSchemaCheck {
     this.#writeOnly = new Set(names)
   }
 
-  /** `writeOnly`, in JSON Schema's own words: not to be shown to readers. Such values are kept as secrets. */
+  /** Whether the schema marks this key `writeOnly`. Such values are kept as secrets. */
   isSecret(key: string): boolean {
     return this.#writeOnly.has(key)
   }
@@ -71,7 +71,7 @@ export class JsonSchemaCheck {
   issues(values: Readonly<Record<string, JsonValue>>): readonly SchemaIssue[] {
     const quick = this.#validator.validate(values)
     if (quick.valid) return []
-    const isShort = JSON.stringify(values).length * JSON.stringify(this.#schema).length <= maxTelling
+    const isShort = JSON.stringify(values).length * JSON.stringify(this.#schema).length <= maxReportWork
     const { errors } = isShort ? validatorOf(this.#schema, false).validate(values) : quick
     const leaves = errors.filter(({ keyword }) => !wrappers.has(keyword))
     return (leaves.length > 0 ? leaves : errors).map(issueOf)
@@ -79,9 +79,9 @@ export class JsonSchemaCheck {
 }
 
 function validatorOf(schema: JsonSchema, isQuick: boolean): Validator {
-  // Loaded with the first schema: most programs have none.
+  // The library is loaded with the first schema, since most applications have none.
   const library = requireHere('@cfworker/json-schema') as { readonly Validator: typeof Validator }
-  // It writes marks of its own into the schema.
+  // The library modifies the schema, so it gets a copy.
   return new library.Validator(structuredClone(schema) as Schema, '2020-12', isQuick)
 }
 
@@ -99,8 +99,8 @@ function issueOf({ instanceLocation, keyword, error }: OutputUnit): SchemaIssue 
 }
 
 /**
- * The JSON Schema to store: as given, or as a Standard Schema tells it of itself. Throws `invalid-argument` for one that this package could not check with: of unknown types, with references
- * out of itself, with patterns that can take for ever, or too large.
+ * Returns the JSON Schema to store, converting a Standard Schema. Throws `invalid-argument` if it has unknown types,
+ * external references or patterns that may hang, or is too large.
  */
 export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema {
   const given = isStandardSchema(schema) ? derived(schema) : schema
@@ -140,7 +140,7 @@ function derived(schema: StandardSchema): unknown {
   }
 }
 
-/** Keywords whose value holds names of the user's, or plain values: what is below is no keyword. */
+/** Below these keywords are the user's own names or plain values, which must not be read as keywords. */
 const nameMaps = new Set(['properties', 'patternProperties', '$defs', 'definitions', 'dependentSchemas'])
 const plainValues = new Set(['const', 'enum', 'default', 'examples', 'required', 'dependentRequired'])
 
@@ -175,7 +175,7 @@ function checkKeyword(field: string, keyword: string, value: JsonValue): void {
   if (keyword === 'pattern') checkPattern(field, value)
 }
 
-/** A JSON pointer (RFC 6901) to a part of the schema itself. */
+/** Checks that a reference is a JSON pointer (RFC 6901) to a part of the schema itself. */
 function checkReference(field: string, value: JsonValue, root: JsonSchema): void {
   const allowed = 'a reference to an existing part of the same schema (#/...)'
   if (typeof value !== 'string' || !/^#(?:\/|$)/.test(value)) throw invalidArgument(field, value, allowed)

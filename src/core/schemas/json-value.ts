@@ -5,7 +5,7 @@ import { invalidArgument } from '../contracts/errors.ts'
 
 const maxDepth = 32
 
-/** A copy of `value`. Throws `invalid-argument`, naming `field` and the place in it, for what JSON does not keep as it is. */
+/** Returns a copy of `value`. Throws `invalid-argument`, with the path, for any part that JSON would change. */
 export function jsonValue(field: string, value: unknown, depth = 0): JsonValue {
   if (depth > maxDepth) throw invalidArgument(field, '...', `at most ${maxDepth} levels deep`)
   switch (typeof value) {

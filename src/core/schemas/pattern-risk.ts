@@ -1,6 +1,6 @@
 /**
- * Whether a regular expression repeats, without a bound, a group that itself repeats or branches: matching such a one can take time exponential in the length of the text, and
- * whoever may write a schema could hold up the process that checks values with it. Refuses some harmless patterns too.
+ * Whether a regular expression repeats a group that itself repeats or branches. Matching it can take exponential
+ * time, so a schema's author could block the process. Some harmless patterns are flagged too.
  */
 export function isRiskyPattern(pattern: string): boolean {
   const groups: { isVaried: boolean }[] = []

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { textHash } from '../base/text-hash.ts'
 import type { SchemaResult, StandardSchema } from './standard-schema.ts'
 
-/** What a sender stores beside a value. */
+/** The marks that a sender stores beside a value. */
 export interface SenderMarks {
   /** True if the value is as the caller gave it, so that no schema has converted it yet. */
   readonly isInput?: true | undefined
@@ -31,13 +31,14 @@ export async function checkReceived<Data>(
   stored: unknown,
   { isInput, checkedBy }: SenderMarks,
 ): Promise<SchemaResult<Data>> {
-  // A second check would only judge what has changed since: the time, a database, or a class that JSON has dropped.
+  // A second check could only fail over what has changed since: the time, a database, or a class that JSON dropped.
   if (checkedBy === shapeOf(schema) || (isInput !== true && !keepsTypes(schema)))
     return { value: stored as Data }
   const result = await schema['~standard'].validate(stored)
   return isInput === true || result.issues !== undefined ? result : { value: stored as Data }
 }
 
+/** This and the next map are caches by the user's schemas. */
 const shapes = new WeakMap<StandardSchema, number>()
 
 /** A hash of the schema's JSON Schema, which shows no custom checks. It is 0 for every schema that has none. */
@@ -58,11 +59,11 @@ function shapeOf(schema: StandardSchema): number {
   return shapes.get(schema) as number
 }
 
-const known = new WeakMap<StandardSchema, boolean>()
+const acceptsOwnOutput = new WeakMap<StandardSchema, boolean>()
 
 /** Whether the schema's JSON Schemas show that it accepts its own output. */
 function keepsTypes(schema: StandardSchema): boolean {
-  if (!known.has(schema))
+  if (!acceptsOwnOutput.has(schema))
     try {
       const [input, output] = (['input', 'output'] as const).map((side) =>
         JSON.stringify(
@@ -70,12 +71,12 @@ function keepsTypes(schema: StandardSchema): boolean {
           withoutPresence,
         ),
       )
-      known.set(schema, input !== undefined && input === output)
+      acceptsOwnOutput.set(schema, input !== undefined && input === output)
     } catch {
       // JSON Schema cannot express a conversion.
-      known.set(schema, false)
+      acceptsOwnOutput.set(schema, false)
     }
-  return known.get(schema) === true
+  return acceptsOwnOutput.get(schema) === true
 }
 
 /** Defaults and dropped fields change only which fields are present. */

@@ -48,7 +48,7 @@ export interface StandardIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
-/** What a schema says against a value. `path` leads to it: names and indexes. */
+/** A validation error. `path` lists the names and indexes that lead to the value. */
 export interface SchemaIssue {
   readonly path: readonly string[]
   readonly message: string

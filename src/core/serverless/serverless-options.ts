@@ -17,7 +17,7 @@ export interface ServerlessOptions {
   readonly wake?: WakeHook | undefined
 }
 
-/** When `althing.work()` must have returned. Set one of the two. */
+/** The time limit of `althing.work()`. Set one of the two. */
 export interface WorkOptions {
   /** The time that the call may take, at least a second. Leave some of the function's time limit for its start. */
   readonly timeout?: Duration | undefined
@@ -28,7 +28,7 @@ export interface WorkOptions {
 export const minLengthMs = 1_000
 const maxLengthMs = 86_400_000
 
-/** The variables that each host sets. Cloud Run's services freeze too, unless they are billed by instance. */
+/** The environment variable of each serverless host. Cloud Run freezes too, unless it is billed by instance. */
 const hosts = {
   VERCEL: 'Vercel',
   AWS_LAMBDA_FUNCTION_NAME: 'AWS Lambda',
@@ -36,7 +36,7 @@ const hosts = {
   FUNCTIONS_WORKER_RUNTIME: 'Azure Functions',
 }
 
-/** `undefined` for a resident process. Throws `invalid-argument`. */
+/** Checks the `serverless` option, and returns `undefined` if it is off. Throws `invalid-argument`. */
 export function serverlessOf(given: boolean | ServerlessOptions | undefined): ServerlessOptions | undefined {
   if (given === undefined || typeof given === 'boolean') return given === true ? {} : undefined
   if (typeof given !== 'object' || given === null)
@@ -47,7 +47,7 @@ export function serverlessOf(given: boolean | ServerlessOptions | undefined): Se
   return given
 }
 
-/** For a client without the option. */
+/** Warns a client without the `serverless` option that its host may freeze it. */
 export function warnOfServerlessHost(): void {
   const [variable, host] = Object.entries(hosts).find(([name]) => process.env[name]) ?? []
   if (host === undefined) return
@@ -58,7 +58,7 @@ export function warnOfServerlessHost(): void {
   warnOnce('ALTHING_SERVERLESS', 'host', text)
 }
 
-/** The time that a call of `work()` has. Throws `invalid-argument`. */
+/** Returns the time that a call of `work()` has. Throws `invalid-argument`. */
 export function workLengthMs(clock: Clock, options: WorkOptions): number {
   assertKnownOptions(options, ['timeout', 'deadline'])
   const { timeout, deadline } = options ?? {}
@@ -66,7 +66,7 @@ export function workLengthMs(clock: Clock, options: WorkOptions): number {
     throw invalidArgument('options', options, 'either { timeout } or { deadline }')
   const lengthMs =
     timeout === undefined ? Number(deadline) - clock.wallMs() : durationArgument('timeout', timeout)
-  // A deadline may have just passed, but one from 1970 is a duration.
+  // A deadline may have just passed, but one from 1970 is a duration given by mistake.
   if (lengthMs >= (timeout === undefined ? -maxLengthMs : minLengthMs) && lengthMs <= maxLengthMs)
     return lengthMs
   throw timeout === undefined
@@ -74,5 +74,5 @@ export function workLengthMs(clock: Clock, options: WorkOptions): number {
     : invalidArgument('timeout', timeout, "from '1s' to '1d'")
 }
 
-/** In the options of `open`: a binding opens this client, so its user cannot pass `serverless`. */
+/** Marks the options of `open` as a binding's, such as BullMQ's, whose user cannot pass `serverless`. */
 export const asBinding: unique symbol = Symbol('asBinding')

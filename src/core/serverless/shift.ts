@@ -13,29 +13,32 @@ const lingerMs = 500
 /** Nothing starts in this last part of a call. */
 const shortShare = 0.2
 const retryMs = 500
-/** While work is running, the duties that have no alarm of their own still get a look this often. */
-const busyLookMs = 5_000
+/** While work is running, the workers are checked for due work at least this often. */
+const busyCheckMs = 5_000
 
 /** The last part of a call, in which running work is handed over. */
 export function reserveMs(lengthMs: number): number {
   return Math.min(2_000, Math.max(200, lengthMs / 10))
 }
 
-/** One stretch of work. It ends when nothing is due, or at the latest deadline of the calls that share it. */
+/**
+ * The period in which a serverless client's workers (its duties) run, during calls of `althing.work()`. It ends when
+ * nothing is due, or at the latest deadline of the calls that share it.
+ */
 export class Shift {
   /** Resolves with the milliseconds until more work is due, or `Infinity`. */
   readonly done: Promise<number>
-  /** On the monotonic clock. */
+  /** The deadline, on the monotonic clock. */
   endMs: number
   lengthMs: number
-  /** It can no longer be extended. */
+  /** True once the shift can no longer be extended. */
   isEnding = false
   readonly #world: ShiftWorld
   readonly #duties: ReadonlySet<Duty>
   readonly #ended = sharedAbortController()
   readonly #serving: Promise<void>[] = []
   #changes = 0
-  #rest = new AbortController()
+  #interruptPause = new AbortController()
 
   constructor(
     world: ShiftWorld,
@@ -80,12 +83,12 @@ export class Shift {
     this.endMs = Math.max(this.endMs, endMs)
     for (const duty of this.#duties) duty.wake?.()
     this.#changes += 1
-    this.#rest.abort()
+    this.#interruptPause.abort()
   }
 
   changed(): void {
     this.#changes += 1
-    if (!this.#isBusy) this.#rest.abort()
+    if (!this.#isBusy) this.#interruptPause.abort()
   }
 
   get #isBusy(): boolean {
@@ -100,29 +103,29 @@ export class Shift {
   async #work(): Promise<number> {
     while (this.#workMs > 0 && (this.#isBusy || !this.isShort)) {
       const changes = this.#changes
-      const dueMs = this.isShort ? Infinity : await this.#look()
+      const dueMs = this.isShort ? Infinity : await this.#startDueWork()
       if (!this.#isBusy && changes !== this.#changes) continue
       if (!this.#isBusy && dueMs > lingerMs) {
         this.isEnding = true
         return dueMs
       }
-      this.#rest = new AbortController()
-      const restMs = Math.min(Math.max(dueMs, this.#isBusy ? retryMs : 1), busyLookMs, this.#workMs)
-      await pause(this.#world, Math.max(0, Math.ceil(restMs)), this.#rest.signal, true)
+      this.#interruptPause = new AbortController()
+      const pauseMs = Math.min(Math.max(dueMs, this.#isBusy ? retryMs : 1), busyCheckMs, this.#workMs)
+      await pause(this.#world, Math.max(0, Math.ceil(pauseMs)), this.#interruptPause.signal, true)
     }
     this.isEnding = true
     return 0
   }
 
-  /** A failure ends the shift only if no work is running. */
-  async #look(): Promise<number> {
-    const late = new AbortController()
-    const timer = this.#world.timers.after(Math.ceil(this.#workMs), () => late.abort(), true)
+  /** Starts due work, and returns the delay until more is due. A failure ends the shift only if nothing runs. */
+  async #startDueWork(): Promise<number> {
+    const timeout = new AbortController()
+    const timer = this.#world.timers.after(Math.ceil(this.#workMs), () => timeout.abort(), true)
     try {
-      const looks = [...this.#duties].map((duty) => duty.look(this.#ended.signal))
-      return Math.min(...(await untilAborted(Promise.all(looks), late.signal)))
+      const delays = [...this.#duties].map((duty) => duty.look(this.#ended.signal))
+      return Math.min(...(await untilAborted(Promise.all(delays), timeout.signal)))
     } catch (error) {
-      if (late.signal.aborted) return 0
+      if (timeout.signal.aborted) return 0
       if (!this.#isBusy) throw error
       reportFailure(this.#world, 'could not look for due work; retrying', error)
       return retryMs
@@ -131,13 +134,13 @@ export class Shift {
     }
   }
 
-  /** Where the store does not answer in time, the leases expire instead. */
+  /** Returns the running work to the store. If the store does not answer in time, the leases expire instead. */
   async #end(beforeHandOver: ReadonlySet<() => Promise<unknown>>): Promise<void> {
     this.isEnding = true
     const within = (share: number, all: readonly Promise<unknown>[]): Promise<void> =>
       settledWithin(this.#world, Promise.allSettled(all), Math.max(0, Math.floor(this.leftMs * share)))
-    const notes = [...beforeHandOver].map((note) => note())
-    if (notes.length > 0) await within(1 / 3, notes)
+    const hooks = [...beforeHandOver].map((hook) => hook())
+    if (hooks.length > 0) await within(1 / 3, hooks)
     const handed = [...this.#duties].flatMap((duty) => duty.handOver?.() ?? [])
     await within(1 / 2, handed)
     this.#ended.abort(refusal('closed', 'the call of work() has ended'))

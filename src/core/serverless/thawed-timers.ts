@@ -1,13 +1,13 @@
 import { decorated } from '../base/decorated.ts'
 import type { Timers, World } from '../contracts/world.ts'
 
-/** A timer that is this late has been through a freeze. */
+/** A timer that fires this late was frozen with its process. */
 const frozenMs = 1_000
 const graceMs = 200
 
 /**
- * After a thaw, every timeout fires before the answers that came meanwhile are read, and each call in flight would
- * report an outage. These timers then wait a moment longer, once.
+ * Timers for a serverless process. After a freeze, timeouts would fire before the answers that came meanwhile are
+ * read, and each call in flight would report an outage. These timers then wait a moment longer, once.
  */
 export function thawedTimers({ clock, timers }: Pick<World, 'clock' | 'timers'>): Timers {
   const after: Timers['after'] = (delayMs, callback, isAwaited) => {

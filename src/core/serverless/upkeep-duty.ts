@@ -2,7 +2,7 @@ import { reportFailure } from '../contracts/background-failure.ts'
 import type { Duty } from '../contracts/shifts.ts'
 import type { World } from '../contracts/world.ts'
 
-/** Housekeeping that a shift does at most once in `everyMs`. It never makes work due, or a call fail. */
+/** Creates a housekeeping duty for serverless calls. It runs at most once in `everyMs`, and never fails a call. */
 export function upkeepDuty(
   world: World,
   everyMs: number,

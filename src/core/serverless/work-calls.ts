@@ -7,33 +7,33 @@ import { minLengthMs, type WakeHook } from './serverless-options.ts'
 
 /** The result of `althing.work()`. */
 export interface WorkReport {
-  /** When more work is due, in Unix milliseconds. It is the present if time ran out, and absent if nothing waits. */
+  /** When more work is due, in Unix milliseconds. It is now if time ran out, and absent if nothing waits. */
   readonly nextDueMs: number | undefined
 }
 
 const hookMs = 5_000
-/** Later wakes are rounded up to this, so that those for one timer are equal. */
+/** Future wake times are rounded up to this, so that those for one timer are equal. */
 const gridMs = 500
 const maxRemembered = 1_000
-/** Of the reserve. A shift's own waits add up to less. */
+/** The share of the reserve that a call waits for the hand-over. A shift's own waits add up to less. */
 const handOverShare = 0.9
 const wakeGapMs = 1_000
 /** Work that has run for this share of a call's working time has had a whole call. */
 const wholeShare = 0.7
 
-/** One client's calls of `work()`, and its `wake` hook. */
+/** Runs a serverless client's calls of `work()` as shifts, and calls its `wake` hook when more work is due. */
 export class WorkCalls implements Shifts {
   readonly beforeHandOver = new Set<() => Promise<unknown>>()
   readonly #world: World
   readonly #hook: WakeHook | undefined
   readonly #duties = new Set<Duty>()
-  readonly #told = new Set<number>()
+  readonly #announced = new Set<number>()
   #shift: Shift | undefined
-  /** The earliest wall time that the hook has yet to hear of. */
+  /** The earliest due time that has not been passed to the hook yet. */
   #dueMs = Infinity
-  #toldAtMs = -Infinity
-  #telling: Promise<unknown> = Promise.resolve()
-  #soon: Timer | undefined
+  #announcedAtMs = -Infinity
+  #hookCalls: Promise<unknown> = Promise.resolve()
+  #tellTimer: Timer | undefined
 
   constructor(world: World, hook: WakeHook | undefined) {
     this.#world = world
@@ -69,28 +69,28 @@ export class WorkCalls implements Shifts {
 
   due(delayMs: number, queue?: string): void {
     const { clock, timers } = this.#world
-    if (this.#takesItself(delayMs, queue) || this.#hook === undefined || delayMs === Infinity) return
+    if (this.#runsInThisShift(delayMs, queue) || this.#hook === undefined || delayMs === Infinity) return
     const atMs = clock.wallMs() + Math.max(0, delayMs)
     this.#dueMs = Math.min(this.#dueMs, delayMs > 0 ? Math.ceil(atMs / gridMs) * gridMs : Math.floor(atMs))
-    // For a commit whose caller does not tell.
-    this.#soon ??= timers.after(0, () => void this.tell(), true)
+    // This timer covers a commit whose caller does not call `tell`.
+    this.#tellTimer ??= timers.after(0, () => void this.tell(), true)
   }
 
   async tell(): Promise<void> {
     const world = this.#world
     const atMs = this.#dueMs
     this.#dueMs = Infinity
-    this.#soon?.cancel()
-    this.#soon = undefined
-    if (atMs < Infinity && !this.#told.has(atMs)) {
-      if (this.#told.size >= maxRemembered) this.#told.clear()
-      if (atMs > world.clock.wallMs()) this.#told.add(atMs)
-      else this.#toldAtMs = world.clock.monotonicMs()
-      const told = settledWithin(world, this.#call(atMs), hookMs)
-      this.#telling = Promise.all([this.#telling, told]).then(() => {})
+    this.#tellTimer?.cancel()
+    this.#tellTimer = undefined
+    if (atMs < Infinity && !this.#announced.has(atMs)) {
+      if (this.#announced.size >= maxRemembered) this.#announced.clear()
+      if (atMs > world.clock.wallMs()) this.#announced.add(atMs)
+      else this.#announcedAtMs = world.clock.monotonicMs()
+      const hookCall = settledWithin(world, this.#call(atMs), hookMs)
+      this.#hookCalls = Promise.all([this.#hookCalls, hookCall]).then(() => {})
     }
     // During a shift the process stays awake, and a step must not wait for the hook.
-    if (this.#shift?.isEnding !== false) await this.#telling
+    if (this.#shift?.isEnding !== false) await this.#hookCalls
   }
 
   /** Works for at most this long. */
@@ -126,23 +126,23 @@ export class WorkCalls implements Shifts {
     return shift
   }
 
-  /** Late in a shift, new work asks for a fresh call too, so that it does not start with little time. */
-  #takesItself(delayMs: number, queue: string | undefined): boolean {
+  /** Whether the current shift will run this work. Late in a shift, new work also asks for a fresh call. */
+  #runsInThisShift(delayMs: number, queue: string | undefined): boolean {
     const shift = this.#shift
     if (shift === undefined || shift.isEnding) return false
-    const own = [...this.#duties].filter((duty) => queue !== undefined && duty.queue === queue)
-    if (own.length === 0) return false
-    for (const duty of own) duty.wake?.()
+    const workers = [...this.#duties].filter((duty) => queue !== undefined && duty.queue === queue)
+    if (workers.length === 0) return false
+    for (const duty of workers) duty.wake?.()
     shift.changed()
-    const hasJustTold = this.#world.clock.monotonicMs() - this.#toldAtMs < wakeGapMs
-    return delayMs > 0 || shift.leftMs > shift.lengthMs / 2 || hasJustTold
+    const hasJustAnnounced = this.#world.clock.monotonicMs() - this.#announcedAtMs < wakeGapMs
+    return delayMs > 0 || shift.leftMs > shift.lengthMs / 2 || hasJustAnnounced
   }
 
   async #call(atMs: number): Promise<void> {
     try {
       await this.#hook?.(atMs)
     } catch (error) {
-      this.#told.delete(atMs)
+      this.#announced.delete(atMs)
       const message = 'the wake hook threw; the work is stored, and waits for the next call of work()'
       logUserError(this.#world, 'warn', message, error, { atMs })
     }

@@ -13,13 +13,13 @@ export interface WorkRouteOptions {
   readonly secret: string | undefined
   /** The time that each request may work. */
   readonly timeout: Duration
-  /** The platform's `waitUntil`, or `after` of Next.js. The route then answers 202 at once. Default: it answers after the work. */
+  /** The platform's `waitUntil`, or Next.js's `after`. The route then answers 202 at once. Default: after the work. */
   readonly waitUntil?: ((work: Promise<unknown>) => unknown) | undefined
 }
 
 const minSecretChars = 16
 
-/** Throws `invalid-argument`. */
+/** Creates the HTTP handler of `althing.workRoute()`. Throws `invalid-argument`. */
 export function workRoute(
   world: World,
   work: (options: { readonly timeout: Duration }) => Promise<WorkReport>,

@@ -1,6 +1,6 @@
 import { AlthingError, isAlthingError } from '../contracts/errors.ts'
 
-/** An engine names the fields of its own request. These are the arguments of the typed store that they are made from. */
+/** Maps the fields of an engine's request to the typed store's arguments, so that errors use the caller's words. */
 const names: Readonly<Record<string, string>> = {
   'compare[0].key': 'key',
   'compare[0].value': 'ifRevision',
@@ -15,7 +15,7 @@ const names: Readonly<Record<string, string>> = {
   'watch.key': 'key',
 }
 
-/** The same refusal, naming the caller's argument. Other errors stay as they are. */
+/** Returns the error with the caller's name for the invalid field. Other errors stay as they are. */
 export function withArgumentName(error: unknown, keyName: 'key' | 'prefix' = 'key'): unknown {
   if (!isAlthingError(error)) return error
   const { code, message, outcome, details } = error

@@ -20,10 +20,7 @@ export const jsonCodec: Codec<unknown> = {
   decode: (bytes) => parseExactJson(textFromBytes(bytes), 'store'),
 }
 
-/**
- * The default codec. It works like {@link jsonCodec}, but reads invalid JSON as a string, such as the value
- * of `althing put greeting hello`.
- */
+/** The default codec: like {@link jsonCodec}, but reads invalid JSON as a string, as `althing put` may write. */
 export const plainCodec: Codec<unknown> = {
   encode: jsonCodec.encode,
   decode: (bytes) => {

@@ -1,4 +1,4 @@
-// A user's key is text, and is stored as UTF-8.
+// Converts between users' keys, which are text, and the UTF-8 byte strings that the store keeps.
 import { isUtf8 } from 'node:buffer'
 import {
   type ByteString,
@@ -14,7 +14,7 @@ const notAscii = /\P{ASCII}/u
 const notByte = /[\u0100-\uffff]/
 const escapeBase = 0xdc00
 
-/** Throws `invalid-argument`. */
+/** Encodes a user's key. Throws `invalid-argument`. */
 export function keyFrom(key: string): ByteString {
   if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
   // UTF-8 has no form for half a surrogate pair: two such keys would become one.
@@ -22,7 +22,7 @@ export function keyFrom(key: string): ByteString {
   return byteStringFromText(key)
 }
 
-/** A key that is not UTF-8 has its bytes above 0x7f as U+DC80..U+DCFF, like Python's `surrogateescape`. No text has that name. */
+/** Decodes a key. If it is not UTF-8, high bytes become U+DC80..U+DCFF, like Python's `surrogateescape`. */
 export function textOfKey(key: ByteString): string {
   try {
     return textFromByteString(key)
@@ -31,7 +31,7 @@ export function textOfKey(key: ByteString): string {
   }
 }
 
-/** For reads and deletes: also takes the names that {@link textOfKey} gives. */
+/** Like {@link keyFrom}, for reads and deletes. It also accepts the escaped names from {@link textOfKey}. */
 export function storedKeyFrom(key: string): ByteString {
   if (typeof key !== 'string') return keyFrom(key)
   if (!notAscii.test(key)) return key
@@ -42,11 +42,11 @@ export function storedKeyFrom(key: string): ByteString {
 }
 
 /**
- * A comparison or operation that a user wrote by hand, with its text keys encoded. Programs pass byte strings here too. These stay: they are
- * UTF-8 already, or binary, which shows in a control character or a trailing 0xff.
+ * Encodes the text keys of a comparison or operation that a user wrote by hand. Byte strings stay as they are: they
+ * are valid UTF-8 already, or binary, which shows in a control character or a trailing 0xff.
  */
 export function withEncodedKeys<Part extends KeyRange>(part: Part): Part {
-  // The store refuses what is malformed.
+  // The store refuses a malformed part.
   if (typeof part?.key !== 'string') return part
   const { key, end } = part
   const isText = isTextKey(key)

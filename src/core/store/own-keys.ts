@@ -3,15 +3,15 @@ import { prefixRange } from '../base/bytes.ts'
 import { ownKeyPrefix, refuseOwn } from '../contracts/own-names.ts'
 import type { KeyRange, Operation, OperationReply, TxnReply, TxnRequest } from '../contracts/store.ts'
 
-const own = prefixRange(ownKeyPrefix)
+const ownRange = prefixRange(ownKeyPrefix)
 
 /** The parts of a range before and after Althing's own keys. */
 function withoutOwnKeys(range: KeyRange): KeyRange[] {
   const { key, end } = range
   if (end === undefined) return key.startsWith(ownKeyPrefix) ? [] : [range]
-  if (key >= own.end || (end !== null && end <= own.key)) return [range]
-  const before = key < own.key ? [{ key, end: own.key }] : []
-  return end === null || end > own.end ? [...before, { key: own.end, end }] : before
+  if (key >= ownRange.end || (end !== null && end <= ownRange.key)) return [range]
+  const before = key < ownRange.key ? [{ key, end: ownRange.key }] : []
+  return end === null || end > ownRange.end ? [...before, { key: ownRange.end, end }] : before
 }
 
 /** The parts of a range that a user may delete. Throws `invalid-argument` if there are none. */
@@ -21,7 +21,7 @@ export function deletableParts(range: KeyRange): KeyRange[] {
   return parts
 }
 
-/** Runs a user's transaction. A delete of a wider range skips Althing's own keys, and any other write to them is refused. */
+/** Runs a user's transaction. A wider range delete skips Althing's own keys; any other write to them is refused. */
 export async function sparingOwnKeys(
   request: TxnRequest,
   run: (request: TxnRequest) => Promise<TxnReply>,
@@ -29,9 +29,9 @@ export async function sparingOwnKeys(
   const then = (request.then ?? []).map(partsOf)
   const otherwise = (request.else ?? []).map(partsOf)
   const reply = await run({ ...request, then: then.flat(), else: otherwise.flat() })
-  const left = [...reply.replies]
+  const unmatched = [...reply.replies]
   const replies = (reply.succeeded ? then : otherwise).map(({ length }) =>
-    left.splice(0, length).reduce(joined),
+    unmatched.splice(0, length).reduce(joined),
   )
   return { ...reply, replies }
 }

@@ -1,21 +1,18 @@
 import { invalidArgument } from '../contracts/errors.ts'
 import type { StoreSession } from '../contracts/store.ts'
 
-/** Counters are `NAME-VALUE`, the value in base 36, joined by `~`, behind the number of the form. */
+/** A token is the format number `1`, then `~NAME-VALUE` for each counter, with the value in base 36. */
 const tokenForm = /^1(?:~[\w.:]{1,40}-[0-9a-z]{1,11})*$/
 const maxTokenChars = 16_384
 
 /**
- * Tracks one user's reads and writes for session consistency. Pass it with each call, and carry its
- * {@link Session.token} between requests.
+ * Tracks one user's reads and writes for session consistency, as counters of how far it has seen. Pass it with each
+ * call, and carry its {@link Session.token} between requests.
  */
 export class Session implements StoreSession {
   readonly #counters = new Map<string, number>()
 
-  /**
-   * Restores a session from its token, or starts an empty one. Throws `invalid-argument` if the token is
-   * malformed.
-   */
+  /** Restores a session from its token, or starts an empty one. Throws `invalid-argument` for a bad token. */
   constructor(token?: string | null) {
     if (token !== undefined && token !== null && token !== '') this.add(token)
   }
@@ -37,27 +34,22 @@ export class Session implements StoreSession {
     for (const [name, value] of counters) this.raise(name, value)
   }
 
-  /**
-   * Returns one of the counters that record how far this session has read or written, or 0 if it is not set.
-   */
+  /** Returns a counter's value, or 0 if it is not set. */
   get(name: string): number {
     return this.#counters.get(name) ?? 0
   }
 
-  /**
-   * Records how far this session has read or written: raises the named counter to `value`, unless it is
-   * already higher.
-   */
+  /** Raises the named counter to `value`, unless it is already higher. */
   raise(name: string, value: number): void {
     if (value > this.get(name)) this.#counters.set(name, value)
   }
 
-  /** Removes one of the counters that record how far this session has read or written. */
+  /** Removes a counter. */
   forget(name: string): void {
     this.#counters.delete(name)
   }
 
-  /** Lists the names of the counters that record how far this session has read or written. */
+  /** Lists the names of the counters. */
   names(): Iterable<string> {
     return this.#counters.keys()
   }

@@ -217,7 +217,7 @@ export class TypedStore<Value = unknown> {
     }
   }
 
-  /** All versions of the key that conflict, in a store with `conflicts: 'keep-siblings'`. Merge them, and write the result with `{ replaces: context }`. */
+  /** Returns a key's conflicting versions, with `keep-siblings`. Write their merge with `{ replaces: context }`. */
   async siblings(key: string, options: ReadOptions = {}): Promise<Siblings<Value>> {
     options = callOptions(options, readNames)
     if (this.raw.siblings === undefined)
@@ -393,7 +393,7 @@ export class TypedStore<Value = unknown> {
       pending?.answered()
       const next = change(item?.value)
       const ifRevision = item?.modRevision ?? 0
-      // Not the id: other clients of etcd have ids that a number cannot hold.
+      // Use `keep` instead of the id: other clients of etcd have lease ids that a number cannot hold.
       const lease = item === undefined || item.lease === 0 ? undefined : 'keep'
       try {
         if (next === undefined) await this.delete(key, { ...remaining(), ifRevision })
@@ -409,7 +409,7 @@ export class TypedStore<Value = unknown> {
     )
   }
 
-  /** The options of the next of several calls that share one time limit. Throws `timeout` when it is over. */
+  /** Returns a function that gives each call the rest of one shared timeout, or throws `timeout`. */
   #withinTime(key: string, options: StoreWriteOptions, pending?: PendingCall): () => StoreWriteOptions {
     const clock = this.#clock
     if (clock === undefined) return () => options
@@ -602,7 +602,7 @@ export class Transaction<Value> {
     return this
   }
 
-  /** Adds the conditions and writes of another block, such as those of `queue.writes()`. All commit together, or none. */
+  /** Adds another block's conditions and writes, such as `queue.writes()`. All commit together, or none. */
   include(writes: { readonly compare: readonly Compare[]; readonly then: readonly Operation[] }): this {
     if (!Array.isArray(writes?.compare) || !Array.isArray(writes.then))
       throw invalidArgument(
@@ -620,10 +620,7 @@ export class Transaction<Value> {
     return { compare: this.compare, then: this.then, else: this.else }
   }
 
-  /**
-   * Runs the transaction. `succeeded` says whether all conditions held, and `items` has the result of each
-   * read, in order.
-   */
+  /** Runs the transaction. `succeeded` says whether all conditions held; `items` has each read's result. */
   async commit(options: StoreWriteOptions = {}): Promise<{
     readonly succeeded: boolean
     readonly revision: number

@@ -1,7 +1,7 @@
 import { isAlthingError } from '../contracts/errors.ts'
 import type { Watch, WatchBatch } from '../contracts/store.ts'
 
-/** What a watch reports, until its store is closed: that ends the loop of a program, and is no failure of it. Throws what ends the watch otherwise. */
+/** Yields a watch's batches, and ends quietly when its store closes. Other errors are thrown. */
 export async function* untilClosed(watch: Watch): AsyncGenerator<WatchBatch, void, undefined> {
   try {
     yield* watch

@@ -1,14 +1,6 @@
 // Transactions that users hand to a lock, a job or a task.
 import { invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
-import type {
-  CallOptions,
-  Compare,
-  Fence,
-  KeyRange,
-  Operation,
-  Store,
-  TxnRequest,
-} from '../contracts/store.ts'
+import type { CallOptions, Compare, Fence, Operation, Store, TxnRequest } from '../contracts/store.ts'
 import { withEncodedKeys } from './keys.ts'
 import { Transaction } from './typed-store.ts'
 
@@ -18,26 +10,25 @@ import { Transaction } from './typed-store.ts'
  */
 export type EndWrites = readonly Operation[] | TxnRequest | { readonly request: TxnRequest }
 
-/** The request for the engine. Throws `invalid-argument`, also for a promise that nobody awaited. */
+/** Converts a user's writes to a request. Throws `invalid-argument`, also for a promise that nobody awaited. */
 export function userTxn(given: EndWrites, field = 'request'): TxnRequest {
-  const encoded = <Part extends KeyRange>(part: Part): Part => withEncodedKeys(part)
   if (typeof given === 'object' && given !== null) {
     if ('request' in given) return given.request
-    if (Symbol.iterator in given) return { then: Array.from(given, encoded) }
+    if (Symbol.iterator in given) return { then: Array.from(given, withEncodedKeys) }
     const { compare = [], then = [], else: otherwise = [] } = given
     const isRequest =
       'then' in given || 'compare' in given || 'else' in given || Object.keys(given).length === 0
     if (isRequest && [compare, then, otherwise].every(Array.isArray))
       return {
-        compare: compare.map(encoded),
-        then: then.map(encoded),
-        else: otherwise.map(encoded),
+        compare: compare.map(withEncodedKeys),
+        then: then.map(withEncodedKeys),
+        else: otherwise.map(withEncodedKeys),
       }
   }
   throw invalidArgument(field, given, 'a list of operations, or a store.transaction()')
 }
 
-/** The same for writes that join another commit, which has no place for an `else` branch. */
+/** Like {@link userTxn}, for writes that join another commit, which has no room for an `else` branch. */
 export function endTxn(writes: EndWrites): {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
@@ -52,8 +43,8 @@ export function endTxn(writes: EndWrites): {
 }
 
 /**
- * A typed transaction of another store would write its keys into the fence's store. Another client of the same store is fine, and shows by seeing the fence.
- * Rejects with `stale-token`, and may be awaited later. `undefined` where there is nothing to check.
+ * Checks that a typed transaction belongs to the fence's store: its client must see the fence. The promise rejects
+ * with `stale-token`, and may be awaited later. Returns `undefined` if there is nothing to check.
  */
 export function assertSameStore(
   given: EndWrites,

@@ -7,7 +7,7 @@ import type { EngineAdapters } from '../engine-adapters.ts'
 
 export type { ClusterStore, ClusterStoreOptions }
 
-/** `openClusterStore` with the given adapters. */
+/** Implements `openClusterStore`, with the blocks' adapters passed in. */
 export function connectCluster<Link>(
   world: World,
   options: ClusterStoreOptions,
@@ -18,7 +18,7 @@ export function connectCluster<Link>(
   return new ClusterStore(world, options, { entry: renewalEntry, engine }, adapters)
 }
 
-/** Opens the store of `althing://...?shards=NAME`, through the block that provides it. Rejects with `not-found` if there is none. */
+/** Opens the sharded store of `althing://...?shards=NAME`. Rejects with `not-found` if there is none. */
 export function openExistingShards(
   world: World,
   options: ClusterStoreOptions,

@@ -6,14 +6,14 @@ import { callCluster } from '../../cluster/client/call.ts'
 import { EndpointPool } from '../../cluster/client/endpoint-pool.ts'
 import { decodeRenewals, type Hello, methods } from '../../cluster/client/protocol.ts'
 
-/** What the thread is told of its engine: `RenewalSource.engine` of the cluster. */
+/** The settings that the lease renewal thread of a cluster's client gets, as `RenewalSource.engine`. */
 export interface RenewalEngine {
   readonly endpoints: readonly string[]
   readonly clusterId?: string
   readonly greeting?: Pick<Hello, 'group' | 'credentials' | 'region'>
 }
 
-/** Renewals only: they need no session, and may be repeated at another node. */
+/** Connects for renewals only. They need no session, and may be repeated on another node. */
 export function connectLeaseStore(
   world: World,
   { endpoints, clusterId = '', greeting = {} }: RenewalEngine,

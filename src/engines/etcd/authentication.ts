@@ -6,16 +6,14 @@ import { methods } from './messages.ts'
 
 /** The credentials of an etcd user. */
 export interface EtcdUser {
-  /** The user name. */
   readonly name: string
-  /** The user's password. */
   readonly password: string
 }
 
 const answerMs = 2_000
 
 /**
- * The token that etcd gives for a name and a password. It forgets tokens after a while, and at a restart: then a new one is asked for. While its operator has authentication disabled there is none, and none is needed.
+ * Caches etcd's token for a user, which expires after a while or at a restart. Without authentication, there is none.
  */
 export class Authentication {
   readonly #world: World
@@ -31,11 +29,11 @@ export class Authentication {
     return this.#user !== undefined
   }
 
-  /** Rejects with `unauthenticated`, or what kept the member from answering. */
+  /** Rejects with `unauthenticated`, or with the reason why the member did not answer. */
   token(endpoint: Endpoint): Promise<string | undefined> {
     const user = this.#user
     if (user === undefined) return Promise.resolve(undefined)
-    this.#token ??= this.#ask(endpoint, user)
+    this.#token ??= this.#request(endpoint, user)
     return this.#token
   }
 
@@ -43,15 +41,15 @@ export class Authentication {
     this.#token = undefined
   }
 
-  /** Whether a new token may mend this. The next call then asks for one. */
+  /** Whether a new token may fix this error. If so, the next call requests one. */
   renewsAfter(error: AlthingError): boolean {
     if (!this.isNeeded || !isStaleToken(error)) return false
     this.forget()
     return true
   }
 
-  #ask(endpoint: Endpoint, user: EtcdUser): Promise<string | undefined> {
-    const asking = new Promise<string | undefined>((resolve, reject) => {
+  #request(endpoint: Endpoint, user: EtcdUser): Promise<string | undefined> {
+    const request = new Promise<string | undefined>((resolve, reject) => {
       const timer = this.#world.timers.after(answerMs, () => {
         cancel()
         reject(refusal('timeout', `etcd at ${endpoint.address} does not answer`))
@@ -63,9 +61,9 @@ export class Authentication {
         else reject(error)
       })
     })
-    asking.catch(() => {
-      if (this.#token === asking) this.#token = undefined
+    request.catch(() => {
+      if (this.#token === request) this.#token = undefined
     })
-    return asking
+    return request
   }
 }

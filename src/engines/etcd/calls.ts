@@ -11,35 +11,35 @@ import type { Endpoints } from './endpoints.ts'
 import type { Method } from './messages.ts'
 import type { HealthSlot } from '../../core/contracts/store-health.ts'
 
-/** How often a request may be sent: */
+/** Whether a request may be sent again after a failure. */
 export type Repetition =
-  /** As often as it takes; it changes nothing, and its errors carry no outcome. */
+  /** Always. It changes nothing, and its errors carry no outcome. */
   | 'read'
-  /** As often as it takes: sent twice it does what it does sent once. */
+  /** Always, because it is idempotent. */
   | 'repeatable'
-  /** Again only where it is certain that no earlier copy was or will be applied. */
+  /** Only if no earlier attempt was or will be applied. */
   | 'once'
 
-/** Sends a request to a member; `done` is called at most once. Returns how to give up. */
+/** Sends a request to a member, and calls `done` at most once. Returns a function that cancels it. */
 export interface Attempt<T> {
   (
     endpoint: Endpoint,
     headers: CallHeaders,
     done: (error: AlthingError | undefined, value?: T) => void,
   ): () => void
-  /** Held until the call is over. */
+  /** The size of the request, which stays in memory until the call ends. */
   readonly bytes?: number
 }
 
 export interface EtcdCall<T> {
   readonly attempt: Attempt<T>
   readonly repetition: Repetition
-  /** Default true. Without, a member that has lost the others answers too. */
+  /** Default true. If false, a member that is cut off from the others answers too. */
   readonly needsLeader?: boolean
   readonly options: CallOptions
 }
 
-/** Encoded here and now: what is sent, however late and often, is what the caller's buffers hold at this moment. */
+/** Creates an attempt of a unary call. It encodes the request now, so the caller may reuse its buffers. */
 export function unary<Request, Response>(
   method: Method<Request, Response>,
   request: Request,
@@ -51,25 +51,25 @@ export function unary<Request, Response>(
   return Object.assign(attempt, { bytes: data.byteLength })
 }
 
-/** Calls, and bytes of their requests, under way at a time. Past it: `overloaded`. */
+/** The limits on calls in flight and their bytes. Beyond them, calls fail with `overloaded`. */
 const maxCalls = 20_000
 const maxBytes = 256 * 1024 * 1024
-/** Starting thousands of gRPC streams blocks the event loop for seconds. Calls with their own timeout, such as renewals, do not count. */
+/** Starting thousands of gRPC streams blocks the loop for seconds. Calls with their own timeout are exempt. */
 const maxSent = 256
 
-/** A member that says nothing for this long is asked no more, if another can be. */
+/** A member that is silent for this long is avoided, if there is another. */
 const silenceMs = 2_000
 const pauses = { minMs: 20, maxMs: 500 }
 
-/** Failures that say something of the member, not of the call. */
+/** Errors that are the member's fault, and not the request's. */
 const memberProblems: ReadonlySet<ErrorCode> = new Set(['unavailable', 'timeout', 'overloaded'])
 
-/** Makes calls at whatever member answers, until their time is over. */
+/** Sends calls to any etcd member that answers, and retries them until their timeout. */
 export class EtcdCalls {
   readonly #world: World
   readonly #endpoints: Endpoints
   readonly #authentication: Authentication
-  /** Of a call that does not say itself. */
+  /** The timeout of calls that do not set their own. */
   readonly timeoutMs: number
   healthSlot: HealthSlot | undefined
   readonly #running = new Set<{ close(): void }>()
@@ -119,14 +119,14 @@ export class EtcdCalls {
     })
   }
 
-  /** The options of calls that share the time of one. */
+  /** Returns a function that gives each of several calls the rest of one shared timeout. */
   sharing(options: CallOptions): () => CallOptions {
     const { clock } = this.#world
     const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? this.timeoutMs)
     return () => ({ ...options, timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()) })
   }
 
-  /** The token to show, where the server asks who calls. */
+  /** Returns the token to send, if the server requires one. */
   token(endpoint: Endpoint): Promise<string | undefined> {
     return this.#authentication.token(endpoint)
   }
@@ -135,17 +135,18 @@ export class EtcdCalls {
     this.#authentication.forget()
   }
 
-  /** As {@link Authentication.renewsAfter}. */
+  /** See {@link Authentication.renewsAfter}. */
   renewsTokenAfter(error: AlthingError): boolean {
     return this.#authentication.renewsAfter(error)
   }
 
-  /** Calls under way end with `closed`. */
+  /** Calls in flight fail with `closed`. */
   close(): void {
     for (const call of this.#running) call.close()
   }
 }
 
+/** One call and its attempts. It tracks whether any attempt may have been applied. */
 class Call<T> {
   readonly #world: World
   readonly #endpoints: Endpoints
@@ -153,19 +154,19 @@ class Call<T> {
   readonly #request: EtcdCall<T>
   readonly #deadlineMs: number
   #settle: Settle<T> | undefined
-  #over: (() => void) | undefined
+  #onEnd: (() => void) | undefined
   #pending: PendingCall | undefined
   #attempts = 0
   #silences = 0
   #isOver = false
-  #isUnderWay = false
-  /** An earlier attempt may have reached the store without its answer reaching us. */
+  #isInFlight = false
+  /** True if an earlier attempt may have reached the store without an answer. */
   #mayBeApplied = false
   #cancel: (() => void) | undefined
-  #askedAt: Endpoint | undefined
+  #lastEndpoint: Endpoint | undefined
   #timer: Timer | undefined
   #hasRenewedToken = false
-  /** Asked for when the time is over: by then more is known. */
+  /** Returns the error to report at the timeout. It is a function, since more may be known by then. */
   lastError: () => AlthingError | undefined = () => undefined
 
   constructor(
@@ -184,38 +185,38 @@ class Call<T> {
 
   get outcome(): 'none' | 'unknown' | undefined {
     if (this.#request.repetition === 'read') return undefined
-    return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'
+    return this.#mayBeApplied || this.#isInFlight ? 'unknown' : 'none'
   }
 
   start(
     settle: Settle<T>,
     pending: PendingCall | undefined,
     turn: Promise<void> | undefined,
-    over: () => void,
+    onEnd: () => void,
   ): void {
     this.#pending = pending
     this.#settle = settle
-    this.#over = over
+    this.#onEnd = onEnd
     if (turn === undefined) this.#attempt()
     else void turn.then(() => this.#attempt())
   }
 
-  /** The caller waits no longer. */
+  /** Stops the call, because its caller no longer waits. */
   abandon(): void {
     this.#isOver = true
     this.#timer?.cancel()
     this.#cancel?.()
-    this.#over?.()
-    if (!this.#isUnderWay || this.#askedAt?.unansweredSinceMs === undefined) return
-    // Calls with short timeouts end before their own watch for silence does.
-    const silentMs = this.#world.clock.monotonicMs() - this.#askedAt.unansweredSinceMs
-    if (silentMs >= silenceMs) this.#endpoints.distrust(this.#askedAt)
+    this.#onEnd?.()
+    if (!this.#isInFlight || this.#lastEndpoint?.unansweredSinceMs === undefined) return
+    // A call with a short timeout ends before its silence timer fires, so check here too.
+    const silentMs = this.#world.clock.monotonicMs() - this.#lastEndpoint.unansweredSinceMs
+    if (silentMs >= silenceMs) this.#endpoints.distrust(this.#lastEndpoint)
   }
 
   close(): void {
     if (this.#isOver) return
     this.#reject(new AlthingError('closed', 'the store has been closed'))
-    // An answer may have another request follow it, for which there is no connection any more.
+    // An answer could trigger another request, for which there is no connection any more.
     this.#cancel?.()
   }
 
@@ -247,7 +248,7 @@ class Call<T> {
 
   #sendAs(endpoint: Endpoint, token: string | undefined): void {
     if (this.#isOver) return
-    this.#isUnderWay = true
+    this.#isInFlight = true
     let isDone = false
     const done = (error: AlthingError | undefined, value?: T): void => {
       if (isDone) return
@@ -262,13 +263,13 @@ class Call<T> {
   }
 
   /**
-   * A connection over which nothing has come since the request went out may be dead without a sign, and its member may stand still. What may be repeated goes
-   * elsewhere; what may not waits on for its answer, but nothing else is sent there.
+   * Starts a timer for a silent member, whose connection may be dead. A repeatable request then goes to another
+   * member. Any other keeps waiting for its answer, but nothing else is sent there.
    */
   #watchSilence(endpoint: Endpoint, done: (error: AlthingError) => void): Timer {
     const sentMs = this.#world.clock.monotonicMs()
     const { generation } = endpoint
-    this.#askedAt = endpoint
+    this.#lastEndpoint = endpoint
     endpoint.unansweredSinceMs ??= sentMs
     // If more than a minority seems silent, the request itself may be slow. A fixed wait would never let it finish.
     const doublings = Math.max(0, this.#silences - Math.floor(this.#endpoints.all.length / 2))
@@ -291,7 +292,7 @@ class Call<T> {
     this.#settle?.resolve(value)
   }
 
-  /** Of this attempt at least nothing will ever be applied. */
+  /** Handles a failure that came before this attempt was sent. */
   #notSent(error: AlthingError, endpoint?: Endpoint): void {
     if (this.#isOver) return
     if (!memberProblems.has(error.code)) {
@@ -299,11 +300,11 @@ class Call<T> {
       return
     }
     if (endpoint !== undefined) this.#endpoints.avoid(endpoint)
-    this.#again(error)
+    this.#retryLater(error)
   }
 
   #failed(error: AlthingError, endpoint: Endpoint): void {
-    this.#isUnderWay = false
+    this.#isInFlight = false
     this.#cancel = undefined
     if (this.#isOver) return
     const wasRefused = error.outcome === 'none'
@@ -313,14 +314,14 @@ class Call<T> {
       this.#attempt()
       return
     }
-    const isOfMember = memberProblems.has(error.code)
-    if (isOfMember && error.code !== 'overloaded') this.#endpoints.avoid(endpoint)
+    const isMemberProblem = memberProblems.has(error.code)
+    if (isMemberProblem && error.code !== 'overloaded') this.#endpoints.avoid(endpoint)
     const mayRepeat = this.#request.repetition !== 'once' || wasRefused
-    if (isOfMember && mayRepeat) this.#again(error)
+    if (isMemberProblem && mayRepeat) this.#retryLater(error)
     else this.#reject(error)
   }
 
-  #again(error: AlthingError): void {
+  #retryLater(error: AlthingError): void {
     this.lastError = () => error
     const delayMs = backoffMs(this.#world.random, pauses, this.#attempts++)
     const isLate = this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs
@@ -328,7 +329,7 @@ class Call<T> {
     this.#timer = this.#world.timers.after(delayMs, () => this.#attempt())
   }
 
-  /** A refusal is the answer to this attempt; an earlier one that may have been applied makes the outcome of the call unknown all the same. */
+  /** Rejects the call. Its outcome is unknown if any attempt may have been applied, even if the last was refused. */
   #reject(error: AlthingError): void {
     const { outcome } = this
     this.#finish()
@@ -338,11 +339,11 @@ class Call<T> {
   #finish(): void {
     this.#isOver = true
     this.#timer?.cancel()
-    this.#over?.()
+    this.#onEnd?.()
   }
 }
 
-/** A read has none; what refused it was worded for calls that change something. */
+/** Removes the outcome from the error of a read. */
 function withoutOutcome(error: AlthingError): AlthingError {
   if (error.outcome === undefined) return error
   const { cause, retryable, details } = error

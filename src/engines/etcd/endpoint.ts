@@ -14,24 +14,24 @@ import {
 } from './grpc-library.ts'
 import type { Method } from './messages.ts'
 
-/** What a call brings along besides its message. */
+/** The gRPC metadata of a call. */
 export interface CallHeaders {
   readonly token?: string | undefined
-  /** A member that knows no leader refuses at once, in place of waiting for one. */
+  /** If true, a member without a leader refuses at once, instead of waiting for one. */
   readonly needsLeader: boolean
 }
 
 export interface StreamHandler<Response> {
   message(response: Response): void
-  /** Once; nothing comes after it. Without an error the server has ended the stream in good order. */
+  /** Called once, last. Without an error, the server has ended the stream normally. */
   ended(error?: AlthingError): void
 }
 
 export interface OpenStream<Request> {
   write(request: Request): void
-  /** Nothing more will be written. */
+  /** Half-closes the stream: nothing more will be written. */
   finish(): void
-  /** The handler hears nothing more. */
+  /** Cancels the stream. The handler is not called again. */
   cancel(): void
 }
 
@@ -56,23 +56,23 @@ const channelOptions = {
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1_000,
   'grpc.max_receive_message_length': 64 * 1024 * 1024,
-  // The bound on what is sent is the server's.
+  // The server limits the size of requests.
   'grpc.max_send_message_length': -1,
   'grpc.enable_http_proxy': 0,
 } as const
 
-/** One member as the client knows it: an address, and a connection that is made again as often as it breaks. */
+/** One etcd member: its address, and a gRPC connection that is reopened whenever it breaks. */
 export class Endpoint {
   readonly address: string
-  /** Monotonic time until which others are asked first. */
+  /** Other members are preferred until this monotonic time. */
   avoidedUntilMs = 0
-  /** When it last said anything, on any connection. */
+  /** When the member last sent anything, on any connection. */
   lastHeardMs = 0
-  /** When the first request since then was sent on this connection. */
+  /** When the oldest request without an answer since then was sent on this connection. */
   unansweredSinceMs: number | undefined
-  /** Grows when a connection is given up: what was opened before is on a dead one. */
+  /** Increases when the connection is replaced. Streams of an earlier generation are dead. */
   generation = 1
-  /** Why it could not be reached the last time, in the words of the system or of TLS. */
+  /** The last connection error, as the system or TLS worded it. */
   trouble: string | undefined
   readonly #world: World
   readonly #grpc: GrpcLibrary
@@ -81,8 +81,8 @@ export class Endpoint {
   readonly #listeners = new Set<() => void>()
   #client: GrpcClient
   #dialledMs: number | undefined
-  #slow: { readonly client: GrpcClient; readonly sinceMs: number } | undefined
-  #isFollowed = false
+  #slowDial: { readonly client: GrpcClient; readonly sinceMs: number } | undefined
+  #isWatchingState = false
   #isClosed = false
 
   constructor(world: World, grpc: GrpcLibrary, address: string, readSecurity: () => ChannelSecurity) {
@@ -98,11 +98,11 @@ export class Endpoint {
     return !this.#isClosed && this.#client.getChannel().getConnectivityState(false) === ready
   }
 
-  /** Connects, if it is not, and calls `listener` each time that it is; until the function returned is called. */
+  /** Connects if needed, and calls `listener` whenever the connection is ready. Returns a function that stops this. */
   onReady(listener: () => void): () => void {
     this.dial()
     this.#listeners.add(listener)
-    this.#follow()
+    this.#watchState()
     return () => this.#listeners.delete(listener)
   }
 
@@ -120,7 +120,7 @@ export class Endpoint {
     this.#client.getChannel().getConnectivityState(true)
   }
 
-  /** Gives the connection up: one that answers nothing may be dead without a sign of it. Calls under way are left to their own end. */
+  /** Replaces a silent connection, which may be dead. Calls in flight are left to end by themselves. */
   reconnect(): void {
     if (!this.#isClosed) this.#use(this.#connect())
   }
@@ -128,7 +128,7 @@ export class Endpoint {
   close(): void {
     this.#isClosed = true
     this.#listeners.clear()
-    this.#slow?.client.close()
+    this.#slowDial?.client.close()
     this.#client.close()
   }
 
@@ -197,8 +197,8 @@ export class Endpoint {
   }
 
   /**
-   * Our caller may be running inside Node's callback for another stream that the server has reset. A cancellation flushes the
-   * connection, and Node.js 20 would then fill its memory with empty frames for that stream.
+   * Cancels on the next turn, since we may be inside Node's callback for another stream that the server has reset. A
+   * cancellation flushes the connection, and Node.js 20 would then fill its memory with empty frames.
    */
   #cancelSoon(call: { cancel(): void }): void {
     this.#world.timers.immediate(() => call.cancel())
@@ -206,7 +206,7 @@ export class Endpoint {
 
   #errorOf(failure: GrpcFailure): AlthingError {
     const error = errorOf(failure, this.address)
-    // A refusal is an answer too; a broken connection, or our own cancel, is none.
+    // A refusal is an answer too, unlike a broken connection or our own cancellation.
     if (error.outcome === 'none') this.#heard()
     return error
   }
@@ -230,41 +230,41 @@ export class Endpoint {
 
   #use(client: GrpcClient): void {
     this.generation++
-    if (this.#client !== this.#slow?.client) this.#client.close()
+    if (this.#client !== this.#slowDial?.client) this.#client.close()
     this.#client = client
     this.#dialledMs = this.unansweredSinceMs = undefined
-    this.#isFollowed = false
-    this.#follow()
+    this.#isWatchingState = false
+    this.#watchState()
   }
 
   #keepAsSlow(client: GrpcClient, nowMs: number): void {
-    if (nowMs - (this.#slow?.sinceMs ?? -Infinity) < maxSlowDialMs) return
+    if (nowMs - (this.#slowDial?.sinceMs ?? -Infinity) < maxSlowDialMs) return
     const channel = client.getChannel()
     if (channel.getConnectivityState(false) !== connecting) return
-    this.#slow?.client.close()
-    this.#slow = { client, sinceMs: nowMs }
+    this.#slowDial?.client.close()
+    this.#slowDial = { client, sinceMs: nowMs }
     channel.watchConnectivityState(connecting, Number.POSITIVE_INFINITY, () => {
-      if (this.#isClosed || this.#slow?.client !== client) return
-      this.#slow = undefined
+      if (this.#isClosed || this.#slowDial?.client !== client) return
+      this.#slowDial = undefined
       if (channel.getConnectivityState(false) === ready && !this.isReady) this.#use(client)
       else client.close()
     })
   }
 
-  /** A channel keeps its certificates for life. */
+  /** Reconnects if the certificates have changed, since a channel keeps its own for life. */
   #rotate(): void {
     const { pems } = this.#security
     try {
       this.#security = this.#readSecurity()
     } catch {
-      // The key and the certificate are replaced one after the other.
+      // The key and the certificate are replaced one after the other, so they may not match for a moment.
     }
     if (this.#security.pems !== pems) this.reconnect()
   }
 
-  /** One watcher of the channel at a time, whatever the number of those who wait. */
-  #follow(): void {
-    if (this.#isFollowed || this.#isClosed || this.#listeners.size === 0) return
+  /** Watches the channel's state, once for all listeners. */
+  #watchState(): void {
+    if (this.#isWatchingState || this.#isClosed || this.#listeners.size === 0) return
     const client = this.#client
     const channel = client.getChannel()
     const state = channel.getConnectivityState(true)
@@ -273,15 +273,15 @@ export class Endpoint {
       if (this.#listeners.size === 0) return
     }
     if (state === transientFailure) this.#learnTrouble(client)
-    this.#isFollowed = true
+    this.#isWatchingState = true
     channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => {
       if (client !== this.#client) return
-      this.#isFollowed = false
-      this.#follow()
+      this.#isWatchingState = false
+      this.#watchState()
     })
   }
 
-  /** The channel tells nobody why it has no connection but the calls that fail for it. This one is never sent. */
+  /** Learns why the channel is down, which it tells only to failing calls. This dummy call is never sent. */
   #learnTrouble(client: GrpcClient): void {
     const nothing = (): Buffer => Buffer.alloc(0)
     client.makeUnaryRequest('/', nothing, nothing, null, new this.#grpc.Metadata(), (failure) => {

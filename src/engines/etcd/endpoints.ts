@@ -16,7 +16,7 @@ export interface EtcdTls extends Pems {
 const avoidMs = 2_000
 const connectTimeoutMs = 2_000
 
-/** The members that a client knows. All are kept connected; one is asked as long as it answers. */
+/** The etcd members that a client knows. All stay connected, and one gets the calls as long as it answers. */
 export class Endpoints {
   readonly all: readonly Endpoint[]
   readonly #world: World
@@ -29,11 +29,11 @@ export class Endpoints {
     this.all = addresses.map(
       (address) => new Endpoint(world, grpc, address, () => securityOf(grpc, address, tls)),
     )
-    // Clients that are given the same list do not all go to the first.
+    // Start at a random member, so that clients with the same list spread out.
     this.#current = this.all[world.random.integer(0, this.all.length - 1)] as Endpoint
   }
 
-  /** A connected member; `undefined` when none is. */
+  /** Returns a connected member, or `undefined` if there is none. */
   ready(): Endpoint | undefined {
     const nowMs = this.#world.clock.monotonicMs()
     if (this.#current.isReady && this.#current.avoidedUntilMs <= nowMs) return this.#current
@@ -45,24 +45,24 @@ export class Endpoints {
     return best
   }
 
-  /** Shared by all who wait. Rejects with `unavailable`, outcome `none`, when no member can be reached. */
+  /** Waits for a connection, shared by all callers. Rejects with `unavailable` if no member can be reached. */
   connect(): Promise<Endpoint> {
     this.#connecting ??= this.#connect().finally(() => (this.#connecting = undefined))
     return this.#connecting
   }
 
-  /** It refused, or broke off: the others are asked first for a while. */
+  /** Prefers the other members for a while, after this one refused or broke off a call. */
   avoid(endpoint: Endpoint): void {
     endpoint.avoidedUntilMs = this.#world.clock.monotonicMs() + avoidMs
   }
 
-  /** It is silent: the connection may be dead. */
+  /** Avoids a silent member and reconnects to it, since the connection may be dead. */
   distrust(endpoint: Endpoint): void {
     this.avoid(endpoint)
     endpoint.reconnect()
   }
 
-  /** What there is to say while no member can be reached. Nothing has been sent. */
+  /** The error for a call that was not sent, because no member can be reached. */
   unreachable(): AlthingError {
     if (this.#isClosed) return refusal('closed', 'the store has been closed')
     const addresses = this.all.map(({ address }) => address)
@@ -110,7 +110,7 @@ function securityOf(grpc: GrpcLibrary, address: string, tls: EtcdTls | undefined
   const { ca, cert, key } = rotatedPems(tls)
   const { serverName } = tls
   const expected = serverName ?? parseHostPort(address)?.host ?? ''
-  // gRPC always sends TLS a server name, and Node.js 26 refuses an IP address there. So it gets a name that nobody has.
+  // gRPC always sends a TLS server name, and Node.js 26 refuses an IP address there. So it gets a dummy name.
   const isAddress = isIpAddress(expected)
   const check = isAddress ? { checkServerIdentity: addressCheck([expected]) } : {}
   return {

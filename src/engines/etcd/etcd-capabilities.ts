@@ -8,22 +8,24 @@ export const etcdCapabilities: StoreCapabilities = {
   // Every member syncs its log before it acknowledges, unless it runs with `--unsafe-no-fsync`.
   durability: 'quorum-disk',
   leaseSurvivesFailover: false,
-  // The monotonic clock of the leader.
+  // The leader's monotonic clock times the leases.
   timeAuthority: 'server',
-  // etcd looks for leases that have ended twice a second, and a new leader adds an election's time.
+  // etcd checks for expired leases twice a second, and a new leader adds an election timeout.
   leaseExpiryResolutionMs: 2_000,
   leaseTtlStepMs: 1_000,
   // Revisions only grow, even over restarts.
   fencing: true,
   watchResume: true,
-  // Older servers report at an interval of their own, which is this unless their operator says otherwise.
+  // Older servers report progress only at their own interval, which is this by default.
   watchProgressMsMin: 600_000,
   exactlyOnce: false,
-  // A request of etcd has at most 1.5 MiB unless its operator says otherwise, of which some is for the form.
+  // etcd limits a request to 1.5 MiB by default, and its encoding needs some of that.
   limits: { ...storeLimits, txnBytesMax: 1_440 * 1024 },
 }
 
-/** What those servers guarantee: of an old version leases are safe only where there is one member, which nobody can depose. */
+/**
+ * The guarantees of these servers. On an old version, leases are safe only with one member, which cannot be deposed.
+ */
 export function etcdCapabilitiesOf(version: ServerVersion, members: number): StoreCapabilities {
   return members === 1 || leavesLeasesToSuccessor(version)
     ? { ...etcdCapabilities, leaseSurvivesFailover: true }

@@ -3,6 +3,7 @@ import type { CheckServer, ServerCheck } from '../server-checks.ts'
 import { EtcdStore } from './etcd-store.ts'
 import { leavesLeasesToSuccessor, mayServeStaleReads, type ServerVersion } from './server-version.ts'
 
+/** The checks of `althing doctor` for an etcd cluster. */
 export const plugin: CheckServer = async (url, world) => {
   const { store } = await engineKindOf(url).open(url, { world }, {})
   try {
@@ -13,7 +14,7 @@ export const plugin: CheckServer = async (url, world) => {
   }
 }
 
-/** `members` is 0 where this user may not list them. */
+/** `members` is 0 if this user may not list them. */
 function* checksOf(version: ServerVersion, members: number, listed: number): Generator<ServerCheck> {
   const severity = 'warning'
   if (members === 1)

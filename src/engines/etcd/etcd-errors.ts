@@ -1,12 +1,10 @@
+// Translates etcd's and gRPC's errors to Althing's codes and outcomes.
 import { AlthingError, type ErrorCode, type Outcome } from '../../core/contracts/errors.ts'
 import type { GrpcFailure } from './grpc-library.ts'
 
 type Meaning = readonly [code: ErrorCode, outcome: Outcome]
 
-/**
- * What etcd's own refusals mean. They are told apart by their text: it is the only thing that tells them apart, part of etcd's interface, and what its own
- * clients go by. `none` stands where etcd refuses before the request enters its log, or the request is refused when it is applied.
- */
+/** etcd's errors, by their text, which is part of its interface. The outcome is `none` if nothing was applied. */
 const refusals: readonly (readonly [text: string, ...Meaning])[] = [
   ['required revision has been compacted', 'compacted', 'none'],
   ['required revision is a future revision', 'future-revision', 'none'],
@@ -39,14 +37,14 @@ const refusals: readonly (readonly [text: string, ...Meaning])[] = [
   ['user name is empty', 'unauthenticated', 'none'],
   ['authentication is not enabled', 'unauthenticated', 'none'],
   ['permission denied', 'permission-denied', 'none'],
-  // The server's own bound on a request; the client's bound on an answer is worded without its prefix.
+  // The first text is the server's limit on a request. The client's limit on a reply lacks that prefix.
   ['grpc: received message larger', 'too-large', 'none'],
   ['larger than max', 'too-large', 'unknown'],
 ]
 
 const unavailable = 14
 
-/** By gRPC's status code, for what has no text of etcd's. */
+/** The fallback for errors without a known text, by gRPC status code. */
 const statuses: Readonly<Record<number, Meaning>> = {
   1: ['unavailable', 'unknown'],
   3: ['invalid-argument', 'none'],
@@ -59,7 +57,7 @@ const statuses: Readonly<Record<number, Meaning>> = {
   16: ['unauthenticated', 'none'],
 }
 
-/** A failed call at the member at `address`. The outcome is that of this one attempt. */
+/** Translates the failure of one attempt at the member at `address`. */
 export function errorOf(failure: GrpcFailure | Error, address: string): AlthingError {
   // A stream also emits Node's own errors, such as for a message that crosses its cancellation.
   const { code: status, details } =
@@ -72,7 +70,7 @@ export function errorOf(failure: GrpcFailure | Error, address: string): AlthingE
   })
 }
 
-/** Why the server ended a watch; `undefined` when its reason is none that is known. */
+/** Translates the reason why the server ended a watch. Returns `undefined` for an unknown one. */
 export function errorOfReason(reason: string, address: string): AlthingError | undefined {
   const meaning = meaningOf(reason)
   if (meaning === undefined) return undefined
@@ -84,15 +82,15 @@ function meaningOf(text: string): Meaning | undefined {
   return found === undefined ? undefined : [found[1], found[2]]
 }
 
-/** With none of these a call was judged by who makes it: the token is not known (any more), or there was none while the server asked for none. */
+/** These errors mean that the token is unknown or missing, not that the user lacks a permission. */
 const staleTokens = ['invalid auth token', 'auth store is old', 'user name is empty']
 
-/** A new token may do. */
+/** Whether a new token may fix the error. */
 export function isStaleToken(error: AlthingError): boolean {
   return error.code === 'unauthenticated' && staleTokens.some((text) => error.message.includes(text))
 }
 
-/** The server does not ask who calls. */
+/** Whether the server has authentication disabled. */
 export function isNotNeeded(error: AlthingError): boolean {
   return error.message.includes('authentication is not enabled')
 }

@@ -15,10 +15,10 @@ import { etcdRange } from './key-ranges.ts'
 import { methods } from './messages.ts'
 import { revisionOf } from './txn-plan.ts'
 
-/** Leases whose time and keys are asked for at once. */
-const askedAtOnce = 64
+/** The number of leases whose status is read concurrently. */
+const statusBatchSize = 64
 
-/** The leases of etcd: whole seconds, ids that the client chooses. */
+/** Grants, renews and lists etcd's leases. Their TTLs are whole seconds, and the client chooses their ids. */
 export class EtcdLeases {
   readonly #world: World
   readonly #calls: EtcdCalls
@@ -29,8 +29,7 @@ export class EtcdLeases {
   }
 
   /**
-   * The id is random, so asking again for the same one is harmless: that it exists already means that an earlier copy of the request was served. The time
-   * that the server gives is at least what is asked for.
+   * Grants a lease of at least `ttlMs`. The id is random, so a conflict on a retry means that an earlier attempt won.
    */
   async grant(ttlMs: number, options: CallOptions): Promise<LeaseGrant> {
     const remaining = this.#calls.sharing(options)
@@ -50,7 +49,7 @@ export class EtcdLeases {
         })
       },
     })
-    // Granted by a request whose answer was lost, and with it the time that the server gave.
+    // If an earlier attempt granted the lease, its answer was lost, so a renewal must read the TTL.
     return grant ?? (await this.keepAlive(lease, remaining()))
   }
 
@@ -60,7 +59,7 @@ export class EtcdLeases {
     return result as LeaseGrant
   }
 
-  /** All over one stream. A member answers in the order in which it was asked; etcd's proxy does not. */
+  /** Renews all leases over one stream. A member answers in order, but etcd's proxy does not. */
   async keepManyAlive(
     leases: readonly LeaseId[],
     options: CallOptions,
@@ -69,7 +68,7 @@ export class EtcdLeases {
     return await this.#calls.make({ repetition: 'repeatable', options, attempt: renewalOf(leases) })
   }
 
-  /** Repeated where no answer came; that there is no such lease then leaves open whether an earlier copy of the request ended it. */
+  /** Revokes a lease. After a retry, `lease-not-found` may mean that an earlier attempt succeeded. */
   async revoke(lease: LeaseId, options: CallOptions): Promise<{ readonly revision: number }> {
     const response = await this.#calls.make({
       repetition: 'repeatable',
@@ -80,8 +79,8 @@ export class EtcdLeases {
   }
 
   /**
-   * A member lists the leases of its own copy, so it is first made to catch up with the quorum, where that is asked for. Time and keys come from the
-   * leader, lease by lease, each of its own moment.
+   * Lists leases from a member, which first catches up unless a stale read is allowed. Each status is read
+   * separately.
    */
   async list(options: ReadOptions, wanted?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const needsLeader = !readsOwnCopy(options)
@@ -90,19 +89,19 @@ export class EtcdLeases {
       repetition: 'read',
       needsLeader,
       options: remaining(),
-      attempt: needsLeader ? listCaughtUp : listOwn,
+      attempt: needsLeader ? listCaughtUp : listLocal,
     })
     const ids = all.filter((id) => wanted?.includes(Number(id)) ?? true)
     const statuses: LeaseStatus[] = []
-    for (let first = 0; first < ids.length; first += askedAtOnce) {
-      const page = ids.slice(first, first + askedAtOnce)
+    for (let first = 0; first < ids.length; first += statusBatchSize) {
+      const page = ids.slice(first, first + statusBatchSize)
       const found = await Promise.all(page.map((id) => this.#status(id, remaining())))
       for (const status of found) if (status !== undefined) statuses.push(status)
     }
     return statuses.toSorted((a, b) => a.lease - b.lease)
   }
 
-  /** `undefined` for one that has ended meanwhile. */
+  /** Returns `undefined` for a lease that has ended meanwhile. */
   async #status(id: bigint, options: CallOptions): Promise<LeaseStatus | undefined> {
     const attempt = unary(methods.leaseTimeToLive, { id, keys: true })
     const { ttl, grantedTtl, keys } = await this.#calls.make({ repetition: 'read', options, attempt })
@@ -118,7 +117,7 @@ export class EtcdLeases {
 
 type Listed = Attempt<readonly bigint[]>
 
-const listOwn: Listed = (endpoint, headers, done) =>
+const listLocal: Listed = (endpoint, headers, done) =>
   endpoint.unary(methods.leaseLeases, {}, headers, (error, response) => {
     done(
       error,
@@ -129,8 +128,8 @@ const listOwn: Listed = (endpoint, headers, done) =>
 const listCaughtUp: Listed = (endpoint, headers, done) => {
   const barrier = { ...etcdRange({ key: '' }), countOnly: true }
   let cancel = endpoint.unary(methods.range, barrier, headers, (error) => {
-    // etcd looks at the rights on a key after it has caught up.
-    if (error === undefined || error.code === 'permission-denied') cancel = listOwn(endpoint, headers, done)
+    // etcd checks permissions only after it has caught up, so a denial serves as well.
+    if (error === undefined || error.code === 'permission-denied') cancel = listLocal(endpoint, headers, done)
     else done(error)
   })
   return () => cancel()
@@ -138,14 +137,14 @@ const listCaughtUp: Listed = (endpoint, headers, done) => {
 
 function renewalOf(leases: readonly LeaseId[]): Attempt<readonly (LeaseGrant | AlthingError)[]> {
   return (endpoint: Endpoint, headers: CallHeaders, done) => {
-    const asked = new Set(leases)
+    const requested = new Set(leases)
     const answers = new Map<LeaseId, LeaseGrant | AlthingError>()
     const stream = endpoint.stream(methods.leaseKeepAlive, headers, {
       message: ({ id, ttl }) => {
-        if (!asked.has(id)) return
+        if (!requested.has(id)) return
         answers.set(id, ttl > 0 ? { lease: id, ttlMs: ttl * 1_000 } : leaseNotFound(id))
-        if (answers.size < asked.size) return
-        // Not before: etcd's proxy would give up what is under way.
+        if (answers.size < requested.size) return
+        // Finish only now, or etcd's proxy would drop the renewals in flight.
         stream.finish()
         done(
           undefined,
@@ -154,7 +153,7 @@ function renewalOf(leases: readonly LeaseId[]): Attempt<readonly (LeaseGrant | A
       },
       ended: (error) => done(error ?? endedEarly(endpoint)),
     })
-    for (const id of asked) stream.write({ id })
+    for (const id of requested) stream.write({ id })
     return () => stream.cancel()
   }
 }

@@ -53,10 +53,8 @@ export interface EtcdStoreOptions {
 }
 
 /**
- * Opens a store on etcd 3.4 or later, through its v3 API. The server's version determines the store's
- * guarantees.
- * @throws `not-found` if `@grpc/grpc-js` is not installed, `invalid-argument` for bad options, or any error
- * of {@link EtcdStore.connect}.
+ * Opens a store on etcd 3.4 or later, through its v3 API. The server's version determines the guarantees.
+ * @throws `not-found` if `@grpc/grpc-js` is not installed, `invalid-argument`, or like {@link EtcdStore.connect}.
  */
 export async function openEtcdStore(world: World, options: EtcdStoreOptions): Promise<EtcdStore> {
   if (options.endpoints.length === 0)
@@ -110,8 +108,7 @@ export class EtcdStore extends CommandStore implements Store {
   }
 
   /**
-   * Connects to a member, and checks its version. Rejects with `unavailable`, `timeout`, `incompatible-peer`
-   * or `unauthenticated`.
+   * Connects and checks the version. Rejects with `unavailable`, `timeout`, `incompatible-peer` or `unauthenticated`.
    */
   async connect(options: CallOptions = {}): Promise<void> {
     const { version } = await this.#calls.make({
@@ -238,7 +235,7 @@ export class EtcdStore extends CommandStore implements Store {
     })
   }
 
-  /** The commonest transaction costs etcd less as what it is. */
+  /** Sends the most common transaction as a plain put, which costs etcd less. */
   async #put(put: Put, options: CallOptions): Promise<TxnReply> {
     const { key, value, lease = 0, previous = false } = put
     const request = {
@@ -260,7 +257,7 @@ export class EtcdStore extends CommandStore implements Store {
     }
   }
 
-  /** What was compacted already stays so, and the answer says how far. */
+  /** Compacts the history. If it was already compacted further, returns how far. */
   async #compact(revision: number, options: CallOptions): Promise<number> {
     try {
       const attempt = unary(methods.compact, { revision })
@@ -272,7 +269,7 @@ export class EtcdStore extends CommandStore implements Store {
     }
   }
 
-  /** 0 where the server does not tell. */
+  /** Returns 0 if this user may not list the members. */
   async #memberCount(options: CallOptions): Promise<number> {
     try {
       const attempt = unary(methods.memberList, {})
@@ -302,7 +299,7 @@ function lonePut({ compare, then, else: otherwise }: TxnMutation): Put | undefin
   return only?.op === 'put' && only.lease !== 'keep' ? only : undefined
 }
 
-/** Which read of the transaction states the oldest revision. */
+/** Returns the transaction's read at the oldest explicit revision. */
 function oldestRead({ then, else: otherwise }: TxnMutation): OlderRead | undefined {
   return [...then, ...otherwise].filter(statesRevision).toSorted((a, b) => a.revision - b.revision)[0]
 }

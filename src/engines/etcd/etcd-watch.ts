@@ -26,14 +26,14 @@ import {
 } from './server-version.ts'
 
 const pauses = { minMs: 20, maxMs: 1_000 }
-/** A member from which nothing was heard for this long is asked whether it is there. */
+/** A member that has been silent for this long is pinged. */
 const maxIdleMs = 2_500
-/** And given up after this long without an answer. */
+/** The member is given up after this long without an answer. */
 const answerMs = 2_000
 const callMs = 5_000
 
-/** Failures that would come again, wherever and whenever the watch were set. */
-const lasting: ReadonlySet<ErrorCode> = new Set([
+/** Errors that would recur on any member at any time. */
+const permanentCodes: ReadonlySet<ErrorCode> = new Set([
   'invalid-argument',
   'permission-denied',
   'unauthenticated',
@@ -44,10 +44,10 @@ const lasting: ReadonlySet<ErrorCode> = new Set([
 ])
 
 /**
- * One watch: a stream of its own at one member at a time, set again from the next revision whenever that breaks.
+ * One watch, on its own gRPC stream to one member. After a break, it resumes from the next revision.
  *
- * It always asks for one revision more than it wants, and drops that: etcd lets a watch begin at the compact revision itself, whose deletions may be gone
- * (https://github.com/etcd-io/etcd/issues/19179). So what begins is complete.
+ * It starts one revision early and drops that revision, because etcd lets a watch begin at the compact revision,
+ * whose deletions may be gone (https://github.com/etcd-io/etcd/issues/19179).
  */
 export class EtcdWatch {
   readonly stream: WatchStream
@@ -58,21 +58,21 @@ export class EtcdWatch {
   readonly #request: WatchRequest
   readonly #ended: () => void
   readonly #closing = new AbortController()
-  /** Tells messages of the present subscription from late ones of an earlier. */
+  /** Identifies the current subscription, so that late messages of earlier ones are ignored. */
   #generation = 0
-  #next: number | undefined
+  #nextRevision: number | undefined
   #isCreated = false
-  /** The consumer was too slow since the last event that it was given. */
+  /** True if the watch has paused for a slow consumer since its last event. */
   #wasPaused = false
   #fragments: EtcdEvent[] = []
   #open: OpenStream<EtcdWatchRequest> | undefined
   #attempts = 0
-  /** Refused with a token that may have run out: tried once with a new one. */
+  /** True after a denial that may be due to an expired token. It is retried once with a new one. */
   #wasRefused = false
-  /** The present member answers a request for progress only after the events before it. */
+  /** True if the current member sends a progress report only after all earlier events. */
   #trustsProgress = false
-  /** The present member has confirmed the watch. */
-  #isSet = false
+  /** True once the current member has confirmed the watch. */
+  #isConfirmed = false
   #retry: Timer | undefined
   #tick: Timer | undefined
 
@@ -87,7 +87,7 @@ export class EtcdWatch {
     this.#calls = parts.calls
     this.#reader = parts.reader
     this.#request = request
-    this.#next = request.fromRevision
+    this.#nextRevision = request.fromRevision
     this.#ended = ended
     this.stream = new WatchStream(
       { resume: () => this.#subscribe(), stop: () => this.#stop() },
@@ -102,19 +102,19 @@ export class EtcdWatch {
   #subscribe(): void {
     if (this.stream.isEnded) return
     const generation = ++this.#generation
-    this.#set(generation).catch((error: unknown) => this.#failed(asAlthingError(error), generation))
+    this.#openStream(generation).catch((error: unknown) => this.#failed(asAlthingError(error), generation))
   }
 
-  async #set(generation: number): Promise<void> {
+  async #openStream(generation: number): Promise<void> {
     const options = { timeoutMs: callMs, signal: this.#closing.signal }
-    // By the quorum: a member that is behind would begin with changes that the caller already knows of.
-    this.#next ??= (await this.#reader.newestRevision(this.#request.key, options)) + 1
+    // Ask the quorum: a member that is behind would begin with changes that the caller has already seen.
+    this.#nextRevision ??= (await this.#reader.newestRevision(this.#request.key, options)) + 1
     if (
-      this.#next === 1 &&
+      this.#nextRevision === 1 &&
       !this.#isCreated &&
       (await this.#reader.wasCompacted(this.#request.key, options))
     ) {
-      // etcd has no revision before the first to ask for, and so would not tell of a compaction to the first.
+      // There is no revision before the first to start from, so etcd would not report a compaction to revision 1.
       await this.#resync(generation)
       return
     }
@@ -127,7 +127,7 @@ export class EtcdWatch {
     const token = await this.#calls.token(endpoint)
     if (this.stream.isEnded || generation !== this.#generation) return
     this.#fragments = []
-    this.#isSet = false
+    this.#isConfirmed = false
     this.#trustsProgress = reportsProgressInOrder(version)
     const open = endpoint.stream(
       methods.watch,
@@ -140,15 +140,15 @@ export class EtcdWatch {
     this.#open = open
     // A proxy may hide the version of an old etcd, which gives itself away by reporting progress without a watch.
     if (version === oldestSecretive) open.write({ progress: {} })
-    open.write({ create: this.#creation(this.#next) })
-    this.#beat(endpoint, generation)
+    open.write({ create: this.#creation(this.#nextRevision) })
+    this.#startHeartbeat(endpoint, generation)
   }
 
   #creation(next: number): EtcdWatchRequest['create'] {
     const { key, rangeEnd } = etcdRange(this.#request)
     return {
       key,
-      // etcd refuses a range that can hold nothing; of a single key in its place all events are dropped.
+      // etcd refuses an empty range. So watch a single key instead, and drop all its events.
       rangeEnd: this.#isEmpty ? '' : rangeEnd,
       startRevision: Math.max(1, next - 1),
       progressNotify: true,
@@ -173,9 +173,10 @@ export class EtcdWatch {
     if (response.canceled) {
       this.#canceled(response, endpoint, version, generation)
     } else if (response.created) {
-      this.#isSet = true
+      this.#isConfirmed = true
       this.#wasRefused = false
-      if (!this.#isCreated) this.stream.push({ kind: 'created', revision: (this.#next as number) - 1 })
+      if (!this.#isCreated)
+        this.stream.push({ kind: 'created', revision: (this.#nextRevision as number) - 1 })
       this.#isCreated = true
     } else if (response.events.length > 0) {
       for (const event of response.events) this.#fragments.push(event)
@@ -183,7 +184,7 @@ export class EtcdWatch {
       const events = this.#fragments
       this.#fragments = []
       this.#deliver(events)
-    } else if (!this.#isSet) {
+    } else if (!this.#isConfirmed) {
       this.#trustsProgress = false
     } else if (response.watchId >= 0 || this.#trustsProgress) {
       this.#progressed(response.header?.revision ?? 0)
@@ -191,21 +192,21 @@ export class EtcdWatch {
   }
 
   #deliver(found: readonly EtcdEvent[]): void {
-    const next = this.#next as number
+    const next = this.#nextRevision as number
     const events = this.#isEmpty ? [] : found.map(watchEventOf).filter((each) => eventRevision(each) >= next)
     const last = events.at(-1)
     if (last === undefined) return
     events.sort(byRevisionAndKey)
     const revision = eventRevision(last)
-    this.#next = revision + 1
+    this.#nextRevision = revision + 1
     this.#wasPaused = false
     if (!this.stream.push({ kind: 'events', revision, events })) this.#pause()
   }
 
   #progressed(revision: number): void {
-    const next = this.#next as number
+    const next = this.#nextRevision as number
     if (revision < next - 1 || this.#fragments.length > 0) return
-    this.#next = revision + 1
+    this.#nextRevision = revision + 1
     if (this.#request.progressMs === undefined) return
     if (!this.stream.push({ kind: 'progress', revision })) this.#pause()
   }
@@ -232,17 +233,17 @@ export class EtcdWatch {
     this.#resync(generation).catch((error: unknown) => this.#failed(asAlthingError(error), generation))
   }
 
-  /** What was missed is gone: the range as it is, and on from there. */
+  /** The missed events are compacted, so deliver the whole range as it is now, and continue from there. */
   async #resync(generation: number): Promise<void> {
     const { key, end } = this.#request
     const range = end === undefined ? { key } : { key, end }
     const options = { timeoutMs: callMs, signal: this.#closing.signal }
     const { revision, kvs } = await this.#reader.whole(range, options)
     if (this.stream.isEnded || generation !== this.#generation) return
-    const fromRevision = this.#next as number
+    const fromRevision = this.#nextRevision as number
     const reason = this.#wasPaused ? 'slow' : 'compacted'
     this.#wasPaused = false
-    this.#next = Math.max(fromRevision, revision + 1)
+    this.#nextRevision = Math.max(fromRevision, revision + 1)
     if (!this.#isCreated) this.stream.push({ kind: 'created', revision: fromRevision - 1 })
     this.#isCreated = true
     const isWanted = this.stream.push({ kind: 'resync', reason, fromRevision, revision, kvs })
@@ -250,27 +251,28 @@ export class EtcdWatch {
     else this.#pause()
   }
 
-  /** A consumer that is behind costs the member nothing: the watch is given up there, and set again when there is room. */
+  /** Cancels the stream while the consumer is behind, so that it costs the member nothing. */
   #pause(): void {
     this.#wasPaused = true
     this.#generation++
     this.#release()
   }
 
-  /** Notices members that are silent, and asks for progress where the caller wants to know and the server tells it in order. */
-  #beat(endpoint: Endpoint, generation: number): void {
+  /** Pings a silent member. It also requests progress reports, if they are wanted and arrive in order. */
+  #startHeartbeat(endpoint: Endpoint, generation: number): void {
     const connection = endpoint.generation
     const { progressMs } = this.#request
     const asksProgress = progressMs !== undefined && this.#trustsProgress
     const beatMs = asksProgress ? Math.min(maxIdleMs, Math.max(progressMs, 50)) : maxIdleMs
-    let askedMs: number | undefined
-    let giveUp: (() => void) | undefined
+    let pingedMs: number | undefined
+    let cancelPing: (() => void) | undefined
     const beat = (): void => {
       if (generation !== this.#generation || this.stream.isEnded) return
       const nowMs = this.#world.clock.monotonicMs()
-      const isSilent = askedMs !== undefined && endpoint.lastHeardMs < askedMs && nowMs - askedMs >= answerMs
+      const isSilent =
+        pingedMs !== undefined && endpoint.lastHeardMs < pingedMs && nowMs - pingedMs >= answerMs
       if (isSilent) {
-        giveUp?.()
+        cancelPing?.()
         this.#endpoints.distrust(endpoint)
       }
       if (endpoint.generation !== connection) {
@@ -278,10 +280,10 @@ export class EtcdWatch {
         return
       }
       if (asksProgress) this.#open?.write({ progress: {} })
-      if (askedMs === undefined || endpoint.lastHeardMs >= askedMs) {
-        askedMs = nowMs - endpoint.lastHeardMs >= beatMs ? nowMs : undefined
-        if (askedMs !== undefined)
-          giveUp = endpoint.unary(methods.status, {}, { needsLeader: false }, () => undefined)
+      if (pingedMs === undefined || endpoint.lastHeardMs >= pingedMs) {
+        pingedMs = nowMs - endpoint.lastHeardMs >= beatMs ? nowMs : undefined
+        if (pingedMs !== undefined)
+          cancelPing = endpoint.unary(methods.status, {}, { needsLeader: false }, () => undefined)
       }
       this.#tick = this.#world.timers.after(beatMs, beat)
     }
@@ -293,7 +295,7 @@ export class EtcdWatch {
     this.#generation++
     this.#release()
     if (!this.#calls.renewsTokenAfter(error)) {
-      if (lasting.has(error.code)) {
+      if (permanentCodes.has(error.code)) {
         this.stream.fail(error)
         return
       }

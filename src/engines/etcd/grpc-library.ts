@@ -1,6 +1,6 @@
 import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
-/** What the engine uses of `@grpc/grpc-js`, in its own words, so that programs without etcd type-check without the package. */
+/** The subset of `@grpc/grpc-js` that the engine uses, so that programs type-check without the package. */
 export interface GrpcLibrary {
   readonly Client: new (address: string, credentials: GrpcCredentials, options: object) => GrpcClient
   readonly Metadata: new () => GrpcMetadata
@@ -15,7 +15,6 @@ export interface GrpcLibrary {
   }
 }
 
-/** Opaque. */
 export type GrpcCredentials = object
 
 export interface GrpcMetadata {
@@ -55,7 +54,7 @@ export interface GrpcStream<Request, Response> {
 }
 
 export interface GrpcFailure {
-  /** A status code of gRPC, 1 to 16. */
+  /** A gRPC status code, from 1 to 16. */
   readonly code: number
   /** etcd's own text, or the library's. */
   readonly details: string

@@ -1,3 +1,4 @@
+// Converts key ranges and their replies between Althing's form and etcd's.
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { KeyRange, KeyValue, RangeReply, RangeRequest } from '../../core/contracts/store.ts'
 import { keyValueBytes, type ReplyBudget } from '../../core/model/key-space.ts'
@@ -9,18 +10,16 @@ export interface EtcdRange {
 }
 
 const firstKey = '\u0000'
-/** As `rangeEnd`: no end. */
+/** As a `rangeEnd`, this means "to the last key". */
 const noEnd = '\u0000'
 
-/**
- * A range that holds nothing, in a form that etcd takes. It lies behind `key`, where the caller has rights if it has them on what follows that.
- */
+/** An empty range that etcd accepts. It is just after `key`, where the caller probably has permissions. */
 function nothingAfter(key: ByteString): EtcdRange {
   const place = `${key}\u0000`
   return { key: place, rangeEnd: place }
 }
 
-/** etcd's way to say a range: no empty key, an empty end for one key, an end of one zero byte for none. */
+/** etcd allows no empty key. An empty end means one key, and a zero byte means no end. */
 export function etcdRange({ key, end }: KeyRange): EtcdRange {
   const from = key === '' ? firstKey : key
   if (end === undefined) return key === '' ? nothingAfter(from) : { key, rangeEnd: '' }
@@ -41,7 +40,7 @@ export function etcdRangeRequest(request: RangeRequest, isSerializable: boolean)
   }
 }
 
-/** What etcd found, as far as it fits into `budget`. */
+/** Converts etcd's reply, keeping as many keys as fit in `budget`. */
 export function rangeReplyOf(response: EtcdRangeResponse, budget: ReplyBudget): Omit<RangeReply, 'revision'> {
   const kvs: KeyValue[] = []
   let more = response.more

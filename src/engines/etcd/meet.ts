@@ -10,7 +10,7 @@ export interface Met {
   readonly version: ServerVersion
 }
 
-/** Finds a member that answers, and what it is. Fails with `incompatible-peer` where that will not do. */
+/** Asks a member for its version. Fails with `incompatible-peer` if it is too old. */
 export const meet: Attempt<Met> = (endpoint, headers, done) =>
   unary(methods.status, {})(endpoint, headers, (error, status) => {
     if (status === undefined) {

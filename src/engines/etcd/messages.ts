@@ -1,3 +1,5 @@
+// The messages of etcd's v3 API (`etcdserverpb/rpc.proto`), for the engine that calls it and the endpoint that serves
+// it. Lease ids go beyond 2^53, so they are read as bigints wherever they are passed on.
 import {
   bool,
   bytes,
@@ -16,11 +18,6 @@ import {
   utf8,
   wideInt,
 } from '../../core/contracts/protobuf.ts'
-
-/*
- * etcd's client interface, version 3 (`etcdserverpb/rpc.proto`), for the engine that calls it and the front door that serves it. The ids of leases go beyond 2^53,
- * so the door reads them with all their bits, and so does the engine where it passes them on.
- */
 
 export const responseHeader = message({
   clusterId: one(1, wideInt),
@@ -100,7 +97,7 @@ export const compare = message({
   rangeEnd: one(64, latin1),
 })
 
-/** Transactions hold transactions, so their types cannot be inferred. */
+/** Transactions nest, so their types cannot be inferred. */
 export interface EtcdOperation {
   readonly range?: Sent<typeof rangeRequest> | undefined
   readonly put?: Sent<typeof putRequest> | undefined

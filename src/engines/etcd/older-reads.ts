@@ -7,26 +7,27 @@ import { type EtcdOperationResponse, type EtcdTxnResponse, methods } from './mes
 import type { RangeReader } from './range-reader.ts'
 import { revisionOf, txnReplyOf } from './txn-plan.ts'
 
-/** A branch as it is sent, with what was found before for what is not. */
+/** A branch of the transaction: the operations to send, and the results of the reads that were made earlier. */
 interface Branch {
   readonly sent: readonly Operation[]
-  /** By the place of the operation. */
+  /** The results, by the index of their operation. */
   readonly found: ReadonlyMap<number, EtcdOperationResponse>
-  /** The branch fails, at this operation. */
+  /** Set if one of the reads failed, and the branch with it. */
   readonly refusal?: { readonly revision: number; readonly error: AlthingError }
 }
 
 /**
- * Whether the transaction writes, and reads at a revision that it states. etcd must never be sent such a one: where that revision cannot be read, the member that was asked refuses it, while
- * the others, which leave its reads out, carry it out; from then on the members do not hold the same any more (https://github.com/etcd-io/etcd/issues/18667, in all releases).
+ * Whether the transaction both writes and reads at an explicit revision. etcd must never get one: if that revision
+ * cannot be read, one member refuses it while the others apply it, and their data diverges
+ * (https://github.com/etcd-io/etcd/issues/18667, in all releases).
  */
 export function writesAndReadsOlder(txn: TxnMutation): boolean {
   return !isReadOnly(txn) && [...txn.then, ...txn.else].some(statesRevision)
 }
 
 /**
- * Carries out such a transaction: what it reads at revisions is read before, for what was does not change, and the rest is sent. A branch in which something
- * cannot be read is sent as an empty one, so that it is the comparisons that decide whether the transaction is refused.
+ * Runs such a transaction safely: it makes the reads of past revisions first, since those cannot change, and sends
+ * the rest. A branch with a failed read is sent empty, so that the comparisons still decide whether the call fails.
  */
 export class OlderReads {
   readonly #calls: EtcdCalls
@@ -37,26 +38,26 @@ export class OlderReads {
     this.#reader = reader
   }
 
-  /** `remaining` gives the options of each call, which share the time of one. */
+  /** `remaining` gives each call the rest of one shared timeout. */
   async txn(
     txn: TxnMutation,
     remaining: () => CallOptions,
     send: (plain: TxnMutation) => Promise<EtcdTxnResponse>,
   ): Promise<TxnReply> {
     for (;;) {
-      const [then, otherwise] = await this.#before(txn, remaining)
+      const [then, otherwise] = await this.#readFirst(txn, remaining)
       const response = await send({ ...txn, then: then.sent, else: otherwise.sent })
       const { refusal, sent, found } = response.succeeded ? then : otherwise
       if (refusal === undefined) {
         return txnReplyOf(txn, { ...response, responses: merged(response.responses, sent.length, found) })
       }
-      // What was still to come when it was looked for, and is there by now, has to be looked for again.
-      const isThere = refusal.error.code === 'future-revision' && revisionOf(response) >= refusal.revision
-      if (!isThere) throw withOutcome(refusal.error, 'none')
+      // A revision that was in the future at the read may exist by now, so read again.
+      const existsNow = refusal.error.code === 'future-revision' && revisionOf(response) >= refusal.revision
+      if (!existsNow) throw withOutcome(refusal.error, 'none')
     }
   }
 
-  async #before(
+  async #readFirst(
     txn: TxnMutation,
     remaining: () => CallOptions,
   ): Promise<readonly [then: Branch, otherwise: Branch]> {
@@ -69,13 +70,13 @@ export class OlderReads {
 
   async #branch(operations: readonly Operation[], remaining: () => CallOptions): Promise<Branch> {
     const found = new Map<number, EtcdOperationResponse>()
-    for (const [place, operation] of operations.entries()) {
+    for (const [index, operation] of operations.entries()) {
       if (!statesRevision(operation)) continue
       const { revision } = operation
       try {
         const attempt = unary(methods.range, etcdRangeRequest(operation, false))
         const range = await this.#calls.make({ repetition: 'read', options: remaining(), attempt })
-        found.set(place, { range } as EtcdOperationResponse)
+        found.set(index, { range } as EtcdOperationResponse)
       } catch (error) {
         if (!isAlthingError(error, 'compacted') && !isAlthingError(error, 'future-revision')) throw error
         const explained = await this.#reader.explained(error, operation, remaining())
@@ -92,7 +93,7 @@ export function statesRevision(operation: Operation): operation is OlderRead {
   return operation.op === 'range' && operation.revision !== undefined && operation.revision !== 0
 }
 
-/** The answers of a branch in its order; `count` of them were sent for. */
+/** Merges the first `count` answers with the earlier results, in the branch's order. */
 function merged(
   answers: readonly EtcdOperationResponse[],
   count: number,
@@ -101,6 +102,6 @@ function merged(
   const left = answers.slice(0, count)
   return Array.from(
     { length: left.length + found.size },
-    (_, place) => found.get(place) ?? (left.shift() as EtcdOperationResponse),
+    (_, index) => found.get(index) ?? (left.shift() as EtcdOperationResponse),
   )
 }

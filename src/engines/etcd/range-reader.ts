@@ -15,10 +15,10 @@ import { etcdRange, etcdRangeRequest, rangeReplyOf } from './key-ranges.ts'
 import { methods } from './messages.ts'
 import { revisionOf } from './txn-plan.ts'
 
-/** Keys asked for at once where a reply of all of them may be too large: as many as fit in a message, each with the largest value that etcd takes by default. */
+/** The page size after a reply was too large. This many of etcd's largest default values fit in one message. */
 const pageKeys = 32
 
-/** Reads of ranges: of any size, and of what etcd does not tell by itself. */
+/** Reads ranges of any size from etcd, and finds out the revisions that it does not report. */
 export class RangeReader {
   readonly #calls: EtcdCalls
 
@@ -35,7 +35,7 @@ export class RangeReader {
     }
   }
 
-  /** All keys of a range, at one revision. */
+  /** Reads all keys of a range, at one revision. */
   async whole(range: KeyRange, options: CallOptions): Promise<RangeReply> {
     const kvs: KeyValue[] = []
     let reply = await this.range({ ...range }, options)
@@ -48,7 +48,7 @@ export class RangeReader {
     }
   }
 
-  /** The store's newest revision, as the quorum knows it. `key` is one that the caller may read, here and below: etcd answers nobody else. */
+  /** Returns the quorum's newest revision. Here and below, `key` is any key that the caller may read. */
   async newestRevision(key: ByteString, options: CallOptions): Promise<number> {
     const response = await this.#calls.make({
       repetition: 'read',
@@ -58,10 +58,7 @@ export class RangeReader {
     return revisionOf(response)
   }
 
-  /**
-   * The oldest revision that can be read. etcd tells it to nobody who asks, so it is found by trying: below it reads are refused. `compacted` is one that is
-   * known to be; so the answer is above it.
-   */
+  /** Finds the oldest readable revision by binary search, above the known `compacted` one. etcd does not report it. */
   async oldestRevision(compacted: number, key: ByteString, options: CallOptions): Promise<number> {
     let below = compacted
     let at = await this.newestRevision(key, options)
@@ -74,8 +71,8 @@ export class RangeReader {
   }
 
   /**
-   * Whether the store was ever compacted, if only to revision 1, below which there is nothing to be refused. In a transaction etcd compares any revision but 0 with the one that it
-   * was compacted to (-1 where there was none), and then reads the newest for a negative one.
+   * Whether the store was ever compacted, if only to revision 1. In a transaction, etcd refuses any nonzero revision
+   * below the compact revision, which is -1 before the first compaction. So a read at -1 fails only after one.
    */
   async wasCompacted(key: ByteString, options: CallOptions): Promise<boolean> {
     const read = { ...etcdRange({ key }), revision: -1, countOnly: true }
@@ -92,7 +89,7 @@ export class RangeReader {
     }
   }
 
-  /** A refusal because of compaction, with what can be read: `details.compactRevision`. Other errors as they are. */
+  /** Adds `details.compactRevision` to a `compacted` error. Other errors stay as they are. */
   async explained(
     error: unknown,
     read: { readonly key: ByteString; readonly revision?: number } | undefined,
@@ -132,7 +129,7 @@ export class RangeReader {
     return { revision: revisionOf(response), ...rangeReplyOf(response, budget) }
   }
 
-  /** As much as a reply may hold, in steps that fit in a message each. */
+  /** Reads as much as one reply may hold, in pages that each fit in a message. */
   async #rangeInPages(request: RangeRequest, options: ReadOptions): Promise<RangeReply> {
     const first = await this.#rangeAtOnce({ ...request, limit: pageKeys }, options)
     const kvs = [...first.kvs]

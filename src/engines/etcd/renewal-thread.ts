@@ -7,7 +7,7 @@ import { Endpoints, type EtcdTls } from './endpoints.ts'
 import { EtcdLeases } from './etcd-leases.ts'
 import { loadGrpc } from './grpc-library.ts'
 
-/** What the thread is told of its engine: `RenewalSource.engine` of etcd. */
+/** The settings that the lease renewal thread of an etcd store gets, as `RenewalSource.engine`. */
 export interface EtcdRenewalEngine {
   readonly endpoints: readonly string[]
   readonly tls?: EtcdTls

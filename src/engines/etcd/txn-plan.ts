@@ -20,10 +20,9 @@ import {
 } from './messages.ts'
 
 /**
- * A transaction in etcd's terms. Two things are not the same there:
- *
- * - etcd refuses to keep the lease of a key that does not exist; here such a key gets none. A put that keeps is a transaction in the transaction, which looks;
- * - a transaction of comparisons alone is answered by etcd from the member's own copy, linearizable or not. A read of the first key that it compares makes it go through the quorum.
+ * Translates a transaction for etcd, which differs in two ways:
+ * - It refuses to keep the lease of a missing key. So such a put becomes a nested transaction that checks first.
+ * - It answers bare comparisons from the member's own replica. An added read makes them go through the quorum.
  */
 export function etcdTxnRequest(txn: TxnMutation, isSerializable: boolean): EtcdTxnRequest {
   const operations = (list: readonly Operation[]): readonly EtcdOperation[] =>
@@ -35,7 +34,7 @@ export function etcdTxnRequest(txn: TxnMutation, isSerializable: boolean): EtcdT
   }
 }
 
-/** Throws `internal` when the answer is not one to this transaction. */
+/** Translates etcd's answer. Throws `internal` if it does not match the transaction. */
 export function txnReplyOf(txn: TxnMutation, response: EtcdTxnResponse): TxnReply {
   const { succeeded, responses } = response
   const branch = succeeded ? txn.then : txn.else
@@ -64,7 +63,7 @@ function quorumRead({ compare }: TxnMutation): EtcdOperation {
 }
 
 function etcdCompare(compare: Compare): EtcdCompare {
-  // Of an empty key, which etcd does not take, the range of none: compared as a missing key.
+  // etcd refuses an empty key. It becomes an empty range, which compares like a missing key.
   const { key, rangeEnd } = etcdRange({ key: compare.key })
   return {
     result: compareResult[compare.op],

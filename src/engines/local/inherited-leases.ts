@@ -4,7 +4,7 @@ import { replaceFile } from '../../core/contracts/replace-file.ts'
 import type { LeaseGrant, LeaseId, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 
-/** Later starts take the rest. */
+/** The limit for one start. Later starts handle the rest. */
 const maxLeases = 1_000
 
 /** Every start of a folder begins a new Raft term. */
@@ -14,14 +14,14 @@ export interface RunTerms {
 }
 
 /**
- * Each start of a folder restarts its leases. A file keeps their first such deadline, or short runs would never end them.
- * A run that did not update the file may have renewed them. So a second file has the Raft term of the
- * last run that did, and its deadlines count only in the very next run.
+ * Expires the leases that earlier runs left in a `file:` store. Each start restarts all TTLs, so short runs would
+ * never end them. A file therefore keeps each lease's first deadline. A run that did not update that file may have
+ * renewed them, so a second file has the Raft term of the last run that did. Only the next run trusts it.
  */
 export class InheritedLeases {
   readonly #world: World
   readonly #path: string
-  /** In Unix milliseconds. */
+  /** The deadlines, in Unix milliseconds. */
   readonly #deadlines = new Map<LeaseId, number>()
   #saved: Promise<void> = Promise.resolve()
 
@@ -37,13 +37,13 @@ export class InheritedLeases {
     const nowMs = this.#world.clock.wallMs()
     for (const { lease, ttlMs } of leases.slice(0, maxLeases))
       this.#deadlines.set(lease, known[lease] ?? nowMs + ttlMs)
-    const over = [...this.#deadlines].filter(([, deadlineMs]) => deadlineMs < nowMs)
-    await Promise.all(over.map(([lease]) => store.revokeLease(lease).catch(ifError('lease-not-found'))))
+    const expired = [...this.#deadlines].filter(([, deadlineMs]) => deadlineMs < nowMs)
+    await Promise.all(expired.map(([lease]) => store.revokeLease(lease).catch(ifError('lease-not-found'))))
     await this.#save()
     await replaceFile(this.#world.disk, termPath, jsonBytes({ term: terms.current }))
   }
 
-  /** A renewal must not be acknowledged while the file has the earlier deadline. */
+  /** Holds a renewal's reply back until the file no longer has the earlier deadline. */
   async renewing<Reply>(leases: readonly LeaseId[], renewal: Promise<Reply>): Promise<Reply> {
     const reply = await renewal
     const inherited = leases.filter((lease) => this.#deadlines.has(lease))

@@ -27,9 +27,9 @@ export class LocalBroadcast implements Broadcast {
 
   async listen(hear: (message: Uint8Array) => void): Promise<() => void> {
     if (this.#isClosed) throw closedError()
-    const own = (message: Uint8Array): void => hear(message)
-    this.#listeners.add(own)
-    return () => this.#listeners.delete(own)
+    const listener = (message: Uint8Array): void => hear(message)
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
   }
 
   close(): void {

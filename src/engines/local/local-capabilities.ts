@@ -1,6 +1,6 @@
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 
-/** What the embedded engine guarantees. See `docs/guides/store.md`. */
+/** The guarantees of the embedded engine. See `docs/guides/store.md`. */
 export function localCapabilities(durability: StoreCapabilities['durability']): StoreCapabilities {
   return {
     linearizable: true,

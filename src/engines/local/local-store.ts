@@ -56,34 +56,19 @@ export interface LocalStoreOptions {
   readonly world: World
   /** The data folder, relative to the world's disk. If omitted, all data is kept in memory only. */
   readonly directory?: string
-  /**
-   * Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large
-   * state.
-   */
+  /** Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large state. */
   readonly snapshotEntries?: number
-  /**
-   * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
-   * Default: 25,000.
-   */
+  /** About how many past revisions to keep for reads and watches. 0 removes this limit. Default: 25,000. */
   readonly keepRevisions?: number
   /** About how long to keep past revisions, in milliseconds. 0 removes this limit. Default: 1 hour. */
   readonly keepMs?: number
   /** The store's quota, and its limits on leases and request sizes. */
   readonly bounds?: Partial<StoreBounds>
-  /**
-   * The approximate memory for a store's keys, in bytes. A larger store keeps its keys on disk. Default: 96
-   * MiB, or no limit in the simulator.
-   */
+  /** The approximate memory for keys, in bytes. More go to disk. Default: 96 MiB, or no limit in the simulator. */
   readonly cacheBytes?: number
-  /**
-   * Takes a snapshot after this many bytes of log entries. Default: 64 MiB, or up to four times that for a
-   * large state.
-   */
+  /** Takes a snapshot after this many bytes of log. Default: 64 MiB, or up to four times that for a large state. */
   readonly snapshotBytes?: number
-  /**
-   * Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24
-   * hours.
-   */
+  /** Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24 hours. */
   readonly snapshotAgeMs?: number
   /** Settings for the write-ahead log and snapshot files. */
   readonly files?: Omit<DiskStorageOptions, 'identity'>
@@ -96,7 +81,7 @@ export interface LocalStoreOptions {
 const identity = { clusterId: 'local', nodeId: 1 }
 const noSession = { session: 0, sequence: 0, acknowledged: 0 }
 
-/** `openLocalStore` with the given adapters. What `share` starts is closed before the folder is unlocked. */
+/** Implements `openLocalStore`, as a Raft group of one. What `share` starts is closed before the folder is unlocked. */
 export async function startLocalStore(
   given: LocalStoreOptions,
   { localLog, localBlobs, localJobs, reserveShare }: EngineAdapters,
@@ -147,7 +132,7 @@ export async function startLocalStore(
       localJobs,
     )
     await resumeState(store, directory, previousTerm)
-    // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.
+    // Start the topics' partitions, or they would neither apply their retention nor let the write-ahead log be cut.
     if (node.groups.size > 1) await store.openLog()
     shared = await share?.(store)
     return store
@@ -157,7 +142,7 @@ export async function startLocalStore(
   }
 }
 
-/** Resolves with the term of the run before. */
+/** Starts the group, and resolves with the term of the previous run. */
 async function beginTerm({ group }: StoreHost, ready: Promise<void>): Promise<number> {
   const { term } = group.status()
   group.start()
@@ -401,7 +386,7 @@ export class LocalStore extends CommandStore implements Store {
       }
       if (mutation.type === 'txn' && isReadOnly(mutation))
         return this.host.readInstead(ownReads(mutation), done)
-      // The log and the model take the bytes of this moment: the caller's buffers are its own again when the call returns.
+      // Encode now, so that the caller may reuse its buffers as soon as the call returns.
       const data = encodeMutation(mutation, noSession)
       this.host.mutate(data, decodeCommand(data, this.host.valuesAre), done)
     })

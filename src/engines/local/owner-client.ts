@@ -19,8 +19,8 @@ import { type Contracts, type Description, plainMethods, type Target } from './o
 import { chunksOf } from '../../core/contracts/blob-arguments.ts'
 
 /**
- * Opens a `file:` store through the process that has it open, for the command. Returns `undefined` if none has.
- * Watches end with `unavailable` when that process stops; later calls reach its successor.
+ * Connects a command to a `file:` store through its owner: the process that has it open. Returns `undefined` if there
+ * is none. Watches end with `unavailable` when that process stops; later calls reach its successor.
  */
 export async function connectToOwner(world: World, folder: string): Promise<Store | undefined> {
   const directory = resolve(folder, storeDirectory)
@@ -69,7 +69,7 @@ function watchThrough(link: OwnerLink, request: WatchRequest): Watch {
   return Object.assign(batches, { close: () => closed.abort() })
 }
 
-/** A subscription that is cancelled ends without an error. */
+/** Ends a cancelled subscription without an error. */
 async function* endingAt<T>(signal: AbortSignal | undefined, items: AsyncIterable<T>): AsyncGenerator<T> {
   try {
     yield* items

@@ -1,3 +1,4 @@
+import { Slots } from '../../core/admission/slots.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -11,23 +12,22 @@ import { encode, ownerProtocol, receiveItems, sendItems, type Target } from './o
 
 type Body = AsyncIterable<Uint8Array>
 
-/** More calls wait for their turn, so that a burst does not use up the owner's file descriptors. */
+/** Further calls wait, so that a burst does not use up the owner's file descriptors. */
 const maxCalls = 64
-/** The owner enforces timeouts. This much later, it is taken to be stopped. */
+/** The owner enforces timeouts. If it has not answered this much later, it counts as stopped. */
 const graceMs = 1_000
 const retryMs = 500
 const chunkBytes = 512 * 1_024
-const reads =
+const readMethods =
   /^(describe|range|leases|watch|events|get|head|list.*|status|state|queues|topics|read|offsetAt)$/
 
-/** Makes calls on one contract of a folder's owner. It keeps no connection, so the owner may restart. */
+/** Sends the calls of one contract to the process that owns a `file:` store. Each call has its own connection. */
 export class OwnerLink {
   readonly #world: World
   readonly #directory: string
   readonly #target: Target
   readonly #closing = sharedAbortController()
-  readonly #waiting: (() => void)[] = []
-  #calls = 0
+  readonly #slots: Slots
   #answeredMs = -Infinity
   #dialing: Promise<unknown> = Promise.resolve()
 
@@ -35,6 +35,8 @@ export class OwnerLink {
     this.#world = world
     this.#directory = directory
     this.#target = target
+    // Broadcasts must arrive in order, whatever their sizes.
+    this.#slots = new Slots(target === 'broadcast' ? 1 : maxCalls)
   }
 
   async call<T>(
@@ -44,19 +46,18 @@ export class OwnerLink {
     body?: Body,
   ): Promise<T> {
     const items = this.stream<T>(method, args, options, body)
-    // Broadcasts must arrive in order, whatever their sizes.
-    const limit = this.#target === 'broadcast' ? 1 : maxCalls
-    const isCounted = waitMsOf(args) === 0
-    if (isCounted && ++this.#calls > limit) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    const slots = waitMsOf(args) === 0 ? this.#slots : undefined
+    const turn = slots?.enter()
+    if (turn !== undefined) await turn
     try {
       return (await items.next()).value as T
     } finally {
       await items.return(undefined)
-      if (isCounted && this.#calls-- > limit) this.#waiting.shift()?.()
+      slots?.leave()
     }
   }
 
-  /** The timeout applies to the first item. The default one excludes the wait behind calls that are answered. */
+  /** Streams a call's items. The timeout covers the first; a default timeout restarts whenever a call is answered. */
   stream<T>(
     method: string,
     args: readonly unknown[],
@@ -69,17 +70,17 @@ export class OwnerLink {
     const limitMs = timeoutMs + waitMsOf(args) + graceMs
     const untilMs = (): number =>
       (options.timeoutMs === undefined ? Math.max(madeMs, this.#answeredMs) : madeMs) + limitMs
-    // Writing a blob takes as long as its size demands.
+    // A blob's write takes as long as its size demands, so it has no timeout.
     const isTimed = body === undefined && method !== 'completeUpload'
     return this.#exchange(request, {
       signal,
       body,
-      isRead: reads.test(method),
+      isRead: readMethods.test(method),
       untilMs: isTimed ? untilMs : undefined,
     })
   }
 
-  /** Passes notices to `hear` until `stop`, and subscribes again after a break. `ready` tells of the first attempt. */
+  /** Passes notices to `hear` until `stop`, and resubscribes after a break. `ready` settles with the first attempt. */
   listen<T>(
     args: readonly unknown[],
     hear: (notice: T) => void,
@@ -120,15 +121,15 @@ export class OwnerLink {
     let socket: MessageSocket | undefined
     let failure: unknown
     let isSent = false
-    const withEffect = (error: AlthingError) =>
+    const withCallOutcome = (error: AlthingError) =>
       isRead ? error : withOutcome(error, isSent ? 'unknown' : 'none')
     const fail = (error: unknown): void => {
       failure ??= error
       socket?.close()
     }
     const abort = (): void =>
-      fail(withEffect(signal?.aborted === true ? abortedError(signal) : closedError()))
-    const expire = (): void => fail(withEffect(this.#error('timeout', 'did not answer in time')))
+      fail(withCallOutcome(signal?.aborted === true ? abortedError(signal) : closedError()))
+    const expire = (): void => fail(withCallOutcome(this.#error('timeout', 'did not answer in time')))
     const timer =
       untilMs === undefined ? undefined : timers.after(Math.max(0, untilMs() - clock.monotonicMs()), expire)
     const signals = [signal, this.#closing.signal]
@@ -154,7 +155,7 @@ export class OwnerLink {
       if (failure !== undefined) throw failure
       // To this client, an owner that closes its store is an outage.
       if (isAlthingError(error) && error.code !== 'closed') throw error
-      throw withEffect(this.#error('unavailable', `is unreachable: ${errorText(error)}`))
+      throw withCallOutcome(this.#error('unavailable', `is unreachable: ${errorText(error)}`))
     } finally {
       timer?.cancel()
       for (const each of signals) each?.removeEventListener('abort', abort)
@@ -178,7 +179,7 @@ interface Exchange {
   readonly signal: AbortSignal | undefined
   readonly body: Body | undefined
   readonly isRead: boolean
-  /** Asked when the call gets its turn. */
+  /** Returns the deadline. It is called when the call gets its turn. */
   readonly untilMs: (() => number) | undefined
 }
 

@@ -67,8 +67,8 @@ export const plainMethods: {
 }
 
 /**
- * JSON in which an array's first item says what it stands for. MessagePack would alter `__proto__` and unpaired
- * surrogates, and V8's format differs between runtimes.
+ * Encodes as JSON with tagged arrays. MessagePack would alter `__proto__` and lone surrogates, and V8's own format
+ * differs between runtimes.
  */
 export function encode(message: OwnerRequest | Message): Uint8Array {
   return Buffer.from(JSON.stringify(tagged(message)))

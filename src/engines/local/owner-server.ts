@@ -119,7 +119,7 @@ export class OwnerServer {
   }
 }
 
-/** What a listener hears, after a first item that confirms the subscription. */
+/** Yields a first item that confirms the subscription, and then each notice. */
 async function* notices(
   listen: (hear: (notice: unknown) => void) => Promise<() => void>,
   signal: AbortSignal,

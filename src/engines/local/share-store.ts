@@ -6,7 +6,7 @@ import { listenAsOwner } from '../../world/owner-socket.ts'
 import { storeDirectory } from '../open/data-folder.ts'
 import type { OwnerServer } from './owner-server.ts'
 
-/** Lets the command reach a `file:` store while this process has it open. A failure leaves the store usable. */
+/** Lets the `althing` command reach a `file:` store that this process has open. A failure is only logged. */
 export async function shareStore(
   store: Store,
   { logger }: World,

@@ -4,9 +4,9 @@ import type { LogHandler } from './shared-log.ts'
 const rivalAfterMs = 400
 
 /**
- * Starts another reader whenever none has answered for a while, and keeps the first that does. For minutes after a server's
- * death, a cluster may still place a consumer there, and then never answers. It all ends when the first reader gives up.
- * `follow` must not call its handler before it has returned. Returns the way to stop.
+ * Subscribes to the log with hedging: it starts another reader while none has answered, and keeps the first that
+ * does. For minutes after a server's death, a cluster may still place a consumer there, which never answers. `follow`
+ * must not call its handler synchronously. Returns a function that stops all readers.
  */
 export function firstToFollow(
   timers: Pick<Timers, 'after'>,
@@ -34,7 +34,7 @@ export function firstToFollow(
       following: () => answered(number).following(),
       message: (message) => answered(number).message(message),
       ended: (error) => {
-        // A rival may be refused only because the account has no room for one more consumer.
+        // Only the kept reader, or else the first, ends it: a rival may merely have exceeded the limit on consumers.
         if (number !== kept) return
         stopAllBut(number)
         handler.ended(error)

@@ -2,9 +2,7 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { NatsConnection, NatsStatus } from './nats-library.ts'
 
-/**
- * Rejects with `permission-denied` where the user may not answer the flow control of a stream. The server asks for an answer every few megabytes, and sends no more without one.
- */
+/** Rejects with `permission-denied` if the user may not answer a stream's flow control, without which it stalls. */
 export async function checkFlowControl(
   world: World,
   connection: NatsConnection,
@@ -20,10 +18,10 @@ export async function checkFlowControl(
   }
   void listen()
   try {
-    // Nobody listens there. A refusal comes before the answer to the flush.
+    // Nobody listens on this subject. A refusal arrives before the answer to the flush.
     connection.publish(`$JS.FC.${stream}.rights`)
     await connection.flush()
-    // The status is told by way of a queue.
+    // The library delivers the status through a queue, so wait a turn.
     await new Promise<void>((resolve) => world.timers.immediate(resolve))
   } finally {
     isOver = true
@@ -31,7 +29,7 @@ export async function checkFlowControl(
   if (refusal !== undefined) throw refusal
 }
 
-/** The error that a status tells, where it is the refusal of an answer to the flow control of `stream`. */
+/** Returns an error if this status reports that a flow-control answer for `stream` was refused. */
 export function refusedFlowControl({ type, error }: NatsStatus, stream: string): AlthingError | undefined {
   const [root, kind, ...rest] = error?.subject?.split('.') ?? []
   if (type !== 'error' || root !== '$JS' || kind !== 'FC' || !rest.includes(stream)) return undefined

@@ -5,13 +5,13 @@ import type { StoreChange } from '../../core/model/types.ts'
 import { maxClockStepMs, type LogMachine } from './log-machine.ts'
 import type { LogMessage } from './shared-log.ts'
 
-/** While there are leases, the log must move: after so long without a message, or up to twice as long, a process sends a tick. */
+/** While there are leases, a process sends a tick after once to twice this long without a message. */
 const tickMs = 500
-/** After a longer standstill, each lease gets its whole time anew: its holder may not have reached the log. */
+/** After a longer stall of the log, each lease gets its full TTL again, since its holder may have been cut off. */
 const maxStallMs = 3_000
-/** Each process waits a random time, up to this, before it ends a lease. So mostly one of them does. */
+/** Each process waits a random time up to this before it expires a lease, so that usually only one does. */
 const maxJitterMs = 200
-/** Between two looks, at least. An end that the log's stamps did not agree with is proposed again. */
+/** The minimum time between two checks. An expiry that the log's timestamps refused is proposed again. */
 const pauseMs = 50
 const maxExpiriesPerItem = 500
 const keysPerExpiry = 4
@@ -20,27 +20,27 @@ const maxGaps = 4_096
 export interface LeaseTimerOptions {
   readonly world: World
   readonly machine: LogMachine
-  /** Through the log. `done` is called once, when it was applied or has failed. */
+  /** Both methods write to the log, and call `done` once the message was applied or has failed. */
   expire(leases: readonly LeaseId[], done: () => void): void
   tick(done: () => void): void
 }
 
 /**
- * Measures the leases by this process's clock, and proposes to end those whose time is over. Every process does this, so a lease ends whichever of them has died. {@link LogMachine} makes sure that
- * none ends early.
+ * Times the leases of a NATS store on this process's clock, and proposes their expiry. Every process does this, so
+ * that leases end whichever has died. {@link LogMachine} ensures that none ends early.
  */
 export class LeaseTimer {
   readonly #options: LeaseTimerOptions
   readonly #world: World
   readonly #lessor = new Lessor()
-  /** The latest gaps between stamps that the log's clock did not follow in full. */
+  /** The latest gaps between timestamps that the log's clock did not follow in full. */
   readonly #gaps: { readonly sequence: number; readonly skippedMs: number }[] = []
-  /** When the log was last seen to move, and when it was last asked to. */
+  /** When the last message arrived, and when this process last sent a tick. */
   #movedMs = 0
   #tickedMs = 0
-  /** The next look, and when it is. None without leases: an idle store costs nothing. */
+  /** The next check and its time. There is none without leases, so an idle store costs nothing. */
   #timer: Timer | undefined
-  #lookMs = 0
+  #nextCheckMs = 0
   #isTicking = false
   #isExpiring = false
   #isClosed = false
@@ -51,21 +51,24 @@ export class LeaseTimer {
     this.restart()
   }
 
-  /** All leases have their whole time before them. */
+  /** Gives every lease its full TTL. */
   restart(): void {
     this.#movedMs = this.#nowMs()
     this.#lessor.promote(leasesOf(this.#options.machine), this.#movedMs)
     this.#arm()
   }
 
-  /** A short-lived client never sees a whole TTL pass. It trusts the log's stamps, but the two longest gaps may be steps of the servers' clocks. */
+  /**
+   * Returns the leases that have expired by the log's timestamps, for a client too short-lived to see a whole TTL
+   * pass. It ignores the two longest gaps, which may be jumps of the servers' clocks.
+   */
   abandoned(): LeaseId[] {
     const { machine } = this.#options
     let sumMs = 0
     let longestMs = 0
     let secondMs = 0
     let at = this.#gaps.length
-    const over: LeaseId[] = []
+    const expired: LeaseId[] = []
     for (const [lease, term] of machine.terms().toSorted(([, a], [, b]) => b.sequence - a.sequence)) {
       for (let gap; (gap = this.#gaps[at - 1]) !== undefined && gap.sequence > term.sequence; at--) {
         sumMs += gap.skippedMs
@@ -73,12 +76,12 @@ export class LeaseTimer {
         longestMs = Math.max(longestMs, gap.skippedMs)
       }
       const nowMs = machine.position.clockMs - 2 * maxClockStepMs + Math.max(0, sumMs - longestMs - secondMs)
-      if (term.clockMs + term.ttlMs < nowMs) over.push(lease)
+      if (term.clockMs + term.ttlMs < nowMs) expired.push(lease)
     }
-    return over.slice(-maxExpiriesPerItem)
+    return expired.slice(-maxExpiriesPerItem)
   }
 
-  /** A message of the log has come. To be called before it is applied. */
+  /** Call this for each message of the log, before it is applied. */
   moved({ sequence, timeMs }: LogMessage): void {
     const gapMs = timeMs - this.#options.machine.position.timeMs
     const skippedMs = gapMs < 0 ? gapMs : Math.max(0, gapMs - maxClockStepMs)
@@ -98,7 +101,7 @@ export class LeaseTimer {
   renewed(lease: LeaseId): void {
     const nowMs = this.#nowMs()
     if (this.#lessor.renewed(lease, nowMs) !== undefined) return
-    // Its end was on the way, and will be passed over.
+    // The lease's expiry was in flight, and will now be skipped.
     this.#lessor.expiryFailed([lease])
     this.#lessor.renewed(lease, nowMs)
   }
@@ -121,19 +124,22 @@ export class LeaseTimer {
     const quietSinceMs = Math.max(this.#movedMs, this.#tickedMs)
     const tickAtMs = this.#isTicking ? Infinity : quietSinceMs + tickMs * (1 + random.float())
     const mayExpire = !this.#isExpiring && !this.#hasStalled()
-    const overAtMs = mayExpire ? (this.#lessor.nextDeadlineMs() ?? Infinity) : Infinity
-    const lookMs = Math.max(nowMs + pauseMs, Math.min(tickAtMs, overAtMs + random.float() * maxJitterMs))
-    if (lookMs === Infinity || (this.#timer !== undefined && lookMs >= this.#lookMs)) return
+    const expiresAtMs = mayExpire ? (this.#lessor.nextDeadlineMs() ?? Infinity) : Infinity
+    const checkAtMs = Math.max(
+      nowMs + pauseMs,
+      Math.min(tickAtMs, expiresAtMs + random.float() * maxJitterMs),
+    )
+    if (checkAtMs === Infinity || (this.#timer !== undefined && checkAtMs >= this.#nextCheckMs)) return
     this.#timer?.cancel()
-    this.#lookMs = lookMs
-    this.#timer = timers.after(lookMs - nowMs, () => {
+    this.#nextCheckMs = checkAtMs
+    this.#timer = timers.after(checkAtMs - nowMs, () => {
       this.#timer = undefined
-      this.#look()
+      this.#check()
       this.#arm()
     })
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = this.#nowMs()
     const leases = this.#isExpiring || this.#hasStalled() ? [] : this.#due(nowMs)
     if (leases.length > 0) {
@@ -145,7 +151,7 @@ export class LeaseTimer {
         this.#arm()
       })
     } else if (!this.#isTicking && nowMs - this.#movedMs >= tickMs && this.#hasLeases()) {
-      // A log that has stalled is asked whether it moves at all; if it does, the time of the leases begins anew.
+      // Tick to see whether the log still moves. After a stall, that restarts the leases' TTLs.
       this.#isTicking = true
       this.#tickedMs = nowMs
       this.#options.tick(() => {

@@ -8,19 +8,19 @@ import type { StoreChange, StoreReply } from '../../core/model/types.ts'
 import { decodeMessage, type LogItem } from './log-message.ts'
 import type { LogMessage } from './shared-log.ts'
 
-/** From one message to the next, the clock of the leases moves by this at most. So neither a stop of the servers nor a step of their clocks ends a lease. */
+/** The lease clock advances at most this much per message, so that no server pause or clock jump ends a lease. */
 export const maxClockStepMs = 2_000
 
-/** Since when a lease runs. */
+/** A lease's TTL, and the point from which it counts. */
 export interface LeaseTerm {
   readonly ttlMs: number
-  /** The message that granted it, or renewed it last. */
+  /** The message that granted or last renewed it. */
   readonly sequence: number
-  /** The clock of the leases at that message. */
+  /** The lease clock at that message. */
   readonly clockMs: number
 }
 
-/** What an item came to: the reply of a command, the results of a renewal; nothing for the others. */
+/** The result of an item: a command's reply, a renewal's results, or else nothing. */
 export type ItemResult = StoreReply | readonly (LeaseGrant | AlthingError)[] | undefined
 
 export interface AppliedMessage {
@@ -29,20 +29,20 @@ export interface AppliedMessage {
   readonly results: readonly ItemResult[]
 }
 
-/** Told in the course of `apply`. */
+/** The callbacks that run during `apply`. */
 export interface MachineObserver {
   changed(change: StoreChange): void
   renewed(lease: LeaseId): void
 }
 
-/** Where the machine stands beside its store. */
+/** The machine's position in the log. */
 export interface MachinePosition {
   readonly sequence: number
   readonly clockMs: number
   readonly timeMs: number
-  /** The state after this message is in a snapshot; 0 when there is none. */
+  /** The last message that a snapshot covers, or 0. */
   readonly snapshotSequence: number
-  /** Bytes of the messages after it. */
+  /** The size of the messages since then. */
   readonly bytesSinceSnapshot: number
 }
 
@@ -55,17 +55,12 @@ const startPosition: MachinePosition = {
 }
 
 /**
- * The state that the messages of the log add up to: the store, and the time of its leases. The same messages give the same state, bit by bit. So the only clock here is the log's own, with which it
- * stamps each message.
+ * The deterministic state of a NATS store: the store model and its leases' times, as the log's messages produce them.
+ * Its only clock is the server's timestamp on each message.
  *
- * A lease ends by an `expire`, if all of this is true:
- *
- * - its writer has seen the lease's whole time pass since the last renewal, while the log moved;
- * - no renewal stands in the log between that one and the `expire`;
- * - by the stamps of the messages, the time is over too.
- *
- * So the server's clock and that of a client must agree, and neither ends a lease early by itself. A client that has just started
- * has its own rule; see `LeaseTimer.abandoned`.
+ * An `expire` item ends a lease only if its writer saw the whole TTL pass while the log moved, no renewal came since,
+ * and the timestamps agree. So neither the server's clock nor a client's can end a lease early. A client that has
+ * just started has its own rule: see `LeaseTimer.abandoned`.
  */
 export class LogMachine {
   readonly model = new StoreModel()
@@ -85,12 +80,12 @@ export class LogMachine {
     return this.#terms.get(lease)
   }
 
-  /** As they are now: a term is never changed, only replaced. */
+  /** Returns a snapshot of the terms, which are immutable. */
   terms(): readonly (readonly [LeaseId, LeaseTerm])[] {
     return [...this.#terms]
   }
 
-  /** Takes the place of what the machine was, whose model has been given the state of the snapshot already. */
+  /** Replaces the position and the terms, after the model has adopted a snapshot. */
   adopt(position: MachinePosition, terms: Iterable<readonly [LeaseId, LeaseTerm]>): void {
     this.#position = position
     this.#terms.clear()
@@ -98,8 +93,8 @@ export class LogMachine {
   }
 
   /**
-   * `undefined` for a message that is none of ours, or not well formed: every copy passes it over. Throws `incompatible-peer` for one that must not be passed over; nothing is
-   * changed then.
+   * Applies a message. Returns `undefined` for a foreign or malformed one, which every replica skips. Throws
+   * `incompatible-peer`, changing nothing, for one that must not be skipped.
    */
   apply(message: LogMessage): AppliedMessage | undefined {
     let content: ReturnType<typeof decodeMessage>
@@ -166,12 +161,12 @@ export class LogMachine {
 
   #expire(leases: readonly LeaseId[], through: number): undefined {
     const { clockMs } = this.#position
-    const over = leases.filter((lease) => {
+    const expired = leases.filter((lease) => {
       const term = this.#terms.get(lease)
       return term !== undefined && term.sequence <= through && clockMs - term.clockMs >= term.ttlMs
     })
-    if (over.length === 0) return
-    const { change } = this.model.applyWithChange({ type: 'expireLeases', leases: over })
+    if (expired.length === 0) return
+    const { change } = this.model.applyWithChange({ type: 'expireLeases', leases: expired })
     if (change !== undefined) this.#changed(change)
   }
 

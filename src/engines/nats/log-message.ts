@@ -4,39 +4,36 @@ import { refusal } from '../../core/contracts/errors.ts'
 import { skipFormat } from '../../core/model/codec.ts'
 
 /**
- * The form of a message of the log:
- *
- *     magic (2 bytes) | format (1 byte) | writer (8 bytes) | number | items
- *
- * Every process that opens the store reads all that others have written: a change of the form, or of the form of a command in it, takes a new format, which older
- * programs refuse to pass over. A message with a skip of revisions has that command's format.
+ * Encodes a message of a NATS store's log: `magic (2 bytes) | format (1 byte) | writer (8 bytes) | number | items`.
+ * Every process reads all messages, so any change, also to a command, needs a new format, which older releases
+ * refuse. A message that skips revisions has that command's format.
  */
 const magic = [0xa7, 0x4c] as const
 const format = 1
 export const writerBytes = 8
-/** What a message has beside its items, and an item beside its content; generously. */
+/** Generous bounds on the overhead of a message and of an item. */
 export const messageOverheadBytes = 64
 export const itemOverheadBytes = 16
 
 const itemFormat = union('kind', {
-  /** A command of the store model, as its codec writes it. */
+  /** A command of the store model, in its own encoding. */
   command: record({ data: view }),
-  /** Starts the time of these leases anew. */
+  /** Restarts the TTLs of these leases. */
   renew: record({ leases: list(uint) }),
-  /** The writer, which had read the log up to `through`, has seen the whole time of these leases pass since their last renewal. */
+  /** Proposes to end these leases. The writer had read up to `through`, and saw their whole TTL pass. */
   expire: record({ through: uint, leases: list(uint) }),
-  /** Only moves the log on: while there are leases their time is to be seen to pass. */
+  /** Only advances the log's clock, so that leases can expire. */
   tick: record({}),
-  /** There is a snapshot of the state after `sequence`. */
+  /** Announces a snapshot of the state after `sequence`. */
   snapshotTaken: record({ sequence: uint }),
 })
 const itemList = list(itemFormat)
 export type LogItem = ValueOf<typeof itemFormat>
 
 export interface WriterMessage {
-  /** Hexadecimal: which process, this time that it opened the store. */
+  /** A random id in hexadecimal, which a process draws each time that it opens the store. */
   readonly writer: string
-  /** Which message of the writer; a repeat has the same. */
+  /** The writer's own number for the message. A repeat has the same one. */
   readonly number: number
   readonly items: readonly LogItem[]
 }
@@ -53,7 +50,7 @@ export function encodeMessage({ writer, number, items }: WriterMessage): Uint8Ar
   return output.finish()
 }
 
-/** `undefined` for bytes that are no message of ours. Throws `incompatible-peer` for a later format, and `corrupt` for what is not well formed. */
+/** Returns `undefined` for a foreign message. Throws `incompatible-peer` for a later format, or `corrupt`. */
 export function decodeMessage(data: Uint8Array): WriterMessage | undefined {
   if (data[0] !== magic[0] || data[1] !== magic[1]) return undefined
   if (data[2] !== format && data[2] !== skipFormat) {

@@ -6,22 +6,22 @@ import { type AppliedMessage, LogMachine, type MachineObserver } from './log-mac
 import { restoreMachine } from './machine-snapshot.ts'
 import type { LogMessage, SharedLog, SnapshotManifest } from './shared-log.ts'
 
-/** After so many readings without the next message, it counts as lost. */
+/** After this many attempts without the next message, it counts as lost. */
 const maxGaps = 3
 
 export interface LogReaderObserver extends MachineObserver {
-  /** A message is about to be applied: the log moves. */
+  /** Called before a message is applied. */
   moving(message: LogMessage): void
   applied(message: LogMessage, content: AppliedMessage | undefined): void
-  /** The copy was replaced by the state of a snapshot. */
+  /** Called when a snapshot has replaced the replica's state. */
   replaced(): void
-  /** The log is being followed, for the first time or again. */
+  /** Called whenever the subscription to the log is established. */
   following(): void
-  /** For good: nothing more will be applied. */
+  /** Called at a permanent failure. Nothing more will be applied. */
   failed(error: AlthingError): void
 }
 
-/** The message that was applied last, to know it again. */
+/** Identifies the last applied message, so that it can be recognised after a break. */
 interface LastApplied {
   readonly sequence: number
   readonly timeMs: number
@@ -29,12 +29,9 @@ interface LastApplied {
 }
 
 /**
- * Reads the log and applies its messages to this process's copy, without a gap. After each break it reads the last message again. If that has changed, the server has lost acknowledged data, and
- * the reader stops for good with `corrupt`.
- *
- *     log ──▶ follow ──▶ is it the next message? ──▶ machine
- *      ▲                        │ no
- *      └── follow again; from a snapshot where the missing messages were purged
+ * Reads the log, and applies its messages to this process's replica without a gap. If missing messages were purged,
+ * it loads a snapshot. After each break it reads the last message again. If that has changed, the server has lost
+ * acknowledged data, and the reader stops for good with `corrupt`.
  */
 export class LogReader {
   readonly machine: LogMachine
@@ -47,10 +44,10 @@ export class LogReader {
   #stop: (() => void) | undefined
   #timer: Timer | undefined
   #isFollowing = false
-  /** How often the message after the last did not come, though a later one did. */
+  /** How often the next message was missing although a later one came. */
   #gaps = 0
   #lastError: AlthingError | undefined
-  #isOver = false
+  #isClosed = false
   /** The end of the log when it was first read. */
   #backlog: number | undefined
   #mostChunks = 0
@@ -72,12 +69,12 @@ export class LogReader {
     return this.#mostChunks + Math.min(this.sequence, this.#backlog ?? 0)
   }
 
-  /** What is written reaches this copy now, as far as is known. */
+  /** True while the subscription is believed to work. */
   get isFollowing(): boolean {
     return this.#isFollowing
   }
 
-  /** Why the log is not being followed, while it is not. */
+  /** Why the subscription is down, while it is. */
   get lastError(): AlthingError | undefined {
     return this.#lastError
   }
@@ -87,14 +84,12 @@ export class LogReader {
   }
 
   close(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.#unfollow()
     this.#timer?.cancel()
   }
 
-  /**
-   * A new message got the place `sequence`, which this copy had already passed. So the log has lost acknowledged messages, and this copy differs from what the others will see.
-   */
+  /** Fails the replica, because a new message got a `sequence` that it had passed: the log has lost messages. */
   wentBack(sequence: number): void {
     this.fail(
       corrupt(
@@ -105,7 +100,7 @@ export class LogReader {
   }
 
   fail(error: AlthingError): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.close()
     this.#observer.failed(error)
   }
@@ -113,17 +108,17 @@ export class LogReader {
   async #catchUp(): Promise<void> {
     try {
       const { identity, first, last } = await this.#log.state()
-      if (this.#isOver) return
-      this.#recognise(identity)
+      if (this.#isClosed) return
+      this.#checkIdentity(identity)
       this.#backlog ??= last
       if (first > this.sequence + 1) await this.#load(first)
-      if (!this.#isOver) this.#follow(first)
+      if (!this.#isClosed) this.#follow(first)
     } catch (error) {
-      this.#again(asAlthingError(error))
+      this.#retryLater(asAlthingError(error))
     }
   }
 
-  #recognise(identity: string): void {
+  #checkIdentity(identity: string): void {
     this.#identity ??= identity
     if (identity === this.#identity) return
     throw corrupt(
@@ -132,7 +127,7 @@ export class LogReader {
     )
   }
 
-  /** The messages up to `first` were purged: a snapshot holds what they said. */
+  /** Loads a snapshot, because the messages before `first` were purged. */
   async #load(first: number): Promise<void> {
     const manifests = await this.#log.snapshots()
     const manifest = manifests.find(({ sequence }) => sequence > this.sequence && sequence + 1 >= first)
@@ -152,7 +147,7 @@ export class LogReader {
     this.#last = undefined
     this.#gaps = 0
     if (this.machine.model.revision < revisionBefore) this.wentBack(manifest.sequence)
-    if (!this.#isOver) this.#observer.replaced()
+    if (!this.#isClosed) this.#observer.replaced()
   }
 
   async *#chunksOf(manifest: SnapshotManifest): AsyncIterable<Uint8Array> {
@@ -163,27 +158,27 @@ export class LogReader {
     }
   }
 
-  /** From the last message that was applied, which is to be what it was, where the log has it still. */
+  /** Subscribes from the last applied message, to verify it, if the log still has it. */
   #follow(first: number): void {
     const last = this.#last
     const from = last !== undefined && first <= last.sequence ? last.sequence : this.sequence + 1
     let stopped = false
     const stop = this.#log.follow(from, {
       following: () => {
-        if (stopped || this.#isOver) return
+        if (stopped || this.#isClosed) return
         this.#lastError = undefined
         this.#isFollowing = true
         this.#observer.following()
       },
       message: (message) => {
-        if (!stopped && !this.#isOver) this.#take(message)
+        if (!stopped && !this.#isClosed) this.#receive(message)
       },
       ended: (error) => {
         if (stopped) return
         stopped = true
         this.#stop = undefined
         this.#isFollowing = false
-        this.#again(error)
+        this.#retryLater(error)
       },
     })
     this.#stop = () => {
@@ -192,17 +187,17 @@ export class LogReader {
     }
   }
 
-  #take(message: LogMessage): void {
+  #receive(message: LogMessage): void {
     const { sequence } = this
     if (message.sequence > sequence + 1) {
-      this.#again(this.#missing(sequence + 1))
+      this.#retryLater(this.#missing(sequence + 1))
       return
     }
     if (message.sequence === sequence + 1) this.#apply(message)
     else if (message.sequence === this.#last?.sequence) this.#compare(message, this.#last)
   }
 
-  /** It was purged (then a snapshot has what it said), was lost on the way (then it comes the next time), or the log has lost it. */
+  /** Returns the error for a missing message. It may be purged or lost in transit, so it is retried a few times. */
   #missing(sequence: number): AlthingError {
     this.#gaps++
     if (this.#gaps <= maxGaps)
@@ -238,8 +233,8 @@ export class LogReader {
     this.#observer.applied(message, content)
   }
 
-  #again(error: AlthingError): void {
-    if (this.#isOver) return
+  #retryLater(error: AlthingError): void {
+    if (this.#isClosed) return
     this.#unfollow()
     this.#lastError = error
     if (error.code === 'corrupt' || error.code === 'incompatible-peer') {
@@ -248,7 +243,7 @@ export class LogReader {
     }
     this.#timer?.cancel()
     this.#timer = this.#world.timers.after(this.#backoff.nextMs(), () => {
-      if (!this.#isOver) void this.#catchUp()
+      if (!this.#isClosed) void this.#catchUp()
     })
   }
 

@@ -13,12 +13,12 @@ import type { SharedLog } from './shared-log.ts'
 
 const maxMessagesInFlight = 8
 const maxItemsPerMessage = 512
-/** A message takes no more items past this; one larger item is a message by itself. */
+/** A message takes no more items beyond this size. A larger item is a message by itself. */
 const messageBytesGoal = 256 * 1024
 const maxQueuedItems = 20_000
 const maxQueuedBytes = 64 * 1024 * 1024
 
-/** `isRepeated`: the message was sent more than once, so the log may have it twice. */
+/** `isRepeated` is true if the message was sent more than once, so that the log may have it twice. */
 export type WriteCallback = (error: AlthingError | undefined, result: ItemResult, isRepeated: boolean) => void
 
 /** Abandons a call, and returns its outcome. `none` means that it is not in the log, and never will be. */
@@ -27,16 +27,16 @@ export type Abandon = () => Outcome
 export interface LogWriterOptions {
   readonly world: World
   readonly log: SharedLog
-  /** The message that this copy has applied last. */
+  /** Returns the sequence number of the last message that this replica has applied. */
   applied(): number
   /** See `LogReader.wentBack`. */
   wentBack(sequence: number): void
-  /** The log is full. Resolves with whether room was made. */
+  /** Called when the log is full. Resolves with whether space was freed. */
   makeRoom(): Promise<boolean>
 }
 
-interface Waiting {
-  /** Absent: only the place in the log matters. */
+interface QueuedItem {
+  /** Absent for a barrier, which only waits for its position in the log. */
   readonly item: LogItem | undefined
   readonly bytes: number
   readonly done: WriteCallback
@@ -46,29 +46,25 @@ interface Waiting {
 
 interface Message {
   readonly number: number
-  waiting: readonly Waiting[]
+  waiting: readonly QueuedItem[]
   attempts: number
-  /** A copy may be in the log, or get there. */
+  /** True if an attempt may have reached the log, or may still do so. */
   mayBeInLog: boolean
   /** Ends the pause before the next attempt. */
   wake: () => void
 }
 
 /**
- * Brings what this process has to say into the log, and tells each caller what came of it once this process's own copy has applied it. Calls that come while others are on their way go together
- * in the next message.
- *
- *     write --> queue --> message --> append --> log --> LogReader --> applied: callers are answered
- *                              ^-- not seen: again --'
- *
- * A message is sent again until it is seen in the log. That it is there twice does no harm: each command carries its session and sequence.
+ * Appends this process's items to the log, and answers each caller once the local replica has applied its item.
+ * Concurrent items share a message. A message is resent until the reader sees it. A duplicate is harmless, since each
+ * command carries its session and sequence number.
  */
 export class LogWriter {
-  /** Names this process in its messages. */
+  /** Identifies this process in its messages. */
   readonly id: string
   readonly #world: World
   readonly #options: LogWriterOptions
-  readonly #queue: Waiting[] = []
+  readonly #queue: QueuedItem[] = []
   readonly #inFlight = new Map<number, Message>()
   #queuedBytes = 0
   #next = 1
@@ -82,15 +78,15 @@ export class LogWriter {
     this.id = Buffer.from(options.world.random.bytes(writerBytes)).toString('hex')
   }
 
-  /** What went wrong since a message was last seen in the log. */
+  /** The latest error since a message was last seen in the log. */
   get lastError(): AlthingError | undefined {
     return this.#lastError
   }
 
-  /** `done` is called once, unless the item is abandoned before; and never before this returns. Without an item: when everything that was in the log at the call has been applied. */
+  /** Queues an item, or without one, a barrier. `done` is called once and asynchronously, unless it is abandoned. */
   write(item: LogItem | undefined, done: WriteCallback): Abandon {
     const bytes = item === undefined ? 0 : bytesOfItem(item)
-    const waiting: Waiting = { item, bytes, done, message: undefined, isOver: false }
+    const waiting: QueuedItem = { item, bytes, done, message: undefined, isOver: false }
     const problem = this.#closed ?? this.#problemOf(bytes)
     if (problem === undefined) {
       this.#queue.push(waiting)
@@ -105,7 +101,7 @@ export class LogWriter {
     }
   }
 
-  /** To be called for each message of the log that this process has written, after it was applied. */
+  /** Call this for each of this process's own messages, after it was applied. */
   applied({ number, results }: AppliedMessage): void {
     const message = this.#inFlight.get(number)
     if (message === undefined) return
@@ -115,13 +111,13 @@ export class LogWriter {
       settle(waiting, undefined, results[i], message.attempts > 1)
   }
 
-  /** The log is followed again, or the connection has come back: what waits for that goes on. */
+  /** Resumes waiting messages, after the subscription or the connection has come back. */
   resume(): void {
     for (const message of this.#inFlight.values()) message.wake()
     this.#flushSoon()
   }
 
-  /** All that waits, and all that comes, is refused with this. */
+  /** Refuses all current and future items with this error. */
   close(error: AlthingError): void {
     if (this.#closed !== undefined) return
     this.#closed = withOutcome(error, 'none')
@@ -156,7 +152,7 @@ export class LogWriter {
 
   #flush(): void {
     const { log } = this.#options
-    // Without a connection what waits has surely not happened.
+    // Without a connection, items stay queued, so their outcome stays `none`.
     while (this.#queue.length > 0 && this.#inFlight.size < maxMessagesInFlight && log.isConnected) {
       const waiting = this.#take()
       if (waiting.length === 0) return
@@ -167,63 +163,63 @@ export class LogWriter {
     }
   }
 
-  #take(): readonly Waiting[] {
+  #take(): readonly QueuedItem[] {
     const goal = Math.min(messageBytesGoal, this.#options.log.messageBytesMax - messageOverheadBytes)
-    const items: Waiting[] = []
-    const places: Waiting[] = []
+    const items: QueuedItem[] = []
+    const barriers: QueuedItem[] = []
     let bytes = 0
     let count = 0
     for (const waiting of this.#queue) {
       const isFull = bytes + waiting.bytes > goal || items.length >= maxItemsPerMessage
       if (!waiting.isOver) {
-        if (isFull && items.length + places.length > 0) break
+        if (isFull && items.length + barriers.length > 0) break
         bytes += waiting.bytes
-        if (waiting.item === undefined) places.push(waiting)
+        if (waiting.item === undefined) barriers.push(waiting)
         else items.push(waiting)
       }
       this.#queuedBytes -= waiting.bytes
       count++
     }
     this.#queue.splice(0, count)
-    // Those that wait for the place only come last, so that results and items stand at the same index.
-    return [...items, ...places]
+    // Barriers come last, so that results and items have the same indexes.
+    return [...items, ...barriers]
   }
 
   /** Sends a message until it is seen in the log, or the log refuses it, or nobody waits for it. */
   async #deliver(message: Message): Promise<void> {
     const backoff = new Backoff(this.#world.random, { minMs: 20, maxMs: 500 })
     while (this.#isWanted(message)) {
-      const place = this.#options.log.isConnected ? await this.#append(message) : 0
-      // Where it has a place in the log, it is sent again only if this copy has come past that without seeing it.
+      const sequence = this.#options.log.isConnected ? await this.#append(message) : 0
+      // An acknowledged message is resent only if this replica has passed its position without seeing it.
       do await this.#pause(message, backoff.nextMs())
-      while (this.#isWanted(message) && this.#options.applied() < place)
+      while (this.#isWanted(message) && this.#options.applied() < sequence)
     }
     if (this.#inFlight.get(message.number) === message) this.#remove(message)
   }
 
-  /** Resolves with the place of the message in the log; 0 where there is none that is known. */
+  /** Resolves with the message's sequence number, or 0 if that is unknown. */
   async #append(message: Message): Promise<number> {
     const { log, applied, wentBack, makeRoom } = this.#options
     const mayHaveBeen = message.mayBeInLog
-    // Where no copy can be in the log, those whose callers have gone are left out: they are told that nothing happened.
+    // If no attempt can be in the log, drop the abandoned items: their callers were told that nothing happened.
     if (!mayHaveBeen) message.waiting = message.waiting.filter((waiting) => !waiting.isOver)
     const items = message.waiting.flatMap(({ item }) => item ?? [])
     const appliedBefore = applied()
     message.attempts++
     message.mayBeInLog = true
     try {
-      const place = await log.append(encodeMessage({ writer: this.id, number: message.number, items }))
-      if (place <= appliedBefore && this.#closed === undefined) wentBack(place)
-      return place
+      const sequence = await log.append(encodeMessage({ writer: this.id, number: message.number, items }))
+      if (sequence <= appliedBefore && this.#closed === undefined) wentBack(sequence)
+      return sequence
     } catch (cause) {
       const error = asAlthingError(cause)
       if (error.outcome === 'none') message.mayBeInLog = mayHaveBeen
       this.#lastError = error
-      const isForGood =
+      const isPermanent =
         error.code === 'no-space'
           ? !(await makeRoom().catch(() => false))
           : error.code === 'too-large' || error.code === 'permission-denied'
-      if (isForGood && this.#inFlight.get(message.number) === message) this.#refuse(message, error)
+      if (isPermanent && this.#inFlight.get(message.number) === message) this.#refuse(message, error)
       return 0
     }
   }
@@ -256,7 +252,7 @@ export class LogWriter {
   }
 }
 
-function settle(waiting: Waiting, error?: AlthingError, result?: ItemResult, isRepeated = false): void {
+function settle(waiting: QueuedItem, error?: AlthingError, result?: ItemResult, isRepeated = false): void {
   if (waiting.isOver) return
   waiting.isOver = true
   waiting.done(error, result, isRepeated)

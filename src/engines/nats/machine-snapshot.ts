@@ -9,11 +9,7 @@ import type { LeaseTerm, LogMachine, MachinePosition } from './log-machine.ts'
 import type { SnapshotManifest } from './shared-log.ts'
 import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
 
-/**
- * A snapshot is chunks, each of which begins with its kind:
- *
- *     position | terms of leases ... | snapshot of the store model ...
- */
+/** A NATS store's snapshot is a list of chunks, each starting with its kind: position, lease terms, store model. */
 export const snapshotFormat = 1
 const ownChunks = {
   position: record({ sequence: uint, clockMs: uint, timeMs: uint }),
@@ -29,7 +25,7 @@ export interface FrozenMachine {
   readonly chunks: Iterable<Uint8Array>
 }
 
-/** The machine as it is now: later messages do not change what `chunks` gives. Takes time in proportion to the number of leases. */
+/** Freezes the machine for a snapshot, in time proportional to the number of leases. */
 export function freezeMachine(machine: LogMachine): FrozenMachine {
   const { position, model } = machine
   const terms = machine.terms()
@@ -52,8 +48,8 @@ function* chunksOf(
 }
 
 /**
- * Gives the machine the state of a snapshot, in steps that leave the loop free. The state is the old one until all of the snapshot has been read. Rejects with `corrupt` when the
- * snapshot is damaged or its state is not the one that it was said to be, and with `incompatible-peer` for a later format.
+ * Restores a snapshot in steps that do not block the loop. The state changes only once it is fully read. Rejects with
+ * `corrupt` if it is damaged or does not match its manifest, and with `incompatible-peer` for a later format.
  */
 export async function restoreMachine(
   world: World,
@@ -93,7 +89,7 @@ class Content {
   position: MachinePosition | undefined
   readonly terms: (readonly [LeaseId, LeaseTerm])[] = []
 
-  /** The chunk of the model that is in it, if any. */
+  /** Takes a chunk. If it belongs to the store model, returns its content instead. */
   add(chunk: Uint8Array): Uint8Array | undefined {
     if (chunk[0] === modelKind) return chunk.subarray(1)
     const read = decode(chunkFormat, chunk, 'a snapshot')

@@ -15,7 +15,7 @@ export interface NatsBroadcastParts {
   readonly timeoutMs?: number
 }
 
-/** Messages on a subject that no stream keeps. The library subscribes anew after a loss of the connection. */
+/** Broadcasts on a NATS subject that no stream keeps. The library resubscribes after a lost connection. */
 export class NatsBroadcast implements Broadcast {
   readonly #parts: NatsBroadcastParts
   readonly #subscriptions = new Set<{ unsubscribe(): void }>()
@@ -62,8 +62,8 @@ export class NatsBroadcast implements Broadcast {
     this.#subscriptions.clear()
   }
 
-  /** Resolves when the server has taken what `tell` tells it. A refusal comes before the answer to the flush. */
-  async #confirmed(options: CallOptions, tell: () => void): Promise<void> {
+  /** Runs `send`, and resolves once the server has taken it. A refusal arrives before the answer to the flush. */
+  async #confirmed(options: CallOptions, send: () => void): Promise<void> {
     const { world, connection, subject, timeoutMs = defaultTimeoutMs } = this.#parts
     if (this.#isClosed) throw closedError('none')
     this.#watchRefusals()
@@ -71,9 +71,9 @@ export class NatsBroadcast implements Broadcast {
     const bound = { timeoutMs: options.timeoutMs ?? timeoutMs, outcome: () => 'unknown' as const }
     await withDeadline<void>(world, options, bound, ({ resolve, reject }) => {
       const flushed = async (): Promise<void> => {
-        tell()
+        send()
         await connection.flush()
-        // The status is told by way of a queue.
+        // The library delivers the status through a queue, so wait a turn.
         await new Promise<void>((next) => world.timers.immediate(next))
         if (this.#refusals > refusals) throw refusedOn(subject)
       }

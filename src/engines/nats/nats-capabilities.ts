@@ -1,29 +1,30 @@
 import { type StoreCapabilities, storeLimits } from '../../core/contracts/store.ts'
 
-/** A message beside its data: the subject, the headers of the protocol. */
+/** The overhead of a NATS message: its subject and protocol headers. */
 export const protocolBytes = 1_024
-/** Of a message: the form of keys, comparisons and the message itself beside the bytes that count against the limits. */
-const formBytes = 32 * 1024
-/** A snapshot is written in chunks of up to so many bytes. */
+/** The room that a message needs for encoding, beyond the bytes that count against the limits. */
+const encodingBytes = 32 * 1024
+/** The smallest `max_payload` that fits a snapshot's chunks. */
 export const minPayloadBytes = 320 * 1024
 
-/** The stream's own settings overrule the server's `sync_interval`. */
+/** Whether the stream's own settings overrule the server's `sync_interval`. */
 export function skipsSync(config: Readonly<Record<string, unknown>>): boolean {
   return config['storage'] === 'memory' || config['persist_mode'] === 'async'
 }
 
 /**
- * The guarantees of the engine on these servers. A server that does not sync before it acknowledges can lose acknowledged writes when its power fails, and then repeats revisions. So it has neither
- * durability nor fencing, unless the user says that it syncs.
+ * The guarantees of a NATS store. A server that does not sync can lose acknowledged writes in a power failure, and
+ * then repeats revisions. So it has neither durability nor fencing, unless the user says that it syncs.
  */
 export function natsCapabilities(
   maxMessageBytes: number,
   { syncAlways, replicas }: { readonly syncAlways: boolean; readonly replicas: number },
 ): StoreCapabilities {
-  const maxBytes = maxMessageBytes - formBytes
+  const maxBytes = maxMessageBytes - encodingBytes
+  const syncedDurability = replicas >= 3 ? 'quorum-disk' : 'disk'
   return {
     linearizable: true,
-    durability: syncAlways ? (replicas >= 3 ? 'quorum-disk' : 'disk') : 'memory',
+    durability: syncAlways ? syncedDurability : 'memory',
     leaseSurvivesFailover: true,
     timeAuthority: 'server',
     leaseExpiryResolutionMs: 2_000,

@@ -5,6 +5,7 @@ import type { StreamInfo } from './nats-library.ts'
 import { checkNatsOptions } from './nats-options.ts'
 import { openNatsLog } from './open-nats-log.ts'
 
+/** The checks of `althing doctor` for a NATS server. */
 export const plugin: CheckServer = async (url, world) => {
   const checked = checkNatsOptions({ url, connect: natsSecurityOf(url, {}) })
   const { log, connection, access } = await openNatsLog(world, checked)

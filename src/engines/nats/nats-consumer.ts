@@ -5,7 +5,7 @@ import type { JetStreamManager, NatsConnection, NatsMessage } from './nats-libra
 import type { LogHandler } from './shared-log.ts'
 
 const heartbeatMs = 1_000
-/** So much silence, and the consumer, or the way to it, is taken to be gone. */
+/** After this much silence, the consumer or its connection counts as gone. */
 const maxSilenceMs = 2_500
 const nanoseconds = 1_000_000
 
@@ -17,20 +17,20 @@ export interface NatsConsumerOptions {
   readonly from: number
   readonly inbox: string
   readonly handler: LogHandler
-  /** Nothing was heard from the server for too long. */
+  /** Called when the server has been silent for too long. */
   silent(): void
 }
 
 /**
- * Reads the stream by a push consumer, with heartbeats and flow control. The consumer numbers its messages, so the next message or heartbeat shows when one was lost. Then this reader ends, and
- * the `LogReader` starts another.
+ * Reads the stream through a push consumer, with heartbeats and flow control. The consumer numbers its messages, so
+ * the next message or heartbeat reveals a loss. This reader then ends, and the `LogReader` starts another.
  */
 export class NatsConsumer {
   readonly #options: NatsConsumerOptions
   #subscription: { unsubscribe(): void } | undefined
   #consumer: string | undefined
   #timer: Timer | undefined
-  /** The last message by the consumer's own count. */
+  /** The consumer's own number of the last message. */
   #delivered = 0
   #isOver = false
 
@@ -52,7 +52,7 @@ export class NatsConsumer {
       this.#options.world.timers.immediate(() => this.end(natsError(error)))
       return
     }
-    this.#heard()
+    this.#restartSilenceTimer()
     manager.consumers
       .add(stream, {
         deliver_subject: inbox,
@@ -95,31 +95,31 @@ export class NatsConsumer {
   }
 
   #receive(message: NatsMessage): void {
-    this.#heard()
+    this.#restartSilenceTimer()
     const { headers, reply, data } = message
     if (headers !== undefined && headers.code === 100) {
       this.#control(headers, reply)
       return
     }
-    const place = placeOf(reply)
-    if (place === undefined) return
-    if (place.delivered !== this.#delivered + 1) {
+    const position = positionIn(reply)
+    if (position === undefined) return
+    if (position.delivered !== this.#delivered + 1) {
       this.end(lostMessage())
       return
     }
-    this.#delivered = place.delivered
-    this.#options.handler.message({ sequence: place.sequence, timeMs: place.timeMs, data })
+    this.#delivered = position.delivered
+    this.#options.handler.message({ sequence: position.sequence, timeMs: position.timeMs, data })
   }
 
   #control(headers: NonNullable<NatsMessage['headers']>, reply: string | undefined): void {
-    // A request of the flow control, or the subject to answer a stalled one on.
+    // Answer a flow-control request, or the subject that a stalled consumer names.
     const answerTo = reply !== undefined && reply !== '' ? reply : headers.get('Nats-Consumer-Stalled')
     if (answerTo !== '') this.#options.connection.publish(answerTo)
     const delivered = headers.get('Nats-Last-Consumer')
     if (delivered !== '' && Number(delivered) > this.#delivered) this.end(lostMessage())
   }
 
-  #heard(): void {
+  #restartSilenceTimer(): void {
     this.#timer?.cancel()
     const { timers } = this.#options.world
     // If this process was the one that stalled, the heartbeats are still in its socket.
@@ -134,7 +134,7 @@ export class NatsConsumer {
     }
   }
 
-  /** It would be removed by the server after a while without a reader, too. */
+  /** Deletes the consumer. The server would also do so after a while without a reader. */
   #remove(): void {
     const { connection, manager, stream } = this.#options
     if (this.#consumer === undefined || connection.isClosed()) return
@@ -142,8 +142,11 @@ export class NatsConsumer {
   }
 }
 
-/** `$JS.ACK.<stream>.<consumer>.<deliveries>.<sequence>.<delivered>.<nanoseconds>.<pending>`; newer servers put the domain and the account before the stream. */
-function placeOf(
+/**
+ * Parses `$JS.ACK.<stream>.<consumer>.<deliveries>.<sequence>.<delivered>.<nanoseconds>.<pending>`. Newer servers put
+ * the domain and the account before the stream.
+ */
+function positionIn(
   subject: string | undefined,
 ): { readonly sequence: number; readonly delivered: number; readonly timeMs: number } | undefined {
   const parts = subject?.split('.') ?? []

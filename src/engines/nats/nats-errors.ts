@@ -2,7 +2,7 @@ import { AlthingError, type ErrorCode, isAlthingError, type Outcome } from '../.
 
 type Meaning = readonly [code: ErrorCode, outcome: Outcome]
 
-/** By JetStream's own numbers of errors. `none` stands only where the server refuses before anything is stored. */
+/** Translations by JetStream's error number. The outcome is `none` only if the server stored nothing. */
 const apiErrors: Readonly<Record<number, Meaning>> = {
   // JetStream is not enabled: in the server, or for the account.
   10_076: ['incompatible-peer', 'none'],
@@ -21,15 +21,15 @@ const apiErrors: Readonly<Record<number, Meaning>> = {
   10_071: ['conflict', 'none'],
   10_058: ['conflict', 'none'],
   10_065: ['conflict', 'none'],
-  // No suitable peers for so many replicas; replicas without a cluster.
+  // No suitable peers for that many replicas; replicas without a cluster.
   10_005: ['unavailable', 'none'],
   10_074: ['invalid-argument', 'none'],
 }
 
-/** By the names that the client library gives its errors: several copies of it may be about. */
+/** Translations by the library's error names. `instanceof` would fail across copies of the library. */
 const clientErrors: Readonly<Record<string, Meaning>> = {
   TimeoutError: ['timeout', 'unknown'],
-  // Nobody listens on the subject: the message went nowhere.
+  // Nobody listens on the subject, so the message went nowhere.
   NoResponders: ['unavailable', 'none'],
   JetStreamNotEnabled: ['unavailable', 'none'],
   AuthorizationError: ['unauthenticated', 'none'],
@@ -48,7 +48,7 @@ interface LibraryError {
   readonly cause?: unknown
 }
 
-/** An error of the client library, or of the server that it passes on, in the contract's words. `servers`: where nothing else says which. */
+/** Translates an error of the NATS library or server. `servers` adds the address to the message. */
 export function natsError(error: unknown, servers?: string): AlthingError {
   if (isAlthingError(error)) return error
   const { name, code, message, cause } = error as LibraryError
@@ -69,7 +69,7 @@ function meaningOf(name: string, code: unknown, text: string, cause: unknown): M
   return (
     (name === 'RequestError' ? byCause : undefined) ??
     clientErrors[name] ??
-    // What the operating system says of a socket.
+    // A string code is the operating system's error about a socket.
     (typeof code === 'string' ? ['unavailable', 'unknown'] : ['internal', 'unknown'])
   )
 }

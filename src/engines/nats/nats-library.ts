@@ -45,7 +45,7 @@ export interface NatsTransport {
   connect(options: NatsConnectionOptions): Promise<NatsConnection>
 }
 
-/** Of `@nats-io/jetstream`. */
+/** The subset of `@nats-io/jetstream` that Althing uses. */
 export interface JetStreamLibrary {
   jetstream(connection: NatsConnection, options: { timeout: number; domain?: string }): JetStreamClient
   jetstreamManager(

@@ -13,7 +13,7 @@ import type { StoreStreams } from './nats-streams.ts'
 import type { LogHandler, LogState, SharedLog, SnapshotManifest } from './shared-log.ts'
 
 const attemptMs = 2_000
-/** Where the server does not say. */
+/** The payload limit to assume if the server reports none. */
 const payloadBytesDefault = 1024 * 1024
 
 export interface NatsLogOptions {
@@ -22,7 +22,7 @@ export interface NatsLogOptions {
   readonly client: JetStreamClient
   readonly manager: JetStreamManager
   readonly streams: StoreStreams
-  /** The connection was made by this engine: it is ended with the log, and made anew when nothing is heard over it. */
+  /** True if this engine opened the connection. It is then closed with the log, and reopened when it goes silent. */
   readonly ownsConnection: boolean
 }
 
@@ -31,7 +31,7 @@ export class NatsLog implements SharedLog {
   readonly #options: NatsLogOptions
   readonly #snapshots: NatsSnapshots
   readonly #consumers = new Set<NatsConsumer>()
-  /** Fires when the connection is lost; then there is another for the next. */
+  /** Fires when the connection is lost, and is then replaced. */
   #lost = sharedAbortController()
   readonly #inbox: string
   #inboxes = 0
@@ -55,7 +55,7 @@ export class NatsLog implements SharedLog {
     return this.#isConnected
   }
 
-  /** Fires when the present connection is lost. */
+  /** Fires when the current connection is lost. */
   get lost(): AbortSignal {
     return this.#lost.signal
   }
@@ -69,7 +69,7 @@ export class NatsLog implements SharedLog {
     return this.attempt(async () => {
       const { created, state } = await manager.streams.info(streams.log)
       const { first_seq: first, last_seq: last } = state
-      // An empty stream says 0 before its first message, and one more than the last after a purge.
+      // An empty stream reports 0 before its first message, and one more than the last after a purge.
       return { identity: created, first: Math.max(1, first), last }
     })
   }
@@ -111,7 +111,7 @@ export class NatsLog implements SharedLog {
           handler.ended(error)
         },
       },
-      silent: () => this.#makeAnew(),
+      silent: () => this.#reconnect(),
     })
     this.#consumers.add(consumer)
     if (this.#isConnected) consumer.start()
@@ -125,7 +125,7 @@ export class NatsLog implements SharedLog {
   purge(sequence: number): Promise<void> {
     const { manager, streams } = this.#options
     return this.attempt(async () => {
-      // The server keeps the message whose sequence it is told.
+      // The server keeps the message with the given sequence number.
       await manager.streams.purge(streams.log, { seq: sequence + 1 })
     })
   }
@@ -153,7 +153,7 @@ export class NatsLog implements SharedLog {
     if (ownsConnection && !connection.isClosed()) await connection.close().catch(() => undefined)
   }
 
-  /** What is under way ends when the connection does. */
+  /** Makes one request, which fails when the connection is lost. */
   async attempt<T>(call: () => Promise<T>): Promise<T> {
     if (!this.#isConnected) throw disconnected('none')
     try {
@@ -190,7 +190,7 @@ export class NatsLog implements SharedLog {
     }
   }
 
-  #makeAnew(): void {
+  #reconnect(): void {
     const { connection, ownsConnection } = this.#options
     if (ownsConnection && this.#isConnected && !this.#isClosed) connection.reconnect().catch(() => undefined)
   }

@@ -2,7 +2,7 @@ import { withoutCredentials } from '../../core/base/url-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { checkHistoryBounds, type HistoryBounds } from '../../cluster/store/history-policy.ts'
 import { checkStoreBounds, type StoreBounds } from '../../cluster/store/store-admission.ts'
-import { maxCheckWatchers, type WatchHubBounds } from '../../cluster/store/watch-hub.ts'
+import { checkMaxWatchers, type WatchHubBounds } from '../../cluster/store/watch-hub.ts'
 import { checkTimeout } from '../../cluster/store/deadline.ts'
 import type { NatsConnection, NatsConnectionOptions } from './nats-library.ts'
 import { type StoreStreams, streamsOf } from './nats-streams.ts'
@@ -14,14 +14,10 @@ export interface NatsStoreOptions
     Partial<WatchHubBounds>,
     Partial<SnapshotBounds> {
   /**
-   * The server URL: `nats://user:password@host:port,host:port/store`, optionally with the parameters
-   * `replicas=3` and `sync=always`.
+   * The server URL: `nats://user:password@host:port,host:port/store`, optionally with `replicas=3` and `sync=always`.
    */
   readonly url?: string
-  /**
-   * Options for `connect` from `@nats-io/transport-node`, such as servers, credentials and TLS. Can be
-   * combined with `url`.
-   */
+  /** Options for `connect` of `@nats-io/transport-node`, such as credentials and TLS. Can be combined with `url`. */
   readonly connect?: NatsConnectionOptions
   /**
    * An existing connection to use instead of `url` and `connect`. The store does not close it. Leases are
@@ -43,10 +39,7 @@ export interface NatsStoreOptions
   readonly domain?: string
   /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
-  /**
-   * Limits that this process enforces on its writes. The default quota is 512 MiB, since each process holds
-   * the whole store.
-   */
+  /** Limits that this process enforces on its writes. The default quota is 512 MiB: each process holds all data. */
   readonly bounds?: Partial<StoreBounds>
 }
 
@@ -60,9 +53,9 @@ export interface CheckedNatsOptions {
   readonly timeoutMs: number
 }
 
-const form = "'nats://HOST:PORT,HOST:PORT' or 'nats://USER:PASSWORD@HOST:PORT/STORE?replicas=3'"
+const urlForm = "'nats://HOST:PORT,HOST:PORT' or 'nats://USER:PASSWORD@HOST:PORT/STORE?replicas=3'"
 
-/** Throws `invalid-argument`. */
+/** Checks the options, and merges them with the URL. Throws `invalid-argument`. */
 export function checkNatsOptions(options: NatsStoreOptions): CheckedNatsOptions {
   const { url, connect, connection, domain } = options
   if ((connection === undefined) === (url === undefined && connect === undefined))
@@ -71,34 +64,34 @@ export function checkNatsOptions(options: NatsStoreOptions): CheckedNatsOptions 
       Object.keys(options),
       "an object with either the key 'connection' or at least one of 'url' and 'connect'",
     )
-  const place = url === undefined ? undefined : placeOf(url)
+  const parsed = url === undefined ? undefined : parseUrl(url)
   const timeoutMs = checkTimeout(options)
   checkHistoryBounds(options)
   checkStoreBounds(options.bounds ?? {})
-  maxCheckWatchers(options)
-  const replicas = options.replicas ?? place?.replicas ?? 1
+  checkMaxWatchers(options)
+  const replicas = options.replicas ?? parsed?.replicas ?? 1
   if (![1, 3, 5].includes(replicas)) throw invalidArgument('replicas', replicas, '1, 3 or 5')
   return {
-    source: connection === undefined ? { connect: { ...place?.connect, ...connect } } : { connection },
-    streams: streamsOf(options.store ?? place?.store ?? 'althing'),
+    source: connection === undefined ? { connect: { ...parsed?.connect, ...connect } } : { connection },
+    streams: streamsOf(options.store ?? parsed?.store ?? 'althing'),
     replicas,
     create: options.create ?? true,
-    syncAlways: options.syncAlways ?? place?.syncAlways ?? false,
+    syncAlways: options.syncAlways ?? parsed?.syncAlways ?? false,
     domain,
     timeoutMs,
   }
 }
 
-interface Place {
+interface ParsedUrl {
   readonly connect: NatsConnectionOptions
   readonly store: string | undefined
   readonly replicas: number | undefined
   readonly syncAlways: boolean | undefined
 }
 
-function placeOf(url: string): Place {
+function parseUrl(url: string): ParsedUrl {
   const match = /^nats:\/\/(?:([^/?#@]*)@)?([^/?#@]+)(?:\/([^/?#]*))?(?:\?([^#]*))?$/.exec(url)
-  if (match === null) throw invalidArgument('url', withoutCredentials(url), form)
+  if (match === null) throw invalidArgument('url', withoutCredentials(url), urlForm)
   const [, user, hosts = '', path = '', query = ''] = match
   const search = new URLSearchParams(query)
   const known = ['store', 'replicas', 'sync']
@@ -116,7 +109,7 @@ function placeOf(url: string): Place {
   }
 }
 
-/** One name alone is a token, as NATS has it. */
+/** As in NATS itself, a name without a password is a token. */
 function credentialsIn(text: string | undefined, url: string): NatsConnectionOptions {
   if (text === undefined) return {}
   const at = text.indexOf(':')
@@ -128,6 +121,6 @@ function decoded(text: string, url: string): string {
   try {
     return decodeURIComponent(text)
   } catch {
-    throw invalidArgument('url', withoutCredentials(url), form)
+    throw invalidArgument('url', withoutCredentials(url), urlForm)
   }
 }

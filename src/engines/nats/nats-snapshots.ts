@@ -6,17 +6,17 @@ import type { SnapshotManifest } from './shared-log.ts'
 
 const attemptMs = 5_000
 const wrongLastSequence = 10_071
-const text = new TextDecoder()
+const decoder = new TextDecoder()
 
-/** A manifest as it is stored: it knows the messages that hold the chunks, and where the one before it is. */
+/** A stored manifest also lists the messages of its chunks, and that of the previous manifest. */
 interface StoredManifest extends SnapshotManifest {
   readonly chunkSequences: readonly number[]
   readonly previous: number
 }
 
-interface Found {
+interface ManifestMessage {
   readonly manifest: StoredManifest
-  /** Of the message that holds the manifest. */
+  /** The sequence number of the manifest's own message. */
   readonly sequence: number
 }
 
@@ -27,8 +27,8 @@ export interface NatsSnapshotsOptions {
 }
 
 /**
- * Snapshots in a stream of their own: chunks, and after them a manifest, which the server takes only if it follows the manifest that its writer had seen. The newest two are kept,
- * so that whoever is reading one is not cut off by the next. Errors of `list` and `save` are the library's.
+ * Stores snapshots in their own stream: the chunks, then a manifest that is accepted only if it follows the one that
+ * its writer saw. The newest two are kept, so that a new one cuts off no reader. `list` and `save` throw raw errors.
  */
 export class NatsSnapshots {
   readonly #options: NatsSnapshotsOptions
@@ -38,7 +38,7 @@ export class NatsSnapshots {
   }
 
   async list(): Promise<readonly SnapshotManifest[]> {
-    return (await this.#found()).map(({ manifest }) => manifest)
+    return (await this.#readManifests()).map(({ manifest }) => manifest)
   }
 
   async *read(manifest: SnapshotManifest): AsyncIterable<Uint8Array> {
@@ -60,7 +60,7 @@ export class NatsSnapshots {
     head: Omit<SnapshotManifest, 'chunks' | 'bytes'>,
     chunks: Iterable<Uint8Array>,
   ): Promise<boolean> {
-    const [newest, ...older] = await this.#found()
+    const [newest, ...older] = await this.#readManifests()
     if (newest !== undefined && newest.manifest.sequence >= head.sequence) return false
     let isKept = false
     try {
@@ -107,17 +107,17 @@ export class NatsSnapshots {
       if ((error as { readonly code?: unknown }).code === wrongLastSequence) return false
       const failure = natsError(error)
       if (failure.outcome === 'none') throw failure
-      // It may be there all the same.
-      const [newest] = await this.#found()
+      // The manifest may have been stored all the same.
+      const [newest] = await this.#readManifests()
       if (newest?.manifest.id === manifest.id) return true
       throw failure
     }
   }
 
-  /** The newest, and the one before it where it is still there. */
-  async #found(): Promise<readonly Found[]> {
+  /** Reads the newest manifest, and the earlier ones that still exist. */
+  async #readManifests(): Promise<readonly ManifestMessage[]> {
     const { manager, streams } = this.#options
-    const found: Found[] = []
+    const found: ManifestMessage[] = []
     let query: { seq: number } | { last_by_subj: string } = { last_by_subj: streams.manifestSubject }
     for (let count = 0; count < 3; count++) {
       const message = await manager.streams.getMessage(streams.snapshots, query)
@@ -139,14 +139,14 @@ export class NatsSnapshots {
 
 function parse(data: Uint8Array): StoredManifest {
   try {
-    const manifest = JSON.parse(text.decode(data)) as StoredManifest
-    const isWhole =
+    const manifest = JSON.parse(decoder.decode(data)) as StoredManifest
+    const isComplete =
       Number.isSafeInteger(manifest.sequence) &&
       Array.isArray(manifest.chunkSequences) &&
       manifest.chunkSequences.length === manifest.chunks
-    if (isWhole) return manifest
+    if (isComplete) return manifest
   } catch {
-    // Told below, as what is not whole is.
+    // The error below covers this too.
   }
   throw new AlthingError(
     'corrupt',

@@ -60,8 +60,8 @@ export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'>
   readonly timeoutMs?: number
 }
 
-/** How long `close` waits for the log to hear of it. */
-const farewellMs = 250
+/** How long `close` waits for the end of its session to reach the log. */
+const endSessionMs = 250
 
 /**
  * A {@link Store} on NATS JetStream. The stream `ALTHING_name` is an ordered log of commands, which each
@@ -108,10 +108,7 @@ export class NatsStore extends CommandStore implements Store {
     })
   }
 
-  /**
-   * Opens a store, and resolves once its local replica has caught up. The log is closed with the store, or if
-   * opening fails.
-   */
+  /** Opens a store, and resolves once its replica has caught up. The log is closed with the store, or on failure. */
   static async open(world: World, log: SharedLog, options: LogStoreOptions): Promise<NatsStore> {
     const store = new NatsStore(world, log, options)
     try {
@@ -198,10 +195,10 @@ export class NatsStore extends CommandStore implements Store {
         stream.fail(asAlthingError(cause))
         return
       }
-      // Its first batch may have been the last that somebody wanted.
+      // The consumer may have left during the first batch.
       if (stream.isEnded) watcher.close()
     }
-    // An older revision is waited for too: what is compacted, and from where on, this copy may not have heard yet.
+    // Catch up even for an older revision, since this replica may not know yet what has been compacted.
     abandon = this.copy.barrier(start)
     return stream
   }
@@ -231,7 +228,7 @@ export class NatsStore extends CommandStore implements Store {
     return await this.#call<StoreReply>(options, (done) => this.copy.mutate(mutation, done))
   }
 
-  /** A large store takes longer to load than a call may wait. So this gives up only after a timeout without progress. */
+  /** Waits for the replica to load. A large store takes long, so this fails only after a timeout without progress. */
   async #load(): Promise<void> {
     const started = createDeferred<AlthingError | undefined>()
     const abandon = this.copy.start(started.resolve)
@@ -291,14 +288,14 @@ export class NatsStore extends CommandStore implements Store {
   async #close(): Promise<void> {
     for (const stream of this.#streams) stream.fail(closedError())
     this.broadcast?.close()
-    await this.#sayFarewell()
+    await this.#endSession()
     await this.copy.close(closedError())
   }
 
-  /** What is on its way is given up at once; the session is, too, where that takes no time. */
-  #sayFarewell(): Promise<void> {
+  /** Closes the session, if that takes almost no time. Calls in flight are given up at once. */
+  #endSession(): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#world.timers.after(farewellMs, resolve)
+      const timer = this.#world.timers.after(endSessionMs, resolve)
       this.copy.endSession(() => {
         timer.cancel()
         resolve()

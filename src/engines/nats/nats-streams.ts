@@ -10,11 +10,11 @@ export interface StoreStreams {
   readonly snapshots: string
   readonly manifestSubject: string
   readonly chunkSubject: (id: string) => string
-  /** Of what clients broadcast: no stream keeps it. */
+  /** The subject of broadcasts, which no stream keeps. */
   readonly broadcastSubject: string
 }
 
-/** Throws `invalid-argument`. */
+/** Returns the names for a store. Throws `invalid-argument`. */
 export function streamsOf(store: string): StoreStreams {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(store))
     throw invalidArgument('store', store, 'a name of 1 to 64 letters, digits, - and _')
@@ -30,8 +30,8 @@ export function streamsOf(store: string): StoreStreams {
 }
 
 /**
- * Makes the streams that are missing, and refuses ones that are set up so that they would lose what the engine counts on. Resolves with the log's. Rejects with `not-found` where one is
- * missing and may not be made, and with `incompatible-peer`.
+ * Creates the missing streams, and resolves with the log's. Rejects with `not-found` if one is missing and `create`
+ * is false, or with `incompatible-peer` if a stream's settings could lose data.
  */
 export async function prepareStreams(
   manager: JetStreamManager,
@@ -45,7 +45,7 @@ export async function prepareStreams(
   return log
 }
 
-/** JetStream's number for an account in which every stream must have a bound. */
+/** JetStream's error number for an account in which every stream must have a size limit. */
 const boundRequired = 10_113
 
 interface WantedStream extends Readonly<Record<string, unknown>> {
@@ -58,10 +58,10 @@ async function prepare(
   create: boolean,
   wanted: WantedStream,
 ): Promise<StreamInfo> {
-  const found = (await infoOf(manager, wanted.name)) ?? (await made(manager, create, wanted))
+  const found = (await infoOf(manager, wanted.name)) ?? (await createStream(manager, create, wanted))
   const { config } = found
-  const kept = ['retention', 'discard', 'max_age'] as const
-  const wrong: string[] = kept.filter((name) => (config[name] ?? 0) !== wanted[name])
+  const mustMatch = ['retention', 'discard', 'max_age'] as const
+  const wrong: string[] = mustMatch.filter((name) => (config[name] ?? 0) !== wanted[name])
   if (String(config['subjects']) !== String(wanted.subjects)) wrong.push('subjects')
   if (Number(config['max_msgs_per_subject'] ?? -1) > 0) wrong.push('max_msgs_per_subject')
   if (config['sealed'] === true) wrong.push('sealed')
@@ -84,7 +84,11 @@ async function infoOf(manager: JetStreamManager, name: string): Promise<StreamIn
   }
 }
 
-async function made(manager: JetStreamManager, create: boolean, wanted: WantedStream): Promise<StreamInfo> {
+async function createStream(
+  manager: JetStreamManager,
+  create: boolean,
+  wanted: WantedStream,
+): Promise<StreamInfo> {
   if (!create) {
     throw refusal('not-found', `there is no stream ${wanted.name}, and \`create\` is false`, {
       stream: wanted.name,
@@ -101,7 +105,7 @@ async function made(manager: JetStreamManager, create: boolean, wanted: WantedSt
         { outcome: 'none', cause: error, details: { stream: wanted.name, subjects: wanted.subjects } },
       )
     }
-    // Another process has made it meanwhile, with other settings.
+    // A conflict means that another process has just created the stream, with other settings.
     if (!isAlthingError(failure, 'conflict')) throw failure
     return (await infoOf(manager, wanted.name)) ?? Promise.reject(failure)
   }

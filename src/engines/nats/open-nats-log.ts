@@ -20,23 +20,23 @@ import type { CheckedNatsOptions } from './nats-options.ts'
 import { prepareStreams } from './nats-streams.ts'
 import type { NatsAccess } from '../engine-adapters.ts'
 
-/** A log, with what its servers guarantee. */
+/** An open log, with the guarantees of its servers. */
 export interface OpenedNatsLog {
   readonly log: NatsLog
   readonly connection: NatsConnection
   readonly capabilities: StoreCapabilities
   readonly ownsConnection: boolean
-  /** For the topics beside the store. */
+  /** The access that topics share with the store. */
   readonly access: NatsAccess
 }
 
 const requestMs = 2_000
 
-/** Noticed within some seconds, and tried again for as long as the store is open. */
+/** These settings notice a lost connection within seconds, and reconnect for as long as the store is open. */
 const connectionDefaults = {
   name: 'althing',
   maxReconnectAttempts: -1,
-  // Else two refusals in a row, as of a token that is being renewed, end the connection for good.
+  // Otherwise two refusals in a row, as while a token is renewed, would end the connection for good.
   ignoreAuthErrorAbort: true,
   reconnectTimeWait: 100,
   reconnectJitter: 200,
@@ -45,7 +45,7 @@ const connectionDefaults = {
   noAsyncTraces: true,
 }
 
-/** Connects, and makes the streams that are missing. Rejects as `openNatsStore`, with outcome `none`. */
+/** Connects, and creates the missing streams. Rejects like `openNatsStore`, with outcome `none`. */
 export async function openNatsLog(world: World, checked: CheckedNatsOptions): Promise<OpenedNatsLog> {
   const library = await loadJetStream()
   const ownsConnection = 'connect' in checked.source
@@ -82,7 +82,7 @@ async function connectionOf(
   if ('connection' in source) return source.connection
   const { connect } = await loadTransport()
   const settings: NatsConnectionOptions = withDefaults(connectionDefaults, source.connect)
-  const servers = [settings['servers'] ?? 'its usual address'].flat().map(placeIn)
+  const servers = [settings['servers'] ?? 'its usual address'].flat().map(withoutLogin)
   const secured = { ...settings, ...tlsOf(settings['tls'], servers) }
   const tls = rotating(secured['tls'] as Pems | undefined)
   return await untilReady(world, timeoutMs, natsError, async (leftMs) => {
@@ -98,7 +98,7 @@ async function connectionOf(
   })
 }
 
-/** The library checks the certificate of a server at an IP address against the name `localhost` alone. */
+/** Adds a check for IP addresses, whose certificates the library would compare only with the name `localhost`. */
 function tlsOf(tls: unknown, servers: readonly string[]): NatsConnectionOptions {
   if (typeof tls !== 'object' || tls === null || 'servername' in tls || 'host' in tls) return {}
   const hosts = servers.map((server) => parseHostPort(server)?.host ?? server)
@@ -106,7 +106,7 @@ function tlsOf(tls: unknown, servers: readonly string[]): NatsConnectionOptions 
   return { tls: { checkServerIdentity: addressCheck(hosts, 'localhost'), ...tls } }
 }
 
-/** The library reads these fields for each connection. */
+/** Makes the certificates reload: the library reads these fields for each connection. */
 function rotating(first: Pems | undefined): NatsConnectionOptions {
   if (first?.files === undefined) return {}
   const tls = { ...first }
@@ -125,7 +125,7 @@ function assertPayload({ info }: NatsConnection): void {
   )
 }
 
-/** An address as it may be shown: the library takes credentials in it too. */
-function placeIn(server: unknown): string {
+/** Strips the credentials that an address may contain, so that it can be shown. */
+function withoutLogin(server: unknown): string {
   return String(server).replace(/.*@/s, '')
 }

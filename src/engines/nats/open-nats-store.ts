@@ -13,7 +13,7 @@ import { readSeals, withSeal } from '../../core/contracts/seals.ts'
 
 export type { NatsStore, NatsStoreOptions }
 
-/** `openNatsStore` with the given adapters. */
+/** Implements `openNatsStore`, with the blocks' adapters passed in. */
 export async function connectNats(
   world: World,
   options: NatsStoreOptions,
@@ -50,7 +50,7 @@ export async function connectNats(
   return store
 }
 
-/** No message fits in one byte. JetStream's own `sealed` could never be lifted. */
+/** Seals topics by limiting messages to one byte. JetStream's own `sealed` could never be lifted. */
 async function sealTopics({ manager: { streams }, store }: NatsAccess, note?: string): Promise<void> {
   for await (const name of streams.names(`althing.${store}.topics.>`))
     await streams.update(name, { max_msg_size: note === undefined ? -1 : 1 })

@@ -5,25 +5,25 @@ import { checkNatsOptions, type NatsStoreOptions } from './nats-options.ts'
 import { openNatsLog } from './open-nats-log.ts'
 import { NatsStore } from './nats-store.ts'
 
-/** What the thread is told of its engine. */
+/** The settings that the lease renewal thread of a NATS store gets. */
 export interface NatsRenewalEngine {
   readonly options: NatsStoreOptions
 }
 
 /**
- * The thread renews with a connection and a copy of its own: whether a lease is there still, only a copy can tell. So a process that keeps leases holds the store twice. The copy is read when the
- * thread starts, and again when that has failed and a lease is to be renewed.
+ * The thread has its own connection and replica, since only a replica knows whether a lease exists. So a process with
+ * leases holds the store twice. The replica loads at the start, and after a failure at the next renewal.
  */
 function connectLeaseStore(world: World, { options }: NatsRenewalEngine): LeaseStore {
   let store: Promise<NatsStore> | undefined
   const opened = (): Promise<NatsStore> => {
-    store ??= openCopy(world, options).catch((error: unknown) => {
+    store ??= openReplica(world, options).catch((error: unknown) => {
       store = undefined
       throw error
     })
     return store
   }
-  // Who renews is told of a failure; here it is only tried early.
+  // Start loading early. A failure is reported to the next renewal.
   opened().catch(() => undefined)
   return {
     keepLeaseAlive: async (lease, call) => (await opened()).keepLeaseAlive(lease, call),
@@ -31,9 +31,9 @@ function connectLeaseStore(world: World, { options }: NatsRenewalEngine): LeaseS
   }
 }
 
-async function openCopy(world: World, options: NatsStoreOptions): Promise<NatsStore> {
+async function openReplica(world: World, options: NatsStoreOptions): Promise<NatsStore> {
   const { log, capabilities } = await openNatsLog(world, checkNatsOptions(options))
-  // The application's own copy keeps the history within its bounds.
+  // The application's own replica compacts the history.
   return await NatsStore.open(world, log, { ...options, keepRevisions: 0, keepMs: 0, capabilities })
 }
 

@@ -7,14 +7,14 @@ import type { Abandon, LogWriter } from './log-writer.ts'
 
 export type ReplyCallback = (error: AlthingError | undefined, reply: StoreReply | undefined) => void
 
-/** Stamped when it is sent, which is when the session is open. */
+/** A command gets its real stamp when it is sent, once the session is open. */
 const noStamp = { session: 0, sequence: 0, acknowledged: 0 }
 
 /** A session keeps 4,096 replies, and refuses commands beyond them. */
 const maxSent = 4_000
 const maxWaiting = 20_000
 
-/** A command on its way. */
+/** A command in flight. */
 interface Submission {
   data: Uint8Array
   readonly done: ReplyCallback
@@ -23,8 +23,8 @@ interface Submission {
 }
 
 /**
- * Numbers the changes of this process in a session of the store model, so that a message that is in the log twice is applied once. The store drops a session when too many others were used since;
- * then a new one is opened.
+ * Numbers this process's commands within a session of the store model, so that a duplicate in the log applies once.
+ * If the store has evicted the session, it opens a new one.
  */
 export class SessionCommands {
   readonly #writer: LogWriter
@@ -35,13 +35,13 @@ export class SessionCommands {
   readonly #slots = new Slots(maxSent)
   #isOpening = false
 
-  /** `ownerKey` names each new session: random. */
+  /** `ownerKey` returns a random name for each new session. */
   constructor(writer: LogWriter, ownerKey: () => string) {
     this.#writer = writer
     this.#ownerKey = ownerKey
   }
 
-  /** The bytes of this moment are what is sent. `mutation` must be well formed. */
+  /** Submits a valid mutation. It is encoded now, so the caller may reuse its buffers. */
   submit(mutation: StoreMutation, done: ReplyCallback): Abandon {
     if (this.#slots.waiting >= maxWaiting) {
       done(refusal('overloaded', `${maxWaiting} writes are already waiting for NATS; retry later`), undefined)
@@ -92,7 +92,7 @@ export class SessionCommands {
     })
   }
 
-  /** Tells the store that the session is needed no more; `undefined` when there is none. */
+  /** Closes the session in the store. Returns `undefined` if there is none. */
   close(done: () => void): Abandon | undefined {
     return this.#stamps === undefined ? undefined : this.submit({ type: 'closeSession' }, done)
   }
@@ -118,7 +118,7 @@ export class SessionCommands {
       const reply = result as StoreReply | undefined
       const isExpired = reply?.ok === false && reply.error.code === 'session-expired'
       if (isExpired && this.#stamps === stamps) this.#stamps = undefined
-      // The only copy there was has been refused: it can be sent again in another session.
+      // The only transmission was refused, so the command can be sent again in another session.
       if (isExpired && !isRepeated) this.#send(submission)
       else submission.done(error, reply)
     })

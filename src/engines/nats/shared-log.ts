@@ -4,10 +4,7 @@ import type { AlthingError } from '../../core/contracts/errors.ts'
 export interface LogMessage {
   /** The message's position in the log, starting at 1. Never reused. */
   readonly sequence: number
-  /**
-   * When the server stored the message, in Unix milliseconds. The server's clock may jump in either
-   * direction.
-   */
+  /** When the server stored the message, in Unix milliseconds. Its clock may jump in either direction. */
   readonly timeMs: number
   readonly data: Uint8Array
 }
@@ -42,20 +39,14 @@ export interface SnapshotManifest {
   readonly sessionsHash: string
 }
 
-/**
- * A totally ordered log that many processes append to and read, with storage for snapshots. NATS JetStream
- * implements it.
- */
+/** A totally ordered log that many processes share, with storage for snapshots. JetStream implements it. */
 export interface SharedLog {
   /** The maximum size of a message, in bytes. */
   readonly messageBytesMax: number
   readonly isConnected: boolean
   /** Calls `handler` when `isConnected` becomes true. Replaces any earlier handler. */
   onConnected(handler: () => void): void
-  /**
-   * Returns the log's state. Rejects with `unavailable`, `permission-denied`, or `not-found` if the log does
-   * not exist.
-   */
+  /** Returns the log's state. Rejects with `unavailable`, `permission-denied` or `not-found`. */
   state(): Promise<LogState>
   /**
    * Appends a message without retrying, and resolves with its sequence number once it is acknowledged.
@@ -73,10 +64,7 @@ export interface SharedLog {
   snapshots(): Promise<readonly SnapshotManifest[]>
   /** Yields a snapshot's chunks. Rejects with `not-found` if a newer snapshot has replaced it. */
   readSnapshot(manifest: SnapshotManifest): AsyncIterable<Uint8Array>
-  /**
-   * Saves a snapshot, and resolves with whether it became the latest. Only one of several concurrent saves
-   * wins. Rejects like `append`.
-   */
+  /** Saves a snapshot, and resolves with whether it became the latest; only one can. Rejects like `append`. */
   saveSnapshot(
     manifest: Omit<SnapshotManifest, 'chunks' | 'bytes'>,
     chunks: Iterable<Uint8Array>,

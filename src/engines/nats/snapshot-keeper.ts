@@ -14,7 +14,7 @@ export interface SnapshotBounds {
 
 const snapshotBounds: SnapshotBounds = { snapshotMessages: 10_000, snapshotBytes: 64 * 1024 * 1024 }
 
-/** Messages that are kept though a snapshot holds them: whoever is a little behind needs no snapshot. */
+/** This many messages stay after a snapshot, so that a replica that is slightly behind needs none. */
 const keptMessages = 1_000
 const idBytes = 8
 
@@ -23,13 +23,13 @@ export interface SnapshotKeeperOptions {
   readonly log: SharedLog
   readonly machine: LogMachine
   readonly bounds: Partial<SnapshotBounds>
-  /** Tells all others, through the log. */
+  /** Announces a snapshot to all other processes, through the log. */
   announce(sequence: number): void
 }
 
 /**
- * Keeps the log short: saves a snapshot, then purges the messages that it holds. The process whose message makes the log too long does this. If it dies, another does so after a further quarter of the
- * bound. Several at the same time do no harm: one snapshot becomes the newest, and only its messages are purged.
+ * Keeps the log short: saves a snapshot, then purges the messages that it covers. The process whose message crosses
+ * the limit does this. If it dies, another does so a quarter of the limit later. Concurrent saves are harmless.
  */
 export class SnapshotKeeper {
   readonly #options: SnapshotKeeperOptions
@@ -42,7 +42,7 @@ export class SnapshotKeeper {
     this.#bounds = withDefaults(snapshotBounds, options.bounds ?? {})
   }
 
-  /** To be called after each message, which this process has written or not. */
+  /** Call this after each message. `isOwn` is true if this process wrote it. */
   applied(isOwn: boolean, messageBytes: number): void {
     if (!isOwn || this.#running !== undefined || this.#isClosed) return
     const { sequence, snapshotSequence, bytesSinceSnapshot } = this.#options.machine.position
@@ -54,7 +54,7 @@ export class SnapshotKeeper {
     if (isDue) void this.#run(keptMessages)
   }
 
-  /** The log is full. Resolves with whether messages were removed. */
+  /** Frees space in a full log. Resolves with whether messages were removed. */
   makeRoom(): Promise<boolean> {
     return this.#run(0)
   }
@@ -112,7 +112,7 @@ export class SnapshotKeeper {
   }
 }
 
-/** Whether one of the thresholds lies between: the bound, and every quarter of it from there on. */
+/** Whether the step from `before` to `after` crosses the bound, or any further quarter of it. */
 function crosses(before: number, after: number, bound: number): boolean {
   if (after < bound) return false
   const quarter = bound / 4

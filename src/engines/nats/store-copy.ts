@@ -30,7 +30,7 @@ export interface StoreCopyOptions
   readonly bounds?: Partial<StoreBounds>
 }
 
-/** The copy is whole in memory: less than a server of the engine's own would take. */
+/** The whole replica is in memory, so the quota is lower than that of an Althing server. */
 const defaultQuotaBytes = 512 * 1024 * 1024
 
 /**
@@ -52,7 +52,7 @@ export class StoreCopy {
   readonly #spaceWarning: SpaceWarning
   #onFailed: (error: AlthingError) => void = () => undefined
   #failure: AlthingError | undefined
-  /** The message that was applied last is this process's own: who writes is the one who keeps the history within its bounds. */
+  /** True if this process wrote the last applied message. The last writer compacts the history. */
   #wroteLast = false
   #isStarted = false
   #closing: Promise<void> | undefined
@@ -156,7 +156,7 @@ export class StoreCopy {
     })
   }
 
-  /** Every client applies this command without a check, so the server must refuse it if a renewal has come first. */
+  /** Expires abandoned leases. Replicas apply this unchecked, so the server must refuse it if the log has moved. */
   #endAbandoned(): Promise<number> | undefined {
     const leases = this.#leases.abandoned()
     if (leases.length === 0) return undefined
@@ -186,10 +186,10 @@ export class StoreCopy {
       return undefined
     }
     this.#admission.started(bytes)
-    let isUnderWay = true
+    let isInFlight = true
     const ended = (): void => {
-      if (isUnderWay) this.#admission.ended(bytes)
-      isUnderWay = false
+      if (isInFlight) this.#admission.ended(bytes)
+      isInFlight = false
     }
     const abandon = this.#commands.submit(mutation, (error, reply) => {
       ended()
@@ -281,14 +281,14 @@ export class StoreCopy {
   #applied(message: LogMessage, content: AppliedMessage | undefined): void {
     const isOwn = content?.writer === this.#writer.id
     this.#wroteLast = isOwn
-    this.#history.look()
+    this.#history.check()
     this.#snapshots.applied(isOwn, message.data.byteLength)
-    this.#spaceWarning.look(this.space)
+    this.#spaceWarning.check(this.space)
     if (isOwn) this.#writer.applied(content)
   }
 }
 
-/** About what a command takes in the log. */
+/** Estimates a command's size in the log. */
 function bytesOf(mutation: StoreMutation): number {
   let bytes = 64
   if (mutation.type !== 'txn') return bytes

@@ -1,4 +1,5 @@
-// `awaitStore: false`: a process starts although its store is down (docs/decisions/0191-one-view-of-the-stores-health.md).
+// Implements `awaitStore: false`: a process starts although its store is down
+// (docs/decisions/0191-one-view-of-the-stores-health.md).
 import { checkTimeout } from '../../cluster/store/deadline.ts'
 import { decorated } from '../../core/base/decorated.ts'
 import { createDeferred } from '../../core/base/deferred.ts'

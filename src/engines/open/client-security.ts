@@ -28,24 +28,24 @@ const variables = { token: 'ALTHING_TOKEN', user: 'ALTHING_USER', password: 'ALT
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** `undefined`: nothing is shown. Throws `invalid-argument`. */
+/** Returns the login from the options or else the environment, if any. Throws `invalid-argument`. */
 export function credentialsOf(
   options: ClientSecurity,
   env: Environment = process.env,
 ): Credentials | undefined {
-  const given = shownBy(options)
+  const given = credentialsIn(options)
   if (given !== undefined) return given
-  return shownBy(
+  return credentialsIn(
     {
-      ...named('token', env[variables.token]),
-      ...named('user', env[variables.user]),
-      ...named('password', env[variables.password]),
+      ...fieldIfGiven('token', env[variables.token]),
+      ...fieldIfGiven('user', env[variables.user]),
+      ...fieldIfGiven('password', env[variables.password]),
     },
     variables,
   )
 }
 
-/** `undefined`: connections are not secured. Throws `invalid-argument`. */
+/** Returns the TLS settings from the options or else the environment, if any. Throws `invalid-argument`. */
 export function tlsOf(
   options: Pick<ClientSecurity, 'secret' | 'tls'>,
   env: Environment = process.env,
@@ -65,13 +65,13 @@ export function tlsOf(
   if (!isGiven(caFile)) return undefined
   return {
     caFile,
-    ...named('certFile', env['ALTHING_TLS_CERT']),
-    ...named('keyFile', env['ALTHING_TLS_KEY']),
-    ...named('serverName', env['ALTHING_TLS_SERVER_NAME']),
+    ...fieldIfGiven('certFile', env['ALTHING_TLS_CERT']),
+    ...fieldIfGiven('keyFile', env['ALTHING_TLS_KEY']),
+    ...fieldIfGiven('serverName', env['ALTHING_TLS_SERVER_NAME']),
   }
 }
 
-/** As `tls.connect` takes them. Throws `invalid-argument`. */
+/** Reads the PEM files for `tls.connect`. Throws `invalid-argument`. */
 export function pemContentsOf({ caFile, certFile, keyFile }: CertificateTls): {
   readonly ca: string
   readonly cert?: string
@@ -92,8 +92,8 @@ function readPem(field: string, file: string): string {
   }
 }
 
-/** `names`: where these were given, for messages. */
-function shownBy({ token, user, password }: ClientSecurity, names = fields): Credentials | undefined {
+/** Checks a login. `names` are the options or variables that it came from, for error messages. */
+function credentialsIn({ token, user, password }: ClientSecurity, names = fields): Credentials | undefined {
   if (token !== undefined && (user !== undefined || password !== undefined))
     throw invalidArgument(names.token, 'given', `omitted when ${names.user} or ${names.password} is set`)
   if (user === undefined && password !== undefined)
@@ -104,7 +104,7 @@ function shownBy({ token, user, password }: ClientSecurity, names = fields): Cre
   return user === undefined || password === undefined ? undefined : { user, password }
 }
 
-function named<Name extends string>(
+function fieldIfGiven<Name extends string>(
   name: Name,
   value: string | undefined,
 ): { readonly [Key in Name]?: string } {

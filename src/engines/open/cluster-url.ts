@@ -2,12 +2,12 @@ import { parseHostPort } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type NewShards, newShardsFields } from '../../core/contracts/shards.ts'
 
-/** What an `althing://` URL says. */
+/** The parts of an `althing://` URL. */
 export interface ClusterPlace {
   readonly endpoints: readonly string[]
-  /** The group whose store is wanted. */
+  /** The replication group whose store to open. */
   readonly group?: string
-  /** Or the sharded store; its settings are checked where it is made. */
+  /** The sharded store to open instead. Its settings are checked when it is created. */
   readonly shards?: NewShards
   readonly region?: string
 }
@@ -15,7 +15,7 @@ export interface ClusterPlace {
 const forms =
   "'althing://HOST:PORT,HOST:PORT', 'althing://HOST:PORT/GROUP' or 'althing://HOST:PORT?shards=NAME'"
 
-/** Throws `invalid-argument`. */
+/** Parses an `althing://` URL. Throws `invalid-argument`. */
 export function parseClusterUrl(url: string): ClusterPlace {
   const [, list, group = '', query = ''] =
     /^althing:\/\/([^/?#]+)(?:\/([^/?#]*))?(?:\?([^#]*))?$/.exec(url) ?? []
@@ -32,7 +32,7 @@ export function parseClusterUrl(url: string): ClusterPlace {
   }
 }
 
-/** `undefined` where one is not of the form `host:port`. */
+/** Splits a list of `host:port`. Returns `undefined` if any entry is malformed. */
 export function endpointsIn(list: string | undefined): readonly string[] | undefined {
   const endpoints = list?.split(',') ?? []
   const isEndpoint = (text: string): boolean => (parseHostPort(text)?.port ?? 0) > 0
@@ -54,13 +54,15 @@ function parametersIn(query: string): Readonly<Record<string, string>> {
   return found
 }
 
-/** `shards=8` is the store `default`, which begins with eight shards. */
+/** A number, as in `shards=8`, means the store `default` with that many initial shards. */
 function shardsFrom(shards: string, settings: Readonly<Record<string, string>>): NewShards {
-  const isWhole = (text: string): boolean => /^\d+$/.test(text)
-  const valueOf = (name: string, text: string): unknown =>
-    name === 'boundaries' ? text.split(',') : isWhole(text) && name !== 'leaderRegion' ? Number(text) : text
+  const isInteger = (text: string): boolean => /^\d+$/.test(text)
+  const valueOf = (name: string, text: string): unknown => {
+    if (name === 'boundaries') return text.split(',')
+    return isInteger(text) && name !== 'leaderRegion' ? Number(text) : text
+  }
   const given = Object.fromEntries(
     Object.entries(settings).map(([name, text]) => [name, valueOf(name, text)]),
   )
-  return isWhole(shards) ? { count: Number(shards), ...given, name: 'default' } : { ...given, name: shards }
+  return isInteger(shards) ? { count: Number(shards), ...given, name: 'default' } : { ...given, name: shards }
 }

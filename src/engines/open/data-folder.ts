@@ -1,2 +1,2 @@
-/** Within a node's data folder: its log and snapshots. */
+/** The subfolder of a node's data folder that holds its log and snapshots. */
 export const storeDirectory = 'store'

@@ -5,10 +5,7 @@ import { type ClientSecurity, credentialsOf, tlsOf, pemContentsOf } from './clie
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/**
- * How a client of etcd shows who it is, and how its connections are secured: by the same options and variables as a client of a cluster, as far as etcd knows such
- * things. It knows names with passwords, and certificates. Throws `invalid-argument`.
- */
+/** Reads etcd's login and TLS settings from a cluster client's options and variables. Throws `invalid-argument`. */
 export function etcdSecurityOf(
   options: ClientSecurity,
   env: Environment = process.env,
@@ -16,15 +13,15 @@ export function etcdSecurityOf(
   if (options.token !== undefined)
     throw invalidArgument('token', 'given', 'omitted: etcd takes `user` and `password`')
   if (options.secret !== undefined) throw invalidArgument('secret', 'given', 'omitted: etcd takes `tls`')
-  // What is there for a cluster beside it says nothing to an etcd.
-  const known = {
+  // Tokens and secrets in the environment are meant for an Althing cluster, so ignore them.
+  const etcdEnv = {
     ...env,
     ALTHING_TOKEN: undefined,
     ALTHING_SECRET: undefined,
     ALTHING_SECRET_FILE: undefined,
   }
-  const { user: name, password } = credentialsOf(options, known) ?? {}
-  const tls = tlsOf(options, known)
+  const { user: name, password } = credentialsOf(options, etcdEnv) ?? {}
+  const tls = tlsOf(options, etcdEnv)
   return {
     ...(name === undefined || password === undefined ? {} : { user: { name, password } }),
     ...(tls === undefined || isSecretTls(tls)

@@ -10,7 +10,7 @@ import { checkedHomeName, mainHome } from '../../core/contracts/home-names.ts'
 import { parseClusterUrl } from './cluster-url.ts'
 import { every } from '../../core/contracts/every.ts'
 import type { Timer } from '../../core/contracts/world.ts'
-import { homeLoggers } from '../../core/block/opened-store.ts'
+import type { HomeStore } from '../../core/block/opened-store.ts'
 
 /** A store that holds partitions of actors, and its credentials. */
 export interface HomePlace extends ClientSecurity {
@@ -25,7 +25,7 @@ export type HomePlaces =
 
 interface Settings extends EngineOptions {
   readonly homes?: HomePlaces | undefined
-  /** Of the main store. */
+  /** The URL of the main store. */
   readonly url?: string | undefined
 }
 
@@ -37,7 +37,10 @@ interface Connection {
 
 const retireEveryMs = 10_000
 
-/** Opens homes by name, once each. URLs come only from this process's settings, so stored data cannot redirect its credentials. */
+/**
+ * Opens the homes (named stores) of actors, once each. URLs come only from this process's settings, so that stored
+ * data cannot redirect its credentials.
+ */
 export class HomeStores {
   readonly #settings: Settings
   readonly #adapters: () => EngineAdapters
@@ -65,7 +68,7 @@ export class HomeStores {
     const connection = { login: JSON.stringify(place), engine: detached(() => this.#connect(place)) }
     this.#stores.set(key, connection)
     const opened = ({ store, world }: Engine): void => {
-      homeLoggers.set(store, world.logger)
+      Object.assign(store, { homeLogger: world.logger } satisfies Partial<HomeStore>)
       // The new URL may be a mistake, so the former ones serve until they fail.
       for (const [itsKey, each] of this.#isClosed ? [] : former)
         each.retiring ??= every(world.timers, retireEveryMs, () => this.#closeIfDead(itsKey, each))
@@ -76,13 +79,11 @@ export class HomeStores {
 
   async #closeIfDead(key: string, connection: Connection): Promise<void> {
     const probe = connection.engine.then(({ store }) => store.range({ key: '/althing/' }))
-    if (
-      await probe.then(
-        () => true,
-        (error: unknown) => isAlthingError(error, 'permission-denied'),
-      )
+    const isAlive = await probe.then(
+      () => true,
+      (error: unknown) => isAlthingError(error, 'permission-denied'),
     )
-      return
+    if (isAlive) return
     if (this.#stores.get(key) === connection) this.#stores.delete(key)
     await disconnect(connection)
   }
@@ -133,7 +134,7 @@ function nodesOf(url: string): readonly string[] {
   return url.startsWith('althing:') ? parseClusterUrl(url).endpoints : []
 }
 
-/** Throws `invalid-argument`. */
+/** Checks the `homes` option. Throws `invalid-argument`. */
 export function checkHomes(homes: HomePlaces | undefined): void {
   if (homes === undefined || typeof homes === 'function') return
   if (typeof homes !== 'object' || homes === null || Array.isArray(homes))

@@ -5,8 +5,8 @@ import { type ClientSecurity, credentialsOf, tlsOf, pemContentsOf } from './clie
 type Environment = Readonly<Record<string, string | undefined>>
 
 /**
- * How a client of NATS shows who it is, and how its connections are secured, in the words of NATS's own `connect`: by the same options and variables as a client of a cluster. What the URL
- * says of credentials goes before. Throws `invalid-argument`.
+ * Converts a cluster client's login and TLS options, or their variables, to those of NATS's `connect`. Credentials in
+ * the URL take precedence. Throws `invalid-argument`.
  */
 export function natsSecurityOf(
   url: string,
@@ -14,11 +14,11 @@ export function natsSecurityOf(
   env: Environment = process.env,
 ): Readonly<Record<string, unknown>> {
   if (options.secret !== undefined) throw invalidArgument('secret', 'given', 'omitted: NATS takes `tls`')
-  // A secret that is there for a cluster beside it says nothing to NATS.
-  const known = { ...env, ALTHING_SECRET: undefined, ALTHING_SECRET_FILE: undefined }
-  const tls = tlsOf(options, known)
+  // A secret in the environment is meant for an Althing cluster, so ignore it.
+  const natsEnv = { ...env, ALTHING_SECRET: undefined, ALTHING_SECRET_FILE: undefined }
+  const tls = tlsOf(options, natsEnv)
   return {
-    ...(/^nats:\/\/[^/?#]*@/.test(url) ? {} : shown(options, known)),
+    ...(/^nats:\/\/[^/?#]*@/.test(url) ? {} : loginOf(options, natsEnv)),
     ...(tls === undefined || isSecretTls(tls)
       ? {}
       : {
@@ -31,7 +31,7 @@ export function natsSecurityOf(
   }
 }
 
-function shown(options: ClientSecurity, env: Environment): Readonly<Record<string, string>> {
+function loginOf(options: ClientSecurity, env: Environment): Readonly<Record<string, string>> {
   const { token, user, password } = credentialsOf(options, env) ?? {}
   if (token !== undefined) return { token }
   return user === undefined || password === undefined ? {} : { user, pass: password }

@@ -1,3 +1,4 @@
+// Maps a store's URL to its engine, and opens that with a suitable world.
 import { decorated } from '../../core/base/decorated.ts'
 import { existsSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
@@ -40,30 +41,15 @@ export interface EngineOptions extends ClientSecurity, RetiredSetting {
    * the field `err`. Default: warnings and errors go to stderr as JSON lines.
    */
   readonly logger?: ApplicationLogger
-  /**
-   * For `althing://` URLs, the expected cluster id. Nodes of other clusters are rejected. Default: any
-   * cluster is accepted.
-   */
+  /** For `althing://` URLs, the expected cluster id. Nodes of other clusters are rejected. Default: any. */
   readonly clusterId?: string
-  /**
-   * For `althing://` URLs, the region that this process runs in. It lets the cluster move shard leaders close
-   * to their writers.
-   */
+  /** For `althing://` URLs, this process's region. It lets the cluster move shard leaders close to their writers. */
   readonly region?: string
-  /**
-   * Whether `open` fails if the store is down. If false, calls wait or fail as in an outage until it answers.
-   * Default: true.
-   */
+  /** Whether `open` fails if the store is down. If false, calls behave as in an outage meanwhile. Default: true. */
   readonly awaitStore?: boolean
-  /**
-   * Fails with `not-found` instead of creating a sharded store (`?shards=`) that does not exist. Default:
-   * false.
-   */
+  /** Fails with `not-found` instead of creating a sharded store (`?shards=`) that is missing. Default: false. */
   readonly mustExist?: boolean
-  /**
-   * For `file:` URLs, the approximate memory for keys, in bytes. A larger store keeps its keys on disk.
-   * Default: 96 MiB.
-   */
+  /** For `file:` URLs, the approximate memory for keys, in bytes. More go to disk. Default: 96 MiB. */
   readonly cacheBytes?: number
   /** The timeout for calls to a remote store that do not set their own. Default: `'5s'`. */
   readonly timeout?: Duration
@@ -75,32 +61,32 @@ export interface Engine {
 }
 
 interface EngineKind {
-  /** The first is its name in OpenTelemetry's conventions. */
+  /** The URL schemes. The first is the engine's name in OpenTelemetry's conventions. */
   readonly schemes: readonly [string, ...string[]]
   open(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine>
 }
 
-/** An engine's module is loaded when it is first opened: a program uses one of them. */
+/** An engine's module is loaded when it is first opened, since an application usually uses only one. */
 const kinds: readonly EngineKind[] = [
   { schemes: ['memory'], open: openLocal },
   { schemes: ['file'], open: openLocal },
   { schemes: ['althing'], open: openCluster },
-  outside(['etcd'], async (world, { url, timeoutMs }, options) => {
+  externalEngine(['etcd'], async (world, { url, timeoutMs }, options) => {
     const endpoints = endpointsIn(/^etcd:\/\/([^/?#]+)\/?$/.exec(url)?.[1])
     if (endpoints === undefined)
       throw invalidArgument('url', withoutCredentials(url), "'etcd://HOST:PORT,HOST:PORT'")
     const { openEtcdStore } = await import('../etcd/etcd-store.ts')
     return await heedingSeal(await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs }))
   }),
-  outside(['postgresql', 'postgres'], async (world, server, options, adapters) => {
+  externalEngine(['postgresql', 'postgres'], async (world, server, options, adapters) => {
     checkUnusedLogin(world, server.url, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
     return await (await import('../postgres/open-postgres-store.ts')).connectPostgres(world, server, adapters)
   }),
-  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options, adapters) => {
+  externalEngine(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options, adapters) => {
     checkUnusedLogin(world, server.url, options, 'rediss://USER:PASSWORD@HOST:PORT')
     return await (await import('../redis/open-redis-store.ts')).connectRedis(world, server, adapters)
   }),
-  outside(['nats'], async (world, server, options, adapters) => {
+  externalEngine(['nats'], async (world, server, options, adapters) => {
     const { connectNats } = await import('../nats/open-nats-store.ts')
     return await connectNats(world, { ...server, connect: natsSecurityOf(server.url, options) }, adapters)
   }),
@@ -126,7 +112,7 @@ export function engineKindOf(url: string): EngineKind {
   )
 }
 
-/** The simulated process that calls, unless the caller names a world. */
+/** Returns the simulated process that is calling, if any, unless the caller gives its own world. */
 export function simulatedPlaceOf({ world }: EngineOptions): SimulatedPlace | undefined {
   return world === undefined ? simulatedPlace() : undefined
 }
@@ -157,13 +143,13 @@ export function isKafkaUrl(url: string): boolean {
   return /^kafkas?:/.test(url)
 }
 
-/** The world of a client of an outside server. */
+/** Returns the world for a client of an external server. */
 export function serverWorld(options: EngineOptions & Pick<World, 'isServerless'>): World {
   const { world = quietWorld('.', { logger: options.logger }), isServerless } = options
   return isServerless === true ? { ...world, isServerless, timers: thawedTimers(world) } : world
 }
 
-function outside(
+function externalEngine(
   schemes: EngineKind['schemes'],
   openStore: (
     world: World,
@@ -184,23 +170,23 @@ function outside(
   }
 }
 
-/** etcd cannot refuse writes for us. So a client looks on opening, and before each write until it has found no seal. */
+/** etcd cannot enforce a seal. So a client checks on opening, and before each write until it has found none. */
 async function heedingSeal(store: Store): Promise<Store> {
   const seals = await readSeals(store, { consistency: 'serializable' }).catch(() => undefined)
-  let isOpen = seals !== undefined && seals.store === undefined
-  if (isOpen) return store
+  let isUnsealed = seals !== undefined && seals.store === undefined
+  if (isUnsealed) return store
   const txn: Store['txn'] = async (request, options) => {
-    if (!isOpen && [...(request.then ?? []), ...(request.else ?? [])].some(breaksSeal)) {
+    if (!isUnsealed && [...(request.then ?? []), ...(request.else ?? [])].some(breaksSeal)) {
       const note = (await readSeals(store)).store
       if (note !== undefined) throw sealedError(note)
-      isOpen = true
+      isUnsealed = true
     }
     return await store.txn(request, options)
   }
   return decorated(store, { txn })
 }
 
-/** A caller who gives `tls` believes that the connection is encrypted. */
+/** Refuses or warns about login options that the engine ignores: with `tls`, a caller expects encryption. */
 function checkUnusedLogin({ logger }: World, url: string, options: ClientSecurity, form: string): void {
   const asksForTls =
     /^(rediss|valkeys):|[?&](tls=true|ssl=(true|1)|sslmode=(?!disable)|ssl(root)?cert=)/.test(url)
@@ -305,7 +291,7 @@ function worldOf(options: EngineOptions): World {
   )
 }
 
-/** An application's own world: only what is wrong is worth a line in its log. */
+/** Creates an application's world, which logs only warnings and errors. */
 export function quietWorld(
   dataFolder: string,
   { logger, ...options }: Pick<NodeWorldOptions, 'keepAlive' | 'tls'> & Pick<EngineOptions, 'logger'> = {},

@@ -10,7 +10,7 @@ import {
   timeoutMsOf,
 } from './open-engine.ts'
 
-/** These stand for a kind of engine, and must never be dialled. */
+/** These URLs only stand for a kind of engine, and must never be dialled. */
 export const ownClientUrls = { pool: 'postgres://own-pool', client: 'redis://own-client' }
 
 const poolNames = ['pool', 'schema', 'migrate', 'prepare'] as const
@@ -22,7 +22,7 @@ const clientNames = [
 ] as const
 
 type Pool = NonNullable<PostgresStoreOptions['pool']>
-/** Only what identifies it, since the types of `ioredis` differ by version. */
+/** Only the members that identify an `ioredis` client, since its types differ by version. */
 interface Client {
   readonly defineCommand: unknown
   readonly duplicate: unknown
@@ -35,7 +35,7 @@ type EngineKind = ReturnType<typeof engineKindOf>
 /** Your `pg` pool or `ioredis` client. To name the store, pass `{ pool, schema }` or `{ client, prefix }`. */
 export type OwnClient = Pool | Client | Source
 
-/** The engine behind the first argument of `open`. For a client, `url` only stands for its kind. Throws `invalid-argument`. */
+/** Finds the engine for the first argument of `open`: a URL, a pool or a client. Throws `invalid-argument`. */
 export function engineOf(
   target: string | OwnClient,
   options: EngineOptions,
@@ -66,7 +66,7 @@ function sourceOf(target: object): Source {
   if (isClient(target)) return { client: target }
   if (isPool(target)) return { pool: target }
   if (isPool(Reflect.get(target, 'pool')) || isClient(Reflect.get(target, 'client'))) return target as Source
-  // Its fields may hold a password.
+  // Do not show the object, since its fields may hold a password.
   throw invalidArgument(
     'url',
     'an object',

@@ -13,7 +13,7 @@ export interface Pems {
   readonly files?: CertificateTls
 }
 
-/** The files' present contents, or the first ones while a file is missing. */
+/** Returns the files' current contents, or the original ones while a file is missing. */
 export function rotatedPems(first: Pems): Pems {
   try {
     return first.files === undefined ? first : pemContentsOf(first.files)

@@ -20,21 +20,21 @@ import {
 
 export type Keep = (ttlMs: number, options: { readonly signal: AbortSignal }) => Promise<KeptLease>
 
-/** A lease that ends sooner costs no write. */
+/** A mark is written after this delay, so a lease that ends sooner costs no write. */
 const delayMs = 25
 const retryPauses = { minMs: 250, maxMs: 2_000 }
-/** The entry's lease is as long as the longest lease that it stands for, within these bounds. */
+/** The entry's lease is as long as the process's longest lease, within these bounds. */
 const entryTtlMs = { min: 15_000, max: 3_600_000 }
 const maxWrites = 64
 const closeMs = 1_000
 
-/** Stores this process's entry, and a mark on each of its leases. An unmarked lease just expires. */
+/** Stores an entry for this process and a mark on each of its leases, so that others can end them if it dies. */
 export class Announcer {
   readonly #parts: HolderParts
   readonly #id: string
   readonly #keep: Keep
   readonly #signal: AbortSignal
-  /** With the caller that waits for the mark, if there is one. */
+  /** The leases that still need a mark, each with the caller that waits for it, if any. */
   readonly #unmarked = new Map<LeaseId, Deferred<void> | undefined>()
   #presence: Promise<OwnPresence | undefined> | undefined
   #lease: KeptLease | undefined
@@ -76,19 +76,19 @@ export class Announcer {
     this.#startWriting()
   }
 
-  /** Call it after the signal has fired. */
+  /** Removes the entry. Call it after the signal has fired. */
   async close(): Promise<void> {
     this.#hurry.abort()
     const released = this.#lease?.release({ timeoutMs: closeMs })
     await Promise.allSettled([released, this.#presence?.then((presence) => presence?.close())])
   }
 
-  get #hasNews(): boolean {
+  get #hasPendingWrites(): boolean {
     return !this.#signal.aborted && (this.#unmarked.size > 0 || (this.#isEntryStale && !!this.#lease))
   }
 
   #startWriting(): void {
-    if (this.#isWriting || !this.#hasNews) return
+    if (this.#isWriting || !this.#hasPendingWrites) return
     this.#isWriting = true
     void detached(() => this.#writeAll())
   }
@@ -96,14 +96,14 @@ export class Announcer {
   async #writeAll(): Promise<void> {
     const { world } = this.#parts
     await pause(world, delayMs, (this.#hurry = new AbortController()).signal)
-    for (let failures = 0; this.#hasNews; ) {
+    for (let failures = 0; this.#hasPendingWrites; ) {
       try {
         await this.#write()
         this.#isFailing = false
       } catch (error) {
         this.#isFailing = true
         for (const marked of this.#unmarked.values()) marked?.resolve()
-        // It stays busy for good, so a role without the permission is refused only once.
+        // `#isWriting` stays set for good, so a role without the permission is refused only once.
         if (isPermanent(error) || isAlthingError(error, 'closed')) return
         await pause(world, backoffMs(world.random, retryPauses, failures++), this.#signal)
       }
@@ -128,7 +128,7 @@ export class Announcer {
 
   async #writeEntry(sign: string | undefined): Promise<void> {
     const { store, program, ownsFolder } = this.#parts
-    // The others may have the store back before this process knows that it is up.
+    // Other processes may reach the store again before this one knows that it is up.
     const call = { ...despiteOutage, signal: this.#signal }
     const former = this.#lease
     const isKept = former?.isValid === true && former.ttlMs >= this.#ttlMs

@@ -10,23 +10,23 @@ export const holdersPrefix = `${acceptedPrefix}~holders/`
 /** One key for each process. Every process watches them. */
 export const processesPrefix = `${holdersPrefix}processes/`
 
-/** One key on each lease of a process. Nobody watches them, so a new lease wakes nobody. */
+/** The prefix of a process's marks: one key on each of its leases. Nobody watches them, so they wake nobody. */
 export function marksPrefix(process: string): string {
   return `${holdersPrefix}leases/${process}/`
 }
 
 export interface ProcessEntry {
   readonly program: string
-  /** See `Presence`. */
+  /** Identifies the process on its machine. See `Presence`. */
   readonly sign?: string | undefined
-  /** The process has opened the store's folder itself, which only one can do at a time. */
+  /** True if the process has opened the store's folder itself, which only one can do at a time. */
   readonly ownsFolder?: boolean
-  /** Set by another process that has missed this one. The process clears it if it lives. */
+  /** Set by another process that has found this one overdue. This process clears it if it is alive. */
   readonly isMissed?: boolean
 }
 
 export interface LeaseMark {
-  /** Any role may put a key on any lease. Only the holder and its machine can compute this. */
+  /** Proves that the mark is genuine, since anyone may put a key on a lease. It derives from the process's secret. */
   readonly seal: string
 }
 

@@ -13,41 +13,44 @@ import { Announcer, type Keep } from './announcer.ts'
 import { type HolderParts, type ProcessEntry, processesPrefix } from './holder-records.ts'
 import { Witness } from './witness.ts'
 
-/** The longest that a process's first lease waits for the leases of its predecessor to end. */
-const firstLookMs = 500
+/** The longest that a process's first lease waits for the leases of a dead predecessor to end. */
+const firstCheckMs = 500
 /** The default TTL of locks. With `maxOutage`, the leases of running work are longer. */
 const shortTtlMs = 30_000
 /** The longest that a lease waits for its mark. */
 const markMs = 2_000
 const isEntryLease = Symbol('isEntryLease')
 
-/** Links each lease to its process, so that proof of a process's death ends them all. Idle until the first lease. */
+/**
+ * Links each lease to its process, so that proof of a process's death ends them all. The {@link Announcer} records
+ * this process's leases, and the {@link Witness} watches other processes. It is idle until the first lease.
+ */
 export class Holders {
-  /** Called when another process has left or is missed, so its leases may have ended. */
+  /** Called when another process has left or is overdue, so that its leases may have ended. */
   readonly listeners = new Set<() => void>()
-  /** False if a child process acts under this process's leases, since it may outlive it. */
+  /** False if a child process acts under this process's leases, since the child may outlive it. */
   endsWithProcess = true
   readonly #parts: HolderParts
   readonly #keep: Keep
   readonly #closing = sharedAbortController()
   #announcer: Announcer | undefined
-  #firstLook: Promise<void> | undefined
+  #firstCheck: Promise<void> | undefined
 
   constructor(parts: HolderParts, keep: Keep) {
     this.#parts = parts
     this.#keep = (ttlMs, options) => keep(ttlMs, Object.assign({ [isEntryLease]: true }, options))
   }
 
-  /** Returns a promise during the first look for dead holders. A `tryAcquire` that waits for it finds their locks free. */
+  /** Returns a promise during the first check for dead holders. After it, a `tryAcquire` finds their locks free. */
   start(signal: AbortSignal | undefined): Promise<void> | undefined {
     if (this.#announcer === undefined && !this.#closing.signal.aborted)
-      this.#firstLook = detached(() => this.#start())
-    return this.#firstLook && untilAborted(this.#firstLook, signal)
+      this.#firstCheck = detached(() => this.#start())
+    return this.#firstCheck && untilAborted(this.#firstCheck, signal)
   }
 
   /**
-   * Marks a new lease as this process's. Nothing may be done under a long one until the result resolves, or a kill at
-   * that moment would cost the whole TTL. A short one is marked in the background, and only if it lasts.
+   * Marks a new lease as this process's. Use a long lease only once the result resolves, or a kill at that moment
+   * would cost its whole TTL. A short one is marked in the background, and only if it lasts.
    */
   add(lease: KeptLease, options: CallOptions): Promise<void> | undefined {
     if (!this.endsWithProcess || isEntryLease in options) return undefined
@@ -78,25 +81,25 @@ export class Holders {
     const announcer = (this.#announcer = new Announcer(this.#parts, id, this.#keep, signal))
     const unfollowed = new AbortController()
     const witness = new Witness(this.#parts, ownKey, anySignal([signal, unfollowed.signal]))
-    const looked = createDeferred<void>()
+    const checked = createDeferred<void>()
     const onState = ({ kvs, changed }: RangeState): void => {
       const isMissed = (key: string): boolean => {
         const value = kvs.get(key)?.value
         return value === undefined || objectFromBytes<ProcessEntry>(value)?.isMissed === true
       }
-      void witness.see(kvs).then(looked.resolve)
+      void witness.see(kvs).then(checked.resolve)
       if (changed?.includes(ownKey) !== false && isMissed(ownKey)) announcer.refresh()
       if (changed?.some(isMissed) !== false) for (const listener of this.listeners) listener()
     }
     const following = followRange({ store, world, range: prefixRange(processesPrefix), signal, onState })
-    // The store is closed, or the role may not read the entries. That leaves everything to the leases.
+    // The store is closed, or the role may not read the entries. Leases then just expire.
     const stop = (): void => {
       unfollowed.abort()
-      looked.resolve()
+      checked.resolve()
     }
     following.then(stop, stop)
     void witness.run()
-    await settledWithin(world, looked.promise, firstLookMs)
-    this.#firstLook = undefined
+    await settledWithin(world, checked.promise, firstCheckMs)
+    this.#firstCheck = undefined
   }
 }

@@ -20,19 +20,19 @@ import {
 } from './holder-records.ts'
 
 /** Another process that holds leases. */
-interface Other {
+interface OtherProcess {
   kv: KeyValue
   entry: Partial<ProcessEntry>
   readonly left: AbortController
-  /** This machine can tell whether it lives, so nothing else needs to be asked. */
+  /** True if it runs on this machine, which can tell whether it is alive. */
   isNear: boolean
   nextLookMs: number
 }
 
 const tickMs = 2_000
-/** A process asks about the renewals of this many of those after it. */
-const maxAsked = 2
-/** Renewals leave at least two thirds of the TTL. */
+/** Each process checks the renewals of this many others: the next ones in key order. */
+const maxChecked = 2
+/** A lease with less than this share of its TTL left is overdue. Renewals leave at least two thirds. */
 const overdueShare = 0.6
 const recheckPauses = { minMs: 50, maxMs: 2_000 }
 const maxRevokes = 64
@@ -40,15 +40,15 @@ const waitMessage =
   'a process has stopped answering, but may be alive; its locks and work wait until its leases expire'
 
 /**
- * Ends the leases of a process that is proved dead: we own the folder that it owned, or our machine says so. A process
- * that has only gone silent may still be at work, so it keeps its leases, and one line is logged
+ * Ends the leases of a process that is proved dead: we own the folder that it owned, or our machine says so. A
+ * process that is only silent may still be working, so it keeps its leases, and one line is logged
  * (docs/decisions/0190-proof-of-death-ends-leases.md).
  */
 export class Witness {
   readonly #parts: HolderParts
   readonly #ownKey: string
   readonly #signal: AbortSignal
-  readonly #others = new Map<string, Other>()
+  readonly #others = new Map<string, OtherProcess>()
 
   constructor(parts: HolderParts, ownKey: string, signal: AbortSignal) {
     this.#parts = parts
@@ -56,7 +56,7 @@ export class Witness {
     this.#signal = signal
   }
 
-  /** Takes the current entries. Resolves when each new one has been examined once. */
+  /** Updates the known processes from their entries. Resolves when each new one has been examined once. */
   async see(kvs: ReadonlyMap<string, KeyValue>): Promise<void> {
     for (const [key, { left }] of this.#others) if (!kvs.has(key) && this.#others.delete(key)) left.abort()
     const examined: Promise<void>[] = []
@@ -71,15 +71,15 @@ export class Witness {
     await Promise.all(examined)
   }
 
-  /** Asks the server about the processes of other machines, until the signal fires. */
+  /** Checks the renewals of the processes on other machines, until the signal fires. */
   async run(): Promise<void> {
     const { world } = this.#parts
     while (!this.#signal.aborted) {
-      const far = [...this.#others.values()].filter(({ isNear }) => !isNear)
-      const order = ({ kv }: Other): string => `${Number(kv.key < this.#ownKey)}${kv.key}`
-      far.sort((a, b) => (order(a) < order(b) ? -1 : 1))
+      const remote = [...this.#others.values()].filter(({ isNear }) => !isNear)
+      const order = ({ kv }: OtherProcess): string => `${Number(kv.key < this.#ownKey)}${kv.key}`
+      remote.sort((a, b) => (order(a) < order(b) ? -1 : 1))
       try {
-        await this.#askAboutRenewals(far)
+        await this.#checkRenewals(remote)
       } catch (error) {
         if (!this.#mayRetry(error)) break
       }
@@ -87,15 +87,15 @@ export class Witness {
     }
   }
 
-  #follow(other: Other, onExamined: () => void): Promise<void> {
+  #follow(other: OtherProcess, onExamined: () => void): Promise<void> {
     const { world, ownsFolder } = this.#parts
     const { sign } = other.entry
     const examine = async (signal: AbortSignal): Promise<boolean> => {
-      if (ownsFolder && other.entry.ownsFolder === true) return await this.#endAll(other, '')
+      if (ownsFolder && other.entry.ownsFolder === true) return await this.#endLeases(other, '')
       const found = typeof sign === 'string' ? await world.presence?.check(sign, signal) : undefined
       other.isNear = found !== undefined
       if (found === undefined) return true
-      if ('secret' in found) return await this.#endAll(other, found.secret)
+      if ('secret' in found) return await this.#endLeases(other, found.secret)
       onExamined()
       await found.changed
       return false
@@ -110,7 +110,7 @@ export class Witness {
     })
   }
 
-  async #endAll(other: Other, secret: string): Promise<true> {
+  async #endLeases(other: OtherProcess, secret: string): Promise<true> {
     const { store, world } = this.#parts
     const marks = await this.#marksOf(other)
     const leases = marks.filter(({ lease, seal }) => seal === sealOf(secret, lease))
@@ -121,21 +121,21 @@ export class Witness {
     return true
   }
 
-  async #askAboutRenewals(far: readonly Other[]): Promise<void> {
+  async #checkRenewals(remote: readonly OtherProcess[]): Promise<void> {
     const { store, world } = this.#parts
-    for (const other of far.filter(({ entry }) => !entry.isMissed).slice(0, maxAsked)) {
+    for (const other of remote.filter(({ entry }) => !entry.isMissed).slice(0, maxChecked)) {
       if (world.clock.monotonicMs() < other.nextLookMs) continue
       const { lease } = other.kv
       const found = await store.leases({ signal: this.#signal }, [lease])
       const { ttlMs = tickMs, remainingMs = ttlMs } = found.find((each) => each.lease === lease) ?? {}
       const untilOverdueMs = remainingMs - overdueShare * ttlMs
       other.nextLookMs = world.clock.monotonicMs() + untilOverdueMs
-      if (untilOverdueMs < 0) await this.#miss(other)
+      if (untilOverdueMs < 0) await this.#markMissed(other)
     }
   }
 
-  /** Whoever marks the entry logs the line, so a fleet logs it once. */
-  async #miss(other: Other): Promise<void> {
+  /** Marks a process as missed. Only the process whose write succeeds logs it, so a fleet logs it once. */
+  async #markMissed(other: OtherProcess): Promise<void> {
     const { store, world } = this.#parts
     const { kv, entry } = other
     const call = { signal: this.#signal }
@@ -151,7 +151,7 @@ export class Witness {
       world.logger.log('warn', waitMessage, { program: entry.program, leases: left.length, waitMs })
   }
 
-  async #marksOf({ kv }: Other): Promise<(Partial<LeaseMark> & { readonly lease: LeaseId })[]> {
+  async #marksOf({ kv }: OtherProcess): Promise<(Partial<LeaseMark> & { readonly lease: LeaseId })[]> {
     const range = prefixRange(marksPrefix(kv.key.slice(processesPrefix.length)))
     const { kvs } = await readWholeRange(this.#parts.store, range, { signal: this.#signal })
     return kvs

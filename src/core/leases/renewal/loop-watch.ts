@@ -1,23 +1,20 @@
 import { untilTickMs } from '../../contracts/beat.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 
-/** A time in which an event loop did not run. */
+/** A period in which an event loop did not run. */
 export interface LoopStall {
   readonly lengthMs: number
   readonly endMs: number
 }
 
-/** Shorter ones are the ordinary business of an event loop. */
+/** Shorter delays are normal for an event loop. */
 const minStallMs = 100
 const stallsKept = 16
 /** A stall is measured to within one interval. That must be a small part of the shortest TTL. */
 const intervalsMs = { long: 1_000, short: 250 }
 const longTtlMs = 10_000
 
-/**
- * Measures the delay of the event loop it runs in: a timer that fires late by more than 100 ms was held up. Keeps the last 16
- * stalls, and sees one that has just ended before its own timer had a chance to run.
- */
+/** Detects stalls of its event loop, by a timer that fires late. It keeps the most recent ones. */
 export class LoopWatch {
   readonly #world: World
   #intervalMs: number
@@ -32,7 +29,7 @@ export class LoopWatch {
     world: World,
     options: {
       readonly maxIntervalMs?: number
-      /** The loop is alive. */
+      /** Called at each tick, which shows that the loop is alive. */
       readonly onTick: (nowMs: number) => void
       readonly onStall?: (stall: LoopStall) => void
     },
@@ -43,7 +40,7 @@ export class LoopWatch {
     this.#onStall = options.onStall ?? (() => {})
   }
 
-  /** Watches closely enough for a lease with this TTL. */
+  /** Starts watching, closely enough for a lease with this TTL. */
   start(ttlMs = Infinity): void {
     if (ttlMs < longTtlMs && this.#intervalMs > intervalsMs.short) {
       this.#intervalMs = intervalsMs.short
@@ -61,7 +58,7 @@ export class LoopWatch {
     this.#timer = undefined
   }
 
-  /** The longest stall that ended after `sinceMs`, the one that ends right now included. */
+  /** The longest stall that ended after `sinceMs`, including one that the timer has not noticed yet. */
   longestSince(sinceMs: number): LoopStall | undefined {
     const nowMs = this.#world.clock.monotonicMs()
     const present = this.#timer === undefined ? undefined : this.#stallUntil(nowMs)

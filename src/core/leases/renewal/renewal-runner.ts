@@ -7,19 +7,16 @@ import type { RenewalNotice, RenewalRequest } from './renewal-messages.ts'
 import type { SharedSlots } from './shared-slots.ts'
 import { despiteOutage } from '../../contracts/store-health.ts'
 
-/** What renewal needs of a store; see `Store.keepLeaseAlive`. */
+/** The part of a store that renewal needs. See `Store.keepLeaseAlive`. */
 export interface LeaseStore {
   keepLeaseAlive(lease: LeaseId, options: CallOptions): Promise<unknown>
-  /** Where there is such a call, leases that are due together are renewed together. An error stands for a lease that was not. */
+  /** If present, leases that are due together are renewed together. It returns an error for each that failed. */
   keepLeasesAlive?(leases: readonly LeaseId[], options: CallOptions): Promise<readonly unknown[]>
 }
 
 type Renewal = Extract<RenewalEffect, { type: 'renew' }>
 
-/**
- * The shell of {@link LeaseRenewal}: performs its effects on a store and wakes it in time. The same runner works in the thread
- * of an engine (where `notify` posts to the application) and, for engines without one, in the application's own loop.
- */
+/** Runs {@link LeaseRenewal} against a store, in the engine's renewal thread or else on the application's loop. */
 export class RenewalRunner {
   readonly #store: LeaseStore
   readonly #world: World
@@ -29,7 +26,7 @@ export class RenewalRunner {
   readonly #slotOf = new Map<LeaseId, number>()
   readonly #closing = sharedAbortController()
   #wake: Timer | undefined
-  /** To be renewed in this turn of the loop. */
+  /** The renewals to send in this turn of the loop. */
   #due: Renewal[] = []
 
   constructor(options: {
@@ -60,7 +57,7 @@ export class RenewalRunner {
     this.#step({ ...request, type: 'leaseAdded' })
   }
 
-  /** Renews nothing any more. Idempotent. */
+  /** Stops all renewals. Idempotent. */
   close(): void {
     this.#wake?.cancel()
     this.#closing.abort()

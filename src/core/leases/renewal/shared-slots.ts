@@ -1,15 +1,15 @@
 import { assert } from '../../base/assert.ts'
 
 /**
- * The memory shared between the application's loop and the thread that renews its leases: Float64 numbers of monotonic
- * milliseconds, read and written as whole 64-bit words (a plain Float64Array may tear between threads).
+ * The memory that the application shares with its renewal thread. Each slot holds monotonic milliseconds, and is
+ * accessed as an atomic 64-bit word, since a plain Float64Array may tear between threads.
  *
  * | slot | written by | meaning |
  * | --- | --- | --- |
- * | 0 | application | its event loop was alive at this time |
- * | 1 | renewing thread | its own loop was alive at this time |
- * | 2, 3 | renewing thread | length and end of its own last stall: when both loops stood still, the whole process did |
- * | 4.. | application at the grant, then either | when the last acknowledged renewal of the lease of this slot was sent |
+ * | 0 | application | when its event loop last ran |
+ * | 1 | thread | when its own loop last ran |
+ * | 2, 3 | thread | the length and end of its last stall |
+ * | 4.. | application at the grant, then either | when this lease's last acknowledged renewal was sent |
  */
 export class SharedSlots {
   readonly buffer: SharedArrayBuffer
@@ -78,7 +78,7 @@ export class SharedSlots {
 
 export const firstLeaseSlot = 4
 
-/** The same eight bytes as a number and as bits: read at each look at a right. */
+/** Two views of the same eight bytes, to convert without allocating: every check of a lock reads a slot. */
 const numbers = new Float64Array(1)
 const bits = new BigInt64Array(numbers.buffer)
 

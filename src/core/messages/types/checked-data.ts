@@ -7,7 +7,7 @@ import {
   type StandardSchema,
 } from '../../schemas/standard-schema.ts'
 
-/** The data as the schema gives them back. Throws `invalid-argument`, naming the field. */
+/** Validates data, and returns the schema's output. Throws `invalid-argument`, naming the field. */
 export async function checkedData<Data>(
   schema: StandardSchema<Data> | undefined,
   data: unknown,
@@ -17,7 +17,7 @@ export async function checkedData<Data>(
   return acceptedData(await schema['~standard'].validate(data), whole)
 }
 
-/** The same for a schema that has answered. `whole` names the data in an issue without a path. */
+/** Like {@link checkedData}, for a schema's result. `whole` names the data in an issue without a path. */
 export function acceptedData<Data>(result: SchemaResult<Data>, whole = 'data'): Data {
   if (result.issues === undefined) return result.value
   const issues = result.issues.map(issueFrom)
@@ -29,13 +29,13 @@ export function acceptedData<Data>(result: SchemaResult<Data>, whole = 'data'): 
   })
 }
 
-/** For an option. Throws `invalid-argument`. */
+/** Checks that an option is a Standard Schema. Throws `invalid-argument`. */
 export function checkedSchema(field: string, schema: unknown): StandardSchema {
   if (isStandardSchema(schema)) return schema
   throw invalidArgument(field, schema, 'a Standard Schema, such as one of Zod, Valibot or ArkType')
 }
 
-/** For an option that has a schema for each name. Throws `invalid-argument`. */
+/** Checks an option that has a schema for each name. Throws `invalid-argument`. */
 export function checkedSchemas(field: string, schemas: NamedSchemas): Map<string, StandardSchema> {
   if (typeof schemas !== 'object' || schemas === null || Array.isArray(schemas) || '~standard' in schemas)
     throw invalidArgument(field, schemas, 'an object with a Standard Schema for each name')

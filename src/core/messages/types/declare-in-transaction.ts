@@ -8,12 +8,12 @@ import type { World } from '../../contracts/world.ts'
 import { changedDeclaration, declareType, typeKey } from './declared-types.ts'
 import type { MessageType } from './message-type.ts'
 
-/** Transactions share one wait for each type. Otherwise, each would hold its connection for as long again. */
+/** Transactions share one wait for each of the user's types, or each would hold its connection for as long again. */
 const waits = new WeakMap<MessageType, Promise<void>>()
 
 /**
- * Declares a type during a user's SQL transaction, which `read` goes through. The check needs no other connection.
- * The write does, so it continues in the background if none is free. Returns whether the type was already declared.
+ * Declares a message type during a user's SQL transaction, and returns whether it was already declared. `read` uses
+ * that transaction. The write needs a second connection, so it continues in the background if none is free.
  */
 export async function declareInTransaction(
   { store, world }: { readonly store: Store; readonly world: World },

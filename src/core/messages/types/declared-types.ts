@@ -1,3 +1,4 @@
+// The registry of message types. It stores each version's JSON Schema (its form), and refuses incompatible changes.
 import { prefixRange } from '../../base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
@@ -9,15 +10,15 @@ import { readWholeRange } from '../../block/range-pages.ts'
 import { commonForm, formOf } from './message-form.ts'
 import type { MessageType } from './message-type.ts'
 
-/** `/althing/message-types/NAME`: the forms of a type by their versions, as its programs have declared them. */
+/** Each type has the key `/althing/message-types/NAME`. */
 export const messageTypesPrefix = '/althing/message-types/'
 
 interface TypeRecord {
-  /** `null`: its schema does not tell its form. */
+  /** The forms by version. `null` if the schema cannot be converted to JSON Schema. */
   readonly forms: Readonly<Record<string, JsonSchema | null>>
 }
 
-/** Makes the type known to all programs. Throws `conflict`, which names the field, where running programs could not read its messages, or it theirs. */
+/** Registers the type. Throws `conflict`, naming the field, if it is incompatible with the stored declaration. */
 export async function declareType(store: Store, type: MessageType, call: CallOptions = {}): Promise<void> {
   const key = typeKey(type.name)
   await compareAndWrite(
@@ -52,11 +53,11 @@ export interface DeclaredType {
 
 export interface DeclaredVersion {
   readonly version: number
-  /** Absent: its schema does not tell its form. */
+  /** The version's JSON Schema. Absent if its schema cannot be converted to one. */
   readonly form?: JsonSchema
 }
 
-/** All types that programs have declared, by name. */
+/** Lists all declared types, sorted by name. */
 export async function declaredTypes(store: Store, call?: CallOptions): Promise<readonly DeclaredType[]> {
   const { kvs } = await readWholeRange(store, prefixRange(messageTypesPrefix), call)
   return kvs.map((kv) => ({
@@ -68,7 +69,7 @@ export async function declaredTypes(store: Store, call?: CallOptions): Promise<r
   }))
 }
 
-/** The next program that uses the type declares it anew. False: there was none of this name. */
+/** Deletes a declaration, and returns whether it existed. The next process that uses the type declares it again. */
 export async function forgetType(store: Store, name: string, call?: CallOptions): Promise<boolean> {
   const { replies } = await store.txn({ then: [{ op: 'delete', key: typeKey(name) }] }, call)
   const [reply] = replies
@@ -86,7 +87,7 @@ function nextForm(
 ): JsonSchema | null {
   const known = Object.hasOwn(before, version) ? before[version] : undefined
   if (known !== undefined)
-    return known === null || form === undefined ? (form ?? known) : common(name, version, known, form)
+    return known === null || form === undefined ? (form ?? known) : mergedForm(name, version, known, form)
   const latest = Math.max(0, ...Object.keys(before).map(Number))
   if (latest > 0 && latest < oldest)
     throw refusal(
@@ -97,7 +98,7 @@ function nextForm(
   return form ?? null
 }
 
-function common(type: string, version: number, known: JsonSchema, form: JsonSchema): JsonSchema {
+function mergedForm(type: string, version: number, known: JsonSchema, form: JsonSchema): JsonSchema {
   try {
     return commonForm(known, form)
   } catch (error) {

@@ -1,3 +1,4 @@
+// Checks whether two JSON Schemas (forms) of one message version are compatible, and merges them.
 import type { JsonValue } from '../../base/json-value.ts'
 import { type AlthingError, refusal } from '../../contracts/errors.ts'
 import type { JsonSchema } from '../../schemas/json-schema.ts'
@@ -6,8 +7,8 @@ import type { StandardSchema } from '../../schemas/standard-schema.ts'
 
 type Part = JsonValue | undefined
 
-/** Keywords that do not decide which data fit. */
-const notes = new Set([
+/** Keywords that do not affect which data are valid. */
+const annotations = new Set([
   '$schema',
   '$id',
   '$comment',
@@ -21,14 +22,14 @@ const notes = new Set([
   'writeOnly',
 ])
 /** Keywords that hold a schema, or a list of schemas. */
-const holders = new Set(['items', 'additionalProperties', 'prefixItems', 'anyOf', 'oneOf', 'allOf'])
+const subschemaKeywords = new Set(['items', 'additionalProperties', 'prefixItems', 'anyOf', 'oneOf', 'allOf'])
 
-/** The JSON Schema of the data that a schema takes; `undefined` where its library cannot tell. */
+/** Returns the JSON Schema of a schema's input, or `undefined` if its library cannot produce one. */
 export function formOf(schema: StandardSchema): JsonSchema | undefined {
   try {
     const form = schema['~standard'].jsonSchema?.input({
       target: 'draft-2020-12',
-      // For zod: a date is then anything, and the other fields are still compared.
+      // With this option, zod treats a date as any value, so the other fields are still compared.
       libraryOptions: { unrepresentable: 'any' },
     })
     return form === undefined ? undefined : (JSON.parse(JSON.stringify(form)) as JsonSchema)
@@ -37,10 +38,7 @@ export function formOf(schema: StandardSchema): JsonSchema | undefined {
   }
 }
 
-/**
- * The form with the fields of both, if programs with either form can read each other's messages: only optional fields may be in one of them alone. Otherwise throws `conflict`, which names the
- * field.
- */
+/** Merges two forms, which may differ only in optional fields. Otherwise throws `conflict`, naming the field. */
 export function commonForm(known: JsonSchema, declared: JsonSchema, field = ''): JsonSchema {
   const common: Record<string, JsonValue> = {}
   for (const keyword of new Set([...Object.keys(known), ...Object.keys(declared)])) {
@@ -51,13 +49,13 @@ export function commonForm(known: JsonSchema, declared: JsonSchema, field = ''):
 }
 
 function commonKeyword(known: JsonSchema, declared: JsonSchema, field: string, keyword: string): Part {
-  const before = own(known, keyword)
-  const now = own(declared, keyword)
-  // Which fields are required is compared with the fields.
-  if (notes.has(keyword) || keyword === 'required') return now ?? before
+  const before = ownField(known, keyword)
+  const now = ownField(declared, keyword)
+  // `required` is compared in `commonFields`.
+  if (annotations.has(keyword) || keyword === 'required') return now ?? before
   if (keyword === 'properties') return commonFields(known, declared, field)
   if (keyword === '$defs') return commonDefinitions(before, now, field)
-  if (holders.has(keyword)) return commonPart(before, now, field, keyword)
+  if (subschemaKeywords.has(keyword)) return commonPart(before, now, field, keyword)
   return samePart(before, now, field, keyword)
 }
 
@@ -68,13 +66,13 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
   return Object.fromEntries(
     [...names].map((name) => {
       const place = field === '' ? name : `${field}.${name}`
-      const old = own(before, name)
-      const given = own(now, name)
+      const old = ownField(before, name)
+      const given = ownField(now, name)
       const wasRequired = requires(known, name)
       const isRequired = requires(declared, name)
       if (old !== undefined && given !== undefined) {
         if (wasRequired !== isRequired)
-          throw broken(
+          throw incompatible(
             place,
             wasRequired
               ? 'the field was required, and is now optional'
@@ -83,10 +81,10 @@ function commonFields(known: JsonSchema, declared: JsonSchema, field: string): J
         return [name, commonPart(old, given, place, 'form') as JsonValue]
       }
       const change = given === undefined ? 'the field was removed' : 'the field was added'
-      if (wasRequired || isRequired) throw broken(place, `${change}, but it is required`)
+      if (wasRequired || isRequired) throw incompatible(place, `${change}, but it is required`)
       const other = given === undefined ? declared : known
       if (other['additionalProperties'] === false)
-        throw broken(place, `${change}, and the other schema allows no further fields`)
+        throw incompatible(place, `${change}, and the other schema allows no further fields`)
       return [name, (given ?? old) as JsonValue]
     }),
   )
@@ -109,17 +107,17 @@ function commonPart(before: Part, now: Part, field: string, keyword: string): Pa
 
 function samePart(before: Part, now: Part, field: string, keyword: string): Part {
   const isSame = (a: JsonValue, b: JsonValue): boolean =>
-    keyword === 'const' ? equalJson(a, b) : equalJson(inOrder(a), inOrder(b))
+    keyword === 'const' ? equalJson(a, b) : equalJson(sorted(a), sorted(b))
   if (before !== undefined && now !== undefined && isSame(before, now)) return now
-  throw broken(field, `its ${keyword} was ${shown(before)}, and is now ${shown(now)}`)
+  throw incompatible(field, `its ${keyword} was ${shown(before)}, and is now ${shown(now)}`)
 }
 
-/** The order of `enum` and `type` means nothing. */
-function inOrder(value: JsonValue): JsonValue {
+/** Sorts a list, since the order of `enum` and `type` means nothing. */
+function sorted(value: JsonValue): JsonValue {
   return Array.isArray(value) ? value.map((each) => JSON.stringify(each)).toSorted() : value
 }
 
-function broken(field: string, reason: string): AlthingError {
+function incompatible(field: string, reason: string): AlthingError {
   return refusal('conflict', `${field === '' ? 'data' : field}: ${reason}`, { field: field || 'data' })
 }
 
@@ -133,7 +131,7 @@ function requires(form: JsonSchema, name: string): boolean {
   return Array.isArray(names) && names.includes(name)
 }
 
-function own(object: JsonSchema, name: string): Part {
+function ownField(object: JsonSchema, name: string): Part {
   return Object.hasOwn(object, name) ? object[name] : undefined
 }
 

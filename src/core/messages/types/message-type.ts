@@ -15,7 +15,7 @@ export type Upgrade = (old: any) => unknown
 export interface MessageTypeOptions<Data> {
   /** The schema version. Increment it for a change that older consumers cannot read. Default 1. */
   readonly version?: number
-  /** Checks data before they are sent, and after they are read: zod, valibot, arktype or any other Standard Schema. */
+  /** Validates data before sending and after reading: Zod, Valibot, ArkType or any other Standard Schema. */
   readonly schema?: StandardSchema<Data>
   /** Upgrade functions by version: `from[1]` converts version 1 to version 2, and so on. */
   readonly from?: Readonly<Record<number, Upgrade>>
@@ -40,7 +40,6 @@ export class MessageType<Data = unknown> {
   /** The oldest message version that this type can read. */
   readonly oldest: number
   readonly schema: StandardSchema<Data> | undefined
-  /** A type belongs to no client, so by default only the environment applies. */
   readonly #from: Readonly<Record<number, Upgrade>>
 
   constructor(name: string, options: MessageTypeOptions<Data> = {}) {

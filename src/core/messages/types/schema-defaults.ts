@@ -11,7 +11,7 @@ interface Gap {
   readonly value: unknown
 }
 
-/** Returns `input`, which is JSON, with the defaults that the schema filled into `output`. */
+/** Returns the JSON value `input`, plus the defaults that the schema filled into `output`. */
 export async function withSchemaDefaults(
   schema: StandardSchema,
   input: unknown,
@@ -46,7 +46,7 @@ function isContainer(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null
 }
 
-/** A copy of `input` with the gaps filled, provided that the schema turns it into the gaps' own values. */
+/** Returns a copy of `input` with the gaps filled, if the schema then reproduces the gaps' original values. */
 async function filled(
   schema: StandardSchema,
   input: unknown,

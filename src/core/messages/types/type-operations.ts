@@ -19,6 +19,7 @@ const declaredType = z
 
 const { read, change } = operationsOn(({ store }) => store)
 
+/** The commands and HTTP routes that list and delete declared message types. */
 export const typeOperations = {
   types: read({
     http: 'GET /queues/types',
