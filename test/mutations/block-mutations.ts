@@ -22,8 +22,8 @@ export const blockMutations: readonly Mutation[] = [
   {
     name: 'chunk-read-without-its-checksum',
     file: 'blocks/files/adapters/checked-chunks.ts',
-    find: 'buffer.readUInt32LE(at) !== sumOf(seed, number, chunk)',
-    replace: 'sumOf(seed, number, chunk) < 0',
+    find: 'buffer.readUInt32LE(at) !== checksumOf(seed, number, chunk)',
+    replace: 'checksumOf(seed, number, chunk) < 0',
     source: 'the disk is trusted',
     test,
   },

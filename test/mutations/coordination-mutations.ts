@@ -438,7 +438,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'config-view-with-a-layer-missing',
     file: 'blocks/config/config-follower.ts',
-    find: 'if (this.#heard.size < 2) return\n    this.#isDirty',
+    find: 'if (this.#latest.size < 2) return\n    this.#isDirty',
     replace: 'this.#isDirty',
     source: 'what is heard of one layer is shown before the other one is known',
     expected: ['config-versions'],

@@ -39,7 +39,7 @@ export const fileMutations: readonly Mutation[] = [
   {
     name: 'map-tasks-take-the-hosts-of-their-siblings',
     file: 'blocks/compute/scheduling/plan.ts',
-    find: 'this.#leftBySiblings(task, rooms)',
+    find: 'this.#withoutSiblingHosts(task, rooms)',
     replace: 'rooms',
     source: 'all tasks of a long job outlast their wait, and the oldest takes any free worker',
     test: 'blocks/compute/map-reduce/near-blocks.test.ts',
@@ -104,8 +104,8 @@ export const fileMutations: readonly Mutation[] = [
   {
     name: 'files-remove-a-directory-that-was-empty',
     file: 'blocks/files/namespace.ts',
-    find: 'draft.put(fileKeys.touched(parent), nothing)',
-    replace: 'void nothing',
+    find: 'draft.put(fileKeys.touched(parent), emptyValue)',
+    replace: 'void emptyValue',
     source: 'a phantom: comparisons of keys do not see a new key in a range',
     ...inUnitTests,
   },
