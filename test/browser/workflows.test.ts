@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { eachAtOnce } from '../../src/blocks/files/tree-walk.ts'
 import { TransactionService } from '../../src/blocks/transactions/transaction-service.ts'
 import { engine } from '../../src/blocks/workflows/api/workflow-service.ts'
-import { pathOf, queueOf } from '../../src/blocks/workflows/model/run-record.ts'
+import { pathOf, queueOf, updated } from '../../src/blocks/workflows/model/run-record.ts'
 import { newRecord } from '../../src/blocks/workflows/commits/run-start.ts'
 import { finish, modelOf, text } from '../../src/frameworks/ai/turn-scene.test-support.ts'
 import { effort } from '../levels/level.ts'
@@ -44,7 +44,9 @@ async function storeEndedRuns({ raw: store, world }: Althing, count: number): Pr
   const storeFrom = async (first: number): Promise<void> => {
     const starts = Array.from({ length: perCommit }, (_, offset) => {
       const i = first + offset
-      const record = { ...newRecord(world, form, i, { key: `customer-${i % 1_000}` }), job: undefined }
+      const record = updated(newRecord(world, form, i, { key: `customer-${i % 1_000}` }), {
+        dispatch: { job: undefined },
+      })
       return { do: 'start', path: pathOf('order', `order-${i}`), record } as const
     })
     await runs.commit({ changes: starts })
@@ -53,7 +55,7 @@ async function storeEndedRuns({ raw: store, world }: Althing, count: number): Pr
         (first + offset) % 7 === 0
           ? ({ state: 'aborted', reason: 'failed', error: 'charge: declined' } as const)
           : ({ state: 'completed' } as const)
-      const end = { ...outcome, endMs: world.clock.wallMs() }
+      const end = { status: { ...outcome, endMs: world.clock.wallMs() }, keepMs: record.retention.keepMs }
       return { do: 'end', run: runs.started(path, record), end, inbox: 'empty' } as const
     })
     await runs.commit({ changes: ends })

@@ -58,8 +58,8 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'restored-period-gets-new-keys',
     file: 'blocks/workflows/commits/periods.ts',
-    find: '{ ...next, ...own }',
-    replace: 'next',
+    find: '{ period, ...derived }',
+    replace: '{ period }',
     source: 'a restore must not charge a renewal again',
     test: '../test/workflow-model/workflow-model.test.ts',
     title: 'after a restore',
@@ -67,8 +67,8 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'failure-expires-in-a-week',
     file: 'blocks/workflows/model/retention.ts',
-    find: 'isLong ? failuresKeepMs : record.keepMs',
-    replace: 'record.keepMs',
+    find: 'isLong ? failuresKeepMs : record.retention.keepMs',
+    replace: 'record.retention.keepMs',
     source: 'a failure must outlast a holiday',
     test: '../test/workflow-model/workflow-model.test.ts',
     title: '90 days',
@@ -232,8 +232,8 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-final-error-rolls-back',
     file: 'blocks/workflows/model/lifecycle.ts',
-    find: 'if (record.isFinal === true) return\n',
-    replace: '',
+    find: 'if (isFinal !== true) return',
+    replace: 'return',
     source: 'nothing is undone past the point of no return',
     test: 'blocks/workflows/lifecycle.test.ts',
   },
@@ -306,7 +306,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-deadlock-ignores-timeout',
     file: 'blocks/workflows/engine/locks.ts',
-    find: '(head.deadlineMs ?? Infinity) < ownEndMs',
+    find: '(head.timing.deadlineMs ?? Infinity) < ownEndMs',
     replace: 'false',
     source: 'a cycle that would end must be left alone',
     test: 'blocks/workflows/outcomes.test.ts',
@@ -441,7 +441,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'converted-input-is-judged-again',
     file: 'blocks/workflows/engine/function-runner.ts',
-    find: ' || (!checked && record.isInputUnchecked === true)',
+    find: ' || (!checked && record.input.isUnchecked === true)',
     replace: '',
     source: 'a schema that converts values refuses its own result',
     test: 'blocks/workflows/deploys.test.ts',

@@ -3,6 +3,7 @@ import type { Block } from '../declaration.ts'
 import type { WorkflowServiceOptions } from '../workflows/api/workflow-engine.ts'
 import { transactionRequirements, TransactionService } from './transaction-service.ts'
 
+/** The block's entry in the list of blocks: its service, permissions and simulation. */
 export const transactions = {
   services: {
     /** Workflows, commit protocols, idempotency keys, outbox and inbox; needs `durable`. */
@@ -21,7 +22,7 @@ export const transactions = {
     transactions: { write: ['transactions/', 'queues/transactions%2F'] },
     idempotency: { write: ['transactions/idempotency/'] },
   },
-  // Its keys lie under the prefix that workflows declare.
+  // The workflows block declares the prefix that holds this block's keys.
   data: {},
   reserve: {
     transactions: {

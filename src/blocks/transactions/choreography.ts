@@ -26,7 +26,7 @@ export function checkOrder(order: readonly string[], own: Readonly<Record<string
   }
 }
 
-/** Does one step, then sends the run on to the queue of the next. No process has the code of all steps. */
+/** Builds the workflow function of one service. It runs that service's step, then hands the run to `nextQueue`. */
 export function choreographed<Input>(name: string, step: OwnStep<Input>, nextQueue: string | undefined) {
   return async (workflow: RunContext, input: Input): Promise<StepResults> => {
     const results = (): StepResults =>

@@ -48,11 +48,12 @@ export interface IdempotencyParts {
   readonly ttlMs: number
 }
 
+/** The value of a claim or of a stored answer. `request` is the request's digest. */
 interface Entry {
   readonly request: string
   /** JSON text. */
   readonly answer?: string
-  /** Why there is no answer, though the work is done. */
+  /** Why the answer could not be stored, although the work is done. */
   readonly problem?: string
 }
 
@@ -62,7 +63,10 @@ export const storedAnswers = new Expiry(answersPrefix, `${transactionsPrefix}ide
 
 const maxAnswerBytes = 384 * 1024
 
-/** One call under an idempotency key. Errors about the key have `details.idempotency`: `'mismatch'`, `'running'` or `'not-stored'`. */
+/**
+ * One call of `transactions.once`. It claims the idempotency key on a lease, runs the work and stores the answer. A
+ * duplicate polls for that answer. Errors have `details.idempotency`: `'mismatch'`, `'running'` or `'not-stored'`.
+ */
 export class IdempotentCall {
   readonly #parts: IdempotencyParts
   readonly #id: string
@@ -85,14 +89,14 @@ export class IdempotentCall {
 
   async run<Result>(work: OnceWork<Result>, signal: AbortSignal): Promise<Result> {
     const { store, world, keeper, ttlMs } = this.#parts
-    const places = [runningPrefix + this.#id, answersPrefix + this.#id] as const
+    const claimKeys = [runningPrefix + this.#id, answersPrefix + this.#id] as const
     const endMs = world.clock.monotonicMs() + this.#waitMs
-    for (let looks = 0; ; looks++) {
+    for (let polls = 0; ; polls++) {
       const lease = await keeper.keep(outlastingTtlMs(world, ttlMs), { signal })
       const claim = {
-        compare: places.map(isAbsent),
-        then: [putJson(places[0], { request: this.#request }, lease.id)],
-        else: places.map((key) => ({ op: 'range', key }) as const),
+        compare: claimKeys.map(isAbsent),
+        then: [putJson(claimKeys[0], { request: this.#request }, lease.id)],
+        else: claimKeys.map((key) => ({ op: 'range', key }) as const),
       }
       const { succeeded, revision, replies } = await store
         .txn(claim, { signal })
@@ -110,7 +114,7 @@ export class IdempotentCall {
         throw refusal('timeout', 'the first request with this idempotency key is still running', {
           idempotency: 'running',
         })
-      await pause(world, backoffMs(world.random, { minMs: 10, maxMs: 500 }, looks), signal, true)
+      await pause(world, backoffMs(world.random, { minMs: 10, maxMs: 500 }, polls), signal, true)
     }
   }
 
@@ -136,7 +140,7 @@ export class IdempotentCall {
       lease.giveBack()
       return entry
     }
-    // The key was lost meanwhile. The first answer counts, whoever has it.
+    // The claim was lost meanwhile, so another process may have run the work too. The first stored answer wins.
     const [reply] = (
       await write({ compare: [isAbsent(answerKey)], then, else: [{ op: 'range', key: answerKey }] })
     ).replies
@@ -154,13 +158,13 @@ export class IdempotentCall {
   }
 }
 
-/** The claim goes with its lease. */
+/** Releasing the lease deletes the claim. */
 async function giveUp(lease: KeptLease, error: unknown): Promise<never> {
   await lease.release().catch(() => {})
   throw error
 }
 
-/** Work whose answer cannot be kept must still not run again. */
+/** A result that cannot be stored is recorded as a problem, so that the work does not run again. */
 function answerOf(result: unknown): Omit<Entry, 'request'> {
   try {
     return { answer: jsonText('its answer', result, maxAnswerBytes) }

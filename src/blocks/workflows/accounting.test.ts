@@ -10,10 +10,10 @@ import { testWorkflow } from '../../programs/testing/workflows/test-workflow.ts'
 import { reject } from '../queues/job-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
-import type { RunRecord } from './model/run-record.ts'
 import { keys } from './adapters/keys/run-keys.ts'
 import { payloadBytesMax } from './model/values.ts'
 import { indexUpkeep } from './adapters/keys/state-index.ts'
+import type { FlatRun } from './model/flat-run.ts'
 
 const tooLarge = 'x'.repeat(payloadBytesMax)
 const circular: Record<string, unknown> = {}
@@ -158,9 +158,7 @@ test('a large store is searched by its index, which catches up with workers that
       await eventually(world, async () => expect((await order.status(id)).parked).toBeDefined())
     }
     await park('a')
-    const [record] = (await readKeys(store, [`${keys.open}order/a`])).map(
-      (kv) => kv && recordIn<RunRecord>(kv),
-    )
+    const [record] = (await readKeys(store, [`${keys.open}order/a`])).map((kv) => kv && recordIn<FlatRun>(kv))
     const writeAsOld = (id: string, fields = {}) =>
       store.txn({ then: [putJson(`${keys.open}order/${id}`, { ...record, ...fields })] })
     const healthy = { parked: undefined, steps: [] }

@@ -6,7 +6,7 @@ import { workflowInventory } from './workflow-inventory.ts'
 import type { TopicMoverOptions } from '../../server/migration/log-mover.ts'
 import type { RunMover } from '../../server/migration/run-mover.ts'
 
-// The block `transactions` extends this one's service. Both share its name in their keys and metrics.
+// The workflows' entry in the list of blocks. Their keys and metrics use the name of the `transactions` block.
 export const workflows = {
   adapters: { workflows: () => workflowAdapters },
   permissions: { workflows: { write: ['transactions/', 'queues/transactions%2F'] } },

@@ -7,6 +7,7 @@ import { decideAfterFailure, type FailureFacts, runFacts } from './model/after-f
 import { Lifecycle, type Phase } from './model/lifecycle.ts'
 import type { Attempts, StepRecord } from './model/run-record.ts'
 import { statusOf } from './model/workflow-status.ts'
+import { fromFlatRun } from './model/flat-run.ts'
 
 const world = { clock: { wallMs: () => 1_000 } as Clock }
 const usualFacts = {
@@ -32,7 +33,7 @@ function play(script: string) {
     queue: '',
     state: 'running',
   } as const
-  const history = new History(unstoredRun('', { ...start, checkedFrom: 0, steps: [] }))
+  const history = new History(unstoredRun('', fromFlatRun({ ...start, checkedFrom: 0, steps: [] })))
   const life = new Lifecycle(history, world)
   const step = life.schedule('a', 'step', {})
   life.declareCompensation(step)
@@ -144,7 +145,8 @@ test.each([
   ['start refuse', 'terminated', true],
 ] as const)('%s, then %s: unresolved effects are %s', (script, state, hasUnresolved) => {
   const { life } = play(script)
-  expect(life.end({ state })).toMatchObject({ state, hasUnresolved, parked: undefined })
+  const ending = state === 'terminated' ? { state, reason: state, error: 'stop' } : { state }
+  expect(life.end(ending).status).toMatchObject({ state, hasUnresolved, parked: undefined })
 })
 
 test('no other module assigns to a record, except to store or load it', () => {

@@ -86,9 +86,9 @@ test('cached pages are dropped if the stored history has taken another course', 
     const [head] = await readKeys(raw, [`${keys.ended}flow/1`])
     const read = (known?: PagedRun) => PagedRun.read(raw, headIn(head as KeyValue), {}, known)
     const earlier = (await read()) as PagedRun
-    const { nonce, steps } = earlier.record
+    const { identity, steps } = earlier.record
     const then = steps.map((step, i) =>
-      putJson(`${keys.history}${nonce}/0000000${i}`, { steps: [{ ...step, result: '1' }] }),
+      putJson(`${keys.history}${identity.nonce}/0000000${i}`, { steps: [{ ...step, result: '1' }] }),
     )
     await raw.txn({ then })
     expect((await read(earlier))?.record.steps[0]?.result).toBe('1')

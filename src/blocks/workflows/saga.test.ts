@@ -5,8 +5,8 @@ import { reject } from '../queues/job-errors.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
-import type { RunRecord } from './model/run-record.ts'
 import { keys } from './adapters/keys/run-keys.ts'
+import type { FlatRun } from './model/flat-run.ts'
 
 function setUp(app: App) {
   const log: string[] = []
@@ -212,7 +212,7 @@ test.each([0, 1])(
       const [steps, undos, stepKeys] = [new Set<string>(), new Set<string>(), new Set<string>()]
       const path = `${keys.open}trip/7`
       const stored = async () =>
-        (await readKeys(app.store, [path])).map((kv) => kv && recordIn<RunRecord>(kv))[0]
+        (await readKeys(app.store, [path])).map((kv) => kv && recordIn<FlatRun>(kv))[0]
       const trip = new TransactionService(app).open('trip', async (saga) => {
         for (const name of ['a', 'b'])
           await saga.step(name, ({ key }) => void steps.add(key), {
@@ -227,7 +227,7 @@ test.each([0, 1])(
       })
       await trip.start(null, { id: '7' })
       await sleep(app.world, 2_000)
-      const record = (await stored()) as RunRecord
+      const record = (await stored()) as FlatRun
       Object.assign(record.steps[1]?.undo ?? {}, { attempts })
       await app.store.txn({ then: [putJson(path, record)] })
       await trip.cancel('7')

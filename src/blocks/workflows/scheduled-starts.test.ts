@@ -9,6 +9,7 @@ import type { WorkflowOptions } from './engine/workflow-options.ts'
 import { storeRepeatedStart } from './engine/repeated-start.ts'
 import { newRecord } from './commits/run-start.ts'
 import { engine } from './api/workflow-service.ts'
+import { toFlatRun } from './model/flat-run.ts'
 
 type Rest = (workflow: WorkflowContext) => Promise<unknown>
 
@@ -220,7 +221,7 @@ describe('a schedule', () => {
   test('does not start an occurrence again whose job comes back after its run was erased', () =>
     simulate(async (app) => {
       const { flow, service } = flowOn(app)
-      const each = newRecord(app.world, { kind: 'saga', queue: 'transactions/flow' }, null, {})
+      const each = toFlatRun(newRecord(app.world, { kind: 'saga', queue: 'transactions/flow' }, null, {}))
       const deliver = () => storeRepeatedStart(service[engine].parts, { repeats: 'flow', each }, 'tick@1')
       await deliver()
       await flow.result('tick@1')

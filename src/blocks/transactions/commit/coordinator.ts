@@ -1,4 +1,5 @@
-// The commit protocols, written as workflows: so they share the journal, the takeover and the operator's view.
+// The coordinator of the commit protocols. Each protocol is written as a workflow, and so gets the engine's journal,
+// crash recovery and operator tools. A "party" is a participant's name, and a "branch" its share of one transaction.
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { judgeFailure } from '../../../core/retries/judge-failure.ts'
@@ -53,7 +54,9 @@ export function checkPayloads(participants: Participants, payloads: unknown): vo
     )
 }
 
-/** One pass through one transaction. It keeps the protocol with which it was started. */
+/**
+ * One execution of a transaction, which a replay repeats. It follows the protocol that the transaction started with.
+ */
 export class Commit {
   readonly #saga: RunContext
   readonly #participants: Participants
@@ -85,9 +88,9 @@ export class Commit {
   }
 
   async #vote(): Promise<void> {
-    const { steps, isFinal } = this.#saga.record
-    // Presumed abort: what is not known to be committed is not.
-    if (steps.length > 0 && isFinal !== true)
+    const { steps, status } = this.#saga.record
+    // Presumed abort: a coordinator that restarts before it has stored its decision aborts.
+    if (steps.length > 0 && status.isFinal !== true)
       this.#saga.rollBack('its coordinator stopped before it had decided')
     const votes = await Promise.allSettled(this.#prepareAll())
     let ballot: Ballot = { missing: this.#parties }
@@ -100,7 +103,9 @@ export class Commit {
       throw votes.find((vote) => vote.status === 'rejected')?.reason
   }
 
-  /** Parties that hold locks are prepared in one order everywhere, since no database sees a deadlock across them. */
+  /**
+   * Parties that hold locks are prepared one by one, in a fixed order, since no database sees a deadlock across them.
+   */
   #prepareAll(): Promise<string>[] {
     const orderOf = (party: string): string | undefined => this.#participants[party]?.lockOrder
     const prepare = (party: string): Promise<string> => this.#prepare(party, 1).then(() => party)
@@ -117,13 +122,13 @@ export class Commit {
     ]
   }
 
-  #prepare(party: string, attempts: number): Promise<void> {
+  #prepare(party: string, maxAttempts: number): Promise<void> {
     const undo = this.#saga.record.kind === 'saga' ? 'compensate' : 'abort'
     return this.#saga.step(`prepare ${party}`, (context) => this.#call(party, 'prepare', context), {
-      attempts,
+      attempts: maxAttempts,
       timeout: this.#timeout,
       compensate: (_, context) => this.#call(party, undo, context),
-      // A proxy may deliver a prepare again after the party has said no. The abort shuts it out.
+      // A proxy may deliver a prepare again after the party has voted no. The abort makes that late call fail.
       isBranch: true,
     })
   }
@@ -134,7 +139,7 @@ export class Commit {
     })
   }
 
-  /** A party that refuses has aborted without its coordinator. */
+  /** A party that refuses its precommit has already aborted without the coordinator. */
   async #precommit(): Promise<void> {
     const ask = (party: string) => (context: StepContext) =>
       this.#call(party, 'precommit', context).then(
@@ -149,7 +154,10 @@ export class Commit {
   }
 
   async #call(party: string, call: BranchCall, { token, signal }: StepContext): Promise<void> {
-    const { nonce, kind } = this.#saga.record
+    const {
+      kind,
+      identity: { nonce },
+    } = this.#saga.record
     const participant = this.#participants[party]
     if (participant?.[call] === undefined)
       throw new Error(

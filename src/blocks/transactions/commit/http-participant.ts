@@ -1,4 +1,5 @@
-// A participant over HTTP: one POST of `{ call, branch, payload }` for each call. 2xx is yes, 409 is a final no, and all else may be retried.
+// Both ends of a participant that is called over HTTP. Each call is one POST of `{ call, branch, payload }`. A 2xx
+// status means yes, 409 is a final no, and any other status may be retried.
 import { z } from 'zod'
 import { errorText } from '../../../core/base/error-text.ts'
 import { readStart } from '../../../core/base/read-start.ts'
@@ -51,11 +52,11 @@ export function participantAt<Payload>(
         ...(traceparent === undefined ? {} : { traceparent }),
         ...headers,
       },
-      // The other end's framework parses this, and would round a long number.
+      // The participant's web framework parses this JSON, and would round a large integer.
       body: JSON.stringify({ call, branch, payload }, (_, part: unknown) =>
         typeof part === 'bigint' ? String(part) : part,
       ),
-      // A login page must not pass for a yes.
+      // A redirect to a login page must not count as a yes.
       redirect: 'manual',
       signal,
     }).catch((error: Error) => {
@@ -89,16 +90,16 @@ async function jsonOf({ body }: Response): Promise<unknown> {
   return JSON.parse(new TextDecoder().decode(await readStart(body, maxReplyBytes)))
 }
 
-/** The other end of {@link participantAt}. */
+/** The server's end of {@link participantAt}: passes a request to the participant, and returns the response. */
 export async function replyOf(
   world: Pick<World, 'logger' | 'isSimulated'>,
   participant: Participant<never>,
   body: unknown,
 ): Promise<ParticipantReply> {
-  let asked: z.infer<typeof request> | undefined
+  let parsed: z.infer<typeof request> | undefined
   try {
-    asked = checkedDocument('body', request, body)
-    const { call, branch, payload } = asked
+    parsed = checkedDocument('body', request, body)
+    const { call, branch, payload } = parsed
     if (participant[call] === undefined)
       throw reject(
         `this participant cannot ${call}: it does not implement that step of the transaction protocol`,
@@ -106,7 +107,7 @@ export async function replyOf(
     const state = await participant[call](branch, payload as never)
     return { status: 200, body: call === 'state' ? { state: state as BranchState } : {} }
   } catch (error) {
-    const status = asked === undefined ? 400 : retryHintOf(error).reason === 'rejected' ? 409 : 503
+    const status = parsed === undefined ? 400 : retryHintOf(error).reason === 'rejected' ? 409 : 503
     if (status === 503)
       logUserError(
         world,
@@ -114,8 +115,8 @@ export async function replyOf(
         'a participant failed to handle a request of a distributed transaction; responding to the coordinator with status 503',
         error,
         {
-          call: asked?.call,
-          branch: asked?.branch.id,
+          call: parsed?.call,
+          branch: parsed?.branch.id,
         },
       )
     return { status, body: { error: errorText(error) } }

@@ -22,9 +22,9 @@ export interface LedgerEntry extends Omit<Branch, 'signal'> {
   readonly payload?: unknown
 }
 
-/** Where a party keeps the state of its branches, beside its own data. */
+/** Stores the state of a participant's branches in the database that holds its own data. See `Branch`. */
 export interface Ledger<Local> {
-  /** Stores the new entry together with what was written to `local`, or neither. Changes of one id take turns. */
+  /** Stores the new entry and the writes to `local` atomically. Changes of one branch run one at a time. */
   change(
     branch: Branch,
     decide: (entry: LedgerEntry | undefined, local: Local) => Promise<LedgerEntry>,
@@ -33,7 +33,7 @@ export interface Ledger<Local> {
   undecided(): Promise<readonly LedgerEntry[]>
 }
 
-/** How long a decided branch refuses late calls. */
+/** How long a committed or aborted branch is remembered, so that it can refuse late calls. */
 export const fenceKeptMs = 30 * 86_400_000
 export const maxUndecided = 1_000
 
@@ -41,6 +41,7 @@ export function isDecided({ state }: Pick<LedgerEntry, 'state'>): boolean {
   return state === 'committed' || state === 'aborted'
 }
 
+/** Builds a participant that is safe against duplicate and late calls, by checking each call against the ledger. */
 export function ledgerParticipant<Local, Payload>(
   ledger: Ledger<Local>,
   work: BranchWork<Local, Payload>,
@@ -53,7 +54,7 @@ export function ledgerParticipant<Local, Payload>(
       const entry = known ?? { id, attempt, parties, state: 'none', payload: given }
       const [state, job] = branchStep(entry.state, call) ?? []
       if (state === undefined) throw refusedCall(call, branch, entry.state)
-      // A decision is right whoever brings it. Only the present coordinator may work towards one.
+      // Any coordinator may deliver a decision. Only the newest one may prepare or precommit.
       if (attempt < entry.attempt && !isDecided({ state }))
         throw refusal(
           'stale-token',

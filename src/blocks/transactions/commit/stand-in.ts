@@ -6,31 +6,32 @@ import { withinTime } from '../../../core/block/within-time.ts'
 import type { Participants } from './coordinator.ts'
 import type { Branch, Participant } from './participant.ts'
 
+/** A stand-in runs beside one participant of three-phase commits, and finishes them if the coordinator goes silent. */
 export interface StandIn {
   readonly world: World
-  /** The party that it runs beside. */
+  /** The name of that participant. */
   readonly party: string
   readonly participants: Participants
-  readonly patienceMs: number
+  readonly timeoutMs: number
   readonly signal: AbortSignal
 }
 
 const readTimeoutMs = 30_000
 
-/** Ends the three-phase commits that its party has waited for too long. It needs neither the coordinator nor the coordinator's store. Never rejects. */
+/** Finishes the commits that stay undecided for two checks in a row. It needs no coordinator's store. Never rejects. */
 export async function standIn(parts: StandIn): Promise<void> {
-  const { world, party, participants, patienceMs, signal } = parts
-  for (let seen = new Set<string>(); !signal.aborted; await pause(world, patienceMs, signal)) {
+  const { world, party, participants, timeoutMs, signal } = parts
+  for (let seen = new Set<string>(); !signal.aborted; await pause(world, timeoutMs, signal)) {
     try {
       const all =
-        (await withinTime(world, Math.max(patienceMs, readTimeoutMs), signal, () =>
+        (await withinTime(world, Math.max(timeoutMs, readTimeoutMs), signal, () =>
           participants[party]?.undecided?.(),
         )) ?? []
-      const own = all.filter(
+      const ownBranches = all.filter(
         ({ id, parties }) => id.endsWith(`.${party}`) && parties?.every((name) => name in participants),
       )
-      const overdue = own.filter(({ id }) => seen.has(id))
-      seen = new Set(own.map(({ id }) => id))
+      const overdue = ownBranches.filter(({ id }) => seen.has(id))
+      seen = new Set(ownBranches.map(({ id }) => id))
       await Promise.all(overdue.map((branch) => terminate(parts, branch)))
     } catch (error) {
       if (!signal.aborted)
@@ -46,23 +47,23 @@ export async function standIn(parts: StandIn): Promise<void> {
 }
 
 async function terminate(
-  { world, party, participants, patienceMs, signal }: StandIn,
-  own: Branch,
+  { world, party, participants, timeoutMs, signal }: StandIn,
+  ownBranch: Branch,
 ): Promise<void> {
-  /** The answers of those that answer in time. */
+  /** Calls these participants, and returns the answers that arrive in time. */
   const ask = async <T>(
     names: readonly string[],
     call: (participant: Participant<never>, branch: Branch) => Promise<T> | undefined,
   ) => {
     const answers = new Map<string, T>()
-    const asked = names.map(async (name) => {
-      const id = own.id.slice(0, -party.length) + name
-      const answer = await withinTime(world, patienceMs, undefined, (late) =>
-        call(participants[name] as Participant<never>, { ...own, id, signal: late }),
+    const calls = names.map(async (name) => {
+      const id = ownBranch.id.slice(0, -party.length) + name
+      const answer = await withinTime(world, timeoutMs, undefined, (late) =>
+        call(participants[name] as Participant<never>, { ...ownBranch, id, signal: late }),
       )
       answers.set(name, answer as T)
     })
-    for (const [at, end] of (await Promise.allSettled(asked)).entries())
+    for (const [at, end] of (await Promise.allSettled(calls)).entries())
       if (end.status === 'rejected')
         logUserError(
           world,
@@ -71,12 +72,12 @@ async function terminate(
           end.reason,
           {
             party: names[at],
-            branch: own.id,
+            branch: ownBranch.id,
           },
         )
     return answers
   }
-  const states = await ask(own.parties ?? [], (each, branch) => each.state?.(branch))
+  const states = await ask(ownBranch.parties ?? [], (each, branch) => each.state?.(branch))
   if (!states.has(party) || signal.aborted) return
   const alive = [...states.keys()]
   const decision = termination([...states.values()])
@@ -84,7 +85,7 @@ async function terminate(
     'warn',
     'the coordinator of a three-phase commit is silent; the participants decide without it',
     {
-      branch: own.id,
+      branch: ownBranch.id,
       decision,
       alive,
     },

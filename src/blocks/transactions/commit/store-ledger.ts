@@ -21,6 +21,7 @@ type Decide = Parameters<Ledger<StoreChanges>['change']>[1]
 
 const maxConflicts = 30
 
+/** The ledger of a participant whose data is in an Althing store. Each change is an optimistic transaction. */
 export class StoreLedger implements Ledger<StoreChanges> {
   readonly #store: Pick<Store, 'range' | 'txn'>
   readonly #world: World
@@ -36,20 +37,20 @@ export class StoreLedger implements Ledger<StoreChanges> {
 
   async #change({ id, signal }: Branch, decide: Decide, turn: (key: string) => Promise<void>): Promise<void> {
     const world = this.#world
-    const places = placesOf(id)
+    const branchKeys = keysOf(id)
     for (let conflicts = 0; conflicts < maxConflicts; conflicts++) {
-      const found = await readKeys(this.#store, places, { signal })
+      const found = await readKeys(this.#store, branchKeys, { signal })
       const known = found[0] ?? found[1]
       const changes = new StoreChanges(this.#store)
       const entry = await decide(known && recordIn<{ entry: LedgerEntry }>(known).entry, changes)
       changes.add({
-        compare: places.map((key, i) => writtenAt(key, found[i]?.modRevision ?? 0)),
+        compare: branchKeys.map((key, i) => writtenAt(key, found[i]?.modRevision ?? 0)),
         then: isDecided(entry)
           ? [
-              deleteKey(places[0]),
+              deleteKey(branchKeys[0]),
               ...decidedBranches.put(keySegment('id', id), { entry }, world.clock.wallMs() + fenceKeptMs),
             ]
-          : [putJson(places[0], { entry })],
+          : [putJson(branchKeys[0], { entry })],
       })
       if ((await this.#store.txn(changes.request, { signal })).succeeded) return
       await pause(world, backoffMs(world.random, { minMs: 2, maxMs: 200 }, conflicts), signal, true)
@@ -62,7 +63,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
   }
 
   async read(id: string): Promise<LedgerEntry | undefined> {
-    const [undecided, kv = undecided] = await readKeys(this.#store, placesOf(id))
+    const [undecided, kv = undecided] = await readKeys(this.#store, keysOf(id))
     return kv && recordIn<{ entry: LedgerEntry }>(kv).entry
   }
 
@@ -76,6 +77,6 @@ export class StoreLedger implements Ledger<StoreChanges> {
   }
 }
 
-function placesOf(id: string): readonly [undecided: string, decided: string] {
+function keysOf(id: string): readonly [undecided: string, decided: string] {
   return [undecidedPrefix + keySegment('id', id), decidedPrefix + keySegment('id', id)]
 }

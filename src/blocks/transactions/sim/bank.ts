@@ -4,22 +4,23 @@ import { reject } from '../../queues/job-errors.ts'
 import type { BranchWork } from '../commit/ledger-participant.ts'
 import type { StoreChanges } from '../../workflows/storage/store-changes.ts'
 
+/** One account's share of a transfer between the simulated banks that test the commit protocols. */
 export interface Booking {
   readonly account: string
-  /** Below zero, money leaves. */
+  /** A negative amount is a withdrawal. */
   readonly amount: number
   readonly isRefused?: boolean
 }
 
 export interface Account {
   readonly balance: number
-  /** Bookings that are prepared and not decided. */
+  /** The number of bookings that are prepared, but not yet committed or aborted. */
   readonly pending: number
 }
 
 export const accountsPrefix = '/accounts/'
 
-/** A bank as a participant of any protocol. None of its functions is idempotent, so every mistake of the fence shows in an account. */
+/** A bank as a participant. None of its functions is idempotent, so any duplicate or late call shows in a balance. */
 export function bankWork<Local>(
   add: (local: Local, account: string, change: Account) => Promise<unknown>,
 ): BranchWork<Local, Booking> {
@@ -42,7 +43,7 @@ export const storeBank = bankWork<StoreChanges>(async (changes, account, change)
   })
 })
 
-/** The accounts that hold something else than these bookings give. */
+/** Describes each account whose balance differs from the sum of its committed bookings, or that has pending ones. */
 export function wrongAccounts(
   accounts: ReadonlyMap<string, Account>,
   committed: readonly Booking[],

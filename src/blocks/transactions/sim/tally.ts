@@ -3,7 +3,10 @@ import type { TransactionService } from '../transaction-service.ts'
 
 export const creditsPrefix = '/credits/'
 
-/** Counts each signal in the store, through a child. It ends whenever it is idle, so that signals race with its end, and its history needs pages. */
+/**
+ * A workflow for the simulation, which counts each signal in the store through a child workflow. It ends whenever it
+ * is idle, so that signals race with its end. Its results are large, so that its history needs pages.
+ */
 export function defineTally(service: TransactionService): Workflow {
   const credit = service.open('credit', (workflow, key: string) =>
     workflow.transaction('count', async (data) => {

@@ -8,7 +8,6 @@ import { StoreLedger, undecidedPrefix } from '../commit/store-ledger.ts'
 import { runningPrefix } from '../idempotency.ts'
 import type { CompensationContext, StepContext } from '../../workflows/engine/workflow-context.ts'
 import type { Workflow } from '../../workflows/api/workflow.ts'
-import type { RunRecord } from '../../workflows/model/run-record.ts'
 import { keys } from '../../workflows/adapters/keys/run-keys.ts'
 import { valueIn } from '../../workflows/model/values.ts'
 import { TransactionService } from '../transaction-service.ts'
@@ -19,6 +18,7 @@ import { creditsPrefix, defineTally } from './tally.ts'
 import { FarStore } from '../../../testing/recipe-simulation/far-store.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { FlatRun } from '../../workflows/model/flat-run.ts'
 
 const banks = ['home', 'east', 'west'] as const
 
@@ -27,7 +27,10 @@ type Transfer = Readonly<Record<Bank, Booking>>
 
 const invariant = 'all-or-nothing'
 
-/** Every user coordinates, and moves money between banks on three stores: by each protocol, by a workflow of its own, and by a choreography. */
+/**
+ * The simulation's workload for workflows and commit protocols. Each simulated user moves money between banks on
+ * three stores: by each protocol, by a workflow, and by a choreography. Every transfer must be all or nothing.
+ */
 class TransactionWorkload extends Workload {
   readonly leavesNothingUnder = [
     keys.open,
@@ -40,14 +43,14 @@ class TransactionWorkload extends Workload {
     runningPrefix,
   ]
   override readonly hasWorkers = true
-  /** A process that dies leaves its report of the slow step. */
+  /** A process that dies leaves its report of the slow step in the store for this long. */
   override readonly unrenewedMs = 45_000
   readonly counts: Record<string, number> = {}
   readonly #far = { east: new FarStore(this.stage), west: new FarStore(this.stage) }
-  /** The paths of acknowledged starts, and whether a cancellation was acknowledged too. */
+  /** The path of each acknowledged start, and whether a cancellation of it was acknowledged too. */
   readonly #started = new Map<string, boolean>()
   readonly #answers = new Map<string, number>()
-  /** The signals that were acknowledged. */
+  /** The keys of the acknowledged signals. */
   readonly #sent = new Set<string>()
 
   async take(user: User): Promise<void> {
@@ -68,7 +71,7 @@ class TransactionWorkload extends Workload {
       .result('one')
   }
 
-  /** The next worker must also take its job back. */
+  /** The next worker must also reclaim the dead worker's job. */
   override get takeOverMs(): number {
     return super.takeOverMs + 2_500
   }
@@ -86,7 +89,7 @@ class TransactionWorkload extends Workload {
       await rest(user)
       await pause(user.world, 300)
     }
-    // Every transaction ends, or this user never does.
+    // If a transaction never ends, neither does this loop, and the simulation fails.
     for (;;) {
       const { counts, runs } = await insisted(user, () => service.unfinished())
       if (counts.length === 0) break
@@ -100,7 +103,7 @@ class TransactionWorkload extends Workload {
   override judge(): InvariantViolation | undefined {
     const home = this.stage.log
     const { kvs } = home.model.range(prefixRange(keys.ended))
-    const ended = new Map(kvs.map((kv) => [kv.key.slice(keys.ended.length), recordIn<RunRecord>(kv)]))
+    const ended = new Map(kvs.map((kv) => [kv.key.slice(keys.ended.length), recordIn<FlatRun>(kv)]))
     for (const path of ended.keys())
       if (/^(succession|tally|credit|newsletter)\//.test(path)) ended.delete(path)
     for (const { kind, state } of ended.values())
@@ -128,7 +131,7 @@ class TransactionWorkload extends Workload {
     )
   }
 
-  /** A signal that was acknowledged is received, and none is received twice. */
+  /** Checks that each acknowledged signal was received, and that none was received twice. */
   #wrongCredit(): InvariantViolation | undefined {
     const { kvs } = this.stage.log.model.range(prefixRange(creditsPrefix))
     const credits = new Map(kvs.map((kv) => [kv.key.slice(creditsPrefix.length), recordIn<number>(kv)]))
@@ -177,7 +180,7 @@ class TransactionWorkload extends Workload {
     return [approved, service.choreography('relay', banks, steps), ...commits]
   }
 
-  /** A compensation counts as a runner of its step: it must not begin before the step is told to stop. */
+  /** A compensation counts as an attempt of its step, so it must not begin before the step's signal has fired. */
   #stepAt(user: User, bank: Bank, party: Participant<Booking>) {
     return {
       timeout: '1s',
@@ -188,7 +191,7 @@ class TransactionWorkload extends Workload {
         }),
       compensate: (_: Transfer, { key, stepKey: id, token: attempt, signal }: CompensationContext) =>
         this.attempt(user, `step ${id}`, signal, async () => {
-          // Like a payment service, the bank takes a key that it knows for a repeat.
+          // Like a payment service, the bank ignores a request whose idempotency key it has seen before.
           if (key !== id) await party.compensate?.({ id, attempt })
         }),
     }
@@ -213,7 +216,7 @@ class TransactionWorkload extends Workload {
     if (random.chance(0.2)) this.#started.set(path, await flow.cancel(id))
   }
 
-  /** All who use an idempotency key get the same answer. */
+  /** Checks that all callers with one idempotency key get the same answer. */
   async #askOnce(user: User, service: TransactionService): Promise<void> {
     const key = String(Math.floor(user.nowMs() / 2_000))
     const answer = await service.once('draw', { key, waitTimeout: '1s' }, () =>

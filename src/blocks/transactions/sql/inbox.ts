@@ -58,19 +58,19 @@ export class Inbox<Connection> {
     const { transaction, ...settings } = options
     const table = transaction === undefined ? this.#table : this.#qualified
     const row = { id: digestOf([this.#consumer, checkedKey('id', id)]), due_ms: table.inMs(this.#keepMs) }
-    const note = (connection: Connection) => table.addNew(connection, row)
+    const recordId = (connection: Connection) => table.addNew(connection, row)
     const work = async (connection: Connection, isNew: boolean): Promise<boolean> => {
       if (isNew) await handle(connection)
       return isNew
     }
-    if (transaction === undefined) return await table.withRow(note, work, settings)
+    if (transaction === undefined) return await table.withRow(recordId, work, settings)
     for (const name of ['isolation', 'signal']) refuseOption('inbox.once in your transaction', options, name)
     const connection = table.joined(transaction, 'transaction')
-    // Not awaited: the caller may hold the pool's last connection.
+    // This is not awaited, since the caller may hold the pool's last connection.
     table
       .prune()
       .catch((error: unknown) => reportFailure(table.world, 'could not delete expired inbox rows', error))
-    const isNew = await note(connection)
+    const isNew = await recordId(connection)
     try {
       return await work(connection, isNew)
     } catch (error) {

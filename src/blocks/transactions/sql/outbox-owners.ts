@@ -8,15 +8,15 @@ import type { World } from '../../../core/contracts/world.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { transactionsPrefix } from '../../workflows/adapters/keys/run-keys.ts'
 
-const start = '{"id":"'
+const tagPrefix = '{"id":"'
 const tagChars = 23
 
 /** A SQL expression for a row's tag. */
-export const tagColumn = `substr(message, ${start.length + 1}, ${tagChars})`
+export const tagColumn = `substr(message, ${tagPrefix.length + 1}, ${tagChars})`
 
 export class OutboxOwners {
   readonly name: string
-  /** A SQL condition for this outbox's rows. A row without a tag belongs to every outbox of its table. */
+  /** A SQL condition that selects this outbox's rows. A row without a tag belongs to every outbox of its table. */
   readonly isOwn: string
   readonly #store: Store
   readonly #world: World
@@ -31,7 +31,7 @@ export class OutboxOwners {
   }
 
   tagged(message: string): string {
-    return `${start}${this.#tag}",${message.slice(1)}`
+    return `${tagPrefix}${this.#tag}",${message.slice(1)}`
   }
 
   /** Records permanently that this outbox has its own relay. */
@@ -45,7 +45,7 @@ export class OutboxOwners {
       })
   }
 
-  /** Whether one of these outboxes has never had a relay. */
+  /** Whether any of the outboxes with these tags has never had a relay. */
   async lacksRelay(tags: readonly string[], signal: AbortSignal): Promise<boolean> {
     return tags.length > 0 && (await readKeys(this.#store, tags.map(keyOf), { signal })).includes(undefined)
   }

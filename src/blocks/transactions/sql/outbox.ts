@@ -14,7 +14,7 @@ import { failureIn, type OutboxMessage, type OutboxRow, type RelayOptions } from
 import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 
-/** `lane` is a hash of the key. `due_ms` is the time of the next attempt. */
+/** `lane` is a hash of the message's key; each lane is sent in order. `due_ms` is the time of the next attempt. */
 export const outboxColumns =
   'seq SERIAL, id varchar(64) not null, lane varchar(64) not null, message TEXT not null, failures integer not null, error TEXT'
 

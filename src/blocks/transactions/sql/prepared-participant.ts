@@ -9,16 +9,21 @@ import { withNesting } from '../../workflows/sql/nested-transactions.ts'
 import { branchColumns, sqlLedger } from './sql-ledger.ts'
 import type { SqlTable } from '../../workflows/sql/sql-table.ts'
 
-/** Prepares that wait for a prepared transaction's rows could take every connection, and leave none for its commit. */
+/**
+ * Without it, prepares that wait for locked rows could take every connection, and leave none for the holder's commit.
+ */
 const lockTimeout = "set local lock_timeout = '2s'"
 const undefinedObject = '42704'
 const lockNotAvailable = '55P03'
+/** Counts the participants that share a pool. The pool is the user's object, so the count cannot be a field of it. */
 const participantsByPool = new WeakMap<object, number>()
 
 /**
- * A party on PostgreSQL's `PREPARE TRANSACTION`: the work stays invisible, with its rows locked, until the decision.
+ * A participant built on PostgreSQL's `PREPARE TRANSACTION`. Its work stays invisible, with its rows locked, until
+ * the decision.
  *
- * The prepared transaction adds a fence row that says `committed`, which becomes true and visible with it. An abort adds the same row, so only one of the two can.
+ * The prepared transaction inserts a fence row that says `committed`, and that becomes visible only with the commit.
+ * An abort inserts a row with the same id, so only one of the two can succeed.
  */
 export async function preparedParticipant<Connection, Payload>(
   table: SqlTable<Connection>,
@@ -32,7 +37,7 @@ export async function preparedParticipant<Connection, Payload>(
     const { rows } = await table.alone('select 1 from pg_prepared_xacts where gid = ?', nameOf(branch))
     return rows.length > 0 ? 'prepared' : ((await ledger.read(branch.id))?.state ?? 'none')
   }
-  /** False: nothing is prepared under this name. */
+  /** Returns false if the branch has no prepared transaction. */
   const finish = (verb: 'commit' | 'rollback', branch: Branch): Promise<boolean> =>
     database
       .borrow((connection) => database.query(connection, `${verb} prepared '${nameOf(branch)}'`), {
@@ -90,8 +95,8 @@ async function fence<Connection>(
 }
 
 /**
- * Limits a participant's prepares to its share of the pool. The transaction that holds their rows then finds
- * a connection for its next prepare, and for its commit. A prepare waits for rows until its signal fires.
+ * Limits a participant's prepares to its share of the pool, so that the transaction that holds their rows still finds
+ * a connection for its next prepare and its commit. A prepare retries after lock timeouts until its signal fires.
  */
 function takingTurns(pool: { readonly options?: { readonly max?: number } }) {
   const number = (participantsByPool.get(pool) ?? 0) + 1
@@ -106,7 +111,7 @@ function takingTurns(pool: { readonly options?: { readonly max?: number } }) {
           Math.max(1, share),
         )
       } catch (error) {
-        // "for update nowait" has the same SQLSTATE, but is the user's vote.
+        // "for update nowait" fails with the same SQLSTATE, but that is the user's vote against the commit.
         const isTimeout =
           sqlFailureOf(error).state === lockNotAvailable &&
           (error as { routine?: string }).routine === 'ProcessInterrupts'
@@ -116,7 +121,7 @@ function takingTurns(pool: { readonly options?: { readonly max?: number } }) {
   }
 }
 
-/** Returns a name for the database that is the same in every process. */
+/** Checks that the server allows prepared transactions. Returns a name for the database that all processes share. */
 async function checkServer<Connection>(table: SqlTable<Connection>): Promise<string | undefined> {
   const { dialect } = table.database
   if (dialect !== 'postgres')
@@ -134,7 +139,7 @@ async function checkServer<Connection>(table: SqlTable<Connection>): Promise<str
   return rows[0]?.place
 }
 
-/** These statements take no parameters, so the id must be harmless. */
+/** The prepared transaction's name. Its statements take no parameters, so the id must be safe inside SQL. */
 function nameOf({ id }: Branch): string {
   if (!/^[\w.-]{1,100}$/.test(id))
     throw invalidArgument('branch.id', id, "up to 100 letters, digits, '_', '.' or '-'")

@@ -91,15 +91,16 @@ export interface RelayParts<Connection> {
   readonly sink: OutboxSink
 }
 
-/** The time in which one process has the role of the relay. */
+/** One period in which this process is the outbox's active relay. */
 interface Term {
   readonly ended: AbortSignal
-  /** Asks the clock, because after a pause `ended` has not fired yet. */
+  /** Reads the clock, because after a pause of the process `ended` may not have fired yet. */
   isHeld(): boolean
-  /** The keys that were begun, by their lanes. Each stays until it has ended and its sent rows are deleted. */
+  /** The lanes being sent, by name. Each stays here until it has finished and its sent rows are deleted. */
   readonly lanes: Map<string, Lane>
 }
 
+/** The messages of one key in one batch, which are sent in order. */
 interface Lane {
   /** Rows that were sent, and are yet to be deleted. */
   readonly sent: OutboxRow[]
@@ -108,7 +109,7 @@ interface Lane {
   failure?: unknown
 }
 
-/** Sends rows and then deletes them. It keeps no position in the table, so a transaction that commits late is not passed over. */
+/** Sends an outbox's rows, then deletes them. It keeps no cursor, so it cannot miss a transaction that commits late. */
 export class Relay<Connection> {
   readonly #store: Store
   readonly #table: SqlTable<Connection>
@@ -118,7 +119,7 @@ export class Relay<Connection> {
   readonly #retry: RetryPolicy
   readonly #everyMs: number
   readonly #timeoutMs: number | undefined
-  /** Consecutive batches of which nothing could be sent. */
+  /** The number of consecutive batches in which nothing could be sent. */
   #failedBatches = 0
 
   /** Throws `invalid-argument`. */
@@ -140,18 +141,18 @@ export class Relay<Connection> {
     this.#timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
   }
 
-  /** An active relay of this table sends a due row well within this time. */
+  /** An active relay of this table would send a due row well within this time. */
   get turnMs(): number {
     return this.#everyMs + 5_000
   }
 
-  /** Names the row that is to be sent next. */
+  /** The sequence number of the row that is to be sent next. */
   async firstDue(): Promise<string | undefined> {
     return (await this.#dueRows([], 1))[0]?.seq.toString()
   }
 
-  /** Rejects when the database fails, so that another instance may take the role. */
-  async run(ended: AbortSignal, isHeld: () => boolean, isAsked = () => false): Promise<void> {
+  /** Relays until the term ends. Rejects if the database fails, so that another instance may take over. */
+  async run(ended: AbortSignal, isHeld: () => boolean, mustYield = () => false): Promise<void> {
     const table = this.#table
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
@@ -159,10 +160,10 @@ export class Relay<Connection> {
     try {
       await this.#owners.register(ended)
       await catchUpSequence(table)
-      while (!ended.aborted && isHeld() && !(isAsked() && term.lanes.size === 0)) {
+      while (!ended.aborted && isHeld() && !(mustYield() && term.lanes.size === 0)) {
         const rows = await this.#dueRows([...term.lanes.keys()])
-        const lanes = [...grouped(rows, ({ lane }) => lane)].map(([name, own]) =>
-          this.#begin(term, name, own),
+        const lanes = [...grouped(rows, ({ lane }) => lane)].map(([name, laneRows]) =>
+          this.#sendLane(term, name, laneRows),
         )
         if (lanes.length > 0) await settledWithin(table.world, Promise.all(lanes), slowMs)
         const sent = await this.#deleteSent(term)
@@ -179,7 +180,10 @@ export class Relay<Connection> {
     }
   }
 
-  /** Each busy lane has a send in flight, and these count towards the batch. */
+  /**
+   * Reads the next rows of the lanes that are neither busy nor postponed. Each busy lane counts as one row of the
+   * batch.
+   */
   async #dueRows(busy: readonly string[], limit = maxBatch - busy.length): Promise<readonly OutboxRow[]> {
     if (limit <= 0) return []
     const { isOwn } = this.#owners
@@ -188,15 +192,15 @@ export class Relay<Connection> {
     return (await this.#table.alone<OutboxRow>(due, this.#table.inMs(0), ...busy)).rows
   }
 
-  /** Never rejects. */
-  async #begin(term: Term, name: string, rows: readonly OutboxRow[]): Promise<void> {
+  /** Sends the rows of one lane. Never rejects. */
+  async #sendLane(term: Term, name: string, rows: readonly OutboxRow[]): Promise<void> {
     const lane: Lane = { sent: [], isOver: false }
     term.lanes.set(name, lane)
     await this.#sendInOrder(rows, lane, term).catch((error: unknown) => (lane.failure = error))
     lane.isOver = true
   }
 
-  /** Returns the number of rows. */
+  /** Deletes the rows that were sent, and returns their number. */
   async #deleteSent({ lanes }: Term): Promise<number> {
     const all = [...lanes.values()]
     for (const [name, { isOver }] of lanes) if (isOver) lanes.delete(name)
@@ -216,20 +220,20 @@ export class Relay<Connection> {
         if (refused !== undefined) throw refused
         sent.push(row)
       } catch (error) {
-        if (!term.ended.aborted && term.isHeld()) await this.#putOff(row, error)
+        if (!term.ended.aborted && term.isHeld()) await this.#recordFailure(row, error)
         return
       }
     }
   }
 
-  /** Without a `timeout` it waits for any time: a send that is given up may still arrive after a newer one. */
+  /** Without a `timeout` this waits indefinitely, since an abandoned send could still arrive after a newer one. */
   async #send(row: OutboxRow, ended: AbortSignal): Promise<unknown> {
     const { world } = this.#table
     const message = parseExactJson(row.message) as OutboxMessage
     const send = (signal: AbortSignal): unknown => this.#sink.send(message, { signal })
     if (this.#timeoutMs !== undefined) return await withinTime(world, this.#timeoutMs, ended, send)
     const { name } = this.#owners
-    const unname = nameWhenSlow({ store: this.#store, world }, () => ({
+    const stopReporting = nameWhenSlow({ store: this.#store, world }, () => ({
       subject: `outbox ${name}`,
       message: `the relay of the outbox '${name}' is still sending the message ${message.id}, and later messages of its key wait`,
       advice: "check the receiver, and restart the relay's process or give relay() a timeout",
@@ -238,11 +242,11 @@ export class Relay<Connection> {
     try {
       return await untilAborted(Promise.resolve(send(ended)), ended)
     } finally {
-      unname()
+      stopReporting()
     }
   }
 
-  async #putOff(row: OutboxRow, error: unknown): Promise<void> {
+  async #recordFailure(row: OutboxRow, error: unknown): Promise<void> {
     const table = this.#table
     const { random } = table.world
     const { isOutage } = judgeFailure(error)

@@ -14,13 +14,16 @@ interface Row {
   readonly entry: string | null
 }
 
-/** A fence row in the party's own transaction. */
+/**
+ * The ledger of a participant on a SQL database. Each branch has a row, which changes in the participant's
+ * transaction.
+ */
 export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Connection> {
   const select = 'select entry from TABLE where id = ?'
   const locking = table.database.dialect === 'sqlite' ? select : `${select} for update`
   const update = 'update TABLE set entry = ?, due_ms = ? where id = ?'
   const lock = (id: string) => async (connection: Connection) => {
-    // A row that does not exist cannot be locked.
+    // The row is inserted first, since a row that does not exist cannot be locked.
     if (await table.addNew(connection, { id, due_ms: neverMs })) return undefined
     return (await table.query<Row>(connection, locking, id)).rows.flatMap(entryIn)[0]
   }

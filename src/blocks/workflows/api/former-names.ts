@@ -4,7 +4,17 @@ import { pathOf } from '../model/run-record.ts'
 import type { HandleParts, Workflow } from './workflow.ts'
 
 /** The methods that take no id, or concern every name. */
-type Others = 'name' | 'run' | 'repeat' | 'stopRepeating' | 'repeats' | 'onEnd' | 'close' | symbol
+type Others =
+  | 'name'
+  | 'run'
+  | 'repeat'
+  | 'stopRepeating'
+  | 'repeats'
+  | 'onEnd'
+  | 'close'
+  | 'workPort'
+  | 'workflowForm'
+  | symbol
 type Method = (...given: unknown[]) => unknown
 
 /** How each method gets its id. */

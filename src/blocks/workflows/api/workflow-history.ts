@@ -3,7 +3,9 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { jsonText } from '../model/json-text.ts'
 import {
   type Attempts,
+  periodStartOf,
   placeOf,
+  runNumberOf,
   type RunRecord,
   stepNonceOf,
   type StepRecord,
@@ -11,6 +13,7 @@ import {
 } from '../model/run-record.ts'
 import { valueIn } from '../model/values.ts'
 import { type WorkflowStatus, statusOf, type StepStatus } from '../model/workflow-status.ts'
+import { fromFlatRun } from '../model/flat-run.ts'
 
 /** The mark of a date, a buffer or a collection. */
 const typeMark = /(?:Z|Buffer)" ?\t|\[\t/
@@ -79,32 +82,33 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
 
 export function historyOf(path: string, record: RunRecord): WorkflowHistory {
   const status = statusOf(path, record)
-  const { parent, run, patches = [], checkedFrom = record.steps.length } = record
+  const { parent } = record.origin
+  const { patches = [], checkedFrom = record.steps.length } = record.replay
   const guards = patches.flatMap(([name, , calls]) => (calls === undefined ? [] : [[name, calls] as const]))
   const { marks: _, ...quirks } = record.quirks ?? {}
   const drawing = record.steps.filter(({ draws, drawn }) => draws ?? drawn)
   return {
     ...status,
-    input: valueIn(record.input),
-    result: valueIn(record.result),
-    published: valueIn(record.shared),
-    stack: record.bug?.stack ?? record.stack,
+    input: valueIn(record.input.text),
+    result: valueIn(record.status.result),
+    published: valueIn(record.output.state),
+    stack: record.status.bug?.stack ?? record.status.stack,
     parent: parent && placeOf(parent.path),
-    startedBy: parent ? { kind: 'workflow', ...placeOf(parent.path) } : record.startedBy,
-    resumes: record.resumed?.times,
-    run: run?.number ?? 1,
+    startedBy: parent ? { kind: 'workflow', ...placeOf(parent.path) } : record.origin.startedBy,
+    resumes: record.repair.resumed?.times,
+    run: runNumberOf(record),
     patches: patches.map(([name]) => name),
     steps: record.steps.map((step, i) => stepHistory(step, status.steps[i] as StepStatus)),
     replay: {
-      seed: record.seed ?? stepNonceOf(record),
-      startMs: run?.atMs ?? record.atMs,
+      seed: record.identity.seed ?? stepNonceOf(record),
+      startMs: periodStartOf(record),
       checkedFrom,
-      isFinal: record.isFinal === true || record.finalAt !== undefined,
+      isFinal: record.status.isFinal === true || record.replay.finalAt !== undefined,
       draws: Object.fromEntries(drawing.map(({ index, draws, drawn }) => [index, { draws, drawn }])),
       ...datedValues(record),
       ...(guards.length > 0 && { guards: Object.fromEntries(guards) }),
-      ...(record.isInputUnchecked && { isInputUnchecked: true }),
-      ...(record.isInputRaw && { isInputRaw: true }),
+      ...(record.input.isUnchecked && { isInputUnchecked: true }),
+      ...(record.input.isRaw && { isInputRaw: true }),
       ...(record.quirks && { quirks }),
     },
   }
@@ -112,7 +116,10 @@ export function historyOf(path: string, record: RunRecord): WorkflowHistory {
 
 function datedValues({ input, steps }: RunRecord): Pick<WorkflowHistory['replay'], 'dated'> {
   const dated: Record<string, string> = {}
-  for (const [place, text] of [['input', input] as const, ...steps.map(({ result }) => result).entries()])
+  for (const [place, text] of [
+    ['input', input.text] as const,
+    ...steps.map(({ result }) => result).entries(),
+  ])
     if (text !== undefined && typeMark.test(text)) dated[place] = text
   return Object.keys(dated).length === 0 ? {} : { dated }
 }
@@ -137,7 +144,7 @@ export function recordOf(history: SavedHistory): RunRecord {
     }
     return { name, kind, index, atMs, endMs, order, attempts, failures: 0, ...ending, ...draws?.[index] }
   })
-  return {
+  return fromFlatRun({
     kind: 'saga',
     state: 'running',
     nonce: seed,
@@ -152,7 +159,7 @@ export function recordOf(history: SavedHistory): RunRecord {
     input: dated?.['input'] ?? jsonText('input', history.input, Infinity),
     shared: exactJson(history.published) || undefined,
     patches: history.patches.map((name) => [name, 0, Object.hasOwn(guards, name) ? guards[name] : 0]),
-  }
+  })
 }
 
 function stepHistory(step: StepRecord, status: StepStatus): StepHistory {

@@ -127,12 +127,13 @@ function checkedQuery(query: WorkflowQuery, world: World): RunQuery {
   const endedMs = endedWithin === undefined ? -Infinity : nowMs - durationArgument('endedWithin', endedWithin)
   const part = shortText('error', query.error, 300) ?? ''
   const matches = (record: RunRecord): boolean => {
-    if (key !== undefined && record.turn?.key !== key) return false
-    if (parent !== undefined && record.parent?.path !== parent) return false
+    if (key !== undefined && record.dispatch.turn?.key !== key) return false
+    if (parent !== undefined && record.origin.parent?.path !== parent) return false
     if (tags?.some((tag) => record.tags?.includes(tag) !== true)) return false
-    if ((record.endMs ?? -Infinity) < endedMs) return false
-    if (!(parkedReason(record) ?? record.error ?? record.bug?.text ?? '').includes(part)) return false
-    if (record.atMs > toMs || record.atMs < fromMs) return false
+    if ((record.status.endMs ?? -Infinity) < endedMs) return false
+    if (!(parkedReason(record) ?? record.status.error ?? record.status.bug?.text ?? '').includes(part))
+      return false
+    if (record.timing.startMs > toMs || record.timing.startMs < fromMs) return false
     return isExact ? runStateOf(record) === state : index === undefined || isInState(record, index)
   }
   return { name, state: index, key, tags, parent, started: { fromMs, toMs }, order, matches, limit, cursor }

@@ -1,5 +1,5 @@
 import { checkedName, shortText } from '../../../core/block/names.ts'
-import { type Ending, type EndingHook, ownershipIn, workPorts } from '../../../core/block/owned-work.ts'
+import { type Ending, type EndingHook, ownershipIn, type WorkPort } from '../../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../../core/block/pending-starts.ts'
 import type { EraseStream, FollowsRun, RunOutput } from '../../../core/block/run-output.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
@@ -33,7 +33,7 @@ import {
   unknownRun,
 } from '../model/run-record.ts'
 import { maxValueBytes, valueIn } from '../model/values.ts'
-import { firstWake, generatedId, newRecord, type WorkflowForm, workflowForms } from '../commits/run-start.ts'
+import { firstWake, generatedId, newRecord, type WorkflowForm } from '../commits/run-start.ts'
 import { type WorkflowStatus, statusOf } from '../model/workflow-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.ts'
 import { SqlSteps } from '../sql/sql-steps.ts'
@@ -60,6 +60,7 @@ import { type RepeatedStart, type Schedules, stagedJobOf } from '../storage/run-
 import type { RunHead } from '../storage/run-store.ts'
 import type { JobStaging } from '../storage/job-staging.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
+import { toFlatRun } from '../model/flat-run.ts'
 
 /** The schedule of `Workflow.repeat`, and the options of each run. Set either `cron` or `every`. */
 export interface RepeatedStartOptions
@@ -126,6 +127,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   readonly #endings: Endings
   readonly #stops: readonly (() => Promise<void>)[]
   #closed: Promise<unknown> | undefined
+  #beforeErase: ((id: string) => Promise<void>) | undefined
 
   constructor(
     parts: HandleParts,
@@ -137,7 +139,6 @@ export class Workflow<Input = unknown, Result = unknown> {
     this.#parts = parts
     this.#form = form
     this.#stops = stops
-    workflowForms.set(this, form)
     this.#endings = new Endings({
       store: parts.store,
       world: parts.world,
@@ -151,7 +152,7 @@ export class Workflow<Input = unknown, Result = unknown> {
         const head = await parts.runs.head(pathOf(name, id))
         const outcome =
           head && hasEnded(head.record) ? runOutcome(head.record, await parts.runs.result(head)) : undefined
-        return head && { owner: head.record.owner, outcome }
+        return head && { owner: head.record.origin.owner, outcome }
       },
       endOutput: (id) => endOutput(parts, form.output, pathOf(name, id)),
       erase: async (id) => {
@@ -159,7 +160,21 @@ export class Workflow<Input = unknown, Result = unknown> {
         await this.erase(id)
       },
     })
-    workPorts.set(this, this.#endings)
+  }
+
+  /** @internal Lets a binding erase its own data about a run. `erase` awaits the hook before anything else. */
+  static beforeErase(workflow: Workflow<never>, hook: (id: string) => Promise<void>): void {
+    workflow.#beforeErase = hook
+  }
+
+  /** @internal */
+  get workflowForm(): WorkflowForm {
+    return this.#form
+  }
+
+  /** @internal The interface through which an actor controls the work that it starts here. */
+  get workPort(): WorkPort {
+    return this.#endings
   }
 
   /**
@@ -201,12 +216,15 @@ export class Workflow<Input = unknown, Result = unknown> {
     if (signal?.aborted === true) throw abortedError(signal)
     const { world } = this.#parts
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
-    const record = { ...newRecord(world, this.#form, checked, options), ...ownershipIn(world, options) }
+    const record = {
+      ...newRecord(world, this.#form, checked, options),
+      origin: ownershipIn(world, options) ?? {},
+    }
     const { id = generatedId(record) } = options
     const path = this.#pathOf(id)
     if (transaction === undefined) return { id, ...(await this.#start(path, record, options)) }
     const staging = await this.#staging('start')
-    const job = { path, id: stagedJobOf(path), priority: record.priority }
+    const job = { path, id: stagedJobOf(path), priority: record.dispatch.priority }
     await staging.add(transaction, { path, record }, [job], { signal })
     return { id }
   }
@@ -266,7 +284,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const owned = ownershipIn(world, options)
     // Each run derives a seed of its own.
-    const each = { ...newRecord(world, this.#form, checked, options), ...owned, seed: undefined }
+    const each = { ...toFlatRun(newRecord(world, this.#form, checked, options)), ...owned, seed: undefined }
     // Idempotency keys derive from it. So an occurrence that a restore brings back keeps its keys, across deploys too.
     const stored = await repeatData<RepeatedStart>(store, new QueueKeys(this.#form.queue), id, { signal })
     each.nonce = stored?.each.nonce ?? each.nonce
@@ -298,11 +316,11 @@ export class Workflow<Input = unknown, Result = unknown> {
     traceWorkflow(path)
     const head = await this.#withRun(id, { signal }, () => this.#parts.ended(path, signal))
     const { record } = head
-    if (record.state === 'completed')
+    if (record.status.state === 'completed')
       return valueIn(await this.#parts.runs.result(head, { signal })) as Result
-    throw new AlthingError('failed', `${this.name} ${id} ${endText(record)}`, {
-      cause: record.cause && revivedError(record.cause),
-      details: { id, reason: record.error },
+    throw new AlthingError('failed', `${this.name} ${id} ${endText(record.status)}`, {
+      cause: record.status.cause && revivedError(record.status.cause),
+      details: { id, reason: record.status.error },
     })
   }
 
@@ -343,7 +361,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
     options = callOptions(options)
     const { record } = await this.#withRun(id, options, (path) => this.#parts.runs.head(path, options))
-    return valueIn(record.shared) as State | undefined
+    return valueIn(record.output.state) as State | undefined
   }
 
   /**
@@ -584,6 +602,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     id: string,
     options: CallOptions & { readonly databases?: readonly SqlDatabase<unknown>[] } = {},
   ): Promise<boolean> {
+    if (this.#beforeErase !== undefined) await this.#beforeErase(id)
     options = callOptions(options, ['databases', 'signal', 'timeoutMs'])
     const { runs, world, eraseStream } = this.#parts
     const { databases, ...call } = options

@@ -11,19 +11,20 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 
+/** What `workflows check` learns by loading the user's application module. */
 export interface Application {
   readonly definitions: Map<string, DryReplay>
-  /** What it passed to its first `open`, if that was a URL. */
+  /** The URL that the application passed to its first `open`, if any. */
   url?: string | undefined
   /** False if the module still awaits something. */
   isLoaded: boolean
 }
 
-/** How long after its last definition an application counts as started: once its module has loaded, and while that waits. */
+/** The application counts as started this long after its last definition. That takes longer if its module awaits. */
 const quietMs = { loaded: 300, waiting: 3_000 }
 const loadMs = 60_000
 
-/** Runs the module in this process, which must exit afterwards. Its clients never reach a store. */
+/** Runs the module in this process, which must exit afterwards. The module's Althing clients never reach a store. */
 export async function loadDefinitions(world: World, module: string): Promise<Application> {
   const file = resolve(module)
   if (!existsSync(file)) throw invalidArgument('module', module, 'a file that defines your workflows')
@@ -31,21 +32,21 @@ export async function loadDefinitions(world: World, module: string): Promise<App
   const application: Application = { definitions: new Map(), isLoaded: false }
   const now = (): number => world.clock.monotonicMs()
   const startMs = now()
-  let heardMs: number | undefined
+  let lastCallMs: number | undefined
   Reflect.set(globalThis, dryStartKey, {
     opened(url) {
-      if (heardMs === undefined) application.url = url
-      heardMs = now()
+      if (lastCallMs === undefined) application.url = url
+      lastCallMs = now()
     },
     defined(name, replay) {
       application.definitions.set(name, replay)
-      heardMs = now()
+      lastCallMs = now()
     },
   } satisfies DryStart)
-  // Its server must not take the port of the running release, nor its output mix with the report.
+  // The application must not take the port of the running release, or mix its output into the report.
   process.env['PORT'] = '0'
   globalThis.console = new Console(process.stderr)
-  // Its calls with a time limit fail.
+  // The application's store calls get no answer, so those with a timeout reject.
   process.on('unhandledRejection', () => {})
   let failure: { readonly error: unknown } | undefined
   import(pathToFileURL(file).href).then(
@@ -57,17 +58,17 @@ export async function loadDefinitions(world: World, module: string): Promise<App
     if (failure) throw refusal('failed', `could not load ${module}: ${errorText(failure.error)}`)
     const isDone = application.isLoaded && application.definitions.size > 0
     const endMs =
-      heardMs === undefined && !application.isLoaded
+      lastCallMs === undefined && !application.isLoaded
         ? startMs + loadMs
-        : (heardMs ?? startMs) + (isDone ? quietMs.loaded : quietMs.waiting)
+        : (lastCallMs ?? startMs) + (isDone ? quietMs.loaded : quietMs.waiting)
     if (now() >= endMs) break
   }
-  // Its shutdown would wait for the store.
+  // The application's shutdown handlers would wait for the store.
   for (const signal of ['SIGINT', 'SIGTERM']) process.removeAllListeners(signal)
   return application
 }
 
-/** An outdated Althing might connect to its store, and take work. */
+/** Refuses an application with an outdated Althing, which might connect to its store and take work. */
 function assertDryStarts(file: string): void {
   let used: string
   try {

@@ -22,7 +22,7 @@ const shownIds = 10
 const waitingHint =
   'The module still awaits something, perhaps the store, which does not answer it. Define the workflows before that.'
 
-/** `althing workflows check`, and the dry runs of `skip`, which have a route of their own. */
+/** Adds `althing workflows check`, and the `--dry-run` option of `skip`, which calls a separate operation. */
 export function registerWorkflowCommands(parent: Command): void {
   addCommand(parent, 'check', {
     about: 'replay every open run against your code before a deploy; exit 1 if any would be parked or fail',
@@ -66,14 +66,14 @@ async function check(
     async ({ raw: store, world }, opened) => {
       place = withoutCredentials(opened)
       const service = new OperatorService({ store, world, accept: guarantees })
-      const all = new RunCheck(service[engine].parts, definitions)
-      const tell = (): string =>
-        `Replayed ${counted(all.checked, 'open run')}, of which ${all.failed} do not fit`
-      const checking = withLongProgress(world.timers, target.json !== true, tell, async () => {
-        for (const name of names ?? [undefined]) await all.check(name)
+      const runCheck = new RunCheck(service[engine].parts, definitions)
+      const progressText = (): string =>
+        `Replayed ${counted(runCheck.checked, 'open run')}, of which ${runCheck.failed} do not fit`
+      const checking = withLongProgress(world.timers, target.json !== true, progressText, async () => {
+        for (const name of names ?? [undefined]) await runCheck.check(name)
       })
       await endingWith(checking, () => service.close())
-      return all
+      return runCheck
     },
     { [dryStartKey]: true } as object,
   )

@@ -2,18 +2,20 @@ import { jobOfSignal } from '../storage/run-jobs.ts'
 import type { RunCommit } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
 import { placeOf, queueOf, type RunEnd, type RunRecord, wasRerun } from '../model/run-record.ts'
+import type { RunStatus } from '../model/run-status.ts'
 
 /** Whether a parent still waits for this run. */
-export async function hasOpenParent({ runs }: RunParts, { parent }: RunRecord): Promise<boolean> {
+export async function hasOpenParent({ runs }: RunParts, { origin: { parent } }: RunRecord): Promise<boolean> {
   return parent !== undefined && (await runs.open(parent.path)) !== undefined
 }
 
 /** The part of a child's last commit that tells its parent. It is refused if the parent has ended. */
-export function toParent({ jobs }: RunParts, record: RunRecord, end: RunEnd): RunCommit {
-  const { parent, cause, priority } = record
+export function toParent({ jobs }: RunParts, record: RunRecord, { status }: RunEnd): RunCommit {
+  const { parent } = record.origin
   if (parent === undefined) return {}
   const { path, mail: id } = parent
-  const signal = end.state === 'completed' ? { value: end.result } : { error: endText(end), cause }
+  const signal =
+    status.state === 'completed' ? { value: status.result } : { error: endText(status), cause: status.cause }
   return {
     expect: [{ is: 'open', path }],
     changes: [{ do: 'send', path, id, signal }],
@@ -23,12 +25,12 @@ export function toParent({ jobs }: RunParts, record: RunRecord, end: RunEnd): Ru
       path,
       id: wasRerun(record) ? jobs.newId() : jobOfSignal(id),
       // A child has its parent's.
-      priority,
+      priority: record.dispatch.priority,
     },
   }
 }
 
-export function endText({ state, error }: Pick<RunRecord, 'state' | 'error'>): string {
+export function endText({ state, error }: RunStatus): string {
   return `was ${state === 'terminated' ? 'terminated' : 'rolled back'}: ${error}`
 }
 

@@ -22,11 +22,13 @@ export async function amendEnded(
 export async function listUnstored(parts: RunParts, { path, record: own }: RunHead): Promise<void> {
   const unresolved = alarmingOf(own, 'terminated')
   if (unresolved.length === 0) return
-  const fields = { unresolved, hasUnresolved: true, outputName: own.outputName }
+  const fields = { effects: { unresolved }, output: { streamName: own.output.streamName } }
   const lacksThem = (stored: RunRecord): boolean =>
-    stored.state === 'terminated' && stored.steps.length === 0 && stepNonceOf(stored) === stepNonceOf(own)
+    stored.status.state === 'terminated' &&
+    stored.steps.length === 0 &&
+    stepNonceOf(stored) === stepNonceOf(own)
   const isListed = await amendEnded(parts, path, (stored) =>
-    lacksThem(stored) && stored.unresolved === undefined ? fields : undefined,
+    lacksThem(stored) && stored.effects.unresolved === undefined ? fields : undefined,
   )
   if (isListed) warnOfUnresolved(parts.world, path, unresolved)
 }

@@ -7,10 +7,11 @@ import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions, Fence } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { retentionAfter } from '../model/retention.ts'
-import { derivedIdentity, type RunRecord, runNumberOf, stepNonceOf } from '../model/run-record.ts'
+import { derivedIdentity, runNumberOf, type RunRecord, stepNonceOf, updated } from '../model/run-record.ts'
 import { isLarge } from '../model/values.ts'
 import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import { successorOf } from './run-start.ts'
+import { type FlatRun, fromFlatRun, toFlatRun } from '../model/flat-run.ts'
 
 /** At most 288 KiB once it is encoded. */
 const partChars = 96 * 1024
@@ -20,14 +21,15 @@ const idOf = (path: string, run: number, part: number): string => `period-${dige
 
 /** The run that follows a `continueAsNew`. */
 export function nextPeriodOf(world: World, record: RunRecord, input: string): RunRecord {
-  const run = { number: runNumberOf(record) + 1, atMs: world.clock.wallMs() }
-  const next = { ...successorOf(world, record), input, run, ...retentionAfter(record) }
+  const period = { number: runNumberOf(record) + 1, atMs: world.clock.wallMs() }
+  const next = successorOf(world, record)
   // A restored run derives the same keys again. The seed also outlasts a resume or restart.
-  const seed = record.seed ?? stepNonceOf(record)
-  const nonce = digestOf([seed.split('-')[0], run.number]).slice(0, next.nonce.length)
-  const own = derivedIdentity(nonce, seed)
+  const seed = record.identity.seed ?? stepNonceOf(record)
+  const nonce = digestOf([seed.split('-')[0], period.number]).slice(0, next.identity.nonce.length)
+  const derived = derivedIdentity(nonce, seed)
   // The keys store a large input under a nonce of their own.
-  return isLarge(input) ? { ...next, seed: own.seed, keyNonce: nonce } : { ...next, ...own }
+  const identity = isLarge(input) ? { period, seed: derived.seed, keyNonce: nonce } : { period, ...derived }
+  return updated(next, { identity, input: { text: input }, retention: retentionAfter(record) })
 }
 
 /**
@@ -40,8 +42,8 @@ export async function keepPeriod(
   fence?: Fence,
   options?: CallOptions,
 ): Promise<RunChange[]> {
-  const text = JSON.stringify(record)
-  const untilMs = (record.endMs ?? 0) + record.keepMs
+  const text = JSON.stringify(toFlatRun(record))
+  const untilMs = (record.status.endMs ?? 0) + record.retention.keepMs
   const count = Math.ceil(text.length / partChars)
   const changeOf = (part: number): RunChange => {
     const value = (part === 0 ? `${count} ` : '') + text.slice(part * partChars, (part + 1) * partChars)
@@ -66,14 +68,14 @@ export async function startAfter(
 ): Promise<RunCommit> {
   const { path } = ended
   const whole = await runs.load(ended, options)
-  const run = { number: runNumberOf(ended.record) + 1, atMs: record.atMs }
+  const period = { number: runNumberOf(ended.record) + 1, atMs: record.timing.startMs }
   return {
     expect: [
       { is: 'not-open', path },
       { is: 'unchanged', run: ended },
     ],
     changes: [
-      { do: 'start', path, record: { ...record, run }, replacesEnded: true },
+      { do: 'start', path, record: updated(record, { identity: { period } }), replacesEnded: true },
       ...(whole === undefined ? [] : await keepPeriod(runs, whole, undefined, options)),
     ],
   }
@@ -89,7 +91,7 @@ export async function readPeriod(runs: RunStore, path: string, run: number): Pro
     if (value === undefined) return undefined
     text += value
   }
-  return JSON.parse(text) as RunRecord
+  return fromFlatRun(JSON.parse(text) as FlatRun)
 }
 
 /** The numbers of the kept runs. Those of an earlier life of the id may lie beyond `current`. */

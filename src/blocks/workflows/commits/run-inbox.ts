@@ -69,7 +69,7 @@ export class RunInbox {
   /** The id of a signal from `InboxReader.named` is empty. */
   *[Symbol.iterator](): Generator<InboxEntry> {
     for (const [signal, value] of this.#reader?.named ?? [])
-      if (this.#journal?.record.takenSignals?.includes(signal) !== true) yield ['', { signal, value }]
+      if (this.#journal?.record.signals.taken?.includes(signal) !== true) yield ['', { signal, value }]
     yield* this.#signals
   }
 
@@ -79,9 +79,9 @@ export class RunInbox {
   }
 
   take(id: string, signal: StoredSignal): void {
-    const { takenSignals = [] } = this.#journal?.record ?? {}
+    const taken = this.#journal?.record.signals.taken ?? []
     if (id === '')
-      return this.#journal?.lifecycle.note({ takenSignals: [...takenSignals, signal.signal ?? ''] })
+      return this.#journal?.lifecycle.note({ signals: { taken: [...taken, signal.signal ?? ''] } })
     this.#signals.delete(id)
     this.#takenIds.add(id)
     this.taken.push({ do: 'take', path: this.#path, id, signal })

@@ -12,7 +12,7 @@ import { digestOf } from '../../../core/block/digest.ts'
 import type { Wake } from '../storage/run-jobs.ts'
 import { onlyOnce, type RunCommit } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
-import { isWorkflow, queuedJob, type RunRecord } from '../model/run-record.ts'
+import { isWorkflow, queuedJob, type RunRecord, type RunUpdate, updated } from '../model/run-record.ts'
 import { commitKeepMs, usualKeepMs } from '../model/retention.ts'
 import { checkedTags } from '../model/run-tags.ts'
 import { storedInput } from '../model/stored-input.ts'
@@ -35,8 +35,10 @@ export interface WorkflowForm {
   check?(input: unknown): void
 }
 
-/** Of each handle. A parent starts its child by it. */
-export const workflowForms = new WeakMap<object, WorkflowForm>()
+/** The form of a `Workflow` handle, from which a parent starts it as a child. `undefined` for any other value. */
+export function formOf(handle: unknown): WorkflowForm | undefined {
+  return (handle as { readonly workflowForm?: WorkflowForm } | undefined)?.workflowForm
+}
 
 /** Throws `invalid-argument` or `too-large`. */
 export function newRecord(
@@ -46,34 +48,36 @@ export function newRecord(
   options: Omit<StartOptions, 'id' | 'onEnd' | 'signal'>,
   parent?: RunRecord,
 ): RunRecord {
-  const { key, tags, timeout, keepFor = form.keepMs, priority = parent?.priority } = options
+  const { key, tags, timeout, keepFor = form.keepMs, priority = parent?.dispatch.priority } = options
   form.check?.(input)
   const atMs = world.clock.wallMs()
-  const usual = isWorkflow(form) ? usualKeepMs : commitKeepMs
+  const defaultKeepMs = parent?.retention.keepMs ?? (isWorkflow(form) ? usualKeepMs : commitKeepMs)
   const { notBeforeMs = atMs } = startTimeOf(options, atMs)
   const text = inputText('input', checkLoss('input', input), payloadBytesMax)
   const stored = form.schema && storedInput(form.schema, text)
   const isRaw = form.schema === undefined && form.isDefinition === false
   const secret = randomId(world, 16)
   const nonce = digestOf(secret).slice(0, secret.length)
+  const isUnchecked = (stored?.refusal ?? stored?.isUnjudged) !== undefined
+  const deadlineMs = timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1)
+  const keepMs = durationArgument('keepFor', keepFor === undefined ? defaultKeepMs : keepFor, 1_000)
+  const { job, turn } = newTurn(world, key) ?? {}
   const record: RunRecord = {
     kind: form.kind,
-    nonce,
-    ...(form.isDefinition !== undefined && { seed: `${nonce}-${secret}` }),
-    ...(isRaw && { isInputRaw: true }),
-    queue: form.queue,
-    hasOutput: form.output && true,
-    atMs,
-    input: text,
-    ...((stored?.refusal ?? stored?.isUnjudged) !== undefined && { isInputUnchecked: true }),
-    deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
-    keepMs: durationArgument('keepFor', keepFor === undefined ? (parent?.keepMs ?? usual) : keepFor, 1_000),
-    ...openRetention(form, options, parent),
-    state: 'running',
-    steps: [],
-    ...newTurn(world, key),
+    status: { state: 'running' },
+    identity: { nonce, seed: form.isDefinition === undefined ? undefined : `${nonce}-${secret}` },
+    origin: {},
+    input: { text, isRaw: isRaw || undefined, isUnchecked: isUnchecked || undefined },
+    timing: { startMs: atMs, deadlineMs },
+    retention: { keepMs, ...openRetention(form, options, parent) },
     tags: checkedTags(tags),
-    priority: checkedPriority(priority) || undefined,
+    dispatch: { queue: form.queue, job, turn, priority: checkedPriority(priority) || undefined },
+    replay: {},
+    repair: {},
+    signals: {},
+    output: { hasStream: form.output && true },
+    effects: {},
+    steps: [],
   }
   return notBeforeMs > atMs ? delayedUntil(world, record, notBeforeMs) : record
 }
@@ -83,38 +87,46 @@ function openRetention(
   { keepMs, isDefinition }: WorkflowForm,
   { keepFor }: Pick<StartOptions, 'keepFor'>,
   parent: RunRecord | undefined,
-): Partial<RunRecord> {
+): RunUpdate['retention'] {
   if (keepFor !== undefined || (keepMs !== undefined && isDefinition !== true)) return {}
-  const inheritedKeepMs = parent && (parent.isKeepDefault === true ? 0 : parent.keepMs)
-  return { isKeepUnset: true, inheritedKeepMs, isKeepDefault: !(keepMs ?? inheritedKeepMs) || undefined }
+  const inheritedMs = parent && (parent.retention.isDefault === true ? 0 : parent.retention.keepMs)
+  return { isUnset: true, inheritedMs, isDefault: !(keepMs ?? inheritedMs) || undefined }
 }
 
-/** It gets its deadline and its turn once it is due. */
+/** Delays the run's start. The run gets its deadline and its turn once it is due. */
 export function delayedUntil(world: World, record: RunRecord, dueMs: number): RunRecord {
-  const { atMs, deadlineMs, timeoutMs = deadlineMs && deadlineMs - atMs } = record
-  return { ...record, ...timerFor(world, dueMs), dueMs, timeoutMs, deadlineMs: undefined, job: undefined }
+  return updated(record, {
+    timing: { dueMs, timeoutMs: timeoutOf(record), deadlineMs: undefined },
+    dispatch: { ...timerFor(world, dueMs), job: undefined },
+  })
 }
 
-export function timerFor(world: World, dueMs: number): Pick<RunRecord, 'timer' | 'timerMs'> {
+/** The `timeout` that the run was started with. */
+export function timeoutOf({ timing: { startMs, deadlineMs, timeoutMs } }: RunRecord): number | undefined {
+  return timeoutMs ?? (deadlineMs && deadlineMs - startMs)
+}
+
+export function timerFor(world: World, dueMs: number): RunUpdate['dispatch'] {
   return { timer: `due-${randomId(world, 16)}`, timerMs: dueMs }
 }
 
-/** A record that was made earlier, for a run that starts at this time. */
-export function startingAt(record: RunRecord, atMs: number): RunRecord {
-  return { ...record, atMs, deadlineMs: record.deadlineMs && record.deadlineMs - record.atMs + atMs }
+/** Moves the start of a record that was made earlier to this time, and its deadline with it. */
+export function startingAt(record: RunRecord, startMs: number): RunRecord {
+  const { deadlineMs, startMs: madeMs } = record.timing
+  return updated(record, { timing: { startMs, deadlineMs: deadlineMs && deadlineMs - madeMs + startMs } })
 }
 
 const timeDigits = 12
 
 /** Ids in time order share their index pages. Random ones touch a page each, which PostgreSQL logs whole after each checkpoint. */
 export function generatedId(record: RunRecord): string {
-  const { nonce, atMs } = record
+  const { nonce } = record.identity
   if (!isWorkflow(record)) return nonce
-  return Math.floor(atMs).toString(16).padStart(timeDigits, '0') + nonce.slice(timeDigits)
+  return Math.floor(record.timing.startMs).toString(16).padStart(timeDigits, '0') + nonce.slice(timeDigits)
 }
 
 /** The fields of a run that waits for its turn. Throws `invalid-argument`. */
-export function newTurn(world: World, key: string | undefined): Pick<RunRecord, 'turn' | 'job'> | undefined {
+export function newTurn(world: World, key: string | undefined): RunUpdate['dispatch'] {
   if (key === undefined) return undefined
   return { job: queuedJob, turn: { key: checkedName('key', key), job: `turn-${randomId(world, 16)}` } }
 }
@@ -125,7 +137,8 @@ export function firstWake(
   path: string,
   record: RunRecord,
 ): Wake {
-  const { queue, job, turn, priority, dueMs, timer } = record
+  const { queue, job, turn, priority, timer } = record.dispatch
+  const { dueMs } = record.timing
   const wake = { queue, path, priority, isNewWork: true }
   if (dueMs === undefined || timer === undefined)
     return { ...wake, id: jobs.newId(), turn: job === queuedJob ? turn : undefined }
@@ -134,19 +147,23 @@ export function firstWake(
 
 /** A run without steps that takes this one's place, after `continueAsNew` or a restart. */
 export function successorOf(world: World, record: RunRecord): RunRecord {
-  const { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared } = record
-  const kept = { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared }
-  const { turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs } = record
-  const { owner, startedBy, hasOutput, outputName } = record
+  const { kind, identity, origin, input, timing, retention, dispatch, output, tags } = record
   return {
-    ...kept,
-    ...{ owner, startedBy, hasOutput, outputName },
-    ...{ turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs },
-    isInputUnchecked: record.isInputUnchecked,
-    nonce: randomId(world, 16),
-    state: 'running',
-    checkedFrom: 0,
+    kind,
+    status: { state: 'running' },
+    identity: { nonce: randomId(world, 16), period: identity.period },
+    origin: { ...origin, isScheduled: undefined },
+    input: { text: input.text, isUnchecked: input.isUnchecked },
+    timing: { ...timing, dueMs: undefined },
+    retention,
+    dispatch: { queue: dispatch.queue, priority: dispatch.priority, turn: dispatch.turn },
+    replay: { checkedFrom: 0 },
+    repair: {},
+    signals: {},
+    output: { state: output.state, hasStream: output.hasStream, streamName: output.streamName },
+    effects: {},
     steps: [],
+    tags,
   }
 }
 
@@ -162,7 +179,8 @@ export function startOf({ world, jobs }: RunParts, path: string, record: RunReco
     changes: [{ do: 'start', path, record }],
     wake: firstWake({ jobs, world }, path, record),
   }
-  if (record.startedBy === undefined || record.owner === undefined) return start
+  const { startedBy, owner } = record.origin
+  if (startedBy === undefined || owner === undefined) return start
   // An actor may deliver its start again. A receipt keeps that from bringing back a run that has been erased.
-  return joined(start, onlyOnce(digestOf([path, record.owner.start]), world.clock.wallMs() + receiptMs))
+  return joined(start, onlyOnce(digestOf([path, owner.start]), world.clock.wallMs() + receiptMs))
 }

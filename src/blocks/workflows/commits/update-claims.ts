@@ -19,7 +19,7 @@ export interface QueuedUpdate {
 }
 
 function keptUntilMs({ run, entry }: QueuedUpdate, nowMs: number): number {
-  return Math.max(nowMs + run.record.keepMs, entry[1].untilMs ?? 0)
+  return Math.max(nowMs + run.record.retention.keepMs, entry[1].untilMs ?? 0)
 }
 
 /** Idempotent. */

@@ -18,8 +18,9 @@ export function traceSuspension({ steps }: RunRecord): void {
   operation?.set({ 'althing.workflow.waits_in': step.kind, 'althing.workflow.waits_for': step.name })
 }
 
-export function countWorkflow(path: string, { state, atMs, endMs = atMs, dueMs, run }: RunRecord): void {
-  // A delay is no part of its duration.
-  const fromMs = dueMs ?? (run?.number === 1 ? run.atMs : atMs)
+export function countWorkflow(path: string, { status, timing, identity: { period } }: RunRecord): void {
+  const { state, endMs = timing.startMs } = status
+  // A delay is no part of the run's duration.
+  const fromMs = timing.dueMs ?? (period?.number === 1 ? period.atMs : timing.startMs)
   countWork('workflow', placeOf(path).name, Math.max(0, endMs - fromMs), state !== 'completed')
 }

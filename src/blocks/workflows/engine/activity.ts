@@ -78,7 +78,7 @@ export class Activity {
         return await scheduler.halt()
       }
       await scheduler.track(this.#attempt())
-      if (record.parked !== undefined && isOpen()) await scheduler.halt()
+      if (record.status.parked !== undefined && isOpen()) await scheduler.halt()
     }
   }
 
@@ -99,7 +99,8 @@ export class Activity {
    */
   #mayDeferStoringStart(): boolean {
     const { isFresh, isRedelivered, lifecycle, record } = this.#deps.journal
-    const isRunAsStarted = isFresh && !isRedelivered && !lifecycle.hasNews && record.patches === undefined
+    const isRunAsStarted =
+      isFresh && !isRedelivered && !lifecycle.hasNews && record.replay.patches === undefined
     return isRunAsStarted && this.step.undo === undefined && this.options.isRepeatable === true
   }
 
@@ -147,7 +148,7 @@ export class Activity {
       const writes = { passenger: data, changes: this.options.changes?.() }
       const saved = await scheduler.track(journal.saveWith(writes, complete))
       if (saved instanceof Error) throw reject(limitError(saved))
-      if (saved || (!this.isCompensation && record.state !== 'running')) return
+      if (saved || (!this.isCompensation && record.status.state !== 'running')) return
       await pause(world, backoffMs(world.random, conflictBackoff, conflicts), scheduler.taskOver.signal)
       scheduler.throwIfTaskOver()
     }

@@ -13,7 +13,14 @@ import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
 import { textWithin } from '../model/bugs.ts'
 import { jsonText } from '../model/json-text.ts'
-import { deadlineOf, isCommit, isWorkflow, stepKeyOf, type StepRecord } from '../model/run-record.ts'
+import {
+  deadlineOf,
+  isCommit,
+  isWorkflow,
+  periodStartOf,
+  stepKeyOf,
+  type StepRecord,
+} from '../model/run-record.ts'
 import { maxValueBytes, payloadBytesMax, valueIn } from '../model/values.ts'
 import type { Activity } from './activity.ts'
 import { Attempt } from './attempt.ts'
@@ -110,7 +117,7 @@ export class AttemptRunner {
     const leftMs = deadlineMs - world.clock.wallMs()
     if (leftMs >= options.timeoutMs) return
     attempt.after('deadline', Math.max(0, leftMs), () => {
-      if (record.isFinal === true) return
+      if (record.status.isFinal === true) return
       const reason = new AlthingError('timeout', 'the workflow timed out', { retryable: false })
       this.#deps.task.enforceDeadline(deadlineMs)
       if (options.isRepeatable && !isCommit(record)) attempt.askToStop(reason)
@@ -137,8 +144,8 @@ export class AttemptRunner {
     const { journal, scheduler, children } = this.#deps
     const { record } = journal
     await scheduler.save()
-    if (record.state === 'running') return
-    const reason = new AlthingError('aborted', `the workflow is rolling back: ${record.error}`)
+    if (record.status.state === 'running') return
+    const reason = new AlthingError('aborted', `the workflow is rolling back: ${record.status.error}`)
     for (const attempt of attempts) if (this.#running.get(attempt)) attempt.cancel(reason)
     // A step may be slow to stop, and the children must not work on meanwhile.
     if (this.#abortsOnCancel) await Promise.all(record.steps.map((step) => children.cancel(step)))
@@ -184,8 +191,8 @@ export class AttemptRunner {
     const { record } = journal
     return {
       key: shareKeyOf(record, true),
-      priority: record.priority,
-      sinceMs: (record.run ?? record).atMs,
+      priority: record.dispatch.priority,
+      sinceMs: periodStartOf(record),
       mayRequeue: isWorkflow(record) && options.attempts !== 1,
       begin(onDrain) {
         const resumeTimeouts = attempt.pauseTimeouts()

@@ -16,8 +16,9 @@ import {
   pathOf,
   placeOf,
   type RunRecord,
-  type StepRecord,
   stepKeyOf,
+  type StepRecord,
+  updated,
 } from '../model/run-record.ts'
 import { newRecord, startOf, type WorkflowForm } from '../commits/run-start.ts'
 import { cancelChild } from '../repair/operator-actions.ts'
@@ -144,7 +145,7 @@ export class Children {
     }
     const child = step.child as Child
     await scheduler.save()
-    if (step.state !== 'open' || parent.state !== 'running') return
+    if (step.state !== 'open' || parent.status.state !== 'running') return
     const family = {
       parent: {
         path: journal.path,
@@ -154,7 +155,7 @@ export class Children {
       lineage: lineageOf(parent, step),
     }
     try {
-      const result = await this.#inTurn(() => this.#store(step, { ...record, ...family }))
+      const result = await this.#inTurn(() => this.#store(step, updated(record, { origin: family })))
       if (typeof result === 'object') return 'checkInMs' in result ? result : this.#join(step, result)
       lifecycle.moveChild(step, { state: result === undefined ? 'started' : 'ended' })
       if (result === undefined) return
@@ -187,18 +188,18 @@ export class Children {
     if (step.state !== 'open') return
     // After a resume, the step that started a failed run is about to resume it.
     const isOwner = ({ state, child }: StepRecord): boolean =>
-      state === 'open' && child !== undefined && child.mail === other.parent?.mail
-    if (!hasEnded(other) || (other.state !== 'completed' && record.steps.some(isOwner))) {
+      state === 'open' && child !== undefined && child.mail === other.origin.parent?.mail
+    if (!hasEnded(other) || (other.status.state !== 'completed' && record.steps.some(isOwner))) {
       const { minMs, maxMs, share } = joinChecks
       const pauseMs = Math.max(minMs, Math.ceil(share * (world.clock.wallMs() - step.atMs)))
       // Once the run has expired, its id is free and the child would start.
-      return { checkInMs: Math.min(pauseMs, maxMs, other.keepMs / 2) }
+      return { checkInMs: Math.min(pauseMs, maxMs, other.retention.keepMs / 2) }
     }
     const { name, id } = placeOf((step.child as Child).path)
     lifecycle.joinChild(step)
-    if (other.state === 'completed') return void lifecycle.complete(step, other.result ?? '')
-    const failure = this.#deps.failures.describe(`${name} ${id} ${endText(other)}`)
-    lifecycle.failChild(step, { ...failure, cause: other.cause })
+    if (other.status.state === 'completed') return void lifecycle.complete(step, other.status.result ?? '')
+    const failure = this.#deps.failures.describe(`${name} ${id} ${endText(other.status)}`)
+    lifecycle.failChild(step, { ...failure, cause: other.status.cause })
   }
 
   /**
@@ -211,33 +212,35 @@ export class Children {
     // The child may have run and been forgotten since a crash, and then only its end is left.
     const guards: RunCommit = { expect: [{ is: 'no-signal', path: parentPath, id: mail }], fence: job.fence }
     // After a restore, a run repeats its children with the same keys. After a resume, those may have been compensated.
-    const { isScheduled, resumed, seed = record.seed ?? '' } = parent
-    const identity = derivedIdentity(digestOf(mail).slice(0, record.nonce.length), seed)
-    const first = resumed === undefined ? { ...record, isScheduled, ...identity } : record
+    const { isScheduled } = parent.origin
+    const seed = parent.identity.seed ?? record.identity.seed ?? ''
+    const identity = derivedIdentity(digestOf(mail).slice(0, record.identity.nonce.length), seed)
+    const first =
+      parent.repair.resumed === undefined ? updated(record, { identity, origin: { isScheduled } }) : record
     if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined
     const found = await parts.runs.read(path)
     if ((await parts.runs.signal(parentPath, mail)) !== undefined) return undefined
     if (found === undefined) throw staleToken(job.fence)
     const other = found.record
-    const isReplaced = other.parent?.mail !== mail && this.#isFormerChild(step, other)
+    const isReplaced = other.origin.parent?.mail !== mail && this.#isFormerChild(step, other)
     if (isReplaced && !hasEnded(other)) return { checkInMs: idCheckMs }
     const { name, id } = placeOf(path)
-    if (other.parent?.mail !== mail && !isReplaced) {
+    if (other.origin.parent?.mail !== mail && !isReplaced) {
       // A run that joined itself or an ancestor would wait for ever.
       if (!isBelow(parent, step, other)) return other
       throw refusal('conflict', `the id ${id} is taken by another ${name}`)
     }
-    if (!isReplaced && (!hasEnded(other) || other.state === 'completed')) return other.result
+    if (!isReplaced && (!hasEnded(other) || other.status.state === 'completed')) return other.status.result
     const next =
       isReplaced || startsAfresh(other)
-        ? { ...record, checkedFrom: 0 }
-        : await resumedChild(parts, found, choicesWithin(parent.choices, step.name))
+        ? updated(record, { replay: { checkedFrom: 0 } })
+        : await resumedChild(parts, found, choicesWithin(parent.repair.choices, step.name))
     if (!(await replaceRun(parts, found, next, guards))) throw staleToken(job.fence)
     return undefined
   }
 
   /** A restart, retry or resume runs its step again, so the new child may take its id. */
-  #isFormerChild(step: StepRecord, { parent, lineage }: RunRecord): boolean {
+  #isFormerChild(step: StepRecord, { origin: { parent, lineage } }: RunRecord): boolean {
     if (step.replaces !== undefined && parent?.mail === step.replaces) return true
     return originOf(this.#deps.journal.record, step).isForgotten(lineage?.join('>') ?? '')
   }

@@ -37,7 +37,10 @@ export class Compensations {
 
   /** The first step that the rollback has yet to undo, and for which the code has declared nothing. */
   firstUndeclared(): StepRecord | undefined {
-    const { state, steps } = this.#deps.journal.record
+    const {
+      status: { state },
+      steps,
+    } = this.#deps.journal.record
     if (state !== 'compensating') return undefined
     const hasRun = (step: StepRecord) =>
       step.kind === 'child' ? step.result !== undefined : step.attempts > 0
@@ -72,7 +75,7 @@ export class Compensations {
     if (step.undo?.state !== 'open') return
     if (step.attempts === 0 && step.state !== 'done') return lifecycle.waiveCompensation(step)
     // In a choreography, the service that ran a step also undoes it.
-    if (step.queue !== undefined && step.queue !== record.queue) await task.handTo(step.queue)
+    if (step.queue !== undefined && step.queue !== record.dispatch.queue) await task.handTo(step.queue)
     await children.end(step)
     if (step.kind === 'child' && step.result === undefined) return lifecycle.waiveCompensation(step)
     const declared = this.#declared.get(step)
@@ -92,7 +95,7 @@ export class Compensations {
   #waitForCode(step: StepRecord): Promise<never> {
     const { journal, scheduler, failures } = this.#deps
     const { record, lifecycle, world } = journal
-    if (!isWorkflow(record) || record.state === 'running') lifecycle.park(missingCode, step)
+    if (!isWorkflow(record) || record.status.state === 'running') lifecycle.park(missingCode, step)
     else {
       if (step.undo?.error !== missingCode)
         failures.log('error', 'the rollback of a workflow is parked', missingCode, { step: step.name })

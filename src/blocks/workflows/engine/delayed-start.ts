@@ -3,7 +3,7 @@
 import type { RunJob } from '../storage/run-jobs.ts'
 import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { lostSteps, queuedJob, runNumberOf, type RunRecord } from '../model/run-record.ts'
+import { lostSteps, queuedJob, runNumberOf, type RunUpdate, updated } from '../model/run-record.ts'
 import { firstWake, timerFor } from '../commits/run-start.ts'
 
 /** Any job of a delayed run. False: the run has changed meanwhile, so look again. */
@@ -13,22 +13,21 @@ export async function releaseIfDue(
   head: RunHead,
 ): Promise<boolean> {
   const { path, record } = head
-  const { dueMs = 0, timeoutMs, turn } = record
+  const { dueMs = 0, timeoutMs } = record.timing
   const isDue = world.clock.wallMs() >= dueMs
-  if (!isDue && job.id !== record.timer) return true
+  if (!isDue && job.id !== record.dispatch.timer) return true
   const run = await runs.load(head)
   if (run === undefined) throw lostSteps(path)
   // The queue's clock may be ahead of this one.
-  const fields: Partial<RunRecord> = isDue
+  const fields: RunUpdate = isDue
     ? {
-        ...{ dueMs: undefined, timer: undefined, timerMs: undefined },
-        job: turn && queuedJob,
-        deadlineMs: timeoutMs && dueMs + timeoutMs,
-        run: { number: runNumberOf(record), atMs: dueMs },
+        timing: { dueMs: undefined, deadlineMs: timeoutMs && dueMs + timeoutMs },
+        dispatch: { timer: undefined, timerMs: undefined, job: record.dispatch.turn && queuedJob },
+        identity: { period: { number: runNumberOf(record), atMs: dueMs } },
       }
-    : timerFor(world, dueMs)
+    : { dispatch: timerFor(world, dueMs) }
   return await runs.commit({
     ...ifUnchanged(run, { do: 'save', run, fields }),
-    wake: { ...firstWake({ jobs, world }, path, { ...record, ...fields }), isNewWork: false },
+    wake: { ...firstWake({ jobs, world }, path, updated(record, fields)), isNewWork: false },
   })
 }

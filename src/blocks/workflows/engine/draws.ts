@@ -34,7 +34,7 @@ export class Draws {
     // A draw in another turn of the event loop may be a step's, which a replay does not repeat.
     this.#recent = { ...this.#recent, [kind]: scheduler.isFunctionsTurn ? position + 1 : undefined }
     return createHash('sha256')
-      .update(`${journal.record.seed ?? stepNonceOf(journal.record)} ${kind} ${position}`)
+      .update(`${journal.record.identity.seed ?? stepNonceOf(journal.record)} ${kind} ${position}`)
       .digest()
   }
 

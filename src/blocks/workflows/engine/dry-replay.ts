@@ -2,7 +2,7 @@
 import type { DryReplay } from '../../../core/block/dry-start.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import type { RunRecord } from '../model/run-record.ts'
+import { type RunRecord, updated } from '../model/run-record.ts'
 import { type RunHead, unstoredRun } from '../storage/run-store.ts'
 import type { WorkflowDefinition } from './definition.ts'
 import { FunctionRunner } from './function-runner.ts'
@@ -35,12 +35,12 @@ export function dryReplayOf(world: World, definition: WorkflowDefinition): DryRe
     const record = stored as RunRecord
     const version = record.quirks?.neededVersion
     if (version !== undefined) return { problem: `it needs Althing ${version} or later` }
-    const { isInputUnchecked: wasUnchecked, isInputRaw: wasRaw } = record
+    const { isUnchecked: wasUnchecked, isRaw: wasRaw } = record.input
     const { problem, change } = await checkReplay(world, definition, { path, record }, signal)
     if (change !== undefined)
       return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }
     const warning =
-      record.isInputUnchecked === wasUnchecked || wasRaw
+      record.input.isUnchecked === wasUnchecked || wasRaw
         ? undefined
         : 'the schema refuses the stored input, but this run began without that check and goes on with it'
     return { problem, warning }
@@ -58,14 +58,16 @@ export async function findLatePatches(
   const trials = new Map<string, readonly Patch[]>()
   const addTrials = ({ replay, journal }: FunctionRunner['components']): void => {
     for (const [name, steps] of replay.unpatched) {
-      const others = journal.record.patches?.filter(([other]) => other !== name) ?? []
+      const others = journal.record.replay.patches?.filter(([other]) => other !== name) ?? []
       const patches: Patch[] = [...others, [name, steps]]
       if (trials.size < maxTrials) trials.set(JSON.stringify(patches.map(([each]) => each).sort()), patches)
     }
   }
   if (!runner.components.replay.hasCaughtUp) addTrials(runner.components)
   for (const patches of trials.values()) {
-    const trial = runner.dryRunnerFor({ ...structuredClone(runner.components.journal.record), patches })
+    const trial = runner.dryRunnerFor(
+      updated(structuredClone(runner.components.journal.record), { replay: { patches } }),
+    )
     if ((await trial.dryRun(signal)) === undefined) return patches
     addTrials(trial.components)
   }

@@ -78,7 +78,7 @@ export class FunctionErrors {
     const updateId = updateIdIn(last?.step.result)
     if (last === undefined || updateId === undefined || isStepError(error) || isRejection(error)) return false
     failures.log('error', 'a workflow refused an update that made it throw', error, { step: last.step.name })
-    journal.inbox.reply(updateId, { error: storedError(error) }, journal.record.keepMs)
+    journal.inbox.reply(updateId, { error: storedError(error) }, journal.record.retention.keepMs)
     journal.lifecycle.waitAgain(last.step)
     state.restore(last.stateBefore)
     task.yield()
@@ -91,7 +91,7 @@ export class FunctionErrors {
       journal.lifecycle.suspend(failures.describe(error).error, { isOfInput: true })
       return this.#logSuspension('input', error)
     }
-    const isRunning = journal.record.state === 'running'
+    const isRunning = journal.record.status.state === 'running'
     const isReplaying = isRunning && !outcomes.hasAdvanced && replay.isBehind
     const followsVerdict =
       !isRunning || outcomes.hasNewFailure || isStepFailure(error) || pass.isVerdict(error)
@@ -118,7 +118,7 @@ export class FunctionErrors {
 
   #logSuspension(cause: keyof typeof parkedMessages, error: unknown): void {
     const { journal, replay, failures } = this.#deps
-    const isRepeat = journal.record.bug?.text === journal.lifecycle.earlierBug?.text
+    const isRepeat = journal.record.status.bug?.text === journal.lifecycle.earlierBug?.text
     const log = (): void => {
       if (!isRepeat) failures.log('error', parkedMessages[cause], error)
     }
@@ -132,7 +132,7 @@ export class FunctionErrors {
     const { lifecycle, record } = journal
     const name = String(error.details?.['step'])
     const isRetried = lifecycle.retryUncaught(name)
-    if (!isRetried || record.isFinal === true) this.#logUncaught(name)
+    if (!isRetried || record.status.isFinal === true) this.#logUncaught(name)
     if (isRetried) return task.yield()
     const cause = storedError(error.cause ?? error)
     lifecycle.failFunction({ error: failures.describe(error).error, stack: undefined, cause }, name)
@@ -143,7 +143,7 @@ export class FunctionErrors {
     const { record, history } = this.#deps.journal
     const step = history.get(name)
     if (!isWorkflow(record) || step?.kind !== 'step') return
-    if (step.isDeclined === true && record.isFinal !== true) return
+    if (step.isDeclined === true && record.status.isFinal !== true) return
     const error = Object.assign(new Error(step.error), { stack: step.stack })
     this.#deps.failures.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
   }

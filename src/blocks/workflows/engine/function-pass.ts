@@ -78,7 +78,7 @@ export class FunctionPass {
     const { record } = journal
     const step = this.#enclosingStep()
     // After `pointOfNoReturn`, the function also continues outside its turn.
-    const mayBeFunction = scheduler.isFunctionsTurn || record.isFinal === true
+    const mayBeFunction = scheduler.isFunctionsTurn || record.status.isFinal === true
     if (step === undefined) return mayBeFunction ? {} : { isLate: true }
     if (mayBeFunction) return { within: [step] }
     const problem = nestedCall(name, [step])
@@ -105,12 +105,13 @@ export class FunctionPass {
   async once<Result>(name: string, callback: () => Result): Promise<Awaited<Result> | undefined> {
     const { record, lifecycle } = this.#deps.journal
     const mark = ` ${digestOf(name).slice(0, markChars)}`
-    if (record.reported?.includes(mark) === true) return undefined
+    if (record.output.reported?.includes(mark) === true) return undefined
     const scope: Scope = { step: undefined }
     try {
       return (await this.#within(scope, callback)) as Awaited<Result>
     } finally {
-      if (scope.hasCalled !== true) lifecycle.note({ reported: (record.reported ?? '') + mark })
+      if (scope.hasCalled !== true)
+        lifecycle.note({ output: { reported: (record.output.reported ?? '') + mark } })
     }
   }
 
@@ -161,11 +162,11 @@ export class FunctionPass {
 
   /** The W3C `traceparent` that the spans of all passes share. It is stored with the next commit. */
   get trace(): string | undefined {
-    return this.#deps.journal.record.trace
+    return this.#deps.journal.record.output.trace
   }
 
   set trace(trace: string | undefined) {
-    this.#deps.journal.lifecycle.note({ trace })
+    this.#deps.journal.lifecycle.note({ output: { trace } })
   }
 
   async rest(): Promise<void> {
@@ -189,8 +190,10 @@ export class FunctionPass {
   #trouble(): Trouble | undefined {
     const { record } = this.#deps.journal
     const errorOr = (text = ''): unknown => (this.#failure ?? { error: new Error(text) }).error
-    if (record.state !== 'running')
-      return record.reason === 'failed' ? { state: 'failed', error: errorOr(record.error) } : undefined
+    if (record.status.state !== 'running')
+      return record.status.reason === 'failed'
+        ? { state: 'failed', error: errorOr(record.status.error) }
+        : undefined
     const parked = parkedReason(record)
     if (parked !== undefined) return { state: 'parked', error: errorOr(parked) }
     const step = record.steps.findLast(({ state, failures }) => state === 'open' && failures > 0)

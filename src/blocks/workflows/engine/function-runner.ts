@@ -42,7 +42,7 @@ export class FunctionRunner {
   /** How the replay has changed the run's published state, if it has. */
   get stateChange(): StateChange | undefined {
     const { replay, journal, state } = this.components
-    return replay.hasCaughtUp && journal.record.bug === undefined ? state.drift.change : undefined
+    return replay.hasCaughtUp && journal.record.status.bug === undefined ? state.drift.change : undefined
   }
 
   /** Resolves once the function has ended or has to wait. */
@@ -53,7 +53,7 @@ export class FunctionRunner {
     else {
       this.#hasBegun = true
       const { schema } = definition
-      const checkedInput = schema && journal.record.isInputRaw && (await this.#checkRawInput(schema))
+      const checkedInput = schema && journal.record.input.isRaw && (await this.#checkRawInput(schema))
       await turns.next()
       turns.enter()
       void this.#call(checkedInput)
@@ -70,7 +70,7 @@ export class FunctionRunner {
     const endTask = scheduler.beginTask(signal)
     await this.advance().finally(endTask)
     const step = this.stepWithoutCompensation
-    const problem = journal.record.bug?.text ?? replay.mismatch
+    const problem = journal.record.status.bug?.text ?? replay.mismatch
     return problem ?? (step && `the rollback needs the compensate function of step "${step}"`)
   }
 
@@ -95,9 +95,9 @@ export class FunctionRunner {
       calls,
       trial.result,
       trial.nextInput,
-      record.error,
-      record.shared,
-      record.bug?.text,
+      record.status.error,
+      record.output.state,
+      record.status.bug?.text,
     ])
   }
 
@@ -118,20 +118,21 @@ export class FunctionRunner {
   /** The run's starter had no schema. After this check, the run is like one whose starter had this one. */
   async #checkRawInput(schema: StandardSchema): Promise<StoredInput> {
     const { record, lifecycle } = this.components.journal
-    const { marks, ...checked } = await rawInput(schema, record.input)
-    if (marks !== undefined) lifecycle.note(marks)
+    const { marks, ...checked } = await rawInput(schema, record.input.text)
+    if (marks !== undefined) lifecycle.note({ input: marks })
     return checked
   }
 
   #input(checked: StoredInput | undefined): unknown {
     const { schema } = this.components.definition
     const { record, lifecycle } = this.components.journal
-    if (schema === undefined || (!checked && record.isInputUnchecked === true)) return valueIn(record.input)
-    const { value, refusal } = checked ?? storedInput(schema, record.input)
+    if (schema === undefined || (!checked && record.input.isUnchecked === true))
+      return valueIn(record.input.text)
+    const { value, refusal } = checked ?? storedInput(schema, record.input.text)
     if (record.quirks?.toleratesRefusedInput === true) {
       // Its starter has not noted whether the schema converts values, and the run may continue as new.
-      if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
-      return valueIn(record.input)
+      if (refusal !== undefined) lifecycle.note({ input: { isUnchecked: true } })
+      return valueIn(record.input.text)
     }
     if (refusal === undefined) return value
     throw new RefusedInput(`the schema refuses the stored input: ${refusal}. Let the schema accept it again`)

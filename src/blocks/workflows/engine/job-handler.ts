@@ -76,9 +76,9 @@ export class JobHandler {
     // With `perKey`, a run must hold a turn of its key, unless it only has to roll back.
     const isLimited = definition.options.perKey === true && !isCancelled
     const needsTurn = isLimited && parts.world.clock.wallMs() < deadlineOf(record)
-    if (record.job === queuedJob && (await staysQueued(parts, job, record, needsTurn))) return
-    // `record.job` is set if the last task was interrupted, or the run has just got its turn. A task must then run now.
-    const isBetweenTasks = record.job === undefined
+    if (record.dispatch.job === queuedJob && (await staysQueued(parts, job, record, needsTurn))) return
+    // `dispatch.job` is set if the last task was interrupted, or the run has just got its turn. A task must then run now.
+    const isBetweenTasks = record.dispatch.job === undefined
     // An earlier task has taken the signal that this job announces.
     if (isBetweenTasks && signalId !== undefined && !start.hasSignal) return
     if (lacksTurn(record) && needsTurn) {
@@ -88,8 +88,12 @@ export class JobHandler {
 
     // The job may give way to other keys, or go to the worker that has the run in memory.
     const key = isBetweenTasks && !isCancelled && shareKeyOf(record, definition.options.perKey)
-    if (key && (await shares.postpones(job, queue, key, record.priority))) return
-    if (isBetweenTasks && record.worker && (await parts.jobs.offers?.offerTo(record.worker, queue, job)))
+    if (key && (await shares.postpones(job, queue, key, record.dispatch.priority))) return
+    if (
+      isBetweenTasks &&
+      record.dispatch.worker &&
+      (await parts.jobs.offers?.offerTo(record.dispatch.worker, queue, job))
+    )
       return
     await this.#loadAndRun(job, head, start)
   }
@@ -105,8 +109,8 @@ export class JobHandler {
     journal.beginTask(job, start)
     const { record } = journal
     // A parked run still times out. If the job is early, the task sets the timer again.
-    const mayTimeOut = record.deadlineMs !== undefined && mayBeCancelled(record)
-    if (record.queue !== queue || (record.parked !== undefined && !mayTimeOut)) return
+    const mayTimeOut = record.timing.deadlineMs !== undefined && mayBeCancelled(record)
+    if (record.dispatch.queue !== queue || (record.status.parked !== undefined && !mayTimeOut)) return
     await this.#runTask(skipsReplay ? cached : new WorkflowRun(journal, definition), async () => {
       if (await parts.jobs.offers?.mayOfferToAll(queue, job)) throw new Misfit()
     })
@@ -126,7 +130,7 @@ export class JobHandler {
     traceSuspension(record)
     // Each signal comes with a job, which is needless once a task has read the signal. One that survives is harmless.
     for (const id of inbox.arrived.splice(0).map(jobOfSignal))
-      if (id !== job.id) parts.jobs.remove(record.queue, id).catch(() => {})
+      if (id !== job.id) parts.jobs.remove(record.dispatch.queue, id).catch(() => {})
     if (journal.isSaved && (journal.run.isLong || run.length >= minLengthToSkipReplay)) cache.keep(run)
   }
 }

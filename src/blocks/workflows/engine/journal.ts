@@ -15,7 +15,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { countWorkflow } from '../commits/workflow-trace.ts'
 import { History } from '../model/history.ts'
 import { Lifecycle } from '../model/lifecycle.ts'
-import type { CancelReason, RunRecord, UnresolvedEffect } from '../model/run-record.ts'
+import { endedRecord, type RunRecord, type RunUpdate, type UnresolvedEffect } from '../model/run-record.ts'
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
 import type {
@@ -28,6 +28,7 @@ import type {
 } from '../storage/run-store.ts'
 import { firstIdOf } from './key-shares.ts'
 import { settleUnreadSignals, startNextRun } from './next-run.ts'
+import type { CancelReason } from '../model/run-status.ts'
 
 /** `refused`: the run is unchanged, but another condition of the commit did not hold. */
 type CommitOutcome = 'written' | 'refused' | 'cancelled'
@@ -79,7 +80,7 @@ export class Journal {
     this.path = run.path
     this.record = run.record
     this.history = new History(run)
-    this.isUntouched = this.record.checkedFrom === undefined && this.record.steps.length === 0
+    this.isUntouched = this.record.replay.checkedFrom === undefined && this.record.steps.length === 0
     this.lifecycle = new Lifecycle(this.history, parts.world)
     this.inbox = new RunInbox(parts, run.path, this)
     this.#reportsParked = reportsParked
@@ -95,11 +96,12 @@ export class Journal {
     this.job = job
     this.isFresh = start === undefined
     this.hasWritten = !this.isFresh
-    this.lifecycle.note({ job: job.id })
-    if (this.record.timer === firstIdOf(job)) this.lifecycle.note({ timer: undefined, timerMs: undefined })
+    this.lifecycle.note({ dispatch: { job: job.id } })
+    if (this.record.dispatch.timer === firstIdOf(job))
+      this.lifecycle.note({ dispatch: { timer: undefined, timerMs: undefined } })
     this.isRedelivered = job.attempt > 1 && !this.isSaved
     this.isSaved = false
-    this.#isStoredAsRunning = this.record.state === 'running'
+    this.#isStoredAsRunning = this.record.status.state === 'running'
     if (start !== undefined) this.inbox.reader.see(start)
     if (start?.cancel !== undefined) this.#beginRollback(start.cancel)
   }
@@ -142,17 +144,22 @@ export class Journal {
   }
 
   /** Ends the task, and schedules a job for the wall time `dueMs`. At `Infinity`, only an event wakes the run. */
-  endTask(dueMs: number, queue = this.record.queue, worker?: string, turn = this.record.turn): Promise<void> {
+  endTask(
+    dueMs: number,
+    queue = this.record.dispatch.queue,
+    worker?: string,
+    turn = this.record.dispatch.turn,
+  ): Promise<void> {
     const { record, path, world } = this
-    const { priority } = record
+    const { priority } = record.dispatch
     return this.#enqueue(async () => {
-      const keepsTimer = record.timerMs === dueMs && record.queue === queue
+      const keepsTimer = record.dispatch.timerMs === dueMs && record.dispatch.queue === queue
       const needsTimer = !keepsTimer && dueMs !== Infinity
       const delayMs = Math.max(0, dueMs - world.clock.wallMs())
       const wake = needsTimer ? { queue, path, id: this.parts.jobs.newId(), delayMs, priority } : undefined
-      const timer = keepsTimer ? record.timer : wake?.id
+      const timer = keepsTimer ? record.dispatch.timer : wake?.id
       const timerMs = timer === undefined ? undefined : dueMs
-      const fields = { queue, worker, timer, timerMs, turn, job: undefined }
+      const fields = { dispatch: { queue, worker, timer, timerMs, turn, job: undefined } }
       if ((await this.#commit(this.#saveChange(fields), { wake })) === 'cancelled')
         return await this.#saveNow()
       if (!keepsTimer) this.#removeTimer()
@@ -174,7 +181,7 @@ export class Journal {
         if (state === 'aborted')
           for (const [id, entry] of inbox.unread) unread.set(id || ` ${entry.signal}`, [id, entry])
         const hasNextRun = await settleUnreadSignals(this, () => this.#saveNow())
-        if (state === 'completed' && record.state !== 'running') return
+        if (state === 'completed' && record.status.state !== 'running') return
         // To save a read, the usual first try assumes that the parent is still open.
         const tellsParent = !mustRead || (await this.throughOutage(() => hasOpenParent(parts, record)))
         const end = this.lifecycle.end({ state, result })
@@ -196,9 +203,9 @@ export class Journal {
         )
         if (outcome === 'cancelled') return await this.#saveNow()
         if (outcome === 'refused') continue
-        this.ended = { ...record, ...end }
+        this.ended = endedRecord(record, end)
         countWorkflow(path, this.ended)
-        this.#cleanUp(end.hasUnresolved === true ? alarmingOf(record, state) : [])
+        this.#cleanUp(end.status.hasUnresolved === true ? alarmingOf(record, state) : [])
         return hasNextRun ? await startNextRun(parts, path) : undefined
       }
     })
@@ -221,19 +228,27 @@ export class Journal {
       await inbox.read()
       const next: RunRecord = {
         ...nextPeriodOf(parts.world, record, input),
-        unresolved: unresolved.length > 0 ? unresolved : undefined,
+        effects: { unresolved: unresolved.length > 0 ? unresolved : undefined },
         // Signals that are stored by name stay, and the new run must know which of them were taken.
-        takenSignals: inbox.reader.named.size > 0 ? record.takenSignals : undefined,
+        signals: { taken: inbox.reader.named.size > 0 ? record.signals.taken : undefined },
       }
-      const wake = { queue: record.queue, path, id: parts.jobs.newId(), priority: record.priority }
+      const wake = {
+        queue: record.dispatch.queue,
+        path,
+        id: parts.jobs.newId(),
+        priority: record.dispatch.priority,
+      }
       // The next run carries the unresolved effects, so they need not keep this one for longer.
-      const ended = { ...record, ...this.lifecycle.end({ state: 'completed' }), keepMs: record.keepMs }
+      const ended = endedRecord(record, {
+        ...this.lifecycle.end({ state: 'completed' }),
+        keepMs: record.retention.keepMs,
+      })
       const keepEnded = () => keepPeriod(parts.runs, { path, record: ended }, this.job.fence)
       const changes = await this.throughOutage(keepEnded)
       const outcome = await this.#commit({ do: 'continue', run, record: next }, { wake, changes })
       if (outcome === 'refused') throw staleToken(this.job.fence)
       if (outcome === 'cancelled') return await this.#saveNow()
-      this.#cleanUp(unresolved.filter((effect) => record.unresolved?.includes(effect) !== true))
+      this.#cleanUp(unresolved.filter((effect) => record.effects.unresolved?.includes(effect) !== true))
     })
   }
 
@@ -244,7 +259,7 @@ export class Journal {
 
   /** This may fail: a timer's job that survives only makes a worker look at the run once more. */
   #removeTimer(): void {
-    const { timer, queue } = this.record
+    const { timer, queue } = this.record.dispatch
     if (timer !== undefined) this.parts.jobs.remove(queue, timer).catch(() => {})
   }
 
@@ -255,7 +270,7 @@ export class Journal {
     return written
   }
 
-  #saveChange(fields?: Partial<RunRecord>): RunChange {
+  #saveChange(fields?: RunUpdate): RunChange {
     return { do: 'save', run: this.run, fields, reportsParked: this.#reportsParked }
   }
 
@@ -270,7 +285,7 @@ export class Journal {
     // The function may take more signals, or see more timeouts, while this commit is in flight.
     const takenCount = inbox.taken.length
     const timeoutCount = this.#timedOutSignals.length
-    const isRunning = this.record.state === 'running'
+    const isRunning = this.record.status.state === 'running'
     const expect: RunCondition[] = [{ is: 'unchanged', run }]
     if (this.#isStoredAsRunning) expect.push({ is: 'not-cancelled', path })
     expect.push(...(extra.expect ?? []))

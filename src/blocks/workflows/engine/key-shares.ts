@@ -13,8 +13,8 @@ const prefix = 'yielded-'
 export const firstIdOf = ({ id }: RunJob): string => (id.startsWith(prefix) ? id.slice(prefix.length) : id)
 
 /** A child without a key of its own shares that of its parent. */
-export function shareKeyOf({ turn, parent }: RunRecord, takesTurns = false): string | undefined {
-  return (takesTurns ? turn?.key : undefined) ?? parent?.key
+export function shareKeyOf({ dispatch, origin }: RunRecord, takesTurns = false): string | undefined {
+  return (takesTurns ? dispatch.turn?.key : undefined) ?? origin.parent?.key
 }
 
 export class KeyShares {

@@ -54,11 +54,11 @@ async function deadlockOf(
     const run = await runs.open(place)
     if (run === undefined) return undefined
     const head = run.record
-    const mayBeStuck = head.job === undefined && waitsOf(head) !== undefined
+    const mayBeStuck = head.dispatch.job === undefined && waitsOf(head) !== undefined
     const record = way.length === 0 ? own : mayBeStuck && (await runs.load(run))?.record
     const waits = (record && waitsOf(record)) || []
     if (waits.length === 0 || waits.some((step) => endOf(head, step) < ownEndMs)) return undefined
-    if (head.isFinal !== true && (head.deadlineMs ?? Infinity) < ownEndMs) return undefined
+    if (head.status.isFinal !== true && (head.timing.deadlineMs ?? Infinity) < ownEndMs) return undefined
     expect.push({ is: 'unchanged', run }, { is: 'not-cancelled', path: place })
     for (const { lock, child } of waits) follow(lock?.key ?? child?.path ?? '')
   }
@@ -73,6 +73,6 @@ function waitsOf(record: RunRecord): StepRecord[] | undefined {
   return phaseOf(record) === 'running' && isStuck ? open : undefined
 }
 
-function endOf({ isFinal }: RunRecord, step: StepRecord | undefined): number {
+function endOf({ status: { isFinal } }: RunRecord, step: StepRecord | undefined): number {
   return isFinal === true || step?.lock?.waitMs === undefined ? Infinity : step.atMs + step.lock.waitMs
 }

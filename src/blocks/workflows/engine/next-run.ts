@@ -14,6 +14,7 @@ import { withUnreadSignal } from '../model/unresolved.ts'
 import type { Journal } from './journal.ts'
 import { hasEnded, isFailure } from '../model/run-record.ts'
 import { startingAt } from '../commits/run-start.ts'
+import { fromFlatRun } from '../model/flat-run.ts'
 
 /** Stores the record with its first signal, unless its id is running. */
 export async function startWithSignal(
@@ -39,7 +40,8 @@ export async function settleUnreadSignals(
   { inbox, record, lifecycle }: Pick<Journal, 'inbox' | 'record' | 'lifecycle'>,
   save: () => Promise<void>,
 ): Promise<boolean> {
-  const noteUnread = (name?: string): void => lifecycle.note({ unresolved: withUnreadSignal(record, name) })
+  const noteUnread = (name?: string): void =>
+    lifecycle.note({ effects: { unresolved: withUnreadSignal(record, name) } })
   // The signal that has started this run must not start another.
   for (const [id, entry] of inbox) {
     if (entry.hasStarted !== true) continue
@@ -74,7 +76,7 @@ export async function startNextRun(parts: RunParts, path: string): Promise<void>
     if (start === undefined) continue
     const ended = await runs.head(path)
     if (ended !== undefined && !hasEnded(ended.record)) return
-    const next = { path, record: startingAt(start, world.clock.wallMs()) }
+    const next = { path, record: startingAt(fromFlatRun(start), world.clock.wallMs()) }
     const commit = joined(await startWithSignal(runs, next, ended, [id, signal]), {
       expect: [{ is: 'inbox-unchanged', inbox: inbox.reader }],
       wake: { queue: start.queue, path, id: jobs.newId() },

@@ -4,7 +4,7 @@ import { AlthingError } from '../../../core/contracts/errors.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { limitError } from '../model/bugs.ts'
-import type { StepRecord } from '../model/run-record.ts'
+import { periodStartOf, type StepRecord } from '../model/run-record.ts'
 import { valueIn } from '../model/values.ts'
 import type { CallState } from './calls.ts'
 import type { Components } from './components.ts'
@@ -32,10 +32,10 @@ export class Outcomes {
 
   /** `onLoser` is called for each step that has lost a race, in replays too. */
   constructor(deps: Deps, onLoser: (step: StepRecord) => void) {
-    const { steps, run, atMs } = deps.journal.record
+    const { steps } = deps.journal.record
     this.#deps = deps
     this.#onLoser = onLoser
-    this.nowMs = run?.atMs ?? atMs
+    this.nowMs = periodStartOf(deps.journal.record)
     for (const { order = -1 } of steps) this.#nextOrder = Math.max(this.#nextOrder, order + 1)
   }
 
@@ -79,7 +79,7 @@ export class Outcomes {
     this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
     this.hasAdvanced ||= isNew
     if (step.kind === 'wait' && step.state === 'done' && !replay.isBehind)
-      this.lastMessage = { step, stateBefore: record.shared }
+      this.lastMessage = { step, stateBefore: record.output.state }
   }
 
   #reject({ stepName, plan, outcome }: CallState, step: StepRecord): void {

@@ -25,8 +25,8 @@ export class PublishedState {
     if (dialect === undefined) checkLoss('state', value)
     const state = inputText('state', value, maxValueBytes, dialect)
     if (!outcomes.hasAdvanced) this.drift.see(state)
-    if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
-    else if (record.isSharedByStep === true) return
+    if (!this.#isReplaying) lifecycle.note({ output: { isStateFromStep: attempts.size > 0 || undefined } })
+    else if (record.output.isStateFromStep === true) return
     this.#latest = state
     this.publish()
   }

@@ -2,9 +2,10 @@
 import { digestOf } from '../../../core/block/digest.ts'
 import type { RepeatedStart } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { derivedIdentity, pathOf } from '../model/run-record.ts'
+import { derivedIdentity, pathOf, updated } from '../model/run-record.ts'
 import { newTurn, startingAt } from '../commits/run-start.ts'
 import { storeStagedStart } from './staged-start.ts'
+import { fromFlatRun } from '../model/flat-run.ts'
 
 /** The run takes the id of the job. A redelivery derives the same nonce, so it finds the receipt of the first. */
 export async function storeRepeatedStart(
@@ -13,13 +14,13 @@ export async function storeRepeatedStart(
   id: string,
 ): Promise<void> {
   const { world } = parts
-  const record = {
-    ...startingAt(each, world.clock.wallMs()),
-    ...newTurn(world, each.turn?.key),
-    // `workflow.now()` starts here, so a late run knows its period.
-    run: { number: 1, atMs: Number(id.slice(id.lastIndexOf('@') + 1)) },
-    isScheduled: true as const,
-    ...derivedIdentity(digestOf([each.nonce, id]).slice(0, each.nonce.length), each.nonce),
-  }
+  // `workflow.now()` starts here, so a late run knows its period.
+  const period = { number: 1, atMs: Number(id.slice(id.lastIndexOf('@') + 1)) }
+  const nonce = digestOf([each.nonce, id]).slice(0, each.nonce.length)
+  const record = updated(startingAt(fromFlatRun(each), world.clock.wallMs()), {
+    dispatch: newTurn(world, each.turn?.key),
+    identity: { period, ...derivedIdentity(nonce, each.nonce) },
+    origin: { isScheduled: true },
+  })
   await storeStagedStart(parts, { path: pathOf(name, id), record })
 }

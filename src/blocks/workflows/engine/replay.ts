@@ -6,8 +6,9 @@ import { checkedName } from '../../../core/block/names.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { expectedRange, type RunRecord, type StepRecord } from '../model/run-record.ts'
 import type { Journal } from './journal.ts'
+import type { Bug } from '../model/run-status.ts'
 
-export type Patch = NonNullable<RunRecord['patches']>[number]
+export type Patch = NonNullable<RunRecord['replay']['patches']>[number]
 type ReplayedRun = Pick<Journal, 'record' | 'history' | 'lifecycle'>
 
 export const maxSteps = 20_000
@@ -50,7 +51,8 @@ export class Replay {
 
   /** `isChecked` is false where one function has only a part of the steps, as in a choreography. */
   constructor(run: ReplayedRun, isChecked: boolean, onHold: () => void) {
-    const { steps, checkedFrom = 0 } = run.record
+    const { steps } = run.record
+    const { checkedFrom = 0 } = run.record.replay
     this.#run = run
     this.#onHold = onHold
     this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
@@ -66,7 +68,7 @@ export class Replay {
   /** True while an earlier task got further than the function is now. */
   get isBehind(): boolean {
     // A resumed run may never reach its newest steps, which cleaned up after its failure.
-    return this.#run.record.resumed === undefined ? this.#isBeforeNewest : !this.hasCaughtUp
+    return this.#run.record.repair.resumed === undefined ? this.#isBeforeNewest : !this.hasCaughtUp
   }
 
   get #isBeforeNewest(): boolean {
@@ -130,7 +132,8 @@ export class Replay {
 
   /** Compares a call with the recorded step of its name. If they agree, the step counts as reached. */
   fits(step: StepRecord, kind: StepRecord['kind'], drawn: StepRecord['drawn']): boolean {
-    const { cleanups, state } = this.#run.record
+    const { cleanups } = this.#run.record.replay
+    const { state } = this.#run.record.status
     if (state === 'running' && cleanups?.includes(step.name) === true) {
       this.#reusedCleanup ??= step.name
       return false
@@ -160,10 +163,14 @@ export class Replay {
   }
 
   #hasOnlyWaitedSince({ index, atMs }: StepRecord): boolean {
-    const { steps, shared, state } = this.#run.record
+    const { steps, output, status } = this.#run.record
     const isWait = ({ kind }: StepRecord): boolean => kind === 'sleep' || kind === 'wait'
     const endedBefore = (step: StepRecord): boolean => step.index < index && (step.endMs ?? Infinity) <= atMs
-    return state === 'running' && shared === undefined && steps.every((s) => isWait(s) || endedBefore(s))
+    return (
+      status.state === 'running' &&
+      output.state === undefined &&
+      steps.every((s) => isWait(s) || endedBefore(s))
+    )
   }
 
   /** Calls `begin` once the function has caught up, which may be at once. */
@@ -217,7 +224,7 @@ export class Replay {
   }
 
   /** For an operator who might skip the mismatch: the steps that would be passed over, and those that would begin. */
-  get gap(): NonNullable<RunRecord['bug']>['gap'] {
+  get gap(): Bug['gap'] {
     if (this.#difference !== undefined) return undefined
     const missing = [...this.#missing, ...this.#expected].slice(0, maxGapNames).map(({ name }) => name)
     return { missing, added: this.#addedNames.slice(0, maxGapNames) }
@@ -237,7 +244,7 @@ export class Replay {
   /** Implements `workflow.patched`: false where the run passed this point before the change, and otherwise true. */
   patched(name: string): boolean {
     const { record, lifecycle } = this.#run
-    const { patches = [] } = record
+    const { patches = [] } = record.replay
     checkedName('patch', name)
     const earlierCalls = this.#patchCalls.get(name) ?? 0
     this.#patchCalls.set(name, earlierCalls + 1)
@@ -246,7 +253,7 @@ export class Replay {
       const [, , falseCalls = 0] = recorded
       return earlierCalls >= falseCalls
     }
-    const hasPassed = this.#isBeforeNewest || record.state !== 'running'
+    const hasPassed = this.#isBeforeNewest || record.status.state !== 'running'
     if (hasPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
     if (hasPassed || (earlierCalls > 0 && record.quirks?.keepsGuards === true)) return false
     if (patches.length === maxPatches)
@@ -256,7 +263,7 @@ export class Replay {
       )
     const steps = record.steps.length
     const patch: Patch = earlierCalls === 0 ? [name, steps] : [name, steps, earlierCalls]
-    lifecycle.note({ patches: [...patches, patch] })
+    lifecycle.note({ replay: { patches: [...patches, patch] } })
     return true
   }
 }

@@ -11,7 +11,7 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
-import { workflowForms } from '../commits/run-start.ts'
+import { formOf } from '../commits/run-start.ts'
 import { shortBackoff } from '../model/after-failure.ts'
 import { inputText, jsonText } from '../model/json-text.ts'
 import type { StepTraits } from '../model/lifecycle.ts'
@@ -128,7 +128,7 @@ export class RunContext implements api.WorkflowContext {
     options: api.ChildOptions<Result> = {},
   ): Promise<Result> {
     const { calls, children, definition, replay } = this.#engine
-    const form = workflowForms.get(workflow)
+    const form = formOf(workflow)
     if (form === undefined)
       throw invalidArgument(`child ${name}`, typeof workflow, 'a handle from workflows.open')
     assertKnownOptions(options, ['id', 'key', 'tags', 'timeout', 'compensate', 'formerly'])
@@ -204,7 +204,7 @@ export class RunContext implements api.WorkflowContext {
   async pointOfNoReturn(): Promise<void> {
     const { journal, scheduler, replay, task, outcomes, turns } = this.#engine
     // After a forced cancellation, a replay must pass this point to reach the compensations behind it.
-    if (this.record.isFinal === true || this.record.finalAt !== undefined) return
+    if (this.record.status.isFinal === true || this.record.replay.finalAt !== undefined) return
     if (!replay.hasCaughtUp) await new Promise<void>((resolve) => replay.hold(pointOfNoReturn, resolve))
     if (task.mayContinue()) {
       outcomes.forgetMessage()
@@ -224,10 +224,10 @@ export class RunContext implements api.WorkflowContext {
     assertKnownOptions(options, ['waitTimeout'])
     const key = lockKeyOf(name)
     const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? nominalLockWaitMs)
-    const locks = new Set(this.record.locks).add(key)
+    const locks = new Set(this.record.effects.locks).add(key)
     if (locks.size > maxLocks)
       return Promise.reject(refusal('too-large', `a workflow may hold at most ${maxLocks} locks`))
-    journal.lifecycle.note({ locks: [...locks] })
+    journal.lifecycle.note({ effects: { locks: [...locks] } })
     const run = ({ attempt }: api.StepContext): Promise<Fence> => takeLock(journal, key, attempt)
     const withoutLimit = { waitMs: Infinity, attempts: lockPollsUntilOverdue, isOpenEnded: true }
     const limits = options.waitTimeout === undefined ? withoutLimit : { waitMs }
@@ -329,7 +329,9 @@ export class RunContext implements api.WorkflowContext {
   #reply(name: string, id: string | undefined, reply: UpdateReply): Promise<void> {
     const { world } = this.#engine.journal
     const changes = (): RunChange[] =>
-      id === undefined ? [] : [{ do: 'reply', id, reply, untilMs: world.clock.wallMs() + this.record.keepMs }]
+      id === undefined
+        ? []
+        : [{ do: 'reply', id, reply, untilMs: world.clock.wallMs() + this.record.retention.keepMs }]
     const activity = { run: () => {}, changes, timeoutMs: Infinity, isAtomic: true }
     return this.#activity(`reply to ${name}`, activity, undefined, { isInternal: true })
   }

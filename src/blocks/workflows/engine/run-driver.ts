@@ -12,7 +12,7 @@ import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import type { NamedSchemas } from '../../../core/schemas/standard-schema.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { startOf } from '../commits/run-start.ts'
-import { placeOf, queueOf, type RunRecord } from '../model/run-record.ts'
+import { placeOf, queueOf, type RunRecord, updated } from '../model/run-record.ts'
 import { isLarge } from '../model/values.ts'
 import type { DataHandler, Handler, RunJob } from '../storage/run-jobs.ts'
 import type { WorkflowDefinition } from './definition.ts'
@@ -145,21 +145,21 @@ export class RunDriver {
   async start(path: string, record: RunRecord): Promise<boolean> {
     const { runs } = this.parts
     const { fresh } = this.#runs
-    const definition = this.#workersByQueue.get(record.queue)?.definition
+    const definition = this.#workersByQueue.get(record.dispatch.queue)?.definition
     const commit = startOf(this.parts, path, record)
-    const mayBeFresh = record.dueMs === undefined && !isLarge(record.input) && !fresh.get(path)
+    const mayBeFresh = record.timing.dueMs === undefined && !isLarge(record.input.text) && !fresh.get(path)
     if (definition === undefined || !mayBeFresh) return await runs.commit(commit)
     // Some stores let the starter run the first task without a job, or answer `undefined` to decline. A run with a
     // live stream needs a job: only that is certain to come again, and end the stream, after a crash at the run's end.
     const ownTasks = definition.outputName ? undefined : this.parts.ownTasks
-    if (record.turn === undefined) {
+    if (record.dispatch.turn === undefined) {
       const withoutJob = ownTasks?.start(commit)
       const isStored = withoutJob?.then((isNew) => isNew ?? runs.commit(commit)) ?? runs.commit(commit)
       return await fresh.add({ path, record }, commit, isStored)
     }
     if (ownTasks === undefined || definition.options.perKey) return await runs.commit(commit)
     // The run has a key, but the definition has no `perKey` limits. So the run need not queue for a turn.
-    const unqueued = { ...record, job: undefined }
+    const unqueued = updated(record, { dispatch: { job: undefined } })
     const unqueuedStart = startOf(this.parts, path, unqueued)
     const withoutJob = ownTasks.start(unqueuedStart)
     const isNew = withoutJob && (await fresh.add({ path, record: unqueued }, unqueuedStart, withoutJob))

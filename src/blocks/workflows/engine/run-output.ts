@@ -22,7 +22,7 @@ export function withOutput(
     if (stream?.[followRun] === undefined) throw invalidArgument('output', stream, allowed)
     await stream[followRun](async () => {
       const { record } = (await runs.head(path)) ?? {}
-      return record && { ...stateOf(record), keepMs: record.keepMs }
+      return record && { ...stateOf(record), keepMs: record.retention.keepMs }
     })
   }
   return async (job) => {
@@ -80,6 +80,6 @@ export async function reopenOutput(
 
 function stateOf(record: RunRecord): RunState {
   // Browsers get this text, so it names only the state.
-  const error = hasEnded(record) && record.state !== 'completed' ? runOutcome(record).state : undefined
-  return { startedMs: record.atMs, hasEnded: hasEnded(record), error }
+  const error = hasEnded(record) && record.status.state !== 'completed' ? runOutcome(record).state : undefined
+  return { startedMs: record.timing.startMs, hasEnded: hasEnded(record), error }
 }

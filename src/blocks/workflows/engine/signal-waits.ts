@@ -105,7 +105,7 @@ export class SignalWaits {
     if (this.#isDeciding) return 'wait'
     for (const [id, entry] of inbox) {
       const isClaimed = this.#claims.get(id)
-      const isSkipped = id === record.droppedSignal
+      const isSkipped = id === record.signals.dropped
       const isDropped = isSkipped || (isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed)
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
       const waiter = isDropped ? undefined : this.#waiterFor(topic, entry)
@@ -151,7 +151,7 @@ export class SignalWaits {
     if (waiter && checked && 'refusal' in checked) {
       const update = entry.signal?.startsWith(updatePrefix) === true ? updateIdIn(entry.value) : undefined
       if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)
-      journal.inbox.reply(update, { error: storedError(checked.refusal) }, record.keepMs)
+      journal.inbox.reply(update, { error: storedError(checked.refusal) }, record.retention.keepMs)
       journal.lifecycle.hasNews = true
     } else if (waiter) {
       const isLoser =
@@ -159,7 +159,7 @@ export class SignalWaits {
       if (isLoser) journal.lifecycle.noteStep(waiter.step, { lateSignal: entry.signal })
       waiter.onSignal({ ...entry, ...checked })
     }
-    if (id === record.droppedSignal) journal.lifecycle.note({ droppedSignal: undefined })
+    if (id === record.signals.dropped) journal.lifecycle.note({ signals: { dropped: undefined } })
     this.#claims.delete(id)
     this.#checks.delete(id)
     journal.inbox.take(id, entry)

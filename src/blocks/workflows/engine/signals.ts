@@ -20,6 +20,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { awaitsRepair, hasEnded, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
 import { dayMs, takeStagedStart } from './staged-start.ts'
 import type { SenderMarks } from '../../../core/schemas/received-data.ts'
+import { toFlatRun } from '../model/flat-run.ts'
 
 export interface Signal extends SenderMarks {
   /** The queue in which the workflow starts. */
@@ -71,28 +72,31 @@ export async function sendSignal(
     if (isFirst && head === undefined && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && head === undefined) throw unknownRun(path)
     // Its sender has been told `accepted`, so it counts as having come just before the rollback.
-    const isOwed = signal.isStaged === true && signal.isRefused !== true && record?.state === 'compensating'
+    const isOwed =
+      signal.isStaged === true && signal.isRefused !== true && record?.status.state === 'compensating'
     if (
       head &&
-      record?.state !== 'running' &&
+      record?.status.state !== 'running' &&
       !isOwed &&
       start === undefined &&
       !name.startsWith(updatePrefix)
     ) {
-      const isNoted = awaitsRepair(head.record) && head.record.atMs === (signal.startMs ?? head.record.atMs)
+      const isNoted =
+        awaitsRepair(head.record) &&
+        head.record.timing.startMs === (signal.startMs ?? head.record.timing.startMs)
       const late = isNoted && { id: sentId ?? jobs.newId(), ...entryOf(signal) }
       if (late && !(await noteLateSignal(runs, head, late, options))) continue
     }
     if (record === undefined || signal.isRefused) return 'ended'
-    if (record.atMs !== (signal.startMs ?? record.atMs)) return 'ended'
-    if (record.state !== 'running' && !isOwed)
+    if (record.timing.startMs !== (signal.startMs ?? record.timing.startMs)) return 'ended'
+    if (record.status.state !== 'running' && !isOwed)
       return start === undefined ? 'ended' : Promise.reject(rollingBack(path))
     const commit =
       head?.record === record
         ? await toOpenRun(parts, head, recipient, signal, options)
         : await toNewRun(parts, path, recipient, signal, options)
     const fromMs = Math.max(parts.world.clock.wallMs(), signal.keptFromMs ?? 0)
-    const untilMs = fromMs + Math.max(record.keepMs, signal.isStaged ? dayMs : 0)
+    const untilMs = fromMs + Math.max(record.retention.keepMs, signal.isStaged ? dayMs : 0)
     const receipt = sentId === undefined ? {} : onlyOnce(sentId, untilMs)
     if (await runs.commit(joined(commit, receipt), options)) return record === start ? 'started' : 'accepted'
   }
@@ -107,10 +111,10 @@ async function toOpenRun(
 ): Promise<RunCommit> {
   const { path, record } = run
   const { start, untilMs } = signal
-  const wake = { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
+  const wake = { queue: record.dispatch.queue, path, id: jobs.newId(), priority: record.dispatch.priority }
   await assertRoom(path, inbox, signal, options)
   const id = `signal-${wake.id}`
-  const entry = { ...entryOf(signal), untilMs, start: start && withoutTurn(start) }
+  const entry = { ...entryOf(signal), untilMs, start: start && toFlatRun(withoutTurn(start)) }
   return {
     // Its steps may go on meanwhile: a busy workflow must not starve its senders.
     expect: [{ is: 'still-open', run }],

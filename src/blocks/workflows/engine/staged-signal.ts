@@ -31,16 +31,16 @@ export async function stageSignal(
   run ??= await readLatest?.()
   if (run === undefined) throw unknownRun(path)
   if (awaitsRepair(run)) {
-    const refused = { ...staged, startMs: run.atMs, isRefused: true } as const
+    const refused = { ...staged, startMs: run.timing.startMs, isRefused: true } as const
     await staging.add(transaction, refused, [{ id: jobs.newId(), path: `/${path}` }], options)
   }
-  if (run.state !== 'running') return 'ended'
+  if (run.status.state !== 'running') return 'ended'
   const data = {
     ...staged,
-    startMs: start ? undefined : run.atMs,
-    start: start && { nonce: start.nonce, atMs: start.atMs },
+    startMs: start ? undefined : run.timing.startMs,
+    start: start && { nonce: start.identity.nonce, atMs: start.timing.startMs },
   }
-  return (await staging.add(transaction, data, jobsOf(staged, run.priority), options))
+  return (await staging.add(transaction, data, jobsOf(staged, run.dispatch.priority), options))
     ? 'accepted'
     : 'duplicate'
 }
@@ -57,8 +57,8 @@ export async function deliverStagedSignal(parts: RunParts, staged: StagedSignal)
   const text = 'a workflow ended before a signal from a SQL transaction reached it; dropping the signal'
   if (outcome === 'ended') {
     await amendEnded(parts, path, (record) =>
-      record.atMs === (startMs ?? record.atMs)
-        ? { unresolved: withUnreadSignal(record, signal.name), hasUnresolved: true }
+      record.timing.startMs === (startMs ?? record.timing.startMs)
+        ? { effects: { unresolved: withUnreadSignal(record, signal.name) } }
         : undefined,
     )
     parts.world.logger.log('warn', text, { ...placeOf(path), signal: signal.name })

@@ -19,8 +19,8 @@ export async function storeStagedStart(
   { path, record }: StagedStart,
   options?: CallOptions,
 ): Promise<void> {
-  const id = receiptOf(path, record.nonce)
-  const untilMs = parts.world.clock.wallMs() + record.keepMs + dayMs
+  const id = receiptOf(path, record.identity.nonce)
+  const untilMs = parts.world.clock.wallMs() + record.retention.keepMs + dayMs
   await parts.runs.commit(joined(startOf(parts, path, record), onlyOnce(id, untilMs)), options)
 }
 

@@ -20,9 +20,10 @@ export class StateDrift {
   #stored: string | undefined
   readonly #recent: string[] = []
 
-  constructor({ shared, isSharedByStep, steps, state }: RunRecord) {
+  constructor({ output, steps, status }: RunRecord) {
     // A run without steps has the state of the run that it continues.
-    if (isSharedByStep !== true && steps.length > 0 && state === 'running') this.#stored = shared
+    if (output.isStateFromStep !== true && steps.length > 0 && status.state === 'running')
+      this.#stored = output.state
   }
 
   /** Call it with each state that the function sets before its first new outcome. */

@@ -4,7 +4,7 @@ import { type RunRecord, stepKeyOf, stepNonceOf, type StepRecord } from '../mode
 
 const maxAncestors = 8
 
-const runOf = (record: RunRecord): string => (record.seed ?? stepNonceOf(record)).slice(0, 12)
+const runOf = (record: RunRecord): string => (record.identity.seed ?? stepNonceOf(record)).slice(0, 12)
 
 function tagOf(record: RunRecord, step: StepRecord): string {
   const key = step.child?.mail.slice(-12) ?? stepKeyOf(record, step).slice(0, 12)
@@ -12,7 +12,7 @@ function tagOf(record: RunRecord, step: StepRecord): string {
 }
 
 export function lineageOf(record: RunRecord, step: StepRecord): string[] {
-  return [...(record.lineage ?? []), tagOf(record, step)].slice(-maxAncestors)
+  return [...(record.origin.lineage ?? []), tagOf(record, step)].slice(-maxAncestors)
 }
 
 /** Whether the step belongs to `other`, or to one of its descendants. */
@@ -21,7 +21,7 @@ export function isBelow(record: RunRecord, step: StepRecord, other: RunRecord): 
 }
 
 export function originOf(record: RunRecord, step: StepRecord): StepOrigin {
-  const { lineage = [] } = record
+  const { lineage = [] } = record.origin
   const isReplaced = (tag: string): boolean => {
     const [run, index] = tag.split('.')
     if (run !== runOf(record)) return lineage.some((own) => own !== tag && own.startsWith(`${run}.${index}.`))
@@ -29,7 +29,7 @@ export function originOf(record: RunRecord, step: StepRecord): StepOrigin {
     return current === undefined || tagOf(record, current) !== tag
   }
   return {
-    startedMs: record.atMs,
+    startedMs: record.timing.startMs,
     tag: lineage.length === 0 ? tagOf(record, step) : ['', ...lineageOf(record, step)].join('>'),
     isForgotten: (tag) => tag.split('>').some(isReplaced),
   }

@@ -53,7 +53,9 @@ export class TaskControl {
     if (isCommit(record)) return false
     if (world.shifts?.isShort === true) return true
     // A drain finishes the runs that a caller in this process awaits, or that no other process could take over.
-    return parts.jobs.isDraining?.(record.queue) === true && !parts.awaited.has(path) && !parts.isInMemory
+    return (
+      parts.jobs.isDraining?.(record.dispatch.queue) === true && !parts.awaited.has(path) && !parts.isInMemory
+    )
   }
 
   /** Passes the run on to the service that works on this queue. The promise never settles. */

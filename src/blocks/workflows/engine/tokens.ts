@@ -80,7 +80,8 @@ export async function resolveToken(
   const record = (await runs.read(path, options))?.record
   const issued = record && issuedIn(record, token)
   if (issued && world.clock.wallMs() < issued.expiresAtMs && !answeredWait(record, name)) {
-    const { queue, atMs: startMs } = record
+    const { queue } = record.dispatch
+    const { startMs } = record.timing
     const answer = { queue, name, value, key: 'used', startMs, keptFromMs: issued.expiresAtMs }
     if ((await sendSignal(parts, path, answer, options).catch(ifError('not-found'))) === 'accepted')
       return 'accepted'
@@ -136,7 +137,7 @@ export class TokenWaits {
     const { journal, scheduler } = this.#deps
     const { lifecycle, world, record } = journal
     const { used, expired } = this.#names
-    const untilMs = world.clock.wallMs() + record.keepMs
+    const untilMs = world.clock.wallMs() + record.retention.keepMs
     const changes = [used, expired].map((id) => ({ do: 'receipt', id, untilMs }) as const)
     const close = () => journal.parts.runs.commit({ expect: [{ is: 'no-receipt', id: used }], changes })
     await scheduler.track(journal.throughOutage(close))

@@ -5,7 +5,15 @@ import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import { type RunJob, signalOfJob, turnQueueOf } from '../storage/run-jobs.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { deadlineOf, lostSteps, queuedJob, type RunRecord, type StepRecord } from '../model/run-record.ts'
+import {
+  deadlineOf,
+  lostSteps,
+  periodStartOf,
+  queuedJob,
+  type RunRecord,
+  type StepRecord,
+  updated,
+} from '../model/run-record.ts'
 import { newTurn } from '../commits/run-start.ts'
 
 export const uncountedStates = ['waiting', 'children', 'parked'] as const
@@ -20,12 +28,15 @@ export const turnCheckPrefix = 'check-'
 const turnChecks = { minMs: 30_000, maxMs: 3_600_000 }
 
 /** The `turn` of a run that comes to rest. A step that waits for its next attempt is still at work. */
-export function turnAfterTask(record: RunRecord, exclude: readonly UncountedState[] = []): RunRecord['turn'] {
-  const { turn, state, steps } = record
+export function turnAfterTask(
+  record: RunRecord,
+  exclude: readonly UncountedState[] = [],
+): RunRecord['dispatch']['turn'] {
+  const { turn } = record.dispatch
   if (turn === undefined || exclude.length === 0) return turn
   const has = (kind: StepRecord['kind']): boolean =>
-    steps.some((step) => step.kind === kind && step.state === 'open')
-  const isWaiting = state === 'running' && !has('step')
+    record.steps.some((step) => step.kind === kind && step.state === 'open')
+  const isWaiting = record.status.state === 'running' && !has('step')
   const isLeftOut =
     parkedReason(record) === undefined
       ? isWaiting && exclude.includes(has('child') ? 'children' : 'waiting')
@@ -35,16 +46,19 @@ export function turnAfterTask(record: RunRecord, exclude: readonly UncountedStat
 
 /** A start that asks for its turn only once it has a job. */
 export function withoutTurn(record: RunRecord): RunRecord {
-  return record.turn ? { ...record, turn: { key: record.turn.key, job: noTurn }, job: undefined } : record
+  const { turn } = record.dispatch
+  return turn
+    ? updated(record, { dispatch: { turn: { key: turn.key, job: noTurn }, job: undefined } })
+    : record
 }
 
 /** Whether the run counts towards the limit of its key. */
-export function holdsTurn({ turn, job }: RunRecord): boolean {
+export function holdsTurn({ dispatch: { turn, job } }: RunRecord): boolean {
   return turn !== undefined && turn.job !== noTurn && job !== queuedJob
 }
 
 /** A rollback needs no turn, and a parked run cannot use one. */
-export function lacksTurn({ turn, state, parked, job }: RunRecord): boolean {
+export function lacksTurn({ dispatch: { turn, job }, status: { state, parked } }: RunRecord): boolean {
   return turn?.job === noTurn && state === 'running' && (parked ?? job) === undefined
 }
 
@@ -55,7 +69,7 @@ export async function staysQueued(
   record: RunRecord,
   needsTurn: boolean,
 ): Promise<boolean> {
-  const { queue, turn, priority } = record
+  const { queue, turn, priority } = record.dispatch
   if (turn === undefined || job.id === turn.job) return false
   if (!needsTurn) {
     await jobs.remove(turnQueueOf(queue), turn.job)
@@ -63,7 +77,7 @@ export async function staysQueued(
   }
   // A deploy may remove `perKey`, and with it the workers that give out turns. So a job checks again later.
   const nowMs = world.clock.wallMs()
-  const ageMs = nowMs - (record.run ?? record).atMs
+  const ageMs = nowMs - periodStartOf(record)
   const delayMs = Math.min(deadlineOf(record) - nowMs, turnChecks.maxMs, Math.max(turnChecks.minMs, ageMs))
   const wake = { queue, path: job.data, id: turnCheckPrefix + jobs.newId(), delayMs, priority }
   if (signalOfJob(job.id) === undefined) await runs.commit({ wake })
@@ -76,13 +90,20 @@ export async function queueAgain({ runs, jobs, world }: RunParts, head: RunHead)
   const run = await runs.load(head)
   if (run === undefined) throw lostSteps(path)
   // Its timer may fire while it is queued, so its next task must set a new one.
-  const fields = { ...newTurn(world, record.turn?.key), timer: undefined, timerMs: undefined }
+  const dispatch = { ...newTurn(world, record.dispatch.turn?.key), timer: undefined, timerMs: undefined }
   // It goes ahead of the runs that have not begun.
-  const priority = Math.min(maxPriority, (record.priority ?? 0) + 1)
+  const priority = Math.min(maxPriority, (record.dispatch.priority ?? 0) + 1)
   const isQueued = await runs.commit({
-    ...ifUnchanged(run, { do: 'save', run, fields }),
-    wake: { queue: record.queue, path, id: turnCheckPrefix + jobs.newId(), priority, turn: fields.turn },
+    ...ifUnchanged(run, { do: 'save', run, fields: { dispatch } }),
+    wake: {
+      queue: record.dispatch.queue,
+      path,
+      id: turnCheckPrefix + jobs.newId(),
+      priority,
+      turn: dispatch.turn,
+    },
   })
-  if (isQueued && record.timer !== undefined) jobs.remove(record.queue, record.timer).catch(() => {})
+  if (isQueued && record.dispatch.timer !== undefined)
+    jobs.remove(record.dispatch.queue, record.dispatch.timer).catch(() => {})
   return isQueued
 }

@@ -118,7 +118,7 @@ async function leadTo(
 ): Promise<void> {
   const head = await runs.head(path, options)
   if (head === undefined) throw unknownRun(path)
-  const untilMs = world.clock.wallMs() + head.record.keepMs
+  const untilMs = world.clock.wallMs() + head.record.retention.keepMs
   await runs.commit({ changes: redirect(id, next, untilMs) }, options)
 }
 

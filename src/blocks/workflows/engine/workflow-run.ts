@@ -58,7 +58,7 @@ export class WorkflowRun {
     const { record, lifecycle } = journal
     const { errors } = this.#function
     const { outputName } = this.definition
-    if (outputName) lifecycle.note({ hasOutput: true, outputName: outputName(journal.path) })
+    if (outputName) lifecycle.note({ output: { hasStream: true, streamName: outputName(journal.path) } })
     if (this.#parkIfCrashing()) return await journal.endTask(deadlineOf(record))
     const endTask = scheduler.beginTask(journal.job.signal)
     try {
@@ -72,10 +72,11 @@ export class WorkflowRun {
       if (this.#function.hasEnded && record.steps.some(hasLateSignal)) await this.#listUnnoticedSignals()
 
       const { result, nextInput } = this.#function
-      if (task.hasYielded && record.parked === undefined) return await journal.endTask(0)
+      if (task.hasYielded && record.status.parked === undefined) return await journal.endTask(0)
       if (result !== undefined && task.mayContinue()) return await journal.endRun('completed', result)
       if (nextInput !== undefined && task.mayContinue()) return await journal.continueAsNew(nextInput)
-      if (record.state === 'compensating' && (await this.#rollBack())) return await journal.endRun('aborted')
+      if (record.status.state === 'compensating' && (await this.#rollBack()))
+        return await journal.endRun('aborted')
       await this.#scheduleNextTask()
     } finally {
       endTask()
@@ -105,7 +106,7 @@ export class WorkflowRun {
     if (mismatch === undefined) return
     const patches = await findLatePatches(this.#function, journal.job.signal)
     if (patches !== undefined) {
-      journal.lifecycle.note({ patches })
+      journal.lifecycle.note({ replay: { patches } })
       task.yield()
     } else if (task.mayContinue()) this.#function.errors.handleMismatch(mismatch)
   }
@@ -125,9 +126,9 @@ export class WorkflowRun {
   /** A signal that only a loser of `Promise.race` took, and that changed nothing, counts as unread. */
   async #listUnnoticedSignals(): Promise<void> {
     const { record, lifecycle } = this.journal
-    if (record.bug !== undefined || this.#components.task.hasYielded) return
+    if (record.status.bug !== undefined || this.#components.task.hasYielded) return
     for (const name of await unnoticedSignals((history) => this.#function.courseOf(history), record))
-      lifecycle.note({ unresolved: withUnreadSignal(record, name) })
+      lifecycle.note({ effects: { unresolved: withUnreadSignal(record, name) } })
   }
 
   /** Runs the compensations. Resolves with true once all are done, or with false if one has to wait. */
@@ -149,11 +150,11 @@ export class WorkflowRun {
   #scheduleNextTask(): Promise<void> {
     const { journal, task, failures } = this.#components
     const { record, world, parts } = journal
-    if (record.isOverfull === true && record.parked !== undefined)
+    if (record.status.parked?.isOverfull === true)
       failures.log(
         'error',
         'a workflow is parked: it has stopped until an operator intervenes',
-        record.parked,
+        record.status.parked.text,
       )
     const isSticky = this.#isOnlyWaiting && this.length >= minStickyLength && world.isServerless !== true
     const worker = isSticky ? parts.jobs.offers?.name() : undefined

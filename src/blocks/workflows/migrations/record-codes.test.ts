@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { RunRecord } from '../model/run-record.ts'
 import { stepWithoutCodes, withCodes, withoutCodes } from './record-codes.ts'
+import type { FlatRun } from '../model/flat-run.ts'
 
 const step = (name: string, state = 'failed') => ({ name, state, kind: 'step' })
 const locks = ['/althing/transactions/locks/a%20b']
@@ -19,7 +19,7 @@ test.each([
   ],
 ])('the record %j of an earlier release has codes, and is stored as it was', (fields, codes) => {
   const stored = JSON.stringify({ state: 'running', steps: [], ...fields })
-  const record = withCodes(JSON.parse(stored) as RunRecord)
+  const record = withCodes(JSON.parse(stored) as FlatRun)
   expect(record).toMatchObject(codes)
   expect(JSON.stringify(withoutCodes({ ...record, steps: record.steps.map(stepWithoutCodes) }))).toBe(stored)
 })

@@ -2,19 +2,15 @@
 // This is the one module that knows the texts: it turns them into codes, and back.
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { parkedCandidates } from '../model/lifecycle.ts'
-import {
-  type CancelReason,
-  type EndReason,
-  isDelayed,
-  type RunRecord,
-  type StepRecord,
-} from '../model/run-record.ts'
+import type { FlatRun } from '../model/flat-run.ts'
+import type { StepRecord } from '../model/run-record.ts'
+import type { CancelReason, RollbackReason } from '../model/run-status.ts'
 
 export const reasonTexts = {
   cancelled: 'it was cancelled',
   'parent-cancelled': 'its parent cancelled it',
   'timed-out': 'its time was up',
-} as const satisfies Partial<Record<EndReason, string>>
+} as const satisfies Partial<Record<RollbackReason, string>>
 
 const parentTerminatedText = 'its parent was terminated'
 
@@ -22,15 +18,17 @@ const parentTerminatedText = 'its parent was terminated'
 const delayedText = 'it is delayed, and a worker of Althing 0.6 or later starts it when it is due'
 
 const reasons = new Map(
-  Object.entries(reasonTexts).map(([code, text]) => [text as string, code as EndReason]),
+  Object.entries(reasonTexts).map(([code, text]) => [text as string, code as RollbackReason]),
 )
+
+const isDelayed = ({ state, dueMs }: FlatRun): boolean => dueMs !== undefined && state === 'running'
 
 export function cancelReasonIn(text: string): CancelReason {
   return reasons.get(text) === 'parent-cancelled' ? 'parent-cancelled' : 'cancelled'
 }
 
 /** Adds the codes in place. Those that name a step need that step in the record. */
-export function withCodes<Run extends RunRecord>(record: Run): Run {
+export function withCodes<Run extends FlatRun>(record: Run): Run {
   // Without that text, an operator has had an older release retry the run.
   if (isDelayed(record))
     Object.assign(record, record.parked === delayedText ? { parked: undefined } : { dueMs: undefined })
@@ -45,7 +43,7 @@ export function withCodes<Run extends RunRecord>(record: Run): Run {
       error,
       steps.filter(({ state, isLost }) => state === 'failed' && isLost !== true),
     )
-  if (parked !== undefined) record.parkedAt = namedIn(parked, parkedCandidates(record))
+  if (parked !== undefined) record.parkedAt = namedIn(parked, parkedCandidates(state, steps))
   if (bug !== undefined && /^(duration|timeout|waitTimeout) is -/.test(bug.text))
     record.bug = { ...bug, isPastWait: true }
   if (locks !== undefined) for (const step of steps) step.lock ??= olderLockOf(step, locks)
@@ -66,14 +64,15 @@ function olderLockOf({ name }: StepRecord, locks: readonly string[]): StepRecord
   return key === undefined ? undefined : { key }
 }
 
-export function withoutCodes<Run extends RunRecord>(record: Run): Run {
-  if (isDelayed(record)) return { ...record, parked: delayedText }
-  const { reason, culprit, parkedAt, isOverfull, bug } = record
-  if ((reason ?? culprit ?? parkedAt ?? isOverfull ?? bug) === undefined) return record
+/** Removes the codes in place. */
+export function withoutCodes<Run extends FlatRun>(record: Run): Run {
+  if (isDelayed(record)) return Object.assign(record, { parked: delayedText })
+  const { reason, culprit, parkedAt, bug } = record
+  if ((reason ?? culprit ?? parkedAt ?? bug) === undefined) return record
   const texts: Partial<Record<string, string>> = { ...reasonTexts, 'parent-terminated': parentTerminatedText }
   const error = texts[reason ?? ''] ?? record.error
-  const codes = { reason: undefined, culprit: undefined, parkedAt: undefined, isOverfull: undefined }
-  return { ...record, ...codes, error, bug: bug && { ...bug, isPastWait: undefined } }
+  const codes = { reason: undefined, culprit: undefined, parkedAt: undefined }
+  return Object.assign(record, codes, { error, bug: bug && { ...bug, isPastWait: undefined } })
 }
 
 export function stepWithoutCodes(step: StepRecord): StepRecord {

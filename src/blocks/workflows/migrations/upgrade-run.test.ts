@@ -13,10 +13,10 @@ import { KeySearch } from '../adapters/keys/key-search.ts'
 import { keys } from '../adapters/keys/run-keys.ts'
 import { passOf } from '../engine/function-pass.ts'
 import type { WorkflowContext } from '../engine/workflow-context.ts'
-import type { RunRecord } from '../model/run-record.ts'
 import { countFailed } from '../repair/late-requests.ts'
 import { plugin } from '../server/workflow-metrics.ts'
 import { markedRun, type MarkedRun, upgradeRun } from './upgrade-run.ts'
+import type { FlatRun } from '../model/flat-run.ts'
 
 const marksOf = {
   '0.1': { rules: '0.1', release: '0.1' },
@@ -44,9 +44,9 @@ async function storedMarks(store: Store, id = 'a'): Promise<object> {
   return { rules, release, defaults, setting, quirks }
 }
 
-async function rewrite(store: Store, change: (record: RunRecord) => object, id = 'a'): Promise<void> {
+async function rewrite(store: Store, change: (record: FlatRun) => object, id = 'a'): Promise<void> {
   const kv = await storedKey(store, id)
-  const record = recordIn<RunRecord>(kv)
+  const record = recordIn<FlatRun>(kv)
   await store.txn({ then: [putJson(kv.key, { ...record, ...noMarks, ...change(record) })] })
 }
 
@@ -120,9 +120,9 @@ describe('the marks that workers of 0.7 read', () => {
     }))
 
   test('give a commit protocol no quirks', () => {
-    const commit = { kind: '2pc', checkedFrom: 0, steps: [{ name: 'prepare bank' }] } as unknown as RunRecord
-    expect(markedRun(commit)).toEqual({ ...commit, release: '0.3' })
-    expect(upgradeRun(markedRun(commit))).toEqual(commit)
+    const commit = { kind: '2pc', checkedFrom: 0, steps: [{ name: 'prepare bank' }] } as unknown as FlatRun
+    expect(markedRun({ ...commit })).toEqual({ ...commit, release: '0.3' })
+    expect(upgradeRun(markedRun({ ...commit }))).toEqual(commit)
   })
 })
 
@@ -190,7 +190,7 @@ test.each([0, 3_000])(
       // The option wrote the tab without a space.
       const [page] = await readKeys(app.store, await keysUnder(app.store, keys.history))
       const kv = page ?? (await storedKey(app.store, 'a'))
-      const record = recordIn<RunRecord>(kv)
+      const record = recordIn<FlatRun>(kv)
       await app.store.txn({
         then: [putJson(kv.key, { ...record, input: record.input.replace(' \t', '\t') })],
       })
@@ -244,7 +244,7 @@ test('under 0.6, a replay waits for a call after a timer, although the step has 
     return Promise.all([early, (isReplay ? realSleep(100) : early).then(second)])
   })
   await flow.start(null, { id: 'a' })
-  const isResting = async () => recordIn<RunRecord>(await storedKey(althing.raw, 'a')).job === undefined
+  const isResting = async () => recordIn<FlatRun>(await storedKey(althing.raw, 'a')).job === undefined
   await expect.poll(async () => (await flow.status('a')).openSteps.includes('go') && isResting()).toBe(true)
   await rewrite(althing.raw, ({ steps }) => ({
     ...marksOf['0.6'],

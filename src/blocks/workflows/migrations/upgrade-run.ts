@@ -1,10 +1,11 @@
 // Up to 0.7, a run followed the `compatibility` setting of the worker that began it, and recorded that in four marks.
 // `upgradeRun` turns the marks into the quirks that the run's history needs. `markedRun` restores them for the store,
 // because workers of 0.7 go by them.
-import { isWorkflow, type RunQuirks, type RunRecord } from '../model/run-record.ts'
+import { isWorkflow, type RunQuirks } from '../model/run-record.ts'
+import type { FlatRun } from '../model/flat-run.ts'
 
 /** A run as it is stored. */
-export interface MarkedRun extends RunRecord {
+export interface MarkedRun extends FlatRun {
   /** Set by 0.2 and later, if the run follows 0.1. */
   readonly rules?: '0.1' | undefined
   /** The starter's setting, up to `0.3`. Runs of 0.2 and 0.3 may lack it. */
@@ -48,7 +49,7 @@ const quirksBySetting = new Map<string, Omit<RunQuirks, 'marks'>>([
 ])
 
 /** Gives a stored run, or its head, today's form. It leaves its argument as it is. */
-export function upgradeRun<Run extends RunRecord>(stored: Run & MarkedRun): Run {
+export function upgradeRun<Run extends FlatRun>(stored: Run & MarkedRun): Run {
   const { rules: storedRules, release, defaults, setting, ...fields } = stored
   const record = fields as Run
   const isOfFirstRelease = record.checkedFrom === undefined && record.steps.length > 0
@@ -70,7 +71,7 @@ export function upgradeRun<Run extends RunRecord>(stored: Run & MarkedRun): Run 
 }
 
 /** Adds, in place, what only the steps tell. Call it again once an upgraded head has all its steps. */
-export function upgradeFromSteps(record: RunRecord): void {
+export function upgradeFromSteps(record: FlatRun): void {
   const { quirks, steps, input, state } = record
   if (quirks?.valueDialect !== upTo04.valueDialect) return
   // Before 0.5, no run noted this. A step that failed after a retry has probably used up its attempts.
@@ -83,8 +84,9 @@ export function upgradeFromSteps(record: RunRecord): void {
   if (hasDates) record.quirks = { ...quirks, valueDialect: 'dated' }
 }
 
-/** The form in which to store a run. One with quirks keeps the marks that it came with. */
-export function markedRun<Run extends RunRecord>(record: Run): Run & MarkedRun {
+/** Adds the marks in place. A run with quirks keeps the marks that it came with. */
+export function markedRun<Run extends FlatRun>(record: Run): Run & MarkedRun {
   const marks = record.quirks?.marks ?? (isWorkflow(record) ? workflowMarks : commitMarks)
-  return { ...record, ...marks, quirks: undefined }
+  record.quirks = undefined
+  return Object.assign(record, marks)
 }

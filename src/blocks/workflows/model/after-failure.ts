@@ -89,9 +89,9 @@ const openEndedBackoff = { ...patientRetries.backoff, maxMs: overdueBackoff.maxM
 export function runFacts(record: RunRecord): FailureFacts['run'] {
   return {
     isWorkflow: isWorkflow(record),
-    isRunning: record.state === 'running',
-    isParked: record.parked !== undefined,
-    isFinal: record.isFinal === true,
+    isRunning: record.status.state === 'running',
+    isParked: record.status.parked !== undefined,
+    isFinal: record.status.isFinal === true,
   }
 }
 

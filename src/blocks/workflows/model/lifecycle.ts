@@ -10,39 +10,43 @@ import { keepMsAfter, retentionUnder } from './retention.ts'
 import {
   type Attempts,
   type Child,
-  type EndReason,
   expectedRange,
   hasEnded,
   isWorkflow,
+  type ResumeChoices,
   type RunEnd,
   type RunRecord,
+  type RunUpdate,
   stepNonceOf,
   type StepRecord,
+  updatedGroups,
 } from './run-record.ts'
 import { alarmingOf, mayHaveEffect } from './unresolved.ts'
+import {
+  type Bug,
+  type EndedStatus,
+  isOpen,
+  type OpenStatus,
+  type RollbackReason,
+  type RunStatus,
+  type TerminationReason,
+} from './run-status.ts'
 
 /** A `suspended` workflow has a bug, and retries by itself. A parked one waits for an operator. */
-export type Phase = RunRecord['state'] | 'suspended' | 'parked' | 'rollback-parked'
+export type Phase = RunStatus['state'] | 'suspended' | 'parked' | 'rollback-parked'
 export type Failure = Pick<StepRecord, 'error' | 'stack' | 'cause'>
 
 /** `atMs` is when the attempt began. */
 export type AttemptFailure = Failure & { readonly atMs: number }
 
-/** Fields on which no transition depends. */
-type Notes =
-  | 'isInputUnchecked'
-  | 'isInputRaw'
-  | 'droppedSignal'
-  | 'hasOutput'
-  | 'outputName'
-  | 'isSharedByStep'
-  | 'patches'
-  | 'locks'
-  | 'takenSignals'
-  | 'unresolved'
-  | 'reported'
-  | 'trace'
-type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs' | 'turn'
+/** The fields on which no transition depends. */
+type Notes = Pick<RunUpdate, 'input' | 'dispatch' | 'signals' | 'output' | 'effects'> & {
+  readonly replay?: Pick<RunRecord['replay'], 'patches'>
+}
+type RollbackDetail = Pick<RunStatus, 'stack' | 'cause' | 'culprit'>
+type Ending =
+  | { readonly state: 'completed' | 'aborted'; readonly result?: string | undefined }
+  | { readonly state: 'terminated'; readonly reason: TerminationReason; readonly error: string }
 type StepNotes =
   | 'overruns'
   | 'error'
@@ -76,7 +80,8 @@ const maxReopened = 64
 const tryErrorChars = 100
 export const noAttempts = (): Attempts => ({ state: 'open', attempts: 0, failures: 0 })
 
-export function phaseOf({ state, parked, bug }: RunRecord): Phase {
+export function phaseOf({ status }: RunRecord): Phase {
+  const { state, parked, bug } = status
   if (state === 'compensating' && parked !== undefined) return 'rollback-parked'
   if (state !== 'running') return state
   return parked !== undefined ? 'parked' : bug !== undefined ? 'suspended' : 'running'
@@ -84,17 +89,20 @@ export function phaseOf({ state, parked, bug }: RunRecord): Phase {
 
 /** It is open, or its failure has ended the function past the point of no return. */
 export function parkedStep(record: RunRecord): StepRecord | undefined {
-  if (record.parked === undefined) return overdueStep(record)
-  return parkedCandidates(record).find(({ name }) => name === record.parkedAt)
+  const { state, parked } = record.status
+  if (parked === undefined) return overdueStep(record)
+  return parkedCandidates(state, record.steps).find(({ name }) => name === parked.step)
 }
 
-export function parkedCandidates(record: RunRecord): StepRecord[] {
-  return record.steps.filter((step) => (dueWork(record, step)?.state ?? 'done') !== 'done')
+/** The steps at which a run in this state can be parked. */
+export function parkedCandidates(state: RunStatus['state'], steps: readonly StepRecord[]): StepRecord[] {
+  return steps.filter((step) => (dueWork({ status: { state }, steps }, step)?.state ?? 'done') !== 'done')
 }
 
-/** Why an operator should look at the run. Only `record.parked` also stops it. */
+/** Why an operator should look at the run. Only `status.parked` also stops the run. */
 export function parkedReason(record: RunRecord): string | undefined {
-  const reason = record.parked ?? (record.state === 'running' ? record.bug?.text : undefined)
+  const { state, parked, bug } = record.status
+  const reason = parked?.text ?? (state === 'running' ? bug?.text : undefined)
   const step = reason === undefined ? overdueStep(record) : undefined
   return step === undefined ? reason : `${step.name}: ${dueWork(record, step)?.error}`
 }
@@ -108,9 +116,12 @@ function overdueStep(record: RunRecord): StepRecord | undefined {
 }
 
 /** The step, or its compensation if that is what the workflow needs now. */
-function dueWork({ state, steps }: RunRecord, step: StepRecord): Attempts | undefined {
+function dueWork(
+  { status, steps }: { readonly status: Pick<RunStatus, 'state'>; readonly steps: readonly StepRecord[] },
+  step: StepRecord,
+): Attempts | undefined {
   const isUndoing = step.isUnused && steps.some((each) => each.isInternal === true && each.state === 'open')
-  return state !== 'running' ? step.undo : (isUndoing && step.undo) || step
+  return status.state !== 'running' ? step.undo : (isUndoing && step.undo) || step
 }
 
 export function resetFailures(step: StepRecord): void {
@@ -130,7 +141,7 @@ export class Lifecycle {
   /** An outcome is not stored yet. Usually it shares the write of the next start. */
   hasNews = false
   /** What had suspended the workflow before this replay. */
-  earlierBug: RunRecord['bug']
+  earlierBug: Bug | undefined
   readonly #history: History
   readonly #record: RunRecord
   readonly #world: Pick<World, 'clock'>
@@ -154,58 +165,78 @@ export class Lifecycle {
     const record = this.#record
     const { steps } = record
     if (steps.length === 0) record.quirks = undefined
-    if (record.checkedFrom === undefined || record.quirks?.matchesStepsByName)
-      record.checkedFrom = steps.length
-    Object.assign(record, retentionUnder(record, keepMs))
-    this.earlierBug = record.bug
-    record.bug = undefined
+    if (record.replay.checkedFrom === undefined || record.quirks?.matchesStepsByName)
+      record.replay = { ...record.replay, checkedFrom: steps.length }
+    record.retention = retentionUnder(record, keepMs)
+    this.earlierBug = record.status.bug
+    if (this.earlierBug !== undefined) this.#setTrouble({ bug: undefined })
   }
 
-  note(fields: Partial<Pick<RunRecord, Notes | Routing>>): void {
-    Object.assign(this.#record, fields)
+  note(update: Notes): void {
+    Object.assign(this.#record, updatedGroups(this.#record, update))
   }
 
   publish(state: string | undefined): void {
-    this.hasNews ||= state !== this.#record.shared
-    this.#record.shared = state
+    if (state === this.#record.output.state) return
+    this.hasNews = true
+    this.note({ output: { state } })
   }
 
   passPointOfNoReturn(): void {
-    Object.assign(this.#record, { isFinal: true, finalAt: this.#record.steps.length })
-  }
-
-  /** The first reason stays. */
-  rollBack(reason: keyof typeof reasonTexts): void
-  rollBack(reason: 'failed', error: string): void
-  rollBack(reason: EndReason, error = reasonTexts[reason as keyof typeof reasonTexts]): void {
-    if (this.#record.state !== 'running') return
-    if (this.#record.isFinal === true) this.#record.finalAt ??= 0
-    Object.assign(this.#record, { state: 'compensating', reason, error, isFinal: false, parked: undefined })
-  }
-
-  /** The first reason stays. */
-  park(reason = '', step?: StepRecord): void {
-    if (this.#record.parked !== undefined) return
-    this.#record.parked = step === undefined ? reason : `${step.name}: ${reason}`
-    this.#record.parkedAt = step?.name
-  }
-
-  suspend(text: string, detail: Omit<NonNullable<RunRecord['bug']>, 'text' | 'passes'>): void {
-    this.#record.bug = { text, passes: (this.earlierBug?.passes ?? 0) + 1, ...detail }
-  }
-
-  /** The function of a running workflow has thrown, and not because of a bug. It may have passed on a step's failure. */
-  failFunction({ error = '', stack, cause }: Failure, culprit?: string): void {
     const record = this.#record
-    record.stack = stack
-    if (record.isFinal === true && record.parked === undefined) {
-      // The function may have put the failure into its own words.
-      const parkedAt = culprit ?? this.#lastFailures()[0]?.name
-      Object.assign(record, { parked: error, parkedAt })
+    if (record.status.state !== 'running') return
+    record.status = { ...record.status, isFinal: true }
+    record.replay = { ...record.replay, finalAt: record.steps.length }
+  }
+
+  /** Begins the rollback of a running workflow. A later call does not change the reason. */
+  rollBack(reason: keyof typeof reasonTexts): void
+  rollBack(reason: 'failed', error: string, detail?: RollbackDetail): void
+  rollBack(
+    reason: RollbackReason,
+    error = reasonTexts[reason as keyof typeof reasonTexts],
+    detail?: RollbackDetail,
+  ): void {
+    const record = this.#record
+    const { status } = record
+    if (status.state !== 'running') return
+    if (status.isFinal === true) record.replay = { ...record.replay, finalAt: record.replay.finalAt ?? 0 }
+    record.status = {
+      ...status,
+      ...detail,
+      state: 'compensating',
+      reason,
+      error,
+      isFinal: false,
+      parked: undefined,
     }
-    if (record.isFinal === true) return
-    Object.assign(record, { cause, culprit })
-    this.rollBack('failed', error)
+  }
+
+  /** Stops the run until an operator acts. A later call does not change the reason. */
+  park(reason = '', step?: StepRecord): void {
+    if (this.#record.status.parked !== undefined) return
+    const text = step === undefined ? reason : `${step.name}: ${reason}`
+    this.#setTrouble({ parked: { text, step: step?.name } })
+  }
+
+  suspend(text: string, detail: Omit<Bug, 'text' | 'passes'>): void {
+    this.#setTrouble({ bug: { text, passes: (this.earlierBug?.passes ?? 0) + 1, ...detail } })
+  }
+
+  /** The function of a running workflow has thrown, and not because of a bug. `culprit` names a step whose failure it passed on. */
+  failFunction({ error = '', stack, cause }: Failure, culprit?: string): void {
+    const { isFinal, parked } = this.#record.status
+    if (isFinal !== true) return this.rollBack('failed', error, { stack, cause, culprit })
+    // The function may have put a step's failure into its own words.
+    this.#setTrouble({
+      stack,
+      parked: parked ?? { text: error, step: culprit ?? this.#lastFailures()[0]?.name },
+    })
+  }
+
+  #setTrouble(fields: Pick<OpenStatus, 'parked' | 'bug' | 'stack'>): void {
+    const { status } = this.#record
+    if (isOpen(status)) this.#record.status = { ...status, ...fields }
   }
 
   /** The function has not caught this failure. True: the step is retried, and the function must be replayed. */
@@ -214,7 +245,7 @@ export class Lifecycle {
     if (this.phase !== 'running' || !failed.some(({ name }) => name === culprit)) return false
     for (const step of failed) {
       this.#forgetOutcome(step)
-      this.#change(step, { dueMs: step.retryAtMs, isOverdue: this.#record.isFinal || step.isOverdue })
+      this.#change(step, { dueMs: step.retryAtMs, isOverdue: this.#record.status.isFinal || step.isOverdue })
     }
     return true
   }
@@ -231,19 +262,33 @@ export class Lifecycle {
   }
 
   /** What the end of the run changes. The record stays open, since a cancellation may overtake that commit. */
-  end(end: Pick<RunRecord, 'state' | 'result' | 'error' | 'reason'>): RunEnd {
-    const { error, reason } = this.#record
-    const hasUnresolved = alarmingOf(this.#record, end.state).length > 0 || undefined
-    const why = { error, reason: end.state === 'terminated' ? end.state : reason }
-    const ended = { ...why, ...end, hasUnresolved, endMs: this.#nowMs, job: undefined, parked: undefined }
-    return { ...ended, keepMs: keepMsAfter(this.#record, ended) }
+  end(ending: Ending): RunEnd {
+    const status = this.#endedStatus(ending)
+    return { status, keepMs: keepMsAfter(this.#record, status) }
+  }
+
+  #endedStatus(ending: Ending): EndedStatus {
+    const { status } = this.#record
+    const hasUnresolved = alarmingOf(this.#record, ending.state).length > 0 || undefined
+    const end = { endMs: this.#nowMs, hasUnresolved, parked: undefined }
+    if (ending.state === 'completed')
+      return {
+        state: 'completed',
+        result: ending.result,
+        isFinal: status.isFinal,
+        stack: status.stack,
+        ...end,
+      }
+    if (ending.state === 'terminated' && isOpen(status)) return { ...status, ...ending, ...end }
+    if (status.state === 'compensating') return { ...status, state: 'aborted', ...end }
+    throw new Error(`a run that is ${status.state} cannot end as ${ending.state}`)
   }
 
   schedule(name: string, kind: StepRecord['kind'], traits: StepTraits, atMs = this.#nowMs): StepRecord {
-    const queue = this.#record.kind === 'choreography' ? this.#record.queue : undefined
+    const queue = this.#record.kind === 'choreography' ? this.#record.dispatch.queue : undefined
     const index = this.#record.steps.length
     // A first step may have run before a resume, without a stored start.
-    const nonce = this.#record.resumed?.nonce ?? this.#record.keyNonce
+    const nonce = this.#record.repair.resumed?.nonce ?? this.#record.identity.keyNonce
     const key = nonce && `${nonce}.${encodeURIComponent(name)}`
     return this.#history.add({ name, kind, index, atMs, key, ...noAttempts(), queue, ...traits })
   }
@@ -257,7 +302,7 @@ export class Lifecycle {
   declareCompensation(step: StepRecord): void {
     if (step.hasCompensation === true || step.child?.isJoined === true) return
     if (step.kind === 'child') this.#change(step, { hasCompensation: true })
-    const mayRun = step.state === 'open' && this.#record.state === 'running'
+    const mayRun = step.state === 'open' && this.#record.status.state === 'running'
     const isNeeded = step.kind === 'child' ? step.result !== undefined : mayRun || mayHaveEffect(step)
     if (step.undo === undefined && isNeeded) this.#change(step, { undo: noAttempts() })
   }
@@ -282,8 +327,8 @@ export class Lifecycle {
     if (work === step) step.isUncertain = !isAtomic
     // Compensations get their own keys, from a new nonce. One that has begun keeps its key: it may have got through.
     else if (work.attempts === 0 && step.isBranch !== true && record.quirks?.sharesUndoKeys !== true) {
-      record.stepNonce ??= record.nonce
-      record.nonce = `undo-${record.stepNonce}`
+      const stepNonce = stepNonceOf(record)
+      record.identity = { ...record.identity, stepNonce, nonce: `undo-${stepNonce}` }
     }
     work.attempts += 1
     this.#change(step, { unended: (work.unended ?? 0) + 1, dueMs: undefined }, work)
@@ -322,7 +367,7 @@ export class Lifecycle {
     work.failures += 1
     work.uncounted = decision.uncounted || undefined
     if (decision.isOverdue) work.isOverdue = true
-    if (decision.isExhausted) this.#record.hasExhaustedStep = true
+    if (decision.isExhausted) this.#record.repair = { ...this.#record.repair, hasExhaustedStep: true }
     if (action === 'retry' || action === 'retry-slowly') work.dueMs = retryAtMs
     if (action === 'park') this.park(error, step)
     if (action !== 'fail' && action !== 'fail-if-caught') return
@@ -335,16 +380,17 @@ export class Lifecycle {
   /** A result beyond the limit is kept, since the step has happened. Returns what takes back a refused commit. */
   complete(step: StepRecord, result?: string, work: Attempts = step): () => void {
     const { unended } = work
-    const { parked } = this.#record
+    const { parked } = this.#record.status
     const bytes = Buffer.byteLength(result ?? '')
-    const parks = this.#record.state === 'running' && parked === undefined && this.#exceedsResults(result)
-    if (parks) Object.assign(this.#record, { parked: resultsTooLarge, parkedAt: undefined, isOverfull: true })
+    const parks =
+      this.#record.status.state === 'running' && parked === undefined && this.#exceedsResults(result)
+    if (parks) this.#setTrouble({ parked: { text: resultsTooLarge, isOverfull: true } })
     this.#history.resultBytes += bytes
     this.#change(step, { state: 'done', unended: undefined, progress: undefined, dueMs: undefined }, work)
     if (work === step) this.#change(step, { result, endMs: this.#nowMs, isUncertain: undefined })
     this.hasNews = true
     return () => {
-      if (parks) this.#record.parked = this.#record.isOverfull = undefined
+      if (parks) this.#setTrouble({ parked: undefined })
       this.#history.resultBytes -= bytes
       this.#change(step, { state: 'open', unended }, work)
       if (work === step) this.#change(step, { result: undefined, endMs: undefined, isUncertain: false })
@@ -358,7 +404,7 @@ export class Lifecycle {
 
   /** The step has hit a limit of Althing, or has misused it. */
   refuse(step: StepRecord, failure: Failure): void {
-    if (this.#record.state !== 'running') return this.fail(step, failure)
+    if (this.#record.status.state !== 'running') return this.fail(step, failure)
     this.#change(step, failure)
     this.park(failure.error, step)
   }
@@ -372,7 +418,8 @@ export class Lifecycle {
 
   /** Whether nothing has come of this wait's message, except that sleeps and waits have lost a race to it. */
   mayWaitAgain(wait: StepRecord): boolean {
-    if (this.#record.state !== 'running' || wait.state !== 'done' || wait.token !== undefined) return false
+    if (this.#record.status.state !== 'running' || wait.state !== 'done' || wait.token !== undefined)
+      return false
     return this.#endedAfter(wait).every(({ kind, isLost, isUnused, order }) =>
       isLost ? kind === 'sleep' || kind === 'wait' : order === undefined && !isUnused,
     )
@@ -414,9 +461,9 @@ export class Lifecycle {
   }
 
   /** An operator has all failing work tried again now. A failed child starts afresh, unless a resume passes its `choices`. */
-  retry(choices?: RunRecord['choices']): void {
+  retry(choices?: ResumeChoices): void {
     const record = this.#record
-    record.choices = choices ?? record.choices
+    if (choices !== undefined) record.repair = { ...record.repair, choices }
     const parked = parkedStep(record)
     if (parked !== undefined && dueWork(record, parked)?.state === 'failed') {
       const { child } = parked
@@ -426,50 +473,60 @@ export class Lifecycle {
     }
     // Thousands of failing steps would not fit in one commit, so the save says `isRetried` instead of naming them.
     record.steps.forEach(resetFailures)
-    this.#resume()
+    this.#unpark()
   }
 
   /** An operator marks a step as done, drops a signal, or accepts a mismatch or a refused input. `interrupt`: an attempt of it may be running. */
   skip(result: string, step = parkedStep(this.#record)): boolean | 'interrupt' {
-    const record = this.#record
-    const work = step && dueWork(record, step)
-    const wait = this.#history.get(record.bug?.signalWait ?? '')
-    if (step === undefined && record.bug?.refusedSignal !== undefined)
-      Object.assign(record, { droppedSignal: record.bug.refusedSignal, bug: undefined })
-    else if (step === undefined && wait !== undefined && this.mayWaitAgain(wait)) {
-      this.waitAgain(wait)
-      record.bug = undefined
-    } else if (step === undefined && record.bug?.isOfInput === true)
-      Object.assign(record, { isInputUnchecked: true, isInputRaw: undefined, bug: undefined })
-    else if (step === undefined) {
-      if (record.bug?.isMismatch !== true || record.state !== 'running') return false
-      Object.assign(record, { checkedFrom: record.steps.length, bug: undefined })
-      record.expected = record.cleanups = undefined
+    const work = step && dueWork(this.#record, step)
+    if (step === undefined) {
+      if (!this.#skipBug()) return false
+      this.#setTrouble({ bug: undefined })
     } else {
-      if (work === undefined || (work.state !== 'open' && step !== parkedStep(record))) return false
+      if (work === undefined || (work.state !== 'open' && step !== parkedStep(this.#record))) return false
       if (work.state === 'failed') this.#reopen(step)
       if (work === step) this.moveChild(step, { state: 'ended' })
       this.#change(step, { state: 'done', ...(work === step && { result, endMs: this.#nowMs }) }, work)
     }
-    this.#resume()
+    this.#unpark()
     return work?.unended === undefined || 'interrupt'
   }
 
-  /** Its timer may have fired while it was parked. */
-  #resume(): void {
-    this.#record.parked = this.#record.timerMs = undefined
+  /** Removes the cause of the bug that suspends the run. Returns false if only a change of the code can do that. */
+  #skipBug(): boolean {
+    const record = this.#record
+    const { state, bug } = record.status
+    const wait = this.#history.get(bug?.signalWait ?? '')
+    if (bug?.refusedSignal !== undefined) this.note({ signals: { dropped: bug.refusedSignal } })
+    else if (wait !== undefined && this.mayWaitAgain(wait)) this.waitAgain(wait)
+    else if (bug?.isOfInput === true) this.note({ input: { isUnchecked: true, isRaw: undefined } })
+    else if (bug?.isMismatch === true && state === 'running')
+      record.replay = {
+        ...record.replay,
+        checkedFrom: record.steps.length,
+        expected: undefined,
+        cleanups: undefined,
+      }
+    else return false
+    return true
+  }
+
+  #unpark(): void {
+    this.#setTrouble({ parked: undefined })
+    // The run's timer may have fired while it was parked.
+    this.note({ dispatch: { timerMs: undefined } })
   }
 
   /** Its failure has ended the function. Steps that came after it, as in a `finally`, need not be reached again. */
   #reopen(step: StepRecord): void {
     const record = this.#record
-    record.expected = expectedRange(record)
+    record.replay = { ...record.replay, expected: expectedRange(record) }
     this.#forgetOutcome(step)
     this.#change(step, { atMs: this.#nowMs, failures: 0 })
     for (const field of ['dueMs', 'error', 'child', 'retryAtMs', 'isOverdue'] as const)
       step[field] = undefined
-    if (record.checkedFrom !== undefined && record.steps.at(-1) !== step)
-      record.checkedFrom = record.steps.length
+    if (record.replay.checkedFrom !== undefined && record.steps.at(-1) !== step)
+      record.replay = { ...record.replay, checkedFrom: record.steps.length }
   }
 
   #forgetOutcome(step: StepRecord): void {

@@ -5,6 +5,7 @@ import type { StepEffect } from '../../../core/block/step-origin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { ValueDialect } from '../../../core/contracts/values.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
+import { type EndedStatus, isOpen, type RunStatus } from './run-status.ts'
 
 export const unresolvedReasons = [
   'no-compensation',
@@ -192,12 +193,6 @@ export interface StepRecord extends Attempts {
 }
 
 export const runKinds = ['saga', 'choreography', '2pc', '3pc', 'tcc'] as const
-export const runStates = ['running', 'compensating', 'completed', 'aborted', 'terminated'] as const
-
-export type CancelReason = 'cancelled' | 'parent-cancelled'
-
-/** Why a run rolls back, or has ended without completing. */
-export type EndReason = CancelReason | 'timed-out' | 'failed' | 'terminated' | 'parent-terminated'
 
 /** The ways in which a stored run must differ from a new one, because its history or its code depends on them. */
 export interface RunQuirks {
@@ -227,236 +222,271 @@ export interface RunQuirks {
   readonly marks: object
 }
 
-/** One run of a workflow or transaction. Codes decide what happens to it, and texts are only for people. */
-export interface RunRecord extends Ownership {
+/**
+ * One run of a workflow or transaction. `flat-run.ts` maps it to its stored form.
+ * A change replaces a whole group, so a shallow copy of a record is independent of it, except for `steps`.
+ */
+export interface RunRecord {
   readonly kind: (typeof runKinds)[number]
-  /** Distinguishes this workflow from earlier ones with the same id. Idempotency keys start with it. */
-  nonce: string
-  /**
-   * The original `nonce`, from which the steps' idempotency keys derive. It is set when `nonce` is changed to
-   * give the compensations different keys.
-   */
-  stepNonce?: string
-  /** A schedule started it or its ancestor. Its children's nonces then derive from its own. */
-  readonly isScheduled?: true
-  /** The input, as JSON text. */
-  input: string
-  /** The start time, in Unix milliseconds. */
-  readonly atMs: number
-  /** The end time, in Unix milliseconds. */
-  endMs?: number
-  readonly deadlineMs?: number
-  /** Of a delayed run, until a worker has found it due. It stays if the run ends before that. */
-  readonly dueMs?: number | undefined
-  /** The priority of all its jobs. Its children inherit it. */
-  readonly priority?: number | undefined
-  /** The `timeout` of its start, once a delay, a restart or a resume has moved the deadline. */
-  readonly timeoutMs?: number | undefined
-  /** How often it was resumed after its end, and the nonce from which its steps' keys still derive. */
-  readonly resumed?: { readonly times: number; readonly nonce: string } | undefined
-  /** One of its steps has used up its attempts. */
-  hasExhaustedStep?: true
-  /** Steps before `checkedFrom` that a resumed run must reach before it begins a new one, as a range of indexes. */
-  expected?: readonly [from: number, end: number] | undefined
-  /** Kept steps that ran while the function was passing its failure on. Other code may use the same names. */
-  cleanups?: readonly string[] | undefined
-  /** Of the last resume, for the children that the worker has yet to resume. */
-  choices?: ResumeChoices | undefined
-  /** It has ended, and its unread signals are kept for a resume. */
-  readonly hasKeptSignals?: true
-  /** Its `key`, and the id of the jobs that give it its turn among that key's runs. */
-  readonly turn?: { readonly key: string; readonly job: string } | undefined
-  /** The labels that it was started with, for searches. */
-  readonly tags?: readonly string[] | undefined
-  /** The tags of the steps that started it and its nearest ancestors. */
-  readonly lineage?: readonly string[] | undefined
-  keepMs: number
-  /** The starter chose no `keepFor`, so workers apply that of their definition. */
-  isKeepUnset?: true | undefined
-  /** Nobody chose `keepMs`, so a failure is kept for longer. */
-  isKeepDefault?: true | undefined
-  /** Of a child: the `keepFor` of its parent, or 0 if nobody chose that. */
-  inheritedKeepMs?: number | undefined
+  status: RunStatus
+  identity: Identity
+  origin: Origin
+  input: Input
+  timing: Timing
+  retention: Retention
+  dispatch: Dispatch
+  replay: ReplayMarks
+  repair: Repair
+  signals: Signals
+  output: Output
+  effects: Effects
   /** The steps, in start order. */
   readonly steps: StepRecord[]
-  /** The worker that keeps this long run in memory. Others offer it the run's jobs. */
-  worker?: string | undefined
-  /** Absent for a run that behaves like a new one. It is dropped if a worker finds the run without steps. */
+  /** Labels for searches. Set at the start. */
+  readonly tags?: readonly string[] | undefined
+  /** Set on reading a run that an older release began. Cleared if a worker finds the run without steps. */
   quirks?: RunQuirks | undefined
-  /**
-   * The index of the first recorded step that the workflow's code must reach again when it is replayed.
-   * Absent until a worker has run the workflow.
-   */
-  checkedFrom?: number
-  /**
-   * The code changes that the workflow has passed with `workflow.patched()`, each with the number of steps before it.
-   * A guard in a loop also has the number of its calls that returned false.
-   */
-  patches?: readonly (readonly [name: string, steps: number, falseCalls?: number])[]
-  /** The schema cannot judge the stored input, which it has converted. Or an operator has accepted that input. */
-  isInputUnchecked?: true | undefined
-  /** Its starter had no schema, so the worker applies its own. */
-  isInputRaw?: true | undefined
-  /** The id of a signal that the schema has refused, and that an operator has skipped. */
-  droppedSignal?: string | undefined
-  /** A short hash for each callback of an agent framework that has run, and that a replay must skip. */
-  reported?: string | undefined
-  /** The W3C `traceparent` of an agent framework's spans. */
-  trace?: string | undefined
-  /** The value last passed to `setState`, as JSON text. */
-  shared?: string
-  /** True if a step may have set that value, so a replay must not replace it with an older one. */
-  isSharedByStep?: boolean
-  /**
-   * The seed of the saga's random values: its first nonce, a dash and a secret, since keys reveal the nonce. A stored
-   * run may lack the secret, and then has a seed only after a restart.
-   */
-  readonly seed?: string | undefined
-  /** What its steps' idempotency keys derive from, if that is not its `nonce`. */
-  readonly keyNonce?: string | undefined
-  /** The run's number and start time. Present only after an earlier run of its id or a delay, or on a schedule. */
-  readonly run?: { readonly number: number; readonly atMs: number }
-  /** The parent workflow, the id of the message that it gets when this workflow ends, and the key that they share. */
-  readonly parent?: { readonly path: string; readonly mail: string; readonly key?: string | undefined }
-  /** The signals that the workflow has already received. */
-  takenSignals?: readonly string[]
-  /**
-   * The saga's state. `compensating` means that it is rolling back, and `aborted` that it has rolled back.
-   */
-  state: (typeof runStates)[number]
-  /** True once the workflow has passed its point of no return. */
-  isFinal?: boolean
-  /** The number of steps before the point of no return. */
-  finalAt?: number
-  reason?: EndReason | undefined
-  /** The reason for the rollback. */
-  error?: string
-  /** The step whose failure the function has passed on. */
-  culprit?: string | undefined
-  /** The stack trace of the error that the saga's function threw. */
-  stack?: string
-  /** The error that caused the rollback. */
-  cause?: StoredError
-  /**
-   * Items that may need a manual check and are not in `steps`: uncompensated steps of earlier runs, and
-   * unread signals.
-   */
-  unresolved?: readonly UnresolvedEffect[]
-  /**
-   * True if the workflow ended with steps that may have taken effect without being compensated, so an operator
-   * should check them.
-   */
-  hasUnresolved?: boolean
-  /** The reason why the workflow is parked (paused for an operator). */
-  parked?: string
-  /** With `parked`: the step that it has stopped at, if any. */
-  parkedAt?: string | undefined
-  /** This task has parked it because of the size of its results. */
-  isOverfull?: true | undefined
-  /** Set while a programming error suspends the workflow. It is retried automatically. */
-  bug?: {
-    readonly text: string
-    readonly passes: number
-    readonly stack?: string
-    readonly isMismatch?: boolean
-    /** With `isMismatch`, if the code fits in other respects: the steps that it misses, and those that it would begin. */
-    readonly gap?: { readonly missing: readonly string[]; readonly added: readonly string[] } | undefined
-    /** With `isMismatch`: a skip may repeat an effect. */
-    readonly isSkipUnsafe?: true | undefined
-    /** The schema refuses the stored input. */
-    readonly isOfInput?: true | undefined
-    /** The wait whose signal the function had just got. A skip drops that signal. */
-    readonly signalWait?: string | undefined
-    /** With `signalWait`: the id of a signal that the schema refuses. It is still in the inbox. */
-    readonly refusedSignal?: string | undefined
-    /** The error refused a wait whose time had passed. See `Replay.wasPassedOver`. */
-    readonly isPastWait?: true | undefined
-  }
-  result?: string
-  /** The keys of the locks that the workflow has requested. */
-  locks?: readonly string[]
-  /** True if its definition has an `output`. */
-  hasOutput?: true | undefined
-  /** The name of that stream, once a worker has begun the run. */
-  outputName?: string | undefined
-  /** The queue whose jobs run this workflow. */
-  queue: string
-  /** The id of the delayed job that will resume the workflow. */
-  timer?: string
-  timerMs?: number
-  /** The queue job whose worker last wrote this record. Absent if that worker then suspended the workflow. */
-  job?: string
+  /** Stored fields that the engine does not know: those of an adapter, or of a newer release. A save keeps them. */
+  extra?: object | undefined
 }
 
-/** What the end of a run sets. */
-export type RunEnd = Pick<
-  RunRecord,
-  'state' | 'result' | 'error' | 'reason' | 'hasUnresolved' | 'endMs' | 'job' | 'parked'
-> & { readonly keepMs?: number }
+/** What tells this run from others with its id, and what its idempotency keys and random values derive from. */
+interface Identity {
+  /** Idempotency keys start with it. Set at the start, and replaced by a rerun and by the first compensation. */
+  readonly nonce: string
+  /** Set by the first compensation: the earlier `nonce`, from which the steps' keys still derive. */
+  readonly stepNonce?: string | undefined
+  /** Set by `continueAsNew` with a large input, for which a store replaces `nonce`: the source of the steps' keys. */
+  readonly keyNonce?: string | undefined
+  /**
+   * The seed of the random values: the first nonce, a dash and a secret, since keys reveal the nonce. Set at the start.
+   * A run of an older release lacks the secret, and gets a seed only when it is rerun.
+   */
+  readonly seed?: string | undefined
+  /** The run's number within its id, and its own start time. Set after an earlier run or a delay, and by a schedule. */
+  readonly period?: { readonly number: number; readonly atMs: number } | undefined
+}
 
-export function runOutcome({ state, error, reason = 'failed' }: RunRecord, result = ''): Outcome {
+/** Who started the run, and who is told of its end. All fields are set at the start. */
+interface Origin extends Ownership {
+  /** The parent workflow, the id of the message that tells it of this run's end, and the key that both share. */
+  readonly parent?: { readonly path: string; readonly mail: string; readonly key?: string | undefined }
+  /** The tags of the steps that started this run and its nearest ancestors. */
+  readonly lineage?: readonly string[] | undefined
+  /** True if a schedule started this run or an ancestor. The nonces of its children then derive from its own. */
+  readonly isScheduled?: true | undefined
+}
+
+interface Input {
+  /** JSON text. Set at the start. */
+  readonly text: string
+  /** Set if the schema cannot check the stored input, which it has converted, or if an operator accepts that input. */
+  readonly isUnchecked?: true | undefined
+  /** Set by a starter without the schema, so that workers apply theirs. Cleared if that leaves the input as it is. */
+  readonly isRaw?: true | undefined
+}
+
+/** Times are in Unix milliseconds. */
+interface Timing {
+  /** Set at the start. A rerun and `continueAsNew` keep it. */
+  readonly startMs: number
+  /** When the run rolls back by itself. Set from `timeout` at the start, or after the delay, and again by a rerun. */
+  readonly deadlineMs?: number | undefined
+  /** The `timeout` of the start. Set once a delay or a rerun moves the deadline. */
+  readonly timeoutMs?: number | undefined
+  /** Set by a start with a delay, and cleared when a worker finds the run due. It stays if the run ends before that. */
+  readonly dueMs?: number | undefined
+}
+
+/** How long the run is kept after its end. See `retention.ts`. */
+interface Retention {
+  /** Set at the start, then by each replay while `isUnset`, and last by the end. */
+  readonly keepMs: number
+  /** Set if the starter chose no `keepFor`, so workers apply their definition's. A commit protocol then clears it. */
+  readonly isUnset?: true | undefined
+  /** Set while nobody has chosen `keepMs`, so that a failed run is kept for longer. */
+  readonly isDefault?: true | undefined
+  /** Set at the start of a child: the `keepFor` of its parent, or 0 if nobody chose that. */
+  readonly inheritedMs?: number | undefined
+}
+
+/** The jobs and workers that advance the run. */
+interface Dispatch {
+  /** The queue of the run's jobs. Set at the start. A choreography changes it for each service. */
+  readonly queue: string
+  /** The priority of the run's jobs, which its children inherit. Set at the start. */
+  readonly priority?: number | undefined
+  /** The id of the job that advances the run, or `queuedJob`. Set by each task, and cleared when the task ends. */
+  readonly job?: string | undefined
+  /** The worker that keeps this long run in memory. Others offer it the run's jobs. Set when a task ends. */
+  readonly worker?: string | undefined
+  /** The id of the delayed job that wakes the run. Set when a task ends, and cleared when that job arrives. */
+  readonly timer?: string | undefined
+  /** When `timer` is due. A retry or a skip clears it, so that the next task sets a new timer. */
+  readonly timerMs?: number | undefined
+  /** Set by a start with a `key`: that key, and the id of the job that holds the run's turn among the key's runs. */
+  readonly turn?: { readonly key: string; readonly job: string } | undefined
+}
+
+/** What the workflow's code must match when it is replayed. */
+interface ReplayMarks {
+  /** The index of the first step that the code must reach again. Set by the first replay, and raised by repairs. */
+  readonly checkedFrom?: number | undefined
+  /** A range of steps before `checkedFrom` that the code must reach too. Set by a resume, and cleared by a skip. */
+  readonly expected?: readonly [from: number, end: number] | undefined
+  /** Steps that ran while the function passed its failure on. Other code may reuse the names. Set like `expected`. */
+  readonly cleanups?: readonly string[] | undefined
+  /** Added by `workflow.patched()`, each with the number of steps before it, and of its calls that returned false. */
+  readonly patches?: readonly (readonly [name: string, steps: number, falseCalls?: number])[] | undefined
+  /** The number of steps before the point of no return. Set at that point, and kept through a forced rollback. */
+  readonly finalAt?: number | undefined
+}
+
+interface Repair {
+  /** Set by a resume after the end: how often that has happened, and the nonce from which the steps' keys derive. */
+  readonly resumed?: { readonly times: number; readonly nonce: string } | undefined
+  /** Set by each resume, for the children that a worker has yet to resume. */
+  readonly choices?: ResumeChoices | undefined
+  /** Set once a step has used up its attempts. Cleared by a rerun. */
+  readonly hasExhaustedStep?: true | undefined
+}
+
+interface Signals {
+  /** The names of the `InboxReader.named` signals that the run has received. They stay in the store until its end. */
+  readonly taken?: readonly string[] | undefined
+  /** The id of a signal that the schema refuses. Set by a skip, and cleared once a worker has dropped the signal. */
+  readonly dropped?: string | undefined
+}
+
+/** What the run shows to the outside before its end. */
+interface Output {
+  /** Set by `setState`: its value, as JSON text. */
+  readonly state?: string | undefined
+  /** Set once a step may have called `setState`. A replay must then not replace the state with an older one. */
+  readonly isStateFromStep?: boolean | undefined
+  /** Set at the start, or by a worker, if the definition has an `output` stream. */
+  readonly hasStream?: true | undefined
+  /** The name of that stream. Set by each task. */
+  readonly streamName?: string | undefined
+  /** Grows by a short hash for each callback of an agent framework that has run, and that a replay must skip. */
+  readonly reported?: string | undefined
+  /** Set by an agent framework: the W3C `traceparent` of its spans. */
+  readonly trace?: string | undefined
+}
+
+/** What the run leaves in other systems, beyond its steps. */
+interface Effects {
+  /** The keys of the locks that the run has requested. Its end releases them. */
+  readonly locks?: readonly string[] | undefined
+  /** What may need a manual check: steps that earlier runs left uncompensated, and signals unread at the end. */
+  readonly unresolved?: readonly UnresolvedEffect[] | undefined
+}
+
+type RunGroup = Exclude<keyof RunRecord, 'kind' | 'status' | 'steps' | 'tags' | 'quirks' | 'extra'>
+
+/** New values for some fields of some groups. */
+export type RunUpdate = { readonly [Group in RunGroup]?: Partial<RunRecord[Group]> }
+
+/** What the end of a run sets. */
+export interface RunEnd {
+  readonly status: EndedStatus
+  readonly keepMs: number
+}
+
+/** The groups that an update names, each with its new values. */
+export function updatedGroups(record: RunRecord, update: RunUpdate): Partial<RunRecord> {
+  const groups: Partial<Record<RunGroup, object>> = {}
+  for (const group of Object.keys(update) as RunGroup[])
+    groups[group] = { ...record[group], ...update[group] }
+  return groups as Partial<RunRecord>
+}
+
+export function updated(record: RunRecord, update: RunUpdate): RunRecord {
+  return { ...record, ...updatedGroups(record, update) }
+}
+
+/** Returns a copy of the record, as this end leaves it. */
+export function endedRecord(
+  record: RunRecord,
+  { status, keepMs }: RunEnd,
+  hasKeptSignals = false,
+): RunRecord {
+  const ended = updated(record, { retention: { keepMs }, dispatch: { job: undefined } })
+  ended.status = hasKeptSignals && status.state !== 'completed' ? { ...status, hasKeptSignals } : status
+  return ended
+}
+
+/** What the run's owner is told of its end. */
+export function runOutcome({ status }: RunRecord, result = ''): Outcome {
+  const { state, error, reason = 'failed' } = status
   if (state === 'completed') return { state, result }
   if (reason === 'parent-terminated') return { state: 'terminated', error }
   return { state: reason === 'parent-cancelled' ? 'cancelled' : reason, error }
 }
 
-export function mayBeCancelled({ state, isFinal }: RunRecord): boolean {
-  return state === 'running' && isFinal !== true
+export function mayBeCancelled({ status }: RunRecord): boolean {
+  return status.state === 'running' && status.isFinal !== true
 }
 
-/** When it rolls back by itself. */
+/** When the run rolls back by itself. */
 export function deadlineOf(record: RunRecord): number {
-  return mayBeCancelled(record) ? (record.deadlineMs ?? Infinity) : Infinity
+  return mayBeCancelled(record) ? (record.timing.deadlineMs ?? Infinity) : Infinity
 }
 
-/** Whether its steps call the participants of a commit protocol. */
+/** Whether the run's steps call the participants of a commit protocol. */
 export function isCommit({ steps }: RunRecord): boolean {
   return steps[0]?.isBranch === true
 }
 
-export function hasEnded({ state }: RunRecord): boolean {
-  return state !== 'running' && state !== 'compensating'
+export function hasEnded({ status }: RunRecord): boolean {
+  return !isOpen(status)
 }
 
-export function runNumberOf({ run }: RunRecord): number {
-  return run?.number ?? 1
+export function runNumberOf({ identity }: RunRecord): number {
+  return identity.period?.number ?? 1
 }
 
-/** It waits for the time that its start has set. */
-export function isDelayed({ state, dueMs }: RunRecord): boolean {
-  return dueMs !== undefined && state === 'running'
+/** When this run began, which is later than `timing.startMs` after a delay or a `continueAsNew`. */
+export function periodStartOf({ identity, timing }: RunRecord): number {
+  return identity.period?.atMs ?? timing.startMs
 }
 
-/** Stands in `job` until a worker has begun a run that has a key. */
+/** Whether the run still waits for the `delay` or `at` of its start. */
+export function isDelayed({ status, timing }: RunRecord): boolean {
+  return timing.dueMs !== undefined && status.state === 'running'
+}
+
+/** The value of `dispatch.job` until a worker has begun a run that has a key. */
 export const queuedJob = 'queued'
 
-/** It names the run, and stays when the compensations get their own. */
-export function stepNonceOf({ stepNonce, nonce }: RunRecord): string {
-  return stepNonce ?? nonce
+/** The nonce that identifies the run. It stays the same when the compensations get their own. */
+export function stepNonceOf({ identity }: RunRecord): string {
+  return identity.stepNonce ?? identity.nonce
 }
 
-/** Whether it has another nonce than at its start, as after a resume or restart. */
+/** Whether the run has another nonce than at its start, as after a resume or restart. */
 export function wasRerun(record: RunRecord): boolean {
-  return record.seed?.startsWith(stepNonceOf(record)) === false
+  return record.identity.seed?.startsWith(stepNonceOf(record)) === false
 }
 
-/** For a run that must get the same keys and random values again after a restore. `source` is the same then. */
-export function derivedIdentity(nonce: string, source: string): Pick<RunRecord, 'nonce' | 'seed'> {
+/** For a run that must get the same keys and random values after a restore. `source` must survive the restore. */
+export function derivedIdentity(nonce: string, source: string): Pick<Identity, 'nonce' | 'seed'> {
   return { nonce, seed: `${nonce}-${digestOf(['seed', source, nonce]).slice(0, nonce.length)}` }
 }
 
-/** Actors know these keys by their shape, and remember them for a day. */
+/** The idempotency key of a step or its compensation. Actors recognise this shape, and remember such keys for a day. */
 export function stepKeyOf(record: RunRecord, step: StepRecord, isUndo = false): string {
   const suffix = `.${encodeURIComponent(step.name)}`
-  if (isUndo && record.stepNonce !== undefined) return record.nonce + suffix
+  if (isUndo && record.identity.stepNonce !== undefined) return record.identity.nonce + suffix
   return step.key ?? stepNonceOf(record) + suffix
 }
 
-/** None once a repeated step has failed, since the function may then take another course. */
-export function expectedRange({ expected, steps, checkedFrom = 0 }: RunRecord): RunRecord['expected'] {
-  return expected && steps.slice(...expected).some(({ failedAt = -1 }) => failedAt >= checkedFrom)
-    ? undefined
-    : expected
+/** `replay.expected`, unless a repeated step has failed again. The function may then take another course. */
+export function expectedRange({ replay, steps }: RunRecord): ReplayMarks['expected'] {
+  const { expected, checkedFrom = 0 } = replay
+  const hasFailedAgain =
+    expected && steps.slice(...expected).some(({ failedAt = -1 }) => failedAt >= checkedFrom)
+  return hasFailedAgain ? undefined : expected
 }
 
 /** False for the commit protocols. */
@@ -464,12 +494,12 @@ export function isWorkflow({ kind }: Pick<RunRecord, 'kind'>): boolean {
   return kind === 'saga' || kind === 'choreography'
 }
 
-/** It is failing or has failed, and notes for a resume what callers ask of it meanwhile. */
-export function awaitsRepair({ kind, state }: RunRecord): boolean {
-  return kind === 'saga' && state !== 'running' && state !== 'completed'
+/** Whether the run is rolling back, or has ended without completing. It then keeps late requests for a resume. */
+export function awaitsRepair({ kind, status }: RunRecord): boolean {
+  return kind === 'saga' && status.state !== 'running' && status.state !== 'completed'
 }
 
-/** It rolls back because of an error, and is then kept for a resume. */
+/** Whether an error has caused the run's rollback. Such a run is kept for a resume. */
 export function isFailure(record: RunRecord): boolean {
-  return awaitsRepair(record) && record.reason === 'failed'
+  return awaitsRepair(record) && record.status.reason === 'failed'
 }

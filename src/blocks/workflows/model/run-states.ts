@@ -1,6 +1,7 @@
 import { isFailing, statusOf } from './workflow-status.ts'
 import { parkedReason } from './lifecycle.ts'
-import { type Attempts, hasEnded, type RunRecord, runStates, type StepRecord } from './run-record.ts'
+import { type Attempts, hasEnded, type RunRecord, type StepRecord } from './run-record.ts'
+import { runStates } from './run-status.ts'
 
 /**
  * The states that you can search for. `open` matches all unfinished workflows. `parked` includes those suspended
@@ -24,18 +25,18 @@ export function isRare(state: string | undefined): state is RareState {
 }
 
 export function rareStatesOf(record: RunRecord): RareState[] {
-  const { state, steps } = record
+  const { state } = record.status
   const states: RareState[] = state === 'running' || state === 'completed' ? [] : [state]
-  if (hasEnded(record)) return record.hasUnresolved === true ? [...states, 'unresolved'] : states
+  if (hasEnded(record)) return record.status.hasUnresolved === true ? [...states, 'unresolved'] : states
   if (parkedReason(record) !== undefined) return [...states, 'parked']
-  const hasErrors = steps.some(({ error, undo }) => (error ?? undo?.error) !== undefined)
+  const hasErrors = record.steps.some(({ error, undo }) => (error ?? undo?.error) !== undefined)
   return hasErrors && isFailing(statusOf('', record)) ? [...states, 'failing'] : states
 }
 
 export function isInState(record: RunRecord, state: SearchState): boolean {
   if (state === 'open') return !hasEnded(record)
-  if (state === 'failed') return record.state === 'aborted' && record.reason === 'failed'
-  return isRare(state) ? rareStatesOf(record).includes(state) : record.state === state
+  if (state === 'failed') return record.status.state === 'aborted' && record.status.reason === 'failed'
+  return isRare(state) ? rareStatesOf(record).includes(state) : record.status.state === state
 }
 
 /** The step or its compensation, if an attempt of it may still change it. */

@@ -6,7 +6,7 @@ import { acceptedData } from '../../../core/messages/types/checked-data.ts'
 import { checkReceived, isInput } from '../../../core/schemas/received-data.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { inputText } from './json-text.ts'
-import type { RunRecord } from './run-record.ts'
+import type { RunUpdate } from './run-record.ts'
 import { valueIn } from './values.ts'
 
 export interface StoredInput {
@@ -39,17 +39,17 @@ export function storedInput(schema: StandardSchema, text: string): StoredInput {
 export async function rawInput(
   schema: StandardSchema,
   text: string,
-): Promise<StoredInput & { readonly marks?: Pick<RunRecord, 'isInputRaw' | 'isInputUnchecked'> }> {
+): Promise<StoredInput & { readonly marks?: RunUpdate['input'] }> {
   try {
     const value = acceptedData(await checkReceived(schema, valueIn(text), { isInput: true }), 'input')
-    if (isInput(valueIn(text), value)) return { value, marks: { isInputRaw: undefined } }
+    if (isInput(valueIn(text), value)) return { value, marks: { isRaw: undefined } }
     const parsed = inputText('input', value, Infinity)
     // A schema that only adds or drops fields leaves the stored ones, as in every other run.
     const filled = withDefaults(valueIn(text), value)
     if (isInput(filled, withDefaults(valueIn(parsed), filled))) return { value: filled }
     // The run may pass the converted value to `continueAsNew`.
     const { refusal } = storedInput(schema, parsed)
-    return { value, marks: { isInputUnchecked: refusal === undefined ? undefined : true } }
+    return { value, marks: { isUnchecked: refusal === undefined ? undefined : true } }
   } catch (error) {
     return { value: undefined, refusal: errorText(error) }
   }

@@ -8,6 +8,7 @@ import {
   type StepRecord,
   type UnresolvedEffect,
 } from './run-record.ts'
+import type { RunStatus } from './run-status.ts'
 
 const maxCarried = 100
 
@@ -22,7 +23,8 @@ export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncerta
 }
 
 /** Lists each name once. */
-export function withUnreadSignal({ unresolved = [] }: RunRecord, name = ''): readonly UnresolvedEffect[] {
+export function withUnreadSignal({ effects }: RunRecord, name = ''): readonly UnresolvedEffect[] {
+  const { unresolved = [] } = effects
   const signals = unresolved.filter(({ reason }) => reason === 'unread-signal')
   if (signals.length >= maxCarried || signals.some((signal) => signal.name === name)) return unresolved
   return [...unresolved, { name, reason: 'unread-signal' }]
@@ -30,15 +32,15 @@ export function withUnreadSignal({ unresolved = [] }: RunRecord, name = ''): rea
 
 /** Everything to report, for a record with its whole history. */
 export function unresolvedOf(record: RunRecord): UnresolvedEffect[] {
-  return listOf(record, hasEnded(record) ? record.steps : [], record.state)
+  return listOf(record, hasEnded(record) ? record.steps : [], record.status.state)
 }
 
 /** The part that deserves a warning if the run ends in this state: effects that the user has declared to need undoing, and calls left in doubt. */
-export function alarmingOf(record: RunRecord, state: RunRecord['state']): UnresolvedEffect[] {
+export function alarmingOf(record: RunRecord, state: RunStatus['state']): UnresolvedEffect[] {
   const isDetached = (step: StepRecord): boolean =>
     step.kind === 'child' && step.state === 'open' && state === 'completed'
   // A failed run is reported as such. A stopped one looks as intended, although its last request may have got through.
-  const isStopped = state === 'terminated' || record.reason !== 'failed'
+  const isStopped = state === 'terminated' || record.status.reason !== 'failed'
   const last = isStopped ? lastStepIfBusy(record) : undefined
   const isInDoubt = (step: StepRecord): boolean =>
     (step.effect === 'external' || (isStopped && step.kind === 'step')) &&
@@ -72,9 +74,9 @@ export function warnOfUnresolved(world: World, path: string, effects: readonly U
 function listOf(
   record: RunRecord,
   steps: readonly StepRecord[],
-  state: RunRecord['state'],
+  state: RunStatus['state'],
 ): UnresolvedEffect[] {
-  const list = [...(record.unresolved ?? [])]
+  const list = [...(record.effects.unresolved ?? [])]
   // The participants of a commit refuse late calls, and undo a commit through its prepare.
   if (isCommit(record) && state !== 'terminated') return list
   for (const step of steps) {
@@ -85,7 +87,7 @@ function listOf(
   return list
 }
 
-function reasonOf(step: StepRecord, state: RunRecord['state']): UnresolvedEffect['reason'] | undefined {
+function reasonOf(step: StepRecord, state: RunStatus['state']): UnresolvedEffect['reason'] | undefined {
   const { child, undo } = step
   // A child that was rolled back, or is bound to be, reports its own steps.
   const isChildLeft =

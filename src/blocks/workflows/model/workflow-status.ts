@@ -10,6 +10,7 @@ import {
   type UnresolvedEffect,
 } from './run-record.ts'
 import { unresolvedOf } from './unresolved.ts'
+import type { runStates } from './run-status.ts'
 
 export const stepStates = [
   'running',
@@ -63,7 +64,17 @@ export const shownKinds = ['workflow', 'choreography', '2pc', '3pc', 'tcc'] as c
 export type WorkflowKind = (typeof shownKinds)[number]
 
 /** The current state of a workflow or transaction. */
-export interface WorkflowStatus extends Pick<RunRecord, 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
+export interface WorkflowStatus {
+  /** The saga's state. `compensating` means that it is rolling back, and `aborted` that it has rolled back. */
+  state: (typeof runStates)[number]
+  /** The start time, in Unix milliseconds. */
+  readonly atMs: number
+  /** The end time, in Unix milliseconds. */
+  endMs?: number
+  /** The reason for the rollback. */
+  error?: string
+  /** The reason why the workflow is parked (paused for an operator). */
+  parked?: string
   readonly kind: WorkflowKind
   /**
    * Where the run stands. `queued` waits for its key's turn, and `parked` for a fix or an operator. `failed`,
@@ -102,7 +113,9 @@ export interface WorkflowStatus extends Pick<RunRecord, 'state' | 'atMs' | 'endM
 
 /** Inputs and results are left out: they may hold what an operator should not see. */
 export function statusOf(path: string, record: RunRecord): WorkflowStatus {
-  const { kind, state, atMs, endMs, error } = record
+  const { kind, tags, origin, timing } = record
+  const { state, endMs, error, bug } = record.status
+  const { turn, job, priority } = record.dispatch
   const parked = parkedReason(record)
   const { name, id } = placeOf(path)
   const isForward = state === 'running' || state === 'completed'
@@ -113,7 +126,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     retry: !hasEnded(record) && (parked !== undefined || isDue),
     skip:
       parkedStep(record) !== undefined ||
-      (state === 'running' && record.bug?.isMismatch === true && !record.bug.isSkipUnsafe),
+      (state === 'running' && bug?.isMismatch === true && !bug.isSkipUnsafe),
   }
   const decision =
     mayBeCancelled(record) || state === 'terminated' ? undefined : isForward ? 'commit' : 'abort'
@@ -124,16 +137,16 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     kind: kind === 'saga' ? 'workflow' : kind,
     state,
     runState: runStateOf(record),
-    atMs,
+    atMs: timing.startMs,
     endMs,
     error,
     parked,
     decision,
-    ...(record.turn && { key: record.turn.key, isQueued: record.job === queuedJob }),
-    ...(isDelayed(record) && { dueMs: record.dueMs }),
-    ...(record.priority && { priority: record.priority }),
-    ...(record.tags && { tags: record.tags }),
-    ...(record.parent && { parent: placeOf(record.parent.path) }),
+    ...(turn && { key: turn.key, isQueued: job === queuedJob }),
+    ...(isDelayed(record) && { dueMs: timing.dueMs }),
+    ...(priority && { priority }),
+    ...(tags && { tags }),
+    ...(origin.parent && { parent: placeOf(origin.parent.path) }),
     steps,
     ...(unresolved.length > 0 && { unresolved }),
     openSteps: steps.filter((step) => openStates.includes(step.state)).map((step) => step.name),
@@ -142,11 +155,11 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
 }
 
 export function runStateOf(record: RunRecord): WorkflowState {
-  const { state, reason, job } = record
+  const { state, reason } = record.status
   if (state === 'aborted') return reason === 'failed' || reason === 'timed-out' ? reason : 'cancelled'
   if (hasEnded(record)) return state
   if (parkedReason(record) !== undefined) return 'parked'
-  return state === 'running' && job === queuedJob ? 'queued' : state
+  return state === 'running' && record.dispatch.job === queuedJob ? 'queued' : state
 }
 
 export function isFailing({ steps }: WorkflowStatus): boolean {
@@ -160,12 +173,12 @@ function stepStatus(step: StepRecord, record: RunRecord): StepStatus {
   const work = undo !== undefined && (undo.attempts > 0 || undo.state === 'done') ? undo : step
   const { attempts, error, dueMs } = work
   if (work.state === 'done') return { name, attempts, state: work === undo ? 'undone' : 'done' }
-  if (step.child?.state === 'cancelled' && record.state === 'compensating')
+  if (step.child?.state === 'cancelled' && record.status.state === 'compensating')
     return { name, attempts, state: 'undoing' }
   if (work === step && step.isLost === true) return { name, attempts, state: 'dropped' }
   if (work.state === 'failed') return { name, attempts, error, state: 'failed' }
   if (work === undo && !hasEnded(record)) return { name, attempts, error, dueMs, state: 'undoing' }
-  if (record.state !== 'running') return { name, attempts, error, state: 'dropped' }
+  if (record.status.state !== 'running') return { name, attempts, error, state: 'dropped' }
   return {
     name,
     attempts,

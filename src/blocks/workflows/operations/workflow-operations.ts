@@ -27,7 +27,7 @@ import {
   moreText,
 } from './format-runs.ts'
 import type { Workflow } from '../api/workflow.ts'
-import { pathOf, type ResumeChoices, runStates, stepKinds, unresolvedReasons } from '../model/run-record.ts'
+import { pathOf, type ResumeChoices, stepKinds, unresolvedReasons } from '../model/run-record.ts'
 import { runActions, type WorkflowStatus, stepStates, workflowStates } from '../model/workflow-status.ts'
 import type { WorkflowHistory } from '../api/workflow-history.ts'
 import { listDefinitions } from '../api/workflow-definitions.ts'
@@ -41,6 +41,7 @@ import { engine, WorkflowService } from '../api/workflow-service.ts'
 import { maxTags } from '../model/run-tags.ts'
 import type { QueueServiceOptions } from '../../queues/queue-service.ts'
 import type { RunStore } from '../storage/run-store.ts'
+import { runStates } from '../model/run-status.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'
 

@@ -34,7 +34,7 @@ export async function erase(
     const mayHaveStrays = mail === undefined
     if (run === undefined) return mayHaveStrays && (await erasePeriods(erasure, path, 1, options))
     const { record } = run
-    if (mail !== undefined && record.parent?.mail !== mail) return false
+    if (mail !== undefined && record.origin.parent?.mail !== mail) return false
     const { name, id } = placeOf(path)
     if (!hasEnded(record))
       throw refusal('conflict', `cannot erase ${name} ${id}, because it has not ended; terminate it first`, {
@@ -72,10 +72,10 @@ async function eraseBelongings(erasure: Erasure, record: RunRecord, options: Cal
     const id = kind === 'wait' ? updateIdIn(result) : undefined
     if (id !== undefined) await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
   }
-  const { outputName } = record
-  if (outputName === undefined || erasure.doneStreams.has(outputName)) return
-  await erasure.eraseStream?.(outputName, options)
-  erasure.doneStreams.add(outputName)
+  const { streamName } = record.output
+  if (streamName === undefined || erasure.doneStreams.has(streamName)) return
+  await erasure.eraseStream?.(streamName, options)
+  erasure.doneStreams.add(streamName)
 }
 
 /** Only the saga's record leads to these rows, so it must outlive them. */

@@ -37,7 +37,7 @@ export async function repeatRefusedSignals(
   run: RunHead,
   choices: ResumeChoices | undefined,
 ): Promise<void> {
-  const untilMs = world.clock.wallMs() + run.record.keepMs
+  const untilMs = world.clock.wallMs() + run.record.retention.keepMs
   for (const { id, isRepeated, ...late } of await refusedSignals(runs, run, choices)) {
     const send = { do: 'send', path: run.path, id: `signal-${id}`, signal: contentOf(late) } as const
     if (isRepeated === true) await runs.commit(ifUnchanged(run, send, { do: 'receipt', id, untilMs }))
@@ -46,7 +46,7 @@ export async function repeatRefusedSignals(
 
 /** Before its failure, or afterwards. */
 export async function wasCancelled(runs: RunStore, run: RunHead, options?: CallOptions): Promise<boolean> {
-  const { reason } = run.record
+  const { reason } = run.record.status
   if (reason === 'cancelled' || reason === 'parent-cancelled') return true
   return awaitsRepair(run.record) && (await runs.wasCancelledLate(run, options))
 }
@@ -58,9 +58,9 @@ export async function needsResume(runs: RunStore, run: RunHead, options?: CallOp
 
 /** It failed by its code's decision, and not because a step ran out of attempts or a child failed. */
 export async function wasRefused(runs: RunStore, { path, record }: RunHead): Promise<boolean> {
-  if (!isFailure(record) || record.hasExhaustedStep === true) return false
-  const { steps, hasExhaustedStep } = (await runs.read(path))?.record ?? record
-  return !hasExhaustedStep && !steps.some(({ kind, state }) => kind === 'child' && state === 'failed')
+  if (!isFailure(record) || record.repair.hasExhaustedStep === true) return false
+  const { steps, repair } = (await runs.read(path))?.record ?? record
+  return !repair.hasExhaustedStep && !steps.some(({ kind, state }) => kind === 'child' && state === 'failed')
 }
 
 /** `exhausted`: a step used up its attempts. `rejected`: the code gave up by itself. */
@@ -76,7 +76,7 @@ export function countsOfFailed(runs: readonly FoundRun[]): Map<string, FailedRun
   for (const { path, record } of runs) {
     const { name } = placeOf(path)
     const sum = counts.get(name) ?? { exhausted: 0, rejected: 0 }
-    sum[record.hasExhaustedStep ? 'exhausted' : 'rejected'] += 1
+    sum[record.repair.hasExhaustedStep ? 'exhausted' : 'rejected'] += 1
     counts.set(name, sum)
   }
   return counts

@@ -10,10 +10,11 @@ import { RunInbox } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import {
   awaitsRepair,
-  type CancelReason,
   type Child,
+  endedRecord,
   hasEnded,
   mayBeCancelled,
+  type ResumeChoices,
   type RunRecord,
   type StepRecord,
 } from '../model/run-record.ts'
@@ -21,6 +22,7 @@ import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import { countWorkflow } from '../commits/workflow-trace.ts'
 import { ifUnchanged, type RunChange, type RunHead } from '../storage/run-store.ts'
 import { wasCancelled } from './late-requests.ts'
+import type { CancelReason } from '../model/run-status.ts'
 
 /** Whether the action changed anything. `undefined`: there is no such workflow. */
 type Outcome = Promise<boolean | undefined>
@@ -30,7 +32,7 @@ const conflictsBeforeStop = 3
 const childrenAtOnce = 32
 
 export async function interruptTask({ jobs, ownTasks }: RunParts, run: RunHead): Promise<void> {
-  const { queue, job } = run.record
+  const { queue, job } = run.record.dispatch
   await ownTasks?.interrupt(run)
   if (job !== undefined) await jobs.interrupt(queue, job)
 }
@@ -64,7 +66,7 @@ export async function cancel(
   const may = (record: RunRecord): boolean | undefined =>
     awaitsRepair(record)
       ? undefined
-      : mayBeCancelled(record) || (isForced && record.state === 'running' && record.kind === 'saga')
+      : mayBeCancelled(record) || (isForced && record.status.state === 'running' && record.kind === 'saga')
   const isCancelled = await cancelOpen(parts, path, 'cancelled', may, options)
   if (isCancelled !== undefined) return isCancelled
   // A signal may have started the next run meanwhile.
@@ -75,15 +77,15 @@ export async function cancel(
   const isNoted = await parts.runs.commit(ifUnchanged(run, { do: 'note-cancel', run }), options)
   if (!isNoted) return await cancel(parts, path, isForced, options)
   // True promises a rollback.
-  return record.state !== 'terminated'
+  return record.status.state !== 'terminated'
 }
 
 /** Whether the child is certain to roll back. `undefined`: it is not open, so its end is not still to come. */
 export async function cancelChild(parts: RunParts, { path, mail }: Child): Outcome {
   let isRollingBack = false
   const may = (record: RunRecord): boolean | undefined => {
-    isRollingBack = record.state === 'compensating'
-    return record.parent?.mail === mail ? mayBeCancelled(record) : undefined
+    isRollingBack = record.status.state === 'compensating'
+    return record.origin.parent?.mail === mail ? mayBeCancelled(record) : undefined
   }
   const isCancelled = await cancelOpen(parts, path, 'parent-cancelled', may)
   return isCancelled === undefined ? undefined : isCancelled || isRollingBack
@@ -93,7 +95,7 @@ export function retry(
   parts: RunParts,
   path: string,
   options?: CallOptions,
-  choices?: RunRecord['choices'],
+  choices?: ResumeChoices,
 ): Outcome {
   return change(parts, path, options, (lifecycle, { record }) => {
     if (!statusOf(path, record).actions.includes('retry')) return false
@@ -127,9 +129,9 @@ export async function terminate(
     const run = await runs.read(path, options)
     if (run === undefined) return undefined
     const { record } = run
-    if (mail !== undefined && record.parent?.mail !== mail) return false
+    if (mail !== undefined && record.origin.parent?.mail !== mail) return false
     // An earlier call may have failed before it reached them.
-    if (record.state === 'terminated') await terminateChildren(parts, record, options)
+    if (record.status.state === 'terminated') await terminateChildren(parts, record, options)
     if (hasEnded(record)) return false
     await interruptTask(parts, run)
     const inbox = new RunInbox(parts, path)
@@ -141,14 +143,14 @@ export async function terminate(
       reason: mail === undefined ? 'terminated' : 'parent-terminated',
     })
     const unread = inbox.unread.filter(
-      ([id, { signal = '' }]) => id !== '' || !record.takenSignals?.includes(signal),
+      ([id, { signal = '' }]) => id !== '' || !record.signals.taken?.includes(signal),
     )
     const own = ifUnchanged(run, { do: 'end', run, end, inbox: 'clear', unread })
     if (!(await runs.commit(joined(own, tellsParent ? toParent(parts, record, end) : {}), options))) continue
-    countWorkflow(path, { ...record, ...end })
+    countWorkflow(path, endedRecord(record, end))
     warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
-    if (record.timer !== undefined && record.timerMs !== undefined)
-      await jobs.remove(record.queue, record.timer)
+    const { queue, timer, timerMs } = record.dispatch
+    if (timer !== undefined && timerMs !== undefined) await jobs.remove(queue, timer)
     await terminateChildren(parts, record, options)
     return true
   }
@@ -202,6 +204,7 @@ function commitAndWake(
   change: RunChange,
   options: CallOptions | undefined,
 ): Promise<boolean> {
-  const wake = { queue: run.record.queue, path: run.path, id: jobs.newId(), priority: run.record.priority }
+  const { queue, priority } = run.record.dispatch
+  const wake = { queue, path: run.path, id: jobs.newId(), priority }
   return runs.commit({ ...ifUnchanged(run, change), wake }, options)
 }

@@ -2,8 +2,8 @@
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { joined } from '../commits/ending.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { hasEnded, isDelayed, queuedJob, type RunRecord, stepNonceOf } from '../model/run-record.ts'
-import { delayedUntil, firstWake, newTurn, successorOf } from '../commits/run-start.ts'
+import { hasEnded, isDelayed, queuedJob, type RunRecord, stepNonceOf, updated } from '../model/run-record.ts'
+import { delayedUntil, firstWake, newTurn, successorOf, timeoutOf } from '../commits/run-start.ts'
 import type { RunCommit, StoredRun } from '../storage/run-store.ts'
 import { repeatRefusedSignals } from './late-requests.ts'
 
@@ -28,16 +28,14 @@ export interface RerunPlan {
 
 /** Without steps. It has the same random values, and its whole `timeout` again. */
 export function rerunOf({ world }: RunParts, record: RunRecord): RunRecord {
-  const { atMs, deadlineMs, timeoutMs = deadlineMs && deadlineMs - atMs } = record
-  return {
-    ...successorOf(world, record),
-    ...((hasEnded(record) || record.job === queuedJob) && newTurn(world, record.turn?.key)),
-    quirks: record.quirks,
-    isInputRaw: record.isInputRaw,
-    seed: record.seed ?? stepNonceOf(record),
-    timeoutMs,
-    deadlineMs: timeoutMs && world.clock.wallMs() + timeoutMs,
-  }
+  const timeoutMs = timeoutOf(record)
+  const { job, turn } = record.dispatch
+  const successor = { ...successorOf(world, record), quirks: record.quirks, input: record.input }
+  return updated(successor, {
+    identity: { seed: record.identity.seed ?? stepNonceOf(record) },
+    dispatch: hasEnded(record) || job === queuedJob ? newTurn(world, turn?.key) : undefined,
+    timing: { timeoutMs, deadlineMs: timeoutMs && world.clock.wallMs() + timeoutMs },
+  })
 }
 
 /** False: the run has changed since it was read, or one of the `guards` does not hold. */
@@ -50,18 +48,19 @@ export async function replaceRun(
 ): Promise<boolean> {
   const { runs, jobs, world } = parts
   const { path, record } = run
-  if (successor.resumed && record.hasKeptSignals) await runs.restoreSignals(run)
-  if (successor.resumed) await repeatRefusedSignals(parts, run, successor.choices)
+  if (successor.repair.resumed && record.status.hasKeptSignals) await runs.restoreSignals(run)
+  if (successor.repair.resumed) await repeatRefusedSignals(parts, run, successor.repair.choices)
   const isNewWork = hasEnded(record)
   // A run that was never due keeps its time.
-  if (record.dueMs !== undefined)
-    successor = delayedUntil(world, successor, Math.max(record.dueMs, world.clock.wallMs()))
+  if (record.timing.dueMs !== undefined)
+    successor = delayedUntil(world, successor, Math.max(record.timing.dueMs, world.clock.wallMs()))
   const commit: RunCommit = {
     expect: [{ is: 'unchanged', run }, ...(isNewWork ? [{ is: 'not-open', path } as const] : [])],
     changes: [{ do: 'replace', run, record: successor }],
     wake: { ...firstWake(parts, path, successor), isNewWork },
   }
   if (!(await runs.commit(joined(commit, guards), options))) return false
-  if (isDelayed(record) && record.timer !== undefined) jobs.remove(record.queue, record.timer).catch(() => {})
+  const { queue, timer } = record.dispatch
+  if (isDelayed(record) && timer !== undefined) jobs.remove(queue, timer).catch(() => {})
   return true
 }

@@ -10,6 +10,7 @@ import {
   type RunRecord,
   stepKeyOf,
   type StepRecord,
+  updated,
 } from '../model/run-record.ts'
 
 const loggedDrops = 20
@@ -74,14 +75,14 @@ function keptSteps(path: string, record: RunRecord, from: string | undefined): n
 function whyVoid({ lock, undo, child, state, isUnused }: StepRecord, record: RunRecord): string | undefined {
   if (isUnused === true && undo?.state === 'done') return undefined
   if (undo !== undefined && (undo.attempts > 0 || undo.state === 'done')) return 'was compensated'
-  if (state === 'open' && child !== undefined && (hasEnded(record) || record.state === 'compensating'))
+  if (state === 'open' && child !== undefined && (hasEnded(record) || record.status.state === 'compensating'))
     return 'was waiting for a child that is no longer attached'
   return lock !== undefined && hasEnded(record) ? 'has released its lock' : undefined
 }
 
 function restarted(parts: RunParts, record: RunRecord, count: number): RunRecord {
-  const { checkedFrom, timer, timerMs, locks, takenSignals } = record
-  const isFinal = record.isFinal === true || (record.finalAt ?? Infinity) < count
+  const { checkedFrom, finalAt, patches } = record.replay
+  const isFinal = record.status.isFinal === true || (finalAt ?? Infinity) < count
   const keep = (step: StepRecord): StepRecord => ({
     ...step,
     key: stepKeyOf(record, step),
@@ -90,13 +91,21 @@ function restarted(parts: RunParts, record: RunRecord, count: number): RunRecord
       : {}),
     ...(step.child !== undefined && hasEnded(record) ? { child: { ...step.child, state: 'ended' } } : {}),
   })
-  return {
+  const next: RunRecord = {
     ...rerunOf(parts, record),
-    ...(hasEnded(record) ? {} : { locks, takenSignals, timer, timerMs }),
-    isFinal,
-    finalAt: isFinal ? record.finalAt : undefined,
-    checkedFrom: checkedFrom === undefined ? undefined : Math.min(checkedFrom, count),
-    patches: record.patches?.filter(([, before]) => before <= count),
+    status: { state: 'running', isFinal },
+    replay: {
+      finalAt: isFinal ? finalAt : undefined,
+      checkedFrom: checkedFrom === undefined ? undefined : Math.min(checkedFrom, count),
+      patches: patches?.filter(([, before]) => before <= count),
+    },
     steps: record.steps.slice(0, count).map(keep),
   }
+  if (hasEnded(record)) return next
+  const { effects, signals, dispatch } = record
+  return updated(next, {
+    effects: { locks: effects.locks },
+    signals: { taken: signals.taken },
+    dispatch: { timer: dispatch.timer, timerMs: dispatch.timerMs },
+  })
 }

@@ -46,7 +46,7 @@ export async function resume(
     if (found === undefined) return undefined
     const { record } = found
     const isStuck = statusOf(path, record).actions.includes('retry')
-    if (isStuck && record.state !== 'running')
+    if (isStuck && record.status.state !== 'running')
       throw cannotResume(path, 'it is rolling back; retry or skip its compensation first')
     if (isStuck && skip) throw cannotResume(path, 'it has not ended; use skip for that step')
     if (isStuck) new Lifecycle(new History(found), parts.world).retry(choices)
@@ -103,7 +103,7 @@ function withSkipped(next: RunRecord, { name, result }: NonNullable<Request['ski
 
 /** A choreography or commit that was rolled back keeps nothing, so its parent starts it again. */
 export function startsAfresh(child: RunRecord): boolean {
-  return child.state === 'aborted' && (child.kind !== 'saga' || isCommit(child))
+  return child.status.state === 'aborted' && (child.kind !== 'saga' || isCommit(child))
 }
 
 /** The record that continues this ended one. Throws `conflict`. */
@@ -114,15 +114,19 @@ async function resumed(
   options?: CallOptions,
 ): Promise<Resumed> {
   const { path, record } = run
-  const { state, kind, isFinal, finalAt, patches } = record
+  const { state, isFinal, hasKeptSignals } = record.status
+  const { checkedFrom, finalAt, patches } = record.replay
   if (state !== 'aborted' && state !== 'terminated') throw cannotResume(path, `it is ${state}`)
-  if (kind !== 'saga' || isCommit(record))
+  if (record.kind !== 'saga' || isCommit(record))
     throw cannotResume(path, 'it is a choreography or a distributed transaction')
   const known = [...record.steps]
   // The end of the run has deleted the results of children that it had not read.
   for (const step of record.steps)
     if (step.child !== undefined && step.child.state !== 'ended')
-      known[step.index] = { ...step, result: (await readChild(parts, step.child, options))?.record.result }
+      known[step.index] = {
+        ...step,
+        result: (await readChild(parts, step.child, options))?.record.status.result,
+      }
   const { steps, undecided, hasGaps, obstacle, expected, cleanups } = resumedSteps(
     { ...record, steps: known },
     parts.world.clock.wallMs(),
@@ -131,26 +135,25 @@ async function resumed(
   if (obstacle !== undefined) throw cannotResume(path, `${obstacle}; check its effects, and use restart`)
   const passesAgain = finalAt !== undefined && isFinal !== true
   const forgotten = record.steps.filter(({ index, isAbandoned }) => isAbandoned && !steps[index]?.isAbandoned)
-  const unresolved = record.unresolved?.filter(
-    ({ reason }) => !record.hasKeptSignals || reason !== 'unread-signal',
+  const unresolved = record.effects.unresolved?.filter(
+    ({ reason }) => !hasKeptSignals || reason !== 'unread-signal',
   )
-  const next = {
+  const { resumed: earlier } = record.repair
+  const nonce = earlier?.nonce ?? record.identity.keyNonce ?? stepNonceOf(record)
+  const next: RunRecord = {
     ...rerunOf(parts, record),
-    ...(!passesAgain && { isFinal, finalAt }),
-    resumed: {
-      times: (record.resumed?.times ?? 0) + 1,
-      nonce: record.resumed?.nonce ?? record.keyNonce ?? stepNonceOf(record),
+    status: { state: 'running', isFinal: passesAgain ? undefined : isFinal },
+    repair: { resumed: { times: (earlier?.times ?? 0) + 1, nonce }, choices },
+    replay: {
+      checkedFrom: hasGaps || passesAgain ? steps.length : (checkedFrom ?? steps.length),
+      expected: hasGaps || passesAgain || record.replay.expected ? expected : undefined,
+      finalAt: passesAgain ? undefined : finalAt,
+      cleanups,
+      patches,
     },
-    checkedFrom: hasGaps || passesAgain ? steps.length : (record.checkedFrom ?? steps.length),
-    expected: hasGaps || passesAgain || record.expected ? expected : undefined,
-    cleanups,
-    isSharedByStep: record.isSharedByStep,
-    unresolved: alarmingOf({ ...record, steps: forgotten, unresolved }, state),
-    patches,
-    reported: record.reported,
-    trace: record.trace,
+    output: record.output,
+    effects: { unresolved: alarmingOf({ ...record, steps: forgotten, effects: { unresolved } }, state) },
     steps,
-    choices,
   }
   const refused = (await refusedSignals(parts.runs, run, choices)).filter(
     ({ isRepeated }) => isRepeated === undefined,
@@ -171,8 +174,8 @@ async function planOf(
     const found = await readChild(parts, child, options)
     if (found === undefined) continue
     const { record } = found
-    if (!hasEnded(record) || record.state === 'completed' || startsAfresh(record)) continue
-    const run = await resumed(parts, found, choicesWithin(next.choices, name), options)
+    if (!hasEnded(record) || record.status.state === 'completed' || startsAfresh(record)) continue
+    const run = await resumed(parts, found, choicesWithin(next.repair.choices, name), options)
     const inner = await planOf(parts, run, options)
     for (const list of ['repeats', 'keeps', 'undecided'] as const)
       plan[list].push(...inner[list].map((step) => `${name} > ${step}`))
@@ -186,13 +189,13 @@ async function readChild(
   options?: CallOptions,
 ): Promise<StoredRun | undefined> {
   const run = await runs.read(child.path, options)
-  return run?.record.parent?.mail === child.mail ? run : undefined
+  return run?.record.origin.parent?.mail === child.mail ? run : undefined
 }
 
 /** Whether it is the child of a run that was rolled back or terminated. */
 export async function hasFailedParent(runs: RunStore, path: string): Promise<boolean> {
-  const { parent } = (await runs.head(path))?.record ?? {}
-  const { state } = (parent && (await runs.head(parent.path))?.record) ?? {}
+  const { parent } = (await runs.head(path))?.record.origin ?? {}
+  const { state } = (parent && (await runs.head(parent.path))?.record.status) ?? {}
   return state === 'aborted' || state === 'terminated'
 }
 

@@ -14,7 +14,7 @@ import { updateIdIn } from '../model/values.ts'
 /** `retry`: it did not finish, and goes on under its key. `redo`: its effect is gone, so it gets a new key. */
 type Fate = 'keep' | 'retry' | 'redo'
 
-export interface ResumedSteps extends Pick<RunRecord, 'expected' | 'cleanups'> {
+export interface ResumedSteps extends Pick<RunRecord['replay'], 'expected' | 'cleanups'> {
   readonly steps: StepRecord[]
   /** The operator must choose for these. Until then they are kept. */
   readonly undecided: readonly string[]
@@ -71,10 +71,10 @@ export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeCh
     ...record,
     steps: record.steps.map((step) => (failures.has(step) ? { ...step, failedAt: undefined } : step)),
   }
-  const [from, end] = expectedRange(course) ?? [record.checkedFrom ?? steps.length, steps.length]
+  const [from, end] = expectedRange(course) ?? [record.replay.checkedFrom ?? steps.length, steps.length]
   const afterCulprit = suspect && failures.has(suspect) ? firstAfter(record, suspect) : Infinity
   const cleanups = steps
-    .filter(({ name, index }) => index >= afterCulprit || record.cleanups?.includes(name))
+    .filter(({ name, index }) => index >= afterCulprit || record.replay.cleanups?.includes(name))
     .filter(({ kind, state, isInternal }) => state === 'done' && kind !== 'sleep' && !isInternal)
     .slice(0, maxCleanups)
     .map(({ name }) => name)
@@ -91,7 +91,7 @@ function failuresToRepeat(
   const failed = record.steps.filter(hasFailed)
   const culprit = culpritOf(record)
   // The function has thrown an error of its own, or only after further steps. Any caught failure may be the reason.
-  const isUnclear = record.cause !== undefined && (culprit === undefined || wentOn(record, culprit))
+  const isUnclear = record.status.cause !== undefined && (culprit === undefined || wentOn(record, culprit))
   const suspect = culprit ?? (isUnclear ? failed.at(-1) : undefined)
   // Otherwise a failure after which the function went on has decided its course, as a declined card leads to an invoice.
   const isFatal = (step: StepRecord): boolean =>
@@ -169,10 +169,10 @@ function isVoid({ kind, state, result, undo, isSql, lock }: StepRecord): boolean
 }
 
 /** The step whose failure the function has thrown, as it was or as the cause of another error. */
-function culpritOf({ steps, cause, culprit: passedOn }: RunRecord): StepRecord | undefined {
+function culpritOf({ steps, status }: RunRecord): StepRecord | undefined {
   const failed = steps.filter(hasFailed)
-  let culprit = failed.find(({ name }) => name === passedOn)
-  for (let link = cause; link !== undefined; link = link['cause'] as StoredError | undefined) {
+  let culprit = failed.find(({ name }) => name === status.culprit)
+  for (let link = status.cause; link !== undefined; link = link['cause'] as StoredError | undefined) {
     const named = (link['details'] as StoredError | undefined)?.['step']
     culprit ??= failed.find(({ name }) => name === named)
   }

@@ -32,10 +32,14 @@ export async function planSkip(
   if (run === undefined) return undefined
   const record = structuredClone(run.record)
   const step = name === undefined ? parkedStep(record) : stepNamed(record, name)
-  const isSafe = step === parkedStep(record) && (step !== undefined || record.bug?.gap?.added.length === 0)
+  const isSafe =
+    step === parkedStep(record) && (step !== undefined || record.status.bug?.gap?.added.length === 0)
   const { missing, added } = step
     ? { missing: [step.name], added: [] }
-    : (record.bug?.gap ?? { missing: record.bug?.signalWait ? [record.bug.signalWait] : [], added: [] })
+    : (record.status.bug?.gap ?? {
+        missing: record.status.bug?.signalWait ? [record.status.bug.signalWait] : [],
+        added: [],
+      })
   const keeps = record.steps.flatMap((each) =>
     each.state === 'done' && !missing.includes(each.name) ? each.name : [],
   )

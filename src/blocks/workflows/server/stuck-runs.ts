@@ -31,9 +31,10 @@ export class StuckRuns {
   async #withoutWorker(name: string): Promise<StuckWork[]> {
     if (await this.#hasWorker(queueOf(name))) return []
     const [run] = await this.#runs('open', { name, limit: 1 })
-    if (run === undefined || this.#scrape.world.clock.wallMs() - run.record.atMs < stuckAfterMs) return []
+    if (run === undefined || this.#scrape.world.clock.wallMs() - run.record.timing.startMs < stuckAfterMs)
+      return []
     // Each step of a choreography has a queue of its own.
-    if (await this.#hasWorker(run.record.queue)) return []
+    if (await this.#hasWorker(run.record.dispatch.queue)) return []
     return [
       {
         subject: `workflow ${name} (no worker)`,
@@ -49,9 +50,10 @@ export class StuckRuns {
     const parked = await this.#runs('parked', { name, limit: maxParked })
     const found = parked.map(async ({ path, record }): Promise<StuckWork[]> => {
       const { id } = placeOf(path)
-      const key = record.turn?.key
+      const key = record.dispatch.turn?.key
       if (!holdsTurn(record)) return []
-      const isBehind = ({ turn, job }: RunRecord): boolean => turn?.key === key && job === queuedJob
+      const isBehind = ({ dispatch }: RunRecord): boolean =>
+        dispatch.turn?.key === key && dispatch.job === queuedJob
       const [next] = await this.#runs('running', { name, key, limit: 1 }, isBehind)
       if (next === undefined) return []
       return [

@@ -88,8 +88,11 @@ export class TableRunMover implements RunMover {
   #jobOf({ isHeld, run: { path, record } }: WholeRun): Operation[] {
     if (!isHeld) return []
     const { world } = this.#options
-    const header = headerFrom({ key: jobKeyOf(path), priority: record.priority }, world.clock.wallMs())
-    const key = new QueueKeys(record.queue).of('inbox', redeliveryPrefix + randomId(world, 16))
+    const header = headerFrom(
+      { key: jobKeyOf(path), priority: record.dispatch.priority },
+      world.clock.wallMs(),
+    )
+    const key = new QueueKeys(record.dispatch.queue).of('inbox', redeliveryPrefix + randomId(world, 16))
     return [{ op: 'put', key, value: encodeRecord(header, JSON.stringify(path)) }]
   }
 
@@ -115,12 +118,12 @@ export class TableRunMover implements RunMover {
   }
 }
 
-function contentOf({ nonce, state, input, result, steps }: RunRecord): string {
+function contentOf({ identity, status, input, steps }: RunRecord): string {
   return JSON.stringify([
-    nonce,
-    state,
-    input,
-    result,
+    identity.nonce,
+    status.state,
+    input.text,
+    status.result,
     steps.map((step) => [step.name, step.state, step.result]),
   ])
 }

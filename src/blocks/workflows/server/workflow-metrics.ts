@@ -56,7 +56,9 @@ async function read(search: RunSearch, { timeoutMs }: Scrape): Promise<Reading[]
     search.lastFailed({ timeoutMs }),
   ])
   const lastOf = (name: string): number =>
-    Math.max(...failed.map(({ path, record }) => (placeOf(path).name === name ? (record.endMs ?? 0) : 0)))
+    Math.max(
+      ...failed.map(({ path, record }) => (placeOf(path).name === name ? (record.status.endMs ?? 0) : 0)),
+    )
   return [
     ...counts,
     ...[...countsOfFailed(failed)].map(([name, sums]) => ({ name, ...sums, lastFailedMs: lastOf(name) })),

@@ -7,6 +7,7 @@ interface Client {
   readonly connection?: object
 }
 
+/** A `pg` protocol connection. We open a second one, only to send the request. */
 interface Wire {
   readonly stream: { setTimeout(ms: number, listener: () => void): unknown; destroy(): void }
   on(event: 'connect' | 'error' | 'end', listener: () => void): unknown
@@ -14,7 +15,7 @@ interface Wire {
   cancel(processID: number, secretKey: number): void
 }
 
-const answerMs = 1_000
+const replyTimeoutMs = 1_000
 
 /**
  * Asks PostgreSQL to cancel a client's running statement, which would outlive a closed connection. This is
@@ -29,7 +30,7 @@ export function sendCancelRequest(client: object, pool: object): Promise<void> {
     wire.on('error', resolve)
     wire.on('end', resolve)
     wire.on('connect', () => wire.cancel(processID, secretKey))
-    wire.stream.setTimeout(answerMs, () => wire.stream.destroy())
+    wire.stream.setTimeout(replyTimeoutMs, () => wire.stream.destroy())
     if (host?.startsWith('/') === true) wire.connect(`${host}/.s.PGSQL.${port}`)
     else wire.connect(port, host)
   })

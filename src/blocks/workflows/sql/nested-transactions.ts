@@ -1,10 +1,10 @@
 // An ORM that is built on a borrowed connection sends its own BEGIN and COMMIT. The database has no nested
-// transactions, so that COMMIT would end ours early. Here they become a savepoint.
+// transactions, so that COMMIT would end ours early. This module turns such statements into savepoints.
 
-const control =
+const controlStatement =
   /^\s*(begin|start|commit|end|rollback|abort)\b(?:\s+(?:work|transaction)\b)?([a-z\s,]{0,100});?\s*$/i
 const isolationMode = /isolation\s+level\s+(serializable|\w+\s+\w+)/i
-/** The shortcuts of `mysql2`. */
+/** The methods of `mysql2` that send a control statement, each with that statement. */
 const shortcuts = new Map<unknown, string>([
   ['beginTransaction', 'begin'],
   ['commit', 'commit'],
@@ -17,7 +17,7 @@ export class Savepoints {
   #count = 0
   /** The savepoint that the previous statement released. If that failed, the ORM rolls it back next. */
   #released: string | undefined
-  /** The user has ended the outer transaction by hand. */
+  /** True once the user has ended the outer transaction with an explicit statement. */
   #hasEnded = false
 
   constructor(dialect: string) {
@@ -28,10 +28,10 @@ export class Savepoints {
   translate(sql: string): string {
     const released = this.#released
     this.#released = undefined
-    const [, verb, modes = ''] = control.exec(sql) ?? []
+    const [, verb, modes = ''] = controlStatement.exec(sql) ?? []
     if (verb === undefined || this.#hasEnded) return sql
     if (/begin|start/i.test(verb)) return this.#begin(modes)
-    // Such as "rollback to name".
+    // Statements such as "rollback to name" pass unchanged.
     if (modes.trim() !== '') return sql
     const isCommit = /commit|end/i.test(verb)
     const name = isCommit ? this.#open.pop() : (this.#open.pop() ?? released)

@@ -1,4 +1,4 @@
-// Transactions that the user's ORM opens for us, so that steps and handlers receive its own transaction object.
+// Opens transactions through the user's ORM, so that steps and handlers receive that ORM's own transaction object.
 import { queryThrough, type SqlLibrary, type SqlQuery } from '../../../core/contracts/sql-transaction.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { checkedIsolation, type SqlTransactionSettings } from './transaction-options.ts'
@@ -24,7 +24,7 @@ export type TransactionOf<Database> = Database extends { $transaction(work: Take
 
 type Work = (transaction: object) => Promise<unknown>
 
-/** The members that we use, of all ORMs together. */
+/** The methods that open a transaction. Each ORM has only one of them. */
 interface Root {
   transaction(): { execute(work: Work): Promise<unknown> }
   transaction(work: Work): Promise<unknown>
@@ -53,17 +53,17 @@ export const openers: Partial<Record<SqlLibrary, Opener>> = {
 }
 
 const maxLimitMs = 2 ** 31 - 1
-/** Lets the signal, whose reason is clearer, come before the limits of the server and of Prisma. */
+/** The server's and Prisma's time limits get this much extra, so that the signal fires first. Its error is clearer. */
 const marginMs = 100
 
-/** `statement_timeout` ends the statement even if the pool has no connection left to cancel it from. */
-const identify = `select pg_backend_pid()::text as pid, extract(epoch from now())::text as began,
+/** Names the transaction, and sets `statement_timeout`, which works even if no connection is free to cancel from. */
+const identifySql = `select pg_backend_pid()::text as pid, extract(epoch from now())::text as began,
 set_config('statement_timeout', coalesce(least(
   nullif(extract(epoch from current_setting('statement_timeout')::interval) * 1000, 0)::bigint, $1::text::bigint), 0)::text, true)`
-const cancel = `select pg_cancel_backend(pid) from pg_stat_activity
+const cancelSql = `select pg_cancel_backend(pid) from pg_stat_activity
 where pid = $1::text::int and extract(epoch from xact_start)::text = $2::text`
-/** A failed transaction releases its locks at once, and refuses further statements. */
-const fail = "do 'begin raise ''the transaction timed out or was cancelled''; end'"
+/** Makes the transaction fail, so that it releases its locks at once and refuses further statements. */
+const failSql = "do 'begin raise ''the transaction timed out or was cancelled''; end'"
 
 export async function ormTransaction<T>(
   root: object,
@@ -96,10 +96,11 @@ export async function ormTransaction<T>(
   throw new Error('the function ended its own transaction; return to commit it, or throw to roll it back')
 }
 
+/** Returns a function that cancels the transaction's running statement, and makes the transaction fail. */
 async function interrupter(root: object, query: SqlQuery, limitMs?: number): Promise<() => Promise<void>> {
-  const { rows } = await query<{ pid: string; began: string }>(identify, [limitMs?.toString() ?? null])
+  const { rows } = await query<{ pid: string; began: string }>(identifySql, [limitMs?.toString() ?? null])
   return async () => {
-    for (const { pid, began } of rows) queryThrough(root)(cancel, [pid, began]).catch(() => {})
-    await query(fail).catch(() => {})
+    for (const { pid, began } of rows) queryThrough(root)(cancelSql, [pid, began]).catch(() => {})
+    await query(failSql).catch(() => {})
   }
 }

@@ -1,4 +1,4 @@
-// The user's own database, through the client that the user has. We load no driver.
+// Adapters for the user's own SQL database. They use the client that the user passes in, and load no driver.
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import {
@@ -93,6 +93,7 @@ export interface SqliteConnection {
   }
 }
 
+/** A connection that is borrowed from a pool. */
 interface Loan<Connection> {
   readonly connection: Connection
   giveBack(isBroken: boolean): void
@@ -150,7 +151,8 @@ export function postgres(source: object, options?: SqlDatabaseOptions): SqlDatab
     dialect: 'postgres',
     source,
     schema,
-    query: (connection, sql, values) => queryThrough(connection as object)(numbered(sql), values),
+    query: (connection, sql, values) =>
+      queryThrough(connection as object)(withNumberedPlaceholders(sql), values),
     transaction: (work, options) => ormTransaction(source, opener, work, options),
     borrow: () =>
       Promise.reject(
@@ -163,7 +165,7 @@ export function postgres(source: object, options?: SqlDatabaseOptions): SqlDatab
   }
 }
 
-function numbered(sql: string): string {
+function withNumberedPlaceholders(sql: string): string {
   let count = 0
   return sql.replaceAll('?', () => `$${++count}`)
 }
@@ -171,7 +173,7 @@ function numbered(sql: string): string {
 function onPool(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection> {
   const lend: Lend<PostgresConnection> = async () => {
     const client = await pool.connect()
-    // Without a listener, a connection that breaks ends the process. The next query reports it.
+    // Without a listener, a broken connection would crash the process. The next query reports the error.
     const ignore = (): void => {}
     client.on('error', ignore)
     const giveBack = (isBroken: boolean): void => {
@@ -183,8 +185,8 @@ function onPool(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<Postg
   return databaseOf('postgres', lend, async (connection, sql, values) => {
     // TypeORM's managers and query runners have `query` too, with another result.
     if (typeof connection.query !== 'function' || 'queryRunner' in connection || 'broadcaster' in connection)
-      return await queryThrough(connection)(numbered(sql), values)
-    const { rows, rowCount, command } = await connection.query(numbered(sql), values)
+      return await queryThrough(connection)(withNumberedPlaceholders(sql), values)
+    const { rows, rowCount, command } = await connection.query(withNumberedPlaceholders(sql), values)
     // PostgreSQL answers a commit this way, without an error, if a failed statement was caught and ignored.
     if (command === 'ROLLBACK' && !sql.startsWith('rollback'))
       throw new Error('the transaction was rolled back, because one of its statements had failed')
@@ -208,7 +210,7 @@ export function mysql(pool: {
     return {
       connection,
       giveBack: (isBroken) => (isBroken ? connection.destroy() : connection.release()),
-      // Not awaited: a full pool has no connection to kill from until this one is closed.
+      // This is not awaited: a full pool has no connection for the kill until this one is closed.
       cancel: async () => void kill(Number(Reflect.get(connection, 'threadId'))).catch(() => {}),
     }
   }
@@ -251,7 +253,7 @@ function databaseOf<Connection>(
     query: (connection, sql, values = []) => query(connection, sql, [...values]) as Promise<SqlResult<never>>,
     borrow: async (work, options) => await useLoan(await lend(), query, [], work, options?.signal),
     async transaction(work, { signal, isolation } = {}) {
-      const begin = beginning(dialect, checkedIsolation(isolation))
+      const begin = beginStatements(dialect, checkedIsolation(isolation))
       const loan = await lend()
       const commit = async (connection: Connection) => {
         const result = await work(dialect === 'sqlite' ? connection : withNesting(connection, dialect))
@@ -266,7 +268,7 @@ function databaseOf<Connection>(
   }
 }
 
-function beginning(dialect: string, isolation: string | undefined): readonly string[] {
+function beginStatements(dialect: string, isolation: string | undefined): readonly string[] {
   if (dialect === 'sqlite') return ['begin immediate']
   if (isolation === undefined) return ['begin']
   const level = `isolation level ${isolation}`
@@ -293,12 +295,12 @@ async function useLoan<Connection, T>(
   signal?.addEventListener('abort', discard)
   let isBroken = true
   try {
-    // If this fails, the open transaction is somebody else's, and must not be rolled back.
+    // If `begin` fails, any open transaction belongs to other code, and must not be rolled back.
     for (const sql of begin) await query(connection, sql, [])
     isBroken = false
     return await work(connection)
   } catch (error) {
-    // Closing rolls back. After an explicit rollback, late statements of `work` would each commit.
+    // Closing the connection rolls back. After an explicit rollback, late statements of `work` would each commit.
     if (discarded !== undefined) throw signal?.reason
     isBroken ||= await query(connection, 'rollback', []).then(
       () => false,

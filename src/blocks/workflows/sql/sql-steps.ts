@@ -10,26 +10,28 @@ import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { sqlFailureOf } from '../../../core/contracts/sql-transaction.ts'
 
 interface Row {
-  /** JSON text. `null`: the step was given up, and may not commit any more. */
+  /** JSON text. It is `null` if the step was abandoned or erased, and may no longer commit. */
   readonly result: string | null
 }
 
 type Found = { readonly result: unknown } | undefined
 
-/** An attempt that is later than this could commit again. */
+/** How long a step's row is kept. An attempt that comes even later could commit again. */
 const rowKeptMs = 30 * 86_400_000
 
-const known = new WeakMap<object, unknown>()
+/** Caches the instance for each database adapter. The user owns those objects, and may write their own. */
+const stepsByDatabase = new WeakMap<object, unknown>()
 
-/** Steps in the user's database. A row in the step's own transaction holds its result, so a repeat finds it and runs nothing. */
+/** Runs steps exactly once in the user's database. Each stores its result in a row, which a repeat then returns. */
 export class SqlSteps<Connection> {
   readonly #table: SqlTable<Connection>
   #created: Promise<unknown> | undefined
 
   /** Throws `invalid-argument`. */
   static of<Connection>(world: World, database: SqlDatabase<Connection>): SqlSteps<Connection> {
-    const steps = (known.get(database) as SqlSteps<Connection> | undefined) ?? new SqlSteps(world, database)
-    known.set(database, steps)
+    const steps =
+      (stepsByDatabase.get(database) as SqlSteps<Connection> | undefined) ?? new SqlSteps(world, database)
+    stepsByDatabase.set(database, steps)
     return steps
   }
 
@@ -61,7 +63,9 @@ export class SqlSteps<Connection> {
     })
   }
 
-  /** Afterwards the step has committed, or never will. */
+  /**
+   * Fences off the step's earlier attempts: afterwards it has committed or never will. Returns any committed result.
+   */
   shutOut(key: string, settings: SqlTransactionSettings = {}): Promise<Found> {
     return this.#withRow(key, settings, (_, row) => Promise.resolve(foundIn(row)))
   }
@@ -73,7 +77,7 @@ export class SqlSteps<Connection> {
     )
   }
 
-  /** `done`: what the workflow knows of the step. Its row may be gone by now. */
+  /** Runs the compensation once. `done` is the result in the run's history, since the step's row may have expired. */
   undo(
     key: string,
     done: Found,
@@ -102,7 +106,7 @@ export class SqlSteps<Connection> {
     return await this.#table.withRow((connection) => this.#lock(connection, key), work, settings)
   }
 
-  /** `undefined`: the row is new. Waits for a transaction that is adding it. */
+  /** Adds the step's row, or returns the one that exists. Waits for any other transaction that is adding it. */
   async #lock(connection: Connection, key: string): Promise<Row | undefined> {
     const table = this.#table
     const id = digestOf(key)
@@ -116,7 +120,7 @@ export class SqlSteps<Connection> {
   }
 }
 
-/** SQLite has no SQLSTATE. The user's own `retryAfter` wins. */
+/** Whether a constraint failed, unless the user asked for a retry. SQLite has no SQLSTATE, so its message counts. */
 function violatesConstraint(error: unknown): boolean {
   const { state = '', message } = sqlFailureOf(error)
   const isViolation = state.startsWith('23') || /^[A-Z ]+ constraint failed/.test(message)

@@ -20,13 +20,14 @@ export interface TableOptions {
   readonly table?: string
 }
 
-/** For rows that are never due. */
+/** The `due_ms` of rows that are never due. */
 export const neverMs = Number.MAX_SAFE_INTEGER
 
-/** Drivers wait forever by default, for a free connection and for an answer. */
+/** Background statements need a timeout: by default, drivers wait forever for a connection and for an answer. */
 const backgroundTimeoutMs = { usual: 10_000, slow: 30_000 }
-/** Transactions that may wait in a pool. More would reach its timeout, and starve its other users. */
+/** How many of our transactions may wait in one pool. More would reach its timeout, and starve its other users. */
 const maxConnecting = 16
+/** Enforces `maxConnecting` for each pool. The user owns the pool, so the gate cannot be a field of it. */
 const gates = new WeakMap<object, EntryGate>()
 const slowForMs = 600_000
 const pruneMs = 60_000
@@ -41,7 +42,7 @@ interface Settings {
   readonly path: string
 }
 
-/** Shared by the variants of one table. */
+/** The state that the variants of one table share. See `withTimeout` and `qualified`. */
 interface Place {
   /** The full name, if the table is in our own schema. */
   home?: string
@@ -55,18 +56,21 @@ const types = {
   sqlite: { SERIAL: 'integer primary key autoincrement', TEXT: 'text' },
 } as const
 
-/** A table of ours in the user's database. Each has the columns `id` and `due_ms`, with an index on the time. In statements its name is `TABLE`. */
+/**
+ * One of Althing's tables in the user's database, such as an outbox. Each has the columns `id` and `due_ms`.
+ * Statements write `TABLE` in place of its name.
+ */
 export class SqlTable<Connection> {
   readonly #name: string
   readonly #unqualifiedName: string
   readonly database: SqlDatabase<Connection>
   readonly world: World
-  /** The settings under which each open transaction added its row. */
+  /** For each connection, the role and search path with which its open transaction added its row. */
   readonly #settings = new WeakMap<object, Settings>()
   #place: Place = {}
   #prunedMs = -Infinity
   #hasTimeout = false
-  /** Until then, the database counts as slow rather than silent. */
+  /** Until this time the database counts as slow, and gets the longer timeout. */
   #slowUntilMs = -Infinity
 
   constructor(world: World, database: SqlDatabase<Connection>, name: string, schema?: string) {
@@ -110,7 +114,7 @@ export class SqlTable<Connection> {
     return table
   }
 
-  /** Checks a transaction that the user opened. A pool runs statements too, but outside the transaction. */
+  /** Checks that the user passed a transaction. A pool would run the statements too, but outside the transaction. */
   joined(transaction: unknown, field: string): Connection {
     const given = Object(transaction) as { query?: unknown }
     if (this.database.source !== undefined && typeof given.query !== 'function')
@@ -120,7 +124,7 @@ export class SqlTable<Connection> {
     return transaction as Connection
   }
 
-  /** Needs no right to create tables where it exists. */
+  /** Creates the table if it is missing. If it exists, no permission to create tables is needed. */
   async create(columns: string): Promise<this> {
     const { dialect } = this.database
     const typed = columns.replace(/SERIAL|TEXT/g, (type) => types[dialect][type as 'SERIAL' | 'TEXT'])
@@ -137,7 +141,7 @@ export class SqlTable<Connection> {
       )
     if (await exists()) return this
     await run(`create table if not exists ${this.name} ${definition}`).catch(async (error: unknown) => {
-      // In PostgreSQL, one of two that create it at the same moment fails.
+      // In PostgreSQL, if two processes create the table at once, one of them fails.
       if (!(await exists())) throw error
     })
     return this
@@ -152,8 +156,8 @@ export class SqlTable<Connection> {
     try {
       return await this.database.query(withoutPlugins(connection), text, values)
     } catch (error) {
-      // Not awaited: the caller may hold the pool's last connection.
-      if (isMissing(error)) this.#repair()
+      // The repair is not awaited, since the caller may hold the pool's last connection.
+      if (isMissingTable(error)) this.#repair()
       throw error
     }
   }
@@ -190,13 +194,13 @@ export class SqlTable<Connection> {
     return (await this.query<Settings>(connection, `select ${currentSettings}`)).rows[0]
   }
 
-  /** In a transaction of its own. */
+  /** Runs one statement in a transaction of its own. */
   alone<Row = never>(sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
     const run = (signal?: AbortSignal): Promise<SqlResult<Row>> =>
       this.database.transaction((connection) => this.query<Row>(connection, sql, ...values), { signal })
     const attempt = () => this.#inTime(run)
     return attempt().catch((error: unknown) =>
-      isMissing(error) ? Promise.resolve(this.#place.repair).then(attempt) : Promise.reject(error),
+      isMissingTable(error) ? Promise.resolve(this.#place.repair).then(attempt) : Promise.reject(error),
     )
   }
 
@@ -210,10 +214,10 @@ export class SqlTable<Connection> {
     })
   }
 
-  /** False: there is a row with this id. Waits for a transaction that is adding one. */
+  /** Inserts a row, or returns false if its id exists. Waits for any other transaction that is adding that id. */
   async addNew(connection: Connection, row: Readonly<Record<string, SqlValue>>): Promise<boolean> {
     const values = Object.values(row)
-    const into = `into TABLE (${Object.keys(row).join(', ')}) values (${marks(values)})`
+    const into = `into TABLE (${Object.keys(row).join(', ')}) values (${placeholders(values)})`
     const sql =
       this.database.dialect === 'mysql' ? `insert ignore ${into}` : `insert ${into} on conflict do nothing`
     if (this.database.source === undefined) return (await this.query(connection, sql, ...values)).changed > 0
@@ -249,7 +253,7 @@ export class SqlTable<Connection> {
           }, settings),
         )
       } catch (error) {
-        if (conflicts === 1 && !hasBegun && isMissing(error)) {
+        if (conflicts === 1 && !hasBegun && isMissingTable(error)) {
           await this.#place.repair
           continue
         }
@@ -265,14 +269,17 @@ export class SqlTable<Connection> {
     }
   }
 
-  /** The list is padded to a power of two: MySQL keeps each different statement prepared, and all its clients share a limit on those. */
+  /**
+   * Deletes rows. The list is padded to a power of two, because MySQL prepares each distinct statement, up to a limit
+   * that all its clients share.
+   */
   async remove(column: 'id' | 'seq', values: readonly SqlValue[], dueByMs = neverMs): Promise<void> {
     if (values.length === 0) return
     const length = 2 ** Math.ceil(Math.log2(values.length))
     const padded = Array.from({ length }, (_, i) => values[i % values.length] as SqlValue)
     // `+ 0` keeps the planner off the index on the time, where it would wait for the rows of open transactions.
     await this.alone(
-      `delete from TABLE where due_ms + 0 <= ? and ${column} in (${marks(padded)})`,
+      `delete from TABLE where due_ms + 0 <= ? and ${column} in (${placeholders(padded)})`,
       dueByMs,
       ...padded,
     )
@@ -295,18 +302,18 @@ export class SqlTable<Connection> {
     if (rows.length === maxPruned) this.#prunedMs = -Infinity
   }
 
-  /** A value for `due_ms`. */
+  /** The value of `due_ms` for a row that is due after this delay. */
   inMs(delayMs: number): number {
     return Math.min(neverMs, Math.round(this.world.clock.wallMs() + delayMs))
   }
 }
 
-function isMissing(error: unknown): boolean {
+function isMissingTable(error: unknown): boolean {
   const { state, message } = sqlFailureOf(error)
   return state === '42P01' || state === '42S02' || message.startsWith('no such table')
 }
 
-function marks(values: readonly unknown[]): string {
+function placeholders(values: readonly unknown[]): string {
   return values.map(() => '?').join(', ')
 }
 

@@ -4,7 +4,9 @@ import { sqlFailureOf, sqlLibraryOf, withoutPlugins } from '../../../core/contra
 import type { World } from '../../../core/contracts/world.ts'
 import type { SqlDatabase } from './sql-database.ts'
 
-/** Tells a table that we have placed from that of a pool whose `search_path` names our schema. */
+/**
+ * The comment on a table that we have placed. A pool whose `search_path` names our schema creates tables without it.
+ */
 const mark = 'Placed here by Althing'
 
 interface Found {
@@ -19,7 +21,7 @@ interface Found {
   readonly grants: string | null
 }
 
-/** Creates or moves a PostgreSQL table, and returns its full name. `undefined`: it belongs on the `search_path`. */
+/** Creates or moves a PostgreSQL table. Returns its full name, or `undefined` if it belongs on the `search_path`. */
 export async function placeTable<Connection>(
   { database, world }: { readonly database: SqlDatabase<Connection>; readonly world: World },
   name: string,
@@ -28,7 +30,8 @@ export async function placeTable<Connection>(
   const { schema = 'althing' } = database
   const home = `"${schema}".${name}`
   const isChosen = database.schema !== undefined
-  // A name of the user's could clash with a table of the store.
+  // A name that the user chose could clash with a table of the store, so by default such a table stays out of our
+  // schema.
   const startsAtHome = isChosen || name.startsWith('althing_')
   const inspect = async (connection: Connection): Promise<Found> =>
     (await database.query<Found>(withoutPlugins(connection), inspection(schema, name, isChosen)))

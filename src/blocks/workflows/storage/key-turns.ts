@@ -62,14 +62,14 @@ export class KeyTurns {
     const { runs, world } = this.#parts
     const record = await this.#until(job, () => true)
     // It leaves the record alone, since a worker without limits may be running it.
-    const wake = record?.job === queuedJob && {
-      queue: record.queue,
+    const wake = record?.dispatch.job === queuedJob && {
+      queue: record.dispatch.queue,
       path: job.data,
       id: job.id,
-      priority: record.priority,
+      priority: record.dispatch.priority,
     }
     if (wake) await insist(world, job.signal, () => runs.commit({ wake }))
-    const resting = record && (await this.#until(job, (run) => run.job === undefined))
+    const resting = record && (await this.#until(job, (run) => run.dispatch.job === undefined))
     if (resting === undefined || this.#limits.perKey.concurrency === undefined) return
     await this.#countWaiting(1)
     await this.#until(job, () => false).finally(() => void this.#countWaiting(-1))
@@ -90,7 +90,7 @@ export class KeyTurns {
     const { runs, world } = this.#parts
     const found = createDeferred<RunRecord | undefined>()
     const ownRun = (record: RunRecord | undefined): RunRecord | undefined =>
-      record?.turn?.job === id ? record : undefined
+      record?.dispatch.turn?.job === id ? record : undefined
     let isOver = false
     const read = async (): Promise<void> => {
       const run = ownRun((await insist(world, signal, () => runs.open(data)))?.record)

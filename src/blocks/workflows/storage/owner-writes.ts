@@ -10,14 +10,14 @@ import type { Write } from './keyed-jobs.ts'
 import { jobKeyOf, type RunJobs } from './run-jobs.ts'
 import type { EndRun } from './run-store.ts'
 
-function workOf(path: string, { owner, startedBy }: RunRecord): Work {
+function workOf(path: string, { origin: { owner, startedBy } }: RunRecord): Work {
   const { name, id } = placeOf(path)
   return { kind: 'workflow', name, queue: queueOf(name), id, owner, startedBy }
 }
 
 /** For the commit that opens the run, or opens it again. */
 export function ownerMark(path: string, record: RunRecord): Operation[] {
-  return record.owner === undefined ? [] : markWrites(workOf(path, record))
+  return record.origin.owner === undefined ? [] : markWrites(workOf(path, record))
 }
 
 /** For the commit that ends the run. A shortcut could overtake an earlier notice, so it is only for a run that has sent none. */
@@ -26,10 +26,10 @@ export function ownerNotice(
   { run, end, mayShortcut }: EndRun,
   ended: RunRecord,
 ): Write {
-  if (ended.owner === undefined) return { compare: [], then: [] }
+  if (ended.origin.owner === undefined) return { compare: [], then: [] }
   const work = workOf(run.path, ended)
-  const outcome = runOutcome(ended, end.result)
-  const isFirst = mayShortcut === true && ended.run === undefined && !wasRerun(ended)
+  const outcome = runOutcome(ended, end.status.result)
+  const isFirst = mayShortcut === true && ended.identity.period === undefined && !wasRerun(ended)
   const direct = isFirst ? shortcutWrites(world, jobs.shortcuts, work, outcome) : undefined
   return direct ?? { compare: [], then: noticeWrites(world, work, outcome) }
 }
@@ -40,7 +40,7 @@ export function parkedNotice(world: World, path: string, record: RunRecord): Ope
 
 /** No task terminates a run, so that commit asks for one, which ends the run's stream. */
 export function outputWake(world: World, jobs: RunJobs, path: string, ended: RunRecord): Operation[] {
-  if (ended.hasOutput !== true || ended.state !== 'terminated') return []
+  if (ended.output.hasStream !== true || ended.status.state !== 'terminated') return []
   const value = encodeRecord({ atMs: world.clock.wallMs(), key: jobKeyOf(path) }, JSON.stringify(path))
-  return [{ op: 'put', key: new QueueKeys(ended.queue).of('inbox', jobs.newId()), value }]
+  return [{ op: 'put', key: new QueueKeys(ended.dispatch.queue).of('inbox', jobs.newId()), value }]
 }

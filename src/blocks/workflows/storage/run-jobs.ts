@@ -10,6 +10,7 @@ import type { RunRecord } from '../model/run-record.ts'
 import type { RunCommit, RunHead, RunStore } from './run-store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { JobStaging } from './job-staging.ts'
+import type { FlatRun } from '../model/flat-run.ts'
 
 export interface TurnLimits {
   readonly concurrency: number
@@ -56,7 +57,7 @@ export interface StagedSignal {
   /** The start time of the workflow that the sender saw. Absent if its start was still a job. */
   readonly startMs?: number | undefined
   /** That job's record. */
-  readonly start?: Pick<RunRecord, 'nonce' | 'atMs'> | undefined
+  readonly start?: Pick<FlatRun, 'nonce' | 'atMs'> | undefined
   /** The workflow had failed, so the job only notes the signal for a resume. */
   readonly isRefused?: true
 }
@@ -68,7 +69,7 @@ export interface RepeatedStart {
   /** The workflow's name. */
   readonly repeats: string
   /** The record that each run starts from. */
-  readonly each: RunRecord
+  readonly each: FlatRun
 }
 
 /** The repeating jobs of a workflow's queue. */
@@ -99,7 +100,7 @@ export interface Wake {
   /** True for the timer of a delayed run. */
   readonly isStartTimer?: boolean
   /** Adds a job to the queue of turns as well, with the same priority. */
-  readonly turn?: RunRecord['turn']
+  readonly turn?: RunRecord['dispatch']['turn']
 }
 
 /** A handler throws it for a job that another worker should take. The job comes again after the delay. */

@@ -28,6 +28,6 @@ export async function readLock(
 
 /** The writes that release the locks which this run holds now. */
 export async function lockReleases(store: Store, run: RunHead, options?: CallOptions): Promise<Operation[]> {
-  const locks = await readKeys(store, run.record.locks ?? [], options)
+  const locks = await readKeys(store, run.record.effects.locks ?? [], options)
   return locks.flatMap((kv) => (kv && recordIn(kv) === run.path ? [deleteKey(kv.key)] : []))
 }

@@ -3,11 +3,13 @@ import { describe, expect, test } from 'vitest'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { type App, sleep, withBed } from '../../../core/block/test-bed.test-support.ts'
-import type { RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
+import type { RunRecord, StepRecord } from '../model/run-record.ts'
 import type { RunJob, RunJobs } from './run-jobs.ts'
 import type { RunChange, RunCondition, RunStore, StoredRun } from './run-store.ts'
 import { type HeldLock, lockKeyOf, readLock } from './run-locks.ts'
 import { StoreChanges } from './store-changes.ts'
+import type { EndedStatus } from '../model/run-status.ts'
+import { type FlatRun, fromFlatRun, toFlatRun } from '../model/flat-run.ts'
 
 type Open = (app: App) => {
   readonly runs: RunStore
@@ -63,9 +65,9 @@ class Fixture {
     this.job = { id: 'job', data: path, attempt: 1, fence: { key: 'job', token: revision }, signal: never }
   }
 
-  record(fields: Partial<RunRecord> = {}): RunRecord {
+  record(fields: Partial<FlatRun> = {}): RunRecord {
     const nonce = randomId(this.app.world, 16)
-    return {
+    return fromFlatRun({
       kind: 'saga',
       state: 'running',
       nonce,
@@ -76,7 +78,7 @@ class Fixture {
       steps: [],
       checkedFrom: 0,
       ...fields,
-    }
+    })
   }
 
   commit(...changes: RunChange[]): Promise<boolean> {
@@ -91,7 +93,7 @@ class Fixture {
     return (await this.runs.read(at)) as StoredRun
   }
 
-  async start(fields?: Partial<RunRecord>, at = path): Promise<StoredRun> {
+  async start(fields?: Partial<FlatRun>, at = path): Promise<StoredRun> {
     expect(await this.commit({ do: 'start', path: at, record: this.record(fields) })).toBe(true)
     return await this.read(at)
   }
@@ -105,8 +107,9 @@ class Fixture {
     return this.advance(run, { do: 'save', run })
   }
 
-  end(run: StoredRun, end: RunEnd = { state: 'completed' }, more: object = {}) {
-    return this.advance(run, { do: 'end', run, end: { endMs: this.nowMs, ...end }, inbox: 'clear', ...more })
+  end(run: StoredRun, status: Partial<EndedStatus> = { state: 'completed' }, more: object = {}) {
+    const end = { status: { endMs: this.nowMs, ...status } as EndedStatus, keepMs }
+    return this.advance(run, { do: 'end', run, end, inbox: 'clear', ...more })
   }
 
   send(id: string, value = '1'): Promise<boolean> {
@@ -129,8 +132,8 @@ const failed = { state: 'aborted', reason: 'failed', error: 'no' } as const
 const records: Record<string, Case> = {
   async 'a run is unknown, then open, then ended'(f) {
     const states = async () => [
-      (await f.runs.head(path))?.record.state,
-      (await f.runs.open(path))?.record.state,
+      (await f.runs.head(path))?.record.status.state,
+      (await f.runs.open(path))?.record.status.state,
       ...(await Promise.all((['open', 'not-open', 'not-ended'] as const).map((is) => f.holds({ is, path })))),
     ]
     expect(await states()).toEqual([undefined, undefined, false, true, true])
@@ -140,7 +143,7 @@ const records: Record<string, Case> = {
     const ended = f.runs.ended(path, never)
     await f.end(run, { state: 'completed', result: '7' })
     expect(await states()).toEqual(['completed', undefined, false, true, false])
-    expect((await ended)?.record).toMatchObject({ state: 'completed', result: '7' })
+    expect((await ended)?.record.status).toMatchObject({ state: 'completed', result: '7' })
   },
   async 'a refused commit changes nothing'(f) {
     const changes: RunChange[] = [
@@ -197,7 +200,7 @@ const records: Record<string, Case> = {
     const run = await f.start({ input: large })
     await f.save(run, stepAt(0, { result: `[${large}]` }))
     await f.end(run, { state: 'completed', result: `{"a":${large}}` })
-    const { input, steps } = (await f.read()).record
+    const { input, steps } = toFlatRun((await f.read()).record)
     const result = await f.runs.result((await f.runs.head(path)) ?? run)
     expect([input === large, steps[0]?.result === `[${large}]`, result === `{"a":${large}}`]).not.toContain(
       false,
@@ -207,7 +210,10 @@ const records: Record<string, Case> = {
     const run = await f.start()
     const isReused = async () => f.runs.reuse(run, (await f.runs.head(path)) ?? run)
     const wake = { queue, path, id: f.jobs.newId() }
-    await f.runs.advance(f.job, { changes: [{ do: 'save', run, fields: { timer: wake.id } }], wake })
+    await f.runs.advance(f.job, {
+      changes: [{ do: 'save', run, fields: { dispatch: { timer: wake.id } } }],
+      wake,
+    })
     expect([await isReused(), await f.save(run, stepAt(0))]).toEqual([true, true])
     await f.save(await f.read(), stepAt(1))
     expect(await isReused()).toBe(false)
@@ -223,8 +229,12 @@ const records: Record<string, Case> = {
   async 'the reason for an end comes back as a code, whatever its text'(f) {
     for (const reason of ['cancelled', 'parent-cancelled', 'timed-out', 'failed', 'terminated'] as const) {
       const state = reason === 'terminated' ? reason : 'aborted'
-      await f.end(await f.start({}, `order/${reason}`), { state, reason, error: 'in other words' })
-      expect((await f.runs.head(`order/${reason}`))?.record.reason).toBe(reason)
+      await f.end(await f.start({}, `order/${reason}`), {
+        state,
+        reason,
+        error: 'in other words',
+      } as EndedStatus)
+      expect((await f.runs.head(`order/${reason}`))?.record.status.reason).toBe(reason)
     }
   },
   async 'a continued run has no steps, and keeps its inbox'(f) {
@@ -232,7 +242,10 @@ const records: Record<string, Case> = {
     await f.save(run, stepAt(0, { result: large }))
     await f.send('a')
     await f.advance(run, { do: 'continue', run, record: f.record({ input: '2' }) })
-    expect([(await f.read()).record, await f.unread()]).toMatchObject([{ input: '2', steps: [] }, ['a']])
+    expect([(await f.read()).record, await f.unread()]).toMatchObject([
+      { input: { text: '2' }, steps: [] },
+      ['a'],
+    ])
   },
   async 'a replacement reopens an ended run, which is then another'(f) {
     const first = await f.start()
@@ -250,11 +263,11 @@ const records: Record<string, Case> = {
     const run = await f.start()
     await f.save(run, stepAt(0, { result: large }))
     await f.end(run, { state: 'completed', result: large })
-    const fields = { unresolved: [{ name: 'go', reason: 'unread-signal' }], hasUnresolved: true } as const
+    const fields = { effects: { unresolved: [{ name: 'go', reason: 'unread-signal' }] } } as const
     expect(await f.commit({ do: 'amend', run: await f.read(), fields })).toBe(true)
     const { record } = await f.read()
-    expect(record).toMatchObject({ state: 'completed', ...fields })
-    expect([record.result === large, record.steps[0]?.result === large]).toEqual([true, true])
+    expect(record).toMatchObject({ status: { state: 'completed', hasUnresolved: true }, ...fields })
+    expect([record.status.result === large, record.steps[0]?.result === large]).toEqual([true, true])
     const query = {
       state: 'unresolved',
       started: { fromMs: 0, toMs: Infinity },
@@ -325,7 +338,7 @@ const messages: Record<string, Case> = {
       f.runs.advance(f.job, {
         expect: [{ is: 'open', path }],
         changes: [
-          { do: 'end', run, end: { state: 'completed', endMs: f.nowMs }, inbox: 'empty' },
+          { do: 'end', run, end: { status: { state: 'completed', endMs: f.nowMs }, keepMs }, inbox: 'empty' },
           { do: 'send', path, id: 'child-1', signal: { value: large } },
         ],
       })
@@ -333,7 +346,7 @@ const messages: Record<string, Case> = {
     expect((await f.runs.inbox(path).read(0, () => false))[0]?.[1].value === large).toBe(true)
     await f.end(parent)
     expect(await end(await f.start({}, 'child/2'))).toBe(false)
-    expect([await f.unread(), (await f.read('child/2')).record.state]).toEqual([[], 'running'])
+    expect([await f.unread(), (await f.read('child/2')).record.status.state]).toEqual([[], 'running'])
   },
   async 'an end clears the inbox, or passes it on'(f) {
     for (const [inbox, left] of [
@@ -374,7 +387,7 @@ const messages: Record<string, Case> = {
     expect([await notes(run), (await f.runs.search.lastFailed({})).length]).toEqual([[['z', 'y'], false], 1])
     await f.commit({ do: 'note-cancel', run })
     expect([await notes(run), await f.runs.search.lastFailed({})]).toEqual([[['z', 'y'], true], []])
-    expect([run.record.hasKeptSignals, await f.unread()]).toEqual([true, []])
+    expect([run.record.status.hasKeptSignals, await f.unread()]).toEqual([true, []])
     for (let i = 0; i < 2; i++) await f.runs.restoreSignals(run)
     await f.commit({ do: 'replace', run, record: f.record() })
     expect(await f.runs.inbox(path).read(0, () => false)).toMatchObject(unread)
@@ -397,7 +410,7 @@ const messages: Record<string, Case> = {
     const [run, stop, heard] = [await f.start(), new AbortController(), [] as unknown[]]
     for (const what of ['signal', 'cancel'] as const)
       f.runs.listen(path, what, () => heard.push(what), stop.signal)
-    const unfollow = f.runs.follow(path, (record) => heard.push(record?.job ?? 'unknown'))
+    const unfollow = f.runs.follow(path, (record) => heard.push(record?.dispatch.job ?? 'unknown'))
     const hears = async (what: string, change: () => Promise<unknown>): Promise<void> => {
       heard.length = 0
       await change()
@@ -406,7 +419,7 @@ const messages: Record<string, Case> = {
     await f.until(() => ['signal', 'cancel', 'unknown'].every((each) => heard.includes(each)))
     await hears('signal', () => f.send('a'))
     await hears('cancel', () => f.commit({ do: 'cancel', path, reason: 'cancelled' }))
-    await hears('j', () => f.advance(run, { do: 'save', run, fields: { job: 'j' } }))
+    await hears('j', () => f.advance(run, { do: 'save', run, fields: { dispatch: { job: 'j' } } }))
     await hears('unknown', () => f.end(run, failed))
     stop.abort()
     unfollow()
@@ -431,10 +444,10 @@ const outside: Record<string, Case> = {
   async 'a delayed run keeps its time and priority, and is not parked'(f) {
     const fields = { dueMs: f.nowMs + keepMs, priority: -3, timeoutMs: 5 }
     const run = await f.start(fields)
-    expect(run.record).toMatchObject(fields)
-    expect(run.record.parked).toBeUndefined()
-    expect(await f.commit({ do: 'save', run, fields: { dueMs: undefined } })).toBe(true)
-    const { dueMs, parked, priority } = (await f.read()).record
+    expect(toFlatRun(run.record)).toMatchObject(fields)
+    expect(run.record.status.parked).toBeUndefined()
+    expect(await f.commit({ do: 'save', run, fields: { timing: { dueMs: undefined } } })).toBe(true)
+    const { dueMs, parked, priority } = toFlatRun((await f.read()).record)
     expect([dueMs, parked, priority]).toEqual([undefined, undefined, -3])
   },
   async 'a commit with the fence of a lost job is refused'(f) {

@@ -4,13 +4,15 @@
 //   workflow function -> engine -> RunStore -> keys of any Store (adapters/keys)
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
-import type { CancelReason, RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
+import { type RunEnd, type RunRecord, type RunUpdate, type StepRecord, updated } from '../model/run-record.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 import type { RunJob, Wake } from './run-jobs.ts'
 import type { RunSearch } from './run-search.ts'
 import type { StoreChanges } from './store-changes.ts'
 import type { HeldLock } from './run-locks.ts'
 import type { SenderMarks } from '../../../core/schemas/received-data.ts'
+import { type CancelReason, isOpen } from '../model/run-status.ts'
+import type { FlatRun } from '../model/flat-run.ts'
 
 /** One version of a run. The record may lack older steps and a large input. Only the store that gave it out takes it back. */
 export interface RunHead {
@@ -39,7 +41,7 @@ export interface StoredSignal extends SenderMarks {
   readonly error?: string
   readonly cause?: StoredError | undefined
   /** Of `signalWithStart`: the run to start if the current one ends without reading this. */
-  readonly start?: RunRecord | undefined
+  readonly start?: FlatRun | undefined
   /** This signal has started the current run. */
   readonly hasStarted?: boolean
   /** Of an update that may be withdrawn: the wall time at which its caller gives up. */
@@ -122,7 +124,7 @@ export type RunChange =
   | { readonly do: 'continue'; readonly run: StoredRun; readonly record: RunRecord }
   /** A run with these steps takes the place of an open or ended one, and its cancellation is dropped. */
   | { readonly do: 'replace'; readonly run: StoredRun; readonly record: RunRecord }
-  /** Changes an ended run. It expires when it would have. */
+  /** Adds unresolved effects to an ended run. It expires when it would have. */
   | { readonly do: 'amend'; readonly run: StoredRun; readonly fields: EndedFields }
   /** Deletes an ended run with its steps and notes. */
   | { readonly do: 'erase'; readonly run: StoredRun }
@@ -138,14 +140,20 @@ export type RunChange =
   | { readonly do: 'reply'; readonly id: string; readonly reply: UpdateReply; readonly untilMs: number }
   | { readonly do: 'erase-reply'; readonly id: string }
 
-export type EndedFields = Pick<RunRecord, 'unresolved' | 'hasUnresolved' | 'outputName'>
+export type EndedFields = Pick<RunUpdate, 'effects' | 'output'>
+
+/** The record of an ended run after the change `amend`. */
+export function amended(record: RunRecord, fields: EndedFields): RunRecord {
+  const { status } = record
+  return { ...updated(record, fields), status: isOpen(status) ? status : { ...status, hasUnresolved: true } }
+}
 
 /** Stores the record and its changed steps. */
 export interface SaveRun {
   readonly do: 'save'
   readonly run: StoredRun
   /** Stored in place of the record's own. */
-  readonly fields?: Partial<RunRecord> | undefined
+  readonly fields?: RunUpdate | undefined
   /** An operator has reset the failures of all steps, also of those that are not in `changed`. */
   readonly isRetried?: boolean | undefined
   /** If this parks the run, its owner hears of it. */

@@ -1,11 +1,12 @@
 // What an engine's own run store offers beyond `RunStore`. A store's format level says whether its runs are there.
 import type { JobToAdd } from '../../../core/contracts/job-store.ts'
 import type { Fence, Store } from '../../../core/contracts/store.ts'
-import type { CancelReason, RunRecord } from '../model/run-record.ts'
+import type { RunRecord } from '../model/run-record.ts'
 import type { Write } from './keyed-jobs.ts'
 import type { RunJob, RunJobs, Wake } from './run-jobs.ts'
 import type { InboxEntry, LateSignal, RunCommit, RunHead, RunStore } from './run-store.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import type { CancelReason } from '../model/run-status.ts'
 
 export interface TableJobs extends RunJobs {
   /** The jobs of a wake, each with the engine's name for its queue. */

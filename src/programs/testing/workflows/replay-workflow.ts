@@ -29,7 +29,8 @@ export async function replayWorkflow<Input>(
   const problems: string[] = []
   for (const history of all) {
     const record = recordOf(history)
-    const input = schema && !history.replay.isInputUnchecked ? storedInput(schema, record.input) : undefined
+    const input =
+      schema && !history.replay.isInputUnchecked ? storedInput(schema, record.input.text) : undefined
     const definition = {
       body: (workflow: WorkflowContext, stored: unknown) =>
         body(workflow, (input ? input.value : stored) as Input),

@@ -25,7 +25,7 @@ export class SkippedTurns {
   async next(store: Store, nowMs: number): Promise<(Wake & { dueMs: number })[]> {
     for (const turn of this.#turns.filter(({ isOver }) => !isOver)) {
       const record = (await readHead(store, turn.path))?.record
-      turn.isOver = record?.turn?.job !== turn.id || hasEnded(record)
+      turn.isOver = record?.dispatch.turn?.job !== turn.id || hasEnded(record)
     }
     const lines = grouped(this.#turns, ({ queue, key }) => `${queue}\n${key}`).values()
     return [...lines].flatMap((line) => {

@@ -13,7 +13,7 @@ import {
   type TurnLimits,
   type Wake,
 } from '../../../blocks/workflows/storage/run-jobs.ts'
-import { placeOf, type RunRecord } from '../../../blocks/workflows/model/run-record.ts'
+import { placeOf } from '../../../blocks/workflows/model/run-record.ts'
 import { type WorkflowStatus, statusOf } from '../../../blocks/workflows/model/workflow-status.ts'
 import { Uuids } from '../../../blocks/ids/uuids.ts'
 import { textFromBytes } from '../../../core/base/bytes.ts'
@@ -27,6 +27,7 @@ import { SkippedRepeats } from './skipped-repeats.ts'
 import { SkippedTurns } from './skipped-turns.ts'
 import type { TestClock } from './test-clock.ts'
 import { decorated } from '../../../core/base/decorated.ts'
+import type { FlatRun } from '../../../blocks/workflows/model/flat-run.ts'
 
 interface Job extends Wake {
   dueMs: number
@@ -120,7 +121,7 @@ export class SkippingJobs implements KeyedJobs {
   async #freeId(key: string, { then }: Write): Promise<void> {
     if (!this.#hasSkipped || then.some((each) => each.key === key)) return
     const [kv] = await readKeys(this.#raw, [key])
-    const { endMs = Infinity, keepMs = 0 } = kv ? recordIn<RunRecord>(kv) : {}
+    const { endMs = Infinity, keepMs = 0 } = kv ? recordIn<FlatRun>(kv) : {}
     if (endMs + keepMs < this.#nowMs) await this.#raw.txn({ then: [deleteKey(key)] })
   }
 
@@ -342,7 +343,7 @@ function placeOfCommit({ then = [] }: TxnRequest): string {
     for (const prefix of [keys.open, keys.ended]) {
       if (operation.op !== 'put' || !operation.key.startsWith(prefix)) continue
       const { name } = placeOf(operation.key.slice(prefix.length))
-      const step = (JSON.parse(textFromBytes(operation.value)) as RunRecord).steps.at(-1)
+      const step = (JSON.parse(textFromBytes(operation.value)) as FlatRun).steps.at(-1)
       if (prefix === keys.ended) return `the end of ${name}`
       return step === undefined ? `the start of ${name}` : `${name} at "${step.name}"`
     }

@@ -17,16 +17,18 @@ import { keys, receipts, transactionsPrefix } from './run-keys.ts'
 
 type Offer = Pick<Wake, 'queue' | 'id'>
 
-/** Each offer to all workers overwrites the last. */
+/** The key of the offers to all workers. Each offer overwrites the previous one. */
 const offerKey = `${transactionsPrefix}offer`
 const offerMs = { toOne: 250, toAll: 1_000 }
-const againMs = 200
+const retryPauseMs = 200
 const maxTried = 10_000
 
 export class JobOffers implements Offers {
   readonly #links: QueueLinks
   readonly #stop = new AbortController()
-  /** When this process first failed to replay each job. Beyond its bound it forgets the oldest, and offers them again. */
+  /**
+   * When this process first failed to replay each job. Beyond `maxTried`, the oldest are forgotten and offered again.
+   */
   readonly #tried = new Map<string, number>()
   #name: string | undefined
   #isListening = false
@@ -43,7 +45,7 @@ export class JobOffers implements Offers {
     return this.#name
   }
 
-  /** From now on, this process takes the offers to all workers, for the queues on which it works. */
+  /** Starts taking the offers to all workers, for the queues that this process works on. */
   listen(worksOn: (queue: string) => boolean): void {
     if (this.#isListening) return
     this.#isListening = true
@@ -64,14 +66,14 @@ export class JobOffers implements Offers {
     return true
   }
 
-  /** False if the queue has no other worker, or the others have had their time. */
+  /** False if the queue has no other worker, or if the others have already had their chance. */
   async mayOfferToAll(queue: string, { id, signal }: RunJob): Promise<boolean> {
     const { store, world } = this.#links
     const sinceMs = this.#tried.get(id)
     if (sinceMs !== undefined) {
       if (world.clock.monotonicMs() - sinceMs >= offerMs.toAll) return !this.#tried.delete(id)
-      // A busy worker has made the job due, but could not claim it.
-      await pause(world, againMs, signal)
+      // The job came back early: a busy worker made it due, but could not claim it.
+      await pause(world, retryPauseMs, signal)
       return true
     }
     if (!this.#isListening) return false
@@ -82,7 +84,7 @@ export class JobOffers implements Offers {
     return true
   }
 
-  /** Ends the delivery, and uses up no attempt. */
+  /** Ends this delivery without using up an attempt, and offers the job to the other workers. */
   async offerToAll(queue: string, job: RunJob): Promise<void> {
     const claim = ActiveDelivery.claimOf(job as ActiveDelivery<string>)
     await postpone(this.#links.to(queue), claim, unclaimed(claim.job), offerMs.toAll)
@@ -112,7 +114,7 @@ export class JobOffers implements Offers {
   }
 }
 
-/** `release` makes the job wait again. A single change from `active` to `delayed` would count as a failure. */
+/** Releases the job, then delays it. A direct change from `active` to `delayed` would count as a failure. */
 async function postpone(link: QueueLink, claim: Claim, release: JobChange, delayMs: number): Promise<void> {
   const delay = change(link, { id: release.id, ifState: ['waiting'], state: 'delayed', delayMs })
   await link.run({ commands: [change(link, release), delay] })
@@ -122,7 +124,7 @@ async function postpone(link: QueueLink, claim: Claim, release: JobChange, delay
 /** Takes a postponed job for this process. */
 function claimOffered(link: QueueLink, id: string): void {
   const due = change(link, { id, ifState: ['delayed'], state: 'waiting' })
-  // A call with an addition also carries this process's claim, so no other worker gets in between.
+  // A call that adds jobs, even none, also carries this process's claim. So no other worker gets in between.
   link.run({ commands: [due, { queue: link.queue, type: 'add', jobs: [] }] }).catch(() => {})
 }
 

@@ -20,11 +20,18 @@ import {
 import type { World } from '../../../../core/contracts/world.ts'
 import { reasonTexts } from '../../migrations/record-codes.ts'
 import { upgradeRun } from '../../migrations/upgrade-run.ts'
-import { hasEnded, type RunRecord } from '../../model/run-record.ts'
+import { endedRecord, hasEnded, type RunRecord, updated } from '../../model/run-record.ts'
 import { type RareState, rareStatesOf } from '../../model/run-states.ts'
 import { isLarge } from '../../model/values.ts'
 import { outputWake, ownerMark, ownerNotice, parkedNotice } from '../../storage/owner-writes.ts'
-import type { EndRun, RunChange, RunCommit, RunCondition, SaveRun } from '../../storage/run-store.ts'
+import {
+  amended,
+  type EndRun,
+  type RunChange,
+  type RunCommit,
+  type RunCondition,
+  type SaveRun,
+} from '../../storage/run-store.ts'
 import { keepSignals } from './kept-signals.ts'
 import {
   attachSignal,
@@ -55,8 +62,9 @@ import {
 } from './run-keys.ts'
 import { entriesOf, entriesOfEnded, relist } from './run-lists.ts'
 import { reindex, unindex } from './state-index.ts'
-import { asListed, encodeRecord, type StoredRecord } from './stored-record.ts'
+import { asListed, encodeRecord, type RecordValue, type StoredRecord } from './stored-record.ts'
 import { lockReleases } from '../../storage/run-locks.ts'
+import { fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
 
 export interface KeyParts {
   readonly store: Store
@@ -68,7 +76,6 @@ type Change<Kind> = Extract<RunChange, { readonly do: Kind }>
 
 const unusedPagesMs = 3_600_000
 const maxLateSignals = 1_000
-const listedMark = { isListed: true } as const
 /** The room that a transaction leaves for its job. */
 const jobOperations = 8
 
@@ -137,7 +144,7 @@ export class KeyCommit {
     const { run, indexed } = this.#written
     run.kv = { ...run.kv, value: this.saved ?? new Uint8Array(), modRevision: revision }
     run.indexed = indexed
-    run.record.isListed = true
+    if (!run.record.extra?.isListed) run.record.extra = { ...run.record.extra, isListed: true }
     run.unwritten.length = 0
   }
 
@@ -154,7 +161,9 @@ export class KeyCommit {
         ? await readHeads(store, [keys.ended + change.path], options ?? {})
         : []
       this.#replaced = ended
-      return isLarge(change.record.input) ? await this.#stageInput(change.path, change.record) : undefined
+      return isLarge(change.record.input.text)
+        ? await this.#stageInput(change.path, change.record)
+        : undefined
     }
     if (change.do === 'note-signal') {
       const range = lateSignalsOf(change.run.record)
@@ -165,8 +174,8 @@ export class KeyCommit {
     if (change.do !== 'end' && change.do !== 'continue') return undefined
     const { path, record } = change.run
     if (change.do === 'end') this.#hasKeptSignals = (await keepSignals(store, change)) || this.#hasKeptSignals
-    if (record.locks !== undefined) this.#releases = await lockReleases(store, change.run, options)
-    if (change.do === 'end' || !isLarge(change.record.input)) return undefined
+    if (record.effects.locks !== undefined) this.#releases = await lockReleases(store, change.run, options)
+    if (change.do === 'end' || !isLarge(change.record.input.text)) return undefined
     return await this.#stageInput(path, change.record)
   }
 
@@ -174,7 +183,10 @@ export class KeyCommit {
   async #stageInput(path: string, record: RunRecord): Promise<Write> {
     const { store, world } = this.#parts
     // Each try has its own nonce, or the expiry of a failed one would delete the pages of the next.
-    const run = unwrittenRun(path, { ...record, nonce: randomId(world, 16), checkedFrom: 0 })
+    const run = unwrittenRun(
+      path,
+      updated(record, { identity: { nonce: randomId(world, 16) }, replay: { checkedFrom: 0 } }),
+    )
     const head = run.head()
     const expiry = expireHistory(head, world.clock.wallMs() + unusedPagesMs)
     const compare = expiry.map(({ key }) => isPresent(key))
@@ -205,8 +217,12 @@ export class KeyCommit {
     if (change.do === 'end') return this.#end(change)
     if (change.do === 'amend') {
       const run = change.run as PagedRun
-      then.push(putJson(run.kv.key, { ...recordIn<StoredRecord>(run.kv), ...change.fields }))
-      return this.#reindex(run, { ...run.record, ...change.fields })
+      const record = amended(run.record, change.fields)
+      const { unresolved, hasUnresolved, outputName } = toFlatRun(record)
+      then.push(
+        putJson(run.kv.key, { ...recordIn<RecordValue>(run.kv), unresolved, hasUnresolved, outputName }),
+      )
+      return this.#reindex(run, record)
     }
     if (change.do === 'take')
       return void this.#minor.push(...deleteSignal(change.path, change.id, change.signal))
@@ -233,7 +249,7 @@ export class KeyCommit {
   #save({ run: given, fields, isRetried, reportsParked }: SaveRun): void {
     const run = given as PagedRun
     if (isRetried === true) run.markRetried()
-    const head = Object.assign(run.head(), fields, listedMark)
+    const head = asListed(fields === undefined ? run.head() : updated(run.head(), fields))
     this.saved = jsonBytes(encodeRecord(head))
     this.#then.push({ op: 'put', key: keys.open + run.path, value: this.saved })
     const wasParked = run.indexed.includes('parked')
@@ -247,26 +263,27 @@ export class KeyCommit {
     const run = given as PagedRun
     const { world, jobs } = this.#parts
     const { path } = run
-    const result = end.result && run.stored(end.result)
+    const result = end.status.result && run.stored(end.status.result)
     // Whoever terminates a run does not hold its job, and so must add no pages.
-    const head = end.state === 'terminated' ? upgradeRun(recordIn<StoredRecord>(run.kv)) : run.head()
+    const head =
+      end.status.state === 'terminated' ? fromFlatRun(upgradeRun(recordIn<RecordValue>(run.kv))) : run.head()
+    const ended = asListed(endedRecord(head, end, this.#hasKeptSignals))
     // With `pages`, the signals are deleted together with the record.
-    const kept = this.#hasKeptSignals && ({ pages: head.pages ?? 0, hasKeptSignals: true } as const)
-    const ended = { ...head, ...listedMark, ...kept, ...end, result }
-    const untilMs = world.clock.wallMs() + ended.keepMs
+    if (this.#hasKeptSignals) ended.extra = { pages: 0, ...ended.extra }
+    const untilMs = world.clock.wallMs() + ended.retention.keepMs
     this.#then.push(
       deleteKey(keys.open + path),
-      ...(ended.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
+      ...(ended.status.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
       ...(inbox === 'empty' ? [] : inbox === 'clear' ? deleteInbox(path) : [deleteKey(keys.signals + path)]),
       ...this.#releases,
-      ...endedRuns.put(path, encodeRecord(ended), untilMs),
+      ...endedRuns.put(path, Object.assign(encodeRecord(ended), { result }), untilMs),
       ...expireHistory(ended, untilMs),
       ...outputWake(world, jobs, path, ended),
     )
     this.#include(ownerNotice(this.#parts, change, ended))
     this.#reindex(run, ended)
     // The run's worker may take some of them after all.
-    if (kept && ended.state === 'terminated')
+    if (this.#hasKeptSignals && ended.status.state === 'terminated')
       this.#cleanUp = { compare: [isPresent(run.kv.key)], then: [{ op: 'delete', ...keptSignalsOf(ended) }] }
   }
 
@@ -275,10 +292,10 @@ export class KeyCommit {
     const indexed = rareStatesOf(next)
     this.#minor.push(...reindex(path, run.indexed, next))
     this.#written = { run, indexed }
-    if (record.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()) return
+    if (record.extra?.isListed && !hasEnded(next) && indexed.join() === run.indexed.join()) return
     const before = entriesOf(run, run.indexed, 'open')
     this.#listed.push(
-      ...relist(before, entriesOf({ path, record: next }, indexed), record.isListed && before),
+      ...relist(before, entriesOf({ path, record: next }, indexed), record.extra?.isListed && before),
     )
   }
 
@@ -298,14 +315,15 @@ function unwrittenRun(path: string, record: RunRecord): PagedRun {
 
 /** Notes expire with the history, but a run with quirks may have ended without scheduling that. */
 function expireNotes(record: StoredRecord): Operation[] {
-  const { quirks, until } = record
-  return quirks === undefined || until === undefined ? [] : expireHistory(record, Number(until))
+  const until = record.extra?.until
+  return record.quirks === undefined || until === undefined ? [] : expireHistory(record, Number(until))
 }
 
 function needsStaging(change: RunChange): boolean {
-  if (change.do === 'start') return change.replacesEnded ?? isLarge(change.record.input)
+  if (change.do === 'start') return change.replacesEnded ?? isLarge(change.record.input.text)
   if (change.do === 'send') return needsAttachment(change.signal)
-  if (change.do === 'end') return change.run.record.locks !== undefined || (change.unread?.length ?? 0) > 0
+  if (change.do === 'end')
+    return change.run.record.effects.locks !== undefined || (change.unread?.length ?? 0) > 0
   return change.do === 'continue' || change.do === 'replace' || change.do === 'note-signal'
 }
 

@@ -272,5 +272,5 @@ function positionOfEntry(key: string): string {
 }
 
 function positionOfRun({ path, record }: FoundRun): string {
-  return `newest/${timeOf(record.atMs)}/${path}`
+  return `newest/${timeOf(record.timing.startMs)}/${path}`
 }

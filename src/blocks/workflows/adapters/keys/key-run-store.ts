@@ -20,7 +20,7 @@ import type {
   WriteOptions,
 } from '../../../../core/contracts/store.ts'
 import { cancelReasonIn } from '../../migrations/record-codes.ts'
-import { type CancelReason, lostSteps, type RunRecord } from '../../model/run-record.ts'
+import { lostSteps, type RunRecord } from '../../model/run-record.ts'
 import type { RunJob, Wake } from '../../storage/run-jobs.ts'
 import type {
   InboxReader,
@@ -43,9 +43,10 @@ import { KeySearch } from './key-search.ts'
 import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
 import { unlistExpired } from './list-repair.ts'
 import { endedHistories, headIn, isUnchanged, type KeyedHead, PagedRun, readResult } from './paged-run.ts'
-import { asListed, decodeRecord, encodeRecord } from './stored-record.ts'
+import { asListed, decodeRecord, encodeRecord, type RecordValue } from './stored-record.ts'
 import { endedRuns, keys, lateCancelOf, lateSignalsOf, receipts, updateReplies } from './run-keys.ts'
 import { type HeldLock, lockIn } from '../../storage/run-locks.ts'
+import type { CancelReason } from '../../model/run-status.ts'
 
 /** Runs in the keys of any store, in the form that every release reads. */
 export class KeyRunStore implements RunStore {
@@ -253,7 +254,7 @@ export class KeyRunStore implements RunStore {
     return {
       async record(path) {
         const value = (await read(keys.open + path)) ?? (await read(keys.ended + path))
-        return value && decodeRecord(JSON.parse(textFromBytes(value)) as RunRecord)
+        return value && decodeRecord(JSON.parse(textFromBytes(value)) as RecordValue)
       },
       hasReceipt: async (id) => (await read(keys.sent + id)) !== undefined,
     }

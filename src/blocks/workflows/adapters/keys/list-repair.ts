@@ -57,7 +57,7 @@ export async function unlistExpired(
 ): Promise<void> {
   const wanted = [...new Set(paths)].map((path) => keys.ended + path)
   const due = (await readHeads(store, wanted, { signal })).flatMap((run) =>
-    run !== undefined && (run.record.until ?? '') < sortable(nowMs)
+    run !== undefined && (run.record.extra?.until ?? '') < sortable(nowMs)
       ? removalOf(run, entriesOfEnded(run))
       : [],
   )

@@ -24,6 +24,7 @@ import { endedRuns, historyPrefixOf, keys, transactionsPrefix } from './run-keys
 import { decodeRecord, type StoredRecord } from './stored-record.ts'
 import { joinParts, partsOf, referencedPages, referenceTo } from './value-parts.ts'
 import { inRounds } from '../../../../core/base/in-rounds.ts'
+import { fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
 
 export interface Page {
   readonly input?: string
@@ -111,7 +112,7 @@ export class PagedRun implements StoredRun, KeyedHead {
     earlier?: PagedRun,
   ): Promise<PagedRun | undefined> {
     const { record } = head
-    const { pages = 0 } = record
+    const pages = record.extra?.pages ?? 0
     if (pages === 0) return new PagedRun(head)
     const known =
       earlier && stepNonceOf(earlier.record) === stepNonceOf(record) ? earlier.#pages.slice(0, pages) : []
@@ -127,12 +128,12 @@ export class PagedRun implements StoredRun, KeyedHead {
   constructor({ path, record: head, kv }: KeyedHead, stored: Uint8Array[] = []) {
     const pages = stored.map((value) => recordIn<Page>({ value }))
     const byName = new Map<string, StepRecord>()
-    let { input } = head
+    let input = head.input.text
     this.path = path
     this.kv = kv
     this.#pages = stored
     this.#pageBytes = stored.reduce((sum, page) => sum + page.length, 0)
-    for (const page of pages.slice(0, head.retriedPages ?? 0)) page.steps?.forEach(resetFailures)
+    for (const page of pages.slice(0, head.extra?.retriedPages ?? 0)) page.steps?.forEach(resetFailures)
     for (const page of pages) {
       this.#isInputPaged ||= page.input !== undefined
       input = page.input ?? input
@@ -145,11 +146,17 @@ export class PagedRun implements StoredRun, KeyedHead {
       this.changed.add(step)
     }
     const steps = [...byName.values()].sort((a, b) => a.index - b.index)
-    for (const step of steps) step.result &&= this.#loaded(step.result, pages)
-    this.record = { ...head, input: this.#loaded(input, pages), steps }
-    this.record.result &&= this.#loaded(this.record.result, pages)
-    if (pages.length > 0) upgradeFromSteps(withCodes(this.record))
+    this.record = pages.length === 0 ? { ...head, steps } : this.#wholeRecord(head, input, steps, pages)
     this.indexed = rareStatesOf(this.record)
+  }
+
+  /** Resolves the references to large values, and derives the codes and quirks that only all steps reveal. */
+  #wholeRecord(head: StoredRecord, input: string, steps: StepRecord[], pages: readonly Page[]): StoredRecord {
+    for (const step of steps) step.result &&= this.#loaded(step.result, pages)
+    const whole = Object.assign(toFlatRun(head), { input: this.#loaded(input, pages), steps })
+    whole.result &&= this.#loaded(whole.result, pages)
+    upgradeFromSteps(withCodes(whole))
+    return fromFlatRun(whole)
   }
 
   get bytes(): number {
@@ -157,12 +164,12 @@ export class PagedRun implements StoredRun, KeyedHead {
   }
 
   get isLong(): boolean {
-    return this.record.pages !== undefined
+    return this.record.extra?.pages !== undefined
   }
 
   /** Thousands of failing steps would not fit in one transaction, so those in pages are reset as they are read. */
   markRetried(): void {
-    this.record.retriedPages = this.record.pages
+    this.record.extra = { ...this.record.extra, retriedPages: this.record.extra?.pages }
   }
 
   /** A value as it is to be stored. A large one moves to pages. */
@@ -198,16 +205,16 @@ export class PagedRun implements StoredRun, KeyedHead {
   head(): StoredRecord {
     const { record } = this
     // No worker has begun it, so it has no steps, and its input stays where it is.
-    if (record.checkedFrom === undefined) return { ...record }
-    if (!this.#isInputPaged && record.input.length > maxSettled) {
+    if (record.replay.checkedFrom === undefined) return { ...record }
+    if (!this.#isInputPaged && record.input.text.length > maxSettled) {
       this.#isInputPaged = true
-      this.#addPage({ input: this.stored(record.input), steps: [] })
+      this.#addPage({ input: this.stored(record.input.text), steps: [] })
     }
     this.#seal(isSettled, maxSettled)
     this.#seal((step) => workInFlight(step)?.error === undefined, maxUnsettled)
     this.#seal(() => true, maxPage)
     const steps = [...this.changed].map(this.#storedStep)
-    return { ...record, input: this.#isInputPaged ? '' : record.input, steps }
+    return { ...record, input: this.#isInputPaged ? { ...record.input, text: '' } : record.input, steps }
   }
 
   #seal(isChosen: (step: StepRecord) => boolean, maxSize: number): void {
@@ -223,7 +230,7 @@ export class PagedRun implements StoredRun, KeyedHead {
   #addPage(page: Page): void {
     const value = bytesFromText(JSON.stringify(page))
     this.unwritten.push({ op: 'put', key: pageRange(this.record, this.#pages.length).key, value })
-    this.record.pages = this.#pages.push(value)
+    this.record.extra = { ...this.record.extra, pages: this.#pages.push(value) }
     this.#pageBytes += value.length
   }
 
@@ -241,19 +248,19 @@ export async function readResult(
   { path, record }: RunHead,
   options?: CallOptions,
 ): Promise<string | undefined> {
-  const [from, end] = referencedPages(record.result) ?? []
-  if (from === undefined || end === undefined) return record.result
+  const [from, end] = referencedPages(record.status.result) ?? []
+  if (from === undefined || end === undefined) return record.status.result
   const { kvs } = await readWholeRange(store, pageRange(record, from, end), options)
   if (kvs.length < end - from) throw unknownRun(path)
   return joinParts(kvs)
 }
 
 export function deleteHistory(record: StoredRecord): Operation[] {
-  return record.pages === undefined && !awaitsRepair(record) ? [] : [deletePages(stepNonceOf(record))]
+  return record.extra?.pages === undefined && !awaitsRepair(record) ? [] : [deletePages(stepNonceOf(record))]
 }
 
 export function expireHistory(record: StoredRecord, untilMs: number): Operation[] {
-  if (record.pages === undefined && !awaitsRepair(record)) return []
+  if (record.extra?.pages === undefined && !awaitsRepair(record)) return []
   return [putJson(`${expiryPrefix}${sortable(untilMs)}/${stepNonceOf(record)}`, 0)]
 }
 

@@ -48,14 +48,11 @@ export function putReceipt({ isReply, id, untilMs, body }: StoredReceipt): Opera
 function putRecord({ run: { path, record }, untilMs = 0 }: WholeRun): Operation[] {
   const key = keys.open + path
   const run = new PagedRun({ path, record: asListed(record), kv: { key, value: new Uint8Array() } })
-  const result = record.result && run.stored(record.result)
-  const head = { ...run.head(), result }
-  if (!hasEnded(record)) return [...run.unwritten, putJson(key, encodeRecord(head))]
+  const result = record.status.result && run.stored(record.status.result)
+  const head = run.head()
   // With `pages`, the signals are deleted together with the record.
-  if (record.hasKeptSignals) head.pages ??= 0
-  return [
-    ...run.unwritten,
-    ...endedRuns.put(path, encodeRecord(head), untilMs),
-    ...expireHistory(head, untilMs),
-  ]
+  if (record.status.hasKeptSignals) head.extra = { pages: 0, ...head.extra }
+  const value = { ...encodeRecord(head), result }
+  if (!hasEnded(record)) return [...run.unwritten, putJson(key, value)]
+  return [...run.unwritten, ...endedRuns.put(path, value, untilMs), ...expireHistory(head, untilMs)]
 }

@@ -32,5 +32,5 @@ export async function countRuns(store: Store, segment: string, call: CallOptions
   const records = kvs.map((kv) => headIn(kv).record)
   for (const state of ['running', 'failing', 'parked', 'compensating'] as const)
     counts[state] = records.filter((record) => isInState(record, state)).length
-  return { ...counts, queued: records.filter(({ job }) => job === queuedJob).length }
+  return { ...counts, queued: records.filter(({ dispatch }) => dispatch.job === queuedJob).length }
 }

@@ -2,7 +2,7 @@ import { putJson, readKeys, recordIn } from '../../../../core/block/key-operatio
 import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
 import type { TransactionService } from '../../../transactions/transaction-service.ts'
 import { fated } from '../../storage/run-search-cases.test-support.ts'
-import type { StoredRecord } from './stored-record.ts'
+import type { RecordValue } from './stored-record.ts'
 import { keys, transactionsPrefix } from './run-keys.ts'
 
 /** Makes searches use the lists, and turns the repair off. So they show just what the commits wrote. */
@@ -18,10 +18,10 @@ export async function copyRuns(workflows: TransactionService, store: Store) {
   for (const id of ids) await orders.run(id, { id }).catch(() => {})
   await workflows.close()
   const paths = ids.map((id) => `${keys.ended}order/${id}`)
-  const [failed, completed] = ((await readKeys(store, paths)) as KeyValue[]).map(recordIn<StoredRecord>)
+  const [failed, completed] = ((await readKeys(store, paths)) as KeyValue[]).map(recordIn<RecordValue>)
   return async (from: number, end: number, keyCount: number): Promise<void> => {
     const put = (i: number) => {
-      const record = (i % 7 === 0 ? failed : completed) as StoredRecord
+      const record = (i % 7 === 0 ? failed : completed) as RecordValue
       const labels = {
         turn: { key: `key-${i % keyCount}`, job: '' },
         tags: i % 3 === 0 ? ['web'] : undefined,

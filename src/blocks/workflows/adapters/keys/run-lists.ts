@@ -71,10 +71,14 @@ export function entriesOf(
   rare: readonly RareState[] = rareStatesOf(record),
   place: Place = hasEnded(record) ? 'ended' : 'open',
 ): string[] {
-  const labels = labelsOf({ key: record.turn?.key, tags: record.tags, parent: record.parent?.path })
+  const labels = labelsOf({
+    key: record.dispatch.turn?.key,
+    tags: record.tags,
+    parent: record.origin.parent?.path,
+  })
   const states: ListState[] = ['any', ...rare]
   if (rare.includes('aborted') && isInState(record, 'failed')) states.push('failed')
-  const timed = path.replace('/', `/${timeOf(record.atMs)}/`)
+  const timed = path.replace('/', `/${timeOf(record.timing.startMs)}/`)
   return [
     ...[undefined, ...labels].flatMap((label) => states.map((state) => listOf(state, label) + timed)),
     ...labels.filter(({ hasPlaces }) => hasPlaces).map((label) => listOf(place, label) + path),

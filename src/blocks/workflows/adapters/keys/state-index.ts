@@ -42,9 +42,11 @@ const restMsPerRecord = 10
 /** The writes that take the index from the states `before` to those of the record. */
 export function reindex(path: string, before: readonly RareState[], record: RunRecord): Operation[] {
   const after = rareStatesOf(record)
-  const { endMs, keepMs } = record
+  const { endMs } = record.status
   const put = (id: string): Operation[] =>
-    endMs === undefined ? [putJson(keys.index + id, 0)] : endedEntries.put(id, {}, endMs + keepMs)
+    endMs === undefined
+      ? [putJson(keys.index + id, 0)]
+      : endedEntries.put(id, {}, endMs + record.retention.keepMs)
   return [
     ...unindex(
       path,

@@ -1,27 +1,35 @@
 import { withCodes, withoutCodes } from '../../migrations/record-codes.ts'
 import { markedRun, upgradeRun } from '../../migrations/upgrade-run.ts'
 import type { RunRecord } from '../../model/run-record.ts'
+import { type FlatRun, fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
 
-export interface StoredRecord extends RunRecord {
-  pages?: number
+/** What this adapter stores in a run's key, beside the fields of the run. */
+interface KeyFields {
+  /** The number of pages of the run's history. */
+  readonly pages?: number
   /** When an ended record expires, as `Expiry` writes it. */
   readonly until?: string
   /** The number of pages at an operator's last retry. It has reset the failures of the steps in them. */
-  retriedPages?: number | undefined
+  readonly retriedPages?: number | undefined
   /** It has its entries in the lists. A record without this gets them with its next save. */
-  isListed?: true | undefined
+  readonly isListed?: true | undefined
 }
 
-export function asListed(record: RunRecord): StoredRecord {
-  return { ...record, isListed: true }
+/** The parsed value of a run's key. */
+export type RecordValue = FlatRun & KeyFields
+
+export interface StoredRecord extends RunRecord {
+  extra?: KeyFields | undefined
 }
 
-/** The record in the parsed value of a run's key. */
-export function decodeRecord(value: StoredRecord): StoredRecord {
-  return withCodes(upgradeRun(value))
+export function asListed(record: StoredRecord): StoredRecord {
+  return record.extra?.isListed ? { ...record } : { ...record, extra: { ...record.extra, isListed: true } }
 }
 
-/** The value to store under a run's key. */
-export function encodeRecord(record: StoredRecord): StoredRecord {
-  return withoutCodes(markedRun(record))
+export function decodeRecord(value: RecordValue): StoredRecord {
+  return fromFlatRun(withCodes(upgradeRun(value)))
+}
+
+export function encodeRecord(record: StoredRecord): RecordValue {
+  return withoutCodes(markedRun(toFlatRun(record)))
 }

@@ -31,14 +31,16 @@ export async function takeOut(store: Store, runs: KeyRunStore, path: string): Pr
   const [inbox, cancel, kept, late, wasCancelledLate] = await Promise.all([
     reader.read(0, () => false),
     runs.cancellation(path),
-    record.hasKeptSignals && readWholeRange(store, keptRange),
+    record.status.hasKeptSignals && readWholeRange(store, keptRange),
     hasNotes ? runs.lateSignals(run) : [],
     hasNotes && runs.wasCancelledLate(run),
   ])
   const cancels = cancel === undefined ? [] : [deleteKey(keys.cancels + path)]
   return {
     ...{ run, stamp: stampOf(run), cancel, late, wasCancelledLate, named: reader.named },
-    untilMs: hasEnded(record) ? Number(record.until ?? (record.endMs ?? 0) + record.keepMs) : undefined,
+    untilMs: hasEnded(record)
+      ? Number(record.extra?.until ?? (record.status.endMs ?? 0) + record.retention.keepMs)
+      : undefined,
     inbox: inbox.map(([id, signal]) => [id, { ...signal, attachment: undefined }]),
     kept: byCreation(kept?.kvs ?? []).map((each) => [
       each.key.slice(keptRange.key.length),

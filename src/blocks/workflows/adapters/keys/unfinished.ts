@@ -22,7 +22,8 @@ function rated({ path, record }: FoundRun): Rated {
   return { path, record, trouble: states.includes('parked') ? 2 : Number(states.includes('failing')) }
 }
 
-const byUrgency = (a: Rated, b: Rated): number => b.trouble - a.trouble || a.record.atMs - b.record.atMs
+const byUrgency = (a: Rated, b: Rated): number =>
+  b.trouble - a.trouble || a.record.timing.startMs - b.record.timing.startMs
 
 const parkedList = `${keys.index}parked/`
 /** Each has a key `NAME/ID` for its workflows. */

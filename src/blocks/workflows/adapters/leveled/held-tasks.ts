@@ -129,7 +129,8 @@ export class HeldTasks implements OwnTasks {
   async interrupt(run: RunHead): Promise<void> {
     const { tables } = this.#level
     const owner = tables?.ownerOf(run)
-    if (owner !== undefined) await tables?.release(owner, this.#redeliveryOf(run.path, run.record, againMs))
+    if (owner !== undefined)
+      await tables?.release(owner, this.#redeliveryOf(run.path, run.record.dispatch, againMs))
   }
 
   running(): string[] {
@@ -303,7 +304,7 @@ export class HeldTasks implements OwnTasks {
       const run = this.#tasks.has(path) ? undefined : await tables.open(path)
       const owner = run && tables.ownerOf(run)
       if (run && owner !== undefined && !this.#tasks.has(path))
-        await tables.release(owner, this.#redeliveryOf(run.path, run.record, 0))
+        await tables.release(owner, this.#redeliveryOf(run.path, run.record.dispatch, 0))
     }
     await Promise.all((await tables.heldBy(own, signal)).map(release))
   }

@@ -100,12 +100,12 @@ export class LeveledRunStore implements RunStore {
 
   async result(head: RunHead, options?: CallOptions): Promise<string | undefined> {
     if (!isKeyed(head))
-      return this.level.tables ? await this.#tables.result(head, options) : head.record.result
+      return this.level.tables ? await this.#tables.result(head, options) : head.record.status.result
     return await this.level.keys.result(head, options).catch(async (error: unknown) => {
       if (!isAlthingError(error, 'not-found') || (await this.level.look()) === undefined) throw error
       const moved = await this.#tables.read(head.path, options)
       if (moved === undefined) throw unknownRun(head.path)
-      return moved.record.result
+      return moved.record.status.result
     })
   }
 

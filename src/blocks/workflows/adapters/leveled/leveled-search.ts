@@ -100,7 +100,7 @@ async function newestOfBoth(
   const [, time, path = ''] = /^(?:both|newest)\/([\da-z]+)\/([!-~]+)$/.exec(query.cursor ?? '') ?? []
   if (query.cursor !== undefined && time === undefined)
     throw invalidArgument('cursor', query.cursor, 'the cursor of an earlier page')
-  const timeOf = ({ record }: FoundRun): number => Math.floor(record.atMs)
+  const timeOf = ({ record }: FoundRun): number => Math.floor(record.timing.startMs)
   const lastMs = time === undefined ? Infinity : Number.parseInt(time, 36)
   const started = { ...query.started, toMs: Math.min(query.started.toMs, lastMs + 1) }
   const found: FoundRun[] = []

@@ -8,7 +8,7 @@ import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
 import type { FormatStep } from '../../../../core/contracts/format-step.ts'
 import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
 import { inChunks } from '../../../../core/messages/in-chunks.ts'
-import type { StoredRecord } from '../keys/stored-record.ts'
+import type { RecordValue } from '../keys/stored-record.ts'
 import { keys } from '../keys/run-keys.ts'
 import { deleteLeftovers, takeOut } from '../keys/take-out.ts'
 import { withRunLevel } from './run-level.ts'
@@ -137,7 +137,7 @@ async function inBatches(
 }
 
 function estimatedBytes({ value }: KeyValue): number {
-  const { pages } = objectFromBytes<StoredRecord>(value) ?? {}
+  const { pages } = objectFromBytes<RecordValue>(value) ?? {}
   return value.length + (typeof pages === 'number' ? pages * pageBytes : 0)
 }
 

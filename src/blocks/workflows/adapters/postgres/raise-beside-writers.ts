@@ -1,5 +1,6 @@
-// Raising the level adds triggers to `keys`. While it waits for that lock, or for any other, every write of the store waits
-// behind it. So it first outwaits the holders without asking for a lock, and gives up each attempt after a moment.
+// Raises a PostgreSQL store's format level while the store is in use. That adds triggers to the table `keys`, and all
+// writes queue behind the request for its lock. So this waits for the lock holders first, and keeps each attempt
+// short.
 import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
@@ -13,44 +14,41 @@ import { dataTables } from './sql/tables.ts'
 
 /** The longest that one attempt holds up writes. */
 const attemptMs = 600
-const restMs = 2_000
-const lookMs = 100
+const retryPauseMs = 2_000
+const pollMs = 100
 const timeoutMs = 30_000
-/** A statement timeout, a lock timeout and a deadlock. */
+/** The SQLSTATEs of a statement timeout, a lock timeout and a deadlock. */
 const lockFailures: readonly unknown[] = ['57014', '55P03', '40P01']
-/** The mode of a vacuum. An autovacuum ends when another process waits for it. */
+/** The lock mode of a vacuum. We need not wait for it: an autovacuum stops when another process wants the lock. */
 const vacuuming = 'ShareUpdateExclusiveLock'
 
-/** Nothing before the last statement holds up a write. The deletes empty what a restored dump of level 1 has left. */
-const raising = (schema: string): string => `
+/** Only the last statement blocks writes. The deletes remove rows left behind by restoring a dump of level 1. */
+const raiseSql = (schema: string): string => `
 set local statement_timeout = 0; set local lock_timeout = '3s';
 lock table ${schema}.keys in share update exclusive mode;
 ${dataTables.map((table) => `delete from ${schema}.${table} where not exists (select from ${schema}.keys where key = decode('${hexOf(formatLevelKey)}', 'hex'));`).join('\n')}
 set local statement_timeout = ${attemptMs};
 select ${schema}.raise_format_level(false) as outcome;`
 
-const holders = (schema: string): string => `
+const lockHoldersSql = (schema: string): string => `
 select distinct l.virtualtransaction as id, l.pid, l.mode, c.relname from pg_locks l join pg_class c on c.oid = l.relation
 where l.granted and l.database = (select oid from pg_database where datname = current_database())
   and c.relnamespace = to_regnamespace('${schema}') and c.relname = any('{keys,migrations,${dataTables.join()}}')
   and l.mode not in ('AccessShareLock', 'RowShareLock', 'SIReadLock')`
 
-/**
- * Rejects with `timeout`, and names the holders, if the tables stay locked. With `rehearsal`, it runs that SQL first,
- * and rolls everything back.
- */
+/** Rejects with `timeout` if the tables stay locked. With `rehearsal`, it runs that SQL first, and rolls all back. */
 export async function raiseBesideWriters(
   access: PostgresAccess,
   rehearsal?: (client: PostgresClient) => Promise<string>,
 ): Promise<RaiseOutcome> {
   const { world, place, closing } = access
   const endMs = world.clock.monotonicMs() + timeoutMs
-  const look = () => onConnection(access, (client) => rowsOf(client, holders(place.schema)))
+  const readLocks = () => onConnection(access, (client) => rowsOf(client, lockHoldersSql(place.schema)))
   const attempt = async (client: PostgresClient): Promise<RaiseOutcome | undefined> => {
     const [first, end] = rehearsal ? [await rehearsal(client), 'rollback'] : ['', 'commit']
     try {
       // One message, so that a slow link does not prolong the locks.
-      const text = `begin isolation level read committed; ${first} ${raising(place.schema)} ${end}`
+      const text = `begin isolation level read committed; ${first} ${raiseSql(place.schema)} ${end}`
       return (await rowsOf(client, text)).at(-1)?.outcome as RaiseOutcome
     } catch (error) {
       if (!isOfServer(error) || !lockFailures.includes(error.code)) throw error
@@ -58,16 +56,17 @@ export async function raiseBesideWriters(
     }
   }
   for (;;) {
-    let awaited = (await look()).filter(({ mode }) => mode !== vacuuming)
+    let awaited = (await readLocks()).filter(({ mode }) => mode !== vacuuming)
     while (awaited.length > 0 && world.clock.monotonicMs() < endMs) {
-      await pause(world, lookMs, closing, true)
-      const now = await look()
+      await pause(world, pollMs, closing, true)
+      const now = await readLocks()
       awaited = awaited.filter(({ id }) => now.some((each) => each.id === id))
     }
     const outcome = awaited.length === 0 ? await onConnection(access, attempt) : undefined
     if (outcome !== undefined) return outcome
-    if (world.clock.monotonicMs() >= endMs) throw stayedLocked(awaited.length > 0 ? awaited : await look())
-    await pause(world, restMs, closing, true)
+    if (world.clock.monotonicMs() >= endMs)
+      throw stayedLocked(awaited.length > 0 ? awaited : await readLocks())
+    await pause(world, retryPauseMs, closing, true)
   }
 }
 
@@ -102,7 +101,7 @@ async function onConnection<T>(
   }
 }
 
-/** Several statements in one text have a list of results. */
+/** Joins the rows of all statements in the text. */
 async function rowsOf(client: PostgresClient, text: string): Promise<readonly Row[]> {
   return [await client.query({ text, types })].flat().flatMap(({ rows }) => rows)
 }

@@ -16,12 +16,13 @@ import { TableContents } from './table-contents.ts'
 import { TableRunStore } from './table-run-store.ts'
 import { openPostgresJobs } from '../../../queues/adapters/postgres/postgres-jobs.ts'
 
-/** Those that cover the whole database or schema, while the tables of workflows are missing. */
+/** The publications that the run tables would join when they are created: those of a whole database or schema. */
 const publicationsOfNewTables = ({ name, schema }: Place): string => `(
   select string_agg(p.pubname::text, ', ' order by p.pubname) from pg_publication p join pg_publication_tables t using (pubname)
   where t.schemaname = '${name}' and t.tablename = 'keys' and to_regclass('${schema}.${runSchema.table}') is null
     and not exists (select from pg_publication_rel where prpubid = p.oid and prrelid = to_regclass('${schema}.keys')))`
 
+/** Creates the run tables of a PostgreSQL store, and opens them. `beginIfNew` switches an empty store to them. */
 export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): Promise<void> } {
   const { schema } = access.place
   const select = async (expression: string, values: readonly unknown[] = []): Promise<unknown> => {
@@ -39,7 +40,7 @@ export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): P
       : 'the schema is not up to date; run `migratePostgres` first'
   }
   const prepare = async (): Promise<void> => {
-    // Its functions call those of the jobs.
+    // The functions of the run tables call those of the job tables.
     await (await openPostgresJobs({ ...access, needsTables: true })).close()
     await access.prepare(runSchema, 'select')
   }

@@ -7,7 +7,7 @@ import { reading } from './sql/reading.ts'
 import { tables } from './sql/tables.ts'
 import { views } from './sql/views.ts'
 
-/** Its functions call those of the store and of the jobs. */
+/** The migrations that create the run tables. Their functions call those of the store and of the jobs. */
 export const runSchema: MigrationSeries = {
   table: 'run_migrations',
   migrations: (place) => [

@@ -7,12 +7,13 @@ import type { World } from '../../../../core/contracts/world.ts'
 import { validateMutation } from '../../../../core/model/validate.ts'
 import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
 import { jobKeyPattern } from '../../../../engines/postgres/key-bounds.ts'
-import { placeOf, type RunRecord, type StepRecord } from '../../model/run-record.ts'
+import { endedRecord, placeOf, type RunRecord, type StepRecord, updated } from '../../model/run-record.ts'
 import { rareStatesOf } from '../../model/run-states.ts'
 import { keys } from '../keys/run-keys.ts'
 import { outputWake, ownerMark, ownerNotice, parkedNotice } from '../../storage/owner-writes.ts'
 import type { Wake } from '../../storage/run-jobs.ts'
 import {
+  amended,
   contentOf,
   type EndRun,
   type RunChange,
@@ -109,7 +110,7 @@ export class TableCommit {
 
   import({ run, stamp, untilMs, cancel, inbox, named, kept, late, wasCancelledLate }: MovedRun): this {
     const { path, record } = run
-    this.#put(path, record, { stamp, untilMs, cancel, result: record.result })
+    this.#put(path, record, { stamp, untilMs, cancel, result: record.status.result })
     for (const [name, value] of named) this.#send(path, kinds.named, digestOf(name), [name, value])
     for (const [id, signal] of inbox) this.#send(path, kinds.queued, id, signal)
     for (const [id, signal] of kept) this.#send(path, kinds.kept, id, signal)
@@ -230,8 +231,8 @@ export class TableCommit {
         this.#then.push(...ownerMark(change.run.path, change.record))
         return void this.#put(change.run.path, change.record)
       case 'amend': {
-        const record = { ...change.run.record, ...change.fields }
-        const untilMs = storable((record.endMs ?? record.atMs) + record.keepMs)
+        const record = amended(change.run.record, change.fields)
+        const untilMs = storable((record.status.endMs ?? record.timing.startMs) + record.retention.keepMs)
         return void this.#write(change.run, record, event.save, untilMs)
       }
       case 'erase':
@@ -268,17 +269,24 @@ export class TableCommit {
     fields: { readonly stamp?: number; readonly [field: string]: unknown } = {},
   ): Version {
     const { world } = this.#parts
-    const { input, result = '', turn, tags, atMs } = record
+    const { tags, timing, dispatch } = record
+    const input = record.input.text
     const { rows, pending, bytes: stepBytes } = storedSteps(record.steps)
     const stamp = fields.stamp ?? this.#parts.newStamp()
     const head = headText(record)
-    const bytes = input.length + result.length + stepBytes
-    const parent = record.parent && placeOf(record.parent.path)
+    const bytes = input.length + (record.status.result?.length ?? 0) + stepBytes
+    const parent = record.origin.parent && placeOf(record.origin.parent.path)
     // Runs of one time share the pages of the steps' index.
     const run = Math.floor(world.clock.wallMs()).toString(16).padStart(12, '0') + randomId(world, 10)
     this.#change(path, anyChange, {
-      ...{ do: 'put', run, state: stateOf(record), startedMs: Math.floor(atMs), key: turn?.key, tags },
-      ...{ parentName: parent?.name, parentId: parent?.id, input, head, pending, steps: rows, bytes },
+      ...{
+        do: 'put',
+        run,
+        state: stateOf(record),
+        startedMs: Math.floor(timing.startMs),
+        key: dispatch.turn?.key,
+      },
+      ...{ tags, parentName: parent?.name, parentId: parent?.id, input, head, pending, steps: rows, bytes },
       ...fields,
       stamp,
     })
@@ -286,11 +294,11 @@ export class TableCommit {
   }
 
   #save({ run, fields, isRetried, reportsParked }: SaveRun): void {
-    const record = fields === undefined ? run.record : { ...run.record, ...fields }
+    const record = fields === undefined ? run.record : updated(run.record, fields)
     const mayBeReset = ({ state, undo }: StepRecord): boolean => state === 'open' || undo?.state === 'open'
     if (isRetried === true) for (const step of record.steps.filter(mayBeReset)) run.changed.add(step)
     const wasParked = versionOf(run)?.isParked
-    this.releases = fields !== undefined && record.job === undefined
+    this.releases = fields !== undefined && record.dispatch.job === undefined
     const isParked = this.#write(run, record, event.save)
     if (reportsParked === true && isParked && !wasParked)
       this.#then.push(...parkedNotice(this.#parts.world, run.path, record))
@@ -300,9 +308,9 @@ export class TableCommit {
     const { run, end, inbox, unread = [] } = change
     const { world, jobs } = this.#parts
     const { path } = run
-    const ended: RunRecord = { ...run.record, ...(unread.length > 0 && { hasKeptSignals: true }), ...end }
+    const ended = endedRecord(run.record, end, unread.length > 0)
     this.releases = true
-    this.#write(run, ended, anyChange, storable(world.clock.wallMs() + ended.keepMs))
+    this.#write(run, ended, anyChange, storable(world.clock.wallMs() + ended.retention.keepMs))
     if (inbox !== 'empty')
       this.#change(path, 0, { do: 'clear', kind: inbox === 'clear' ? kinds.queued : kinds.named })
     for (const [id, entry] of unread)
@@ -318,7 +326,7 @@ export class TableCommit {
     const stamp = this.#parts.newStamp()
     const head = headText(record)
     const state = stateOf(record)
-    const result = untilMs === undefined ? undefined : record.result
+    const result = untilMs === undefined ? undefined : record.status.result
     const bytes = Math.min(2 ** 31 - 1, version.bytes + stepBytes + (result?.length ?? 0))
     const isParked = state !== stateCodes.running && rareStatesOf(record).includes('parked')
     this.stamp = stamp

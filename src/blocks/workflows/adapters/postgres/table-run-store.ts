@@ -11,7 +11,7 @@ import { joinTransaction, type SqlTransaction } from '../../../../core/contracts
 import type { CallOptions, Fence, Store, WriteOptions } from '../../../../core/contracts/store.ts'
 import { untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
-import { type CancelReason, hasEnded, placeOf, type RunRecord, unknownRun } from '../../model/run-record.ts'
+import { hasEnded, placeOf, type RunRecord, unknownRun } from '../../model/run-record.ts'
 import { transactionsPrefix } from '../keys/run-keys.ts'
 import type { RunJob, Wake } from '../../storage/run-jobs.ts'
 import type {
@@ -41,6 +41,7 @@ import { type SignalRows, TableInbox, type TableTaskStart } from './table-inbox.
 import { adopt, type RunRow, runIn, TableRun, type Version, versionOf } from './table-run.ts'
 import { TableSearch } from './table-search.ts'
 import { type HeldLock, lockReleases, readLock } from '../../storage/run-locks.ts'
+import type { CancelReason } from '../../model/run-status.ts'
 
 /** Runs in tables of their own, changed by functions in the server. Start reading at `sql/tables.ts`. */
 export class TableRunStore implements RunTables {
@@ -128,7 +129,7 @@ export class TableRunStore implements RunTables {
 
   async result(head: RunHead, options?: CallOptions): Promise<string | undefined> {
     const row = versionOf(head)?.row
-    if (row === undefined || row[10] !== undefined) return head.record.result
+    if (row === undefined || row[10] !== undefined) return head.record.status.result
     const request = { read: 'result', ...placeOf(head.path), other: row[2] }
     const found = await this.#calls.read<[string | null] | null>(request, options)
     if (found === null) throw unknownRun(head.path)
@@ -168,7 +169,7 @@ export class TableRunStore implements RunTables {
     const commit = new TableCommit(this.#parts, isHeld ? { ...given, fence: job.fence } : given)
     const nudge =
       isHeld && commit.releases
-        ? { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
+        ? { queue: record.dispatch.queue, path, id: jobs.newId(), priority: record.dispatch.priority }
         : undefined
     let tries = 0
     const isWritten = await this.#settled(commit.withKeys([], releases), () => {
@@ -373,7 +374,7 @@ export class TableRunStore implements RunTables {
 /** The run whose locks this commit releases. */
 function lockedRun({ changes = [] }: RunCommit): StoredRun | undefined {
   for (const change of changes)
-    if ((change.do === 'end' || change.do === 'continue') && change.run.record.locks !== undefined)
+    if ((change.do === 'end' || change.do === 'continue') && change.run.record.effects.locks !== undefined)
       return change.run
   return undefined
 }

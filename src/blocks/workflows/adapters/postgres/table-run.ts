@@ -1,16 +1,12 @@
 // A run as its row and the rows of its steps.
 import { markedRun, upgradeRun } from '../../migrations/upgrade-run.ts'
-import {
-  type CancelReason,
-  hasEnded,
-  queuedJob,
-  type RunRecord,
-  type StepRecord,
-} from '../../model/run-record.ts'
+import { hasEnded, queuedJob, type RunRecord, type StepRecord } from '../../model/run-record.ts'
 import { isSettled, rareStatesOf } from '../../model/run-states.ts'
 import type { RunHead, StoredRun } from '../../storage/run-store.ts'
 import { shortRunBytes } from './sql/reading.ts'
 import { stateCodes, unresolvedOffset } from './sql/tables.ts'
+import type { CancelReason } from '../../model/run-status.ts'
+import { type FlatRun, fromFlatRun, toFlatRun } from '../../model/flat-run.ts'
 
 /** The last three are absent from the head of a long run. */
 export type RunRow = readonly [
@@ -76,8 +72,8 @@ export function runIn(row: RunRow): TableRun {
   const unsettled = pending === null ? [] : (JSON.parse(pending) as StepRecord[])
   for (const step of unsettled) byIndex.set(step.index, step)
   const steps = [...byIndex.values()].sort((a, b) => a.index - b.index)
-  const record = upgradeRun<RunRecord>(Object.assign(JSON.parse(head) as RunRecord, { input, steps }))
-  if (typeof result === 'string') record.result = result
+  const flat = Object.assign(JSON.parse(head) as FlatRun, { input, steps, result: result ?? undefined })
+  const record = fromFlatRun(upgradeRun(flat))
   const isParked = rareStatesOf(record).includes('parked')
   const path = `${encodeURIComponent(name)}/${encodeURIComponent(id)}`
   const run = new TableRun(path, record, { stamp, bytes, head, isParked, row })
@@ -86,15 +82,15 @@ export function runIn(row: RunRow): TableRun {
 }
 
 /** A record may come from the keys, whose own fields mean nothing here. */
-const elsewhere = { input: undefined, steps: undefined, result: undefined, isOverfull: undefined }
+const elsewhere = { input: undefined, steps: undefined, result: undefined }
 const ofKeys = { pages: undefined, retriedPages: undefined, until: undefined, isListed: undefined }
 
 export function headText(record: RunRecord): string {
-  return JSON.stringify(Object.assign(markedRun(record), elsewhere, ofKeys))
+  return JSON.stringify(Object.assign(markedRun(toFlatRun(record)), elsewhere, ofKeys))
 }
 
 export function stateOf(record: RunRecord): number {
-  const { state, reason, hasUnresolved, job } = record
+  const { state, reason, hasUnresolved } = record.status
   if (hasEnded(record))
     return (
       stateCodes[state === 'aborted' && reason === 'failed' ? reason : state] +
@@ -103,7 +99,7 @@ export function stateOf(record: RunRecord): number {
   const trouble = rareStatesOf(record).find((each) => each === 'parked' || each === 'failing')
   if (state === 'compensating')
     return stateCodes[trouble === undefined ? state : (`${state} ${trouble}` as const)]
-  return stateCodes[trouble ?? (job === queuedJob ? 'queued' : 'running')]
+  return stateCodes[trouble ?? (record.dispatch.job === queuedJob ? 'queued' : 'running')]
 }
 
 /** Splits steps into those that get rows, and the column `pending`. */
@@ -143,6 +139,6 @@ export function adopt(run: RunHead & Partial<StoredRun>, stamp: number): void {
   if (adopted.has(run)) return
   const { record } = run
   const isParked = rareStatesOf(record).includes('parked')
-  adopted.set(run, { stamp, bytes: record.input.length, head: undefined, isParked })
+  adopted.set(run, { stamp, bytes: record.input.text.length, head: undefined, isParked })
   for (const step of record.steps) run.changed?.add(step)
 }

@@ -236,7 +236,7 @@ export class TableSearch implements RunSearch {
 }
 
 function cursorOf({ order }: RunQuery, { path, record }: FoundRun): string {
-  if (order === 'newest') return `at/${Math.floor(record.atMs)}/${path}`
+  if (order === 'newest') return `at/${Math.floor(record.timing.startMs)}/${path}`
   return `${hasEnded(record) ? 'ended' : 'open'}/${path}`
 }
 
