@@ -6,6 +6,7 @@ import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 import type { WorkflowOptions } from './engine/workflow-options.ts'
 import { firstIdOf, shareKeyOf } from './engine/key-shares.ts'
+import { fromFlatRun } from './model/flat-run.ts'
 
 /** Each run works for a second, and then waits for `go`. */
 function work(app: App, begun: Set<string>, options: WorkflowOptions) {
@@ -127,7 +128,9 @@ test.each(['in children', 'after a sleep'])(
 )
 
 test("a child's key and a yielded job as 0.5.0 stored them keep their meaning", () => {
-  expect(shareKeyOf(JSON.parse('{"parent":{"path":"turn/1","mail":"child-1","key":"ada"}}'))).toBe('ada')
+  expect(
+    shareKeyOf(fromFlatRun(JSON.parse('{"parent":{"path":"turn/1","mail":"child-1","key":"ada"}}'))),
+  ).toBe('ada')
   expect(firstIdOf(JSON.parse('{"id":"yielded-7"}'))).toBe('7')
 })
 
