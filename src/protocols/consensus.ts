@@ -4,7 +4,7 @@ export const consensusProtocols = ['raft', 'paxos', 'zab', 'pbft'] as const
 export type ConsensusProtocol = (typeof consensusProtocols)[number]
 
 export function isConsensusProtocol(name: unknown): name is ConsensusProtocol {
-  return consensusProtocols.some((each) => each === name)
+  return consensusProtocols.some((protocol) => protocol === name)
 }
 
 /** The optional features of a consensus protocol, beyond a replicated log and linearizable reads. */
@@ -17,17 +17,13 @@ export interface ProtocolCapabilities {
   readonly leaseReads: boolean
   /** Whether leadership can be transferred to a chosen member. If not, the leader just steps down. */
   readonly transfer: boolean
-  /**
-   * Whether the protocol tolerates Byzantine members. It then needs a `Keyring`, and agrees on each snapshot.
-   */
+  /** Whether the protocol tolerates Byzantine members. It then needs a `Keyring`, and agrees on each snapshot. */
   readonly toleratesLiars: boolean
-  /**
-   * Whether each log entry is decided independently. If so, installing a snapshot keeps all later entries.
-   */
+  /** Whether each log entry is decided independently. If so, installing a snapshot keeps all later entries. */
   readonly independentSlots: boolean
 }
 
-const ofMajorities = {
+const majorityDefaults = {
   reconfiguration: true,
   learners: true,
   leaseReads: false,
@@ -37,9 +33,9 @@ const ofMajorities = {
 } as const
 
 export const protocolCapabilities: Readonly<Record<ConsensusProtocol, ProtocolCapabilities>> = {
-  raft: { ...ofMajorities, leaseReads: true },
-  paxos: { ...ofMajorities, independentSlots: true },
-  zab: ofMajorities,
+  raft: { ...majorityDefaults, leaseReads: true },
+  paxos: { ...majorityDefaults, independentSlots: true },
+  zab: majorityDefaults,
   pbft: {
     reconfiguration: false,
     learners: false,
@@ -50,12 +46,12 @@ export const protocolCapabilities: Readonly<Record<ConsensusProtocol, ProtocolCa
   },
 }
 
-/** How many of so many voters may fail, or lie where the protocol tolerates that, while the group serves. */
+/** How many voters may fail while the group keeps serving. Under PBFT, a failure may be Byzantine. */
 export function faultsTolerated(protocol: ConsensusProtocol, voters: number): number {
   return Math.floor((voters - 1) / (protocolCapabilities[protocol].toleratesLiars ? 3 : 2))
 }
 
-/** Of any protocol of a group. */
+/** Whether a group's protocol, which need not be a consensus protocol, tolerates Byzantine members. */
 export function mayHaveLiars(protocol: string | undefined): boolean {
   return isConsensusProtocol(protocol) && protocolCapabilities[protocol].toleratesLiars
 }

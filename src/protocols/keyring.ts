@@ -1,8 +1,6 @@
 import type { NodeId } from './raft/types.ts'
 
-/**
- * Signs and verifies messages with one member's private keys and its peers' public keys, deterministically.
- */
+/** Signs and verifies messages with one member's private keys and its peers' public keys, deterministically. */
 export interface Keyring {
   /** Signs data so that any member can verify it. This is about 50 times slower than a MAC. */
   sign(data: Uint8Array): Uint8Array

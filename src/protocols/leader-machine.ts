@@ -7,7 +7,10 @@ import type { MemberCore } from './raft/member-core.ts'
 type Of<Union, Type> = Extract<Union, { type: Type }>
 type SharedEvent = Of<MachineEvent, 'applied' | 'read' | 'compacted' | 'view' | 'snapshotWanted' | 'request'>
 
-/** The shell of raft, Paxos, Zab, primary-backup and chain: they read, compact and transfer snapshots alike. PBFT cannot, since its leader may lie. */
+/**
+ * The base class of Raft, Paxos, Zab, primary-backup and chain, which share their reads, compaction and snapshot
+ * transfer. PBFT cannot use it, since its leader may lie.
+ */
 export abstract class LeaderMachine {
   protected abstract readonly core: MemberCore
   protected abstract readonly forwardedReads: ForwardedReads
@@ -19,17 +22,17 @@ export abstract class LeaderMachine {
   /** The round that a reply to `sender` acknowledges. */
   protected abstract heardRound(sender: NodeId): number
 
-  /** The one in use. */
+  /** The configuration in effect. */
   get configuration(): Configuration {
     return this.core.configuration
   }
 
-  /** The configuration that a snapshot of the state at `index` carries. `index` is not before the last `applied`. */
+  /** The configuration for a snapshot at `index`, which must not be before the last `applied` event. */
   configurationAt(index: number): Configuration {
     return this.core.configurationAt(index)
   }
 
-  /** Term of the entry at `index`; `undefined` when it is past the end or was cut off (the one right before `firstIndex` is known). */
+  /** The term of the entry at `index`, or `undefined` outside the log. The one just before `firstIndex` is known. */
   term(index: number): number | undefined {
     return this.core.log.term(index)
   }
@@ -38,7 +41,7 @@ export abstract class LeaderMachine {
     return this.core.log.entriesAfter(index)
   }
 
-  /** One chunk for the transfer that `sendSnapshot` asked for; `undefined` when this node leads no more. May be sent at once. */
+  /** Builds a chunk's message for `sendSnapshot`, or `undefined` if this node no longer leads. Send it at once. */
   snapshotMessage(
     to: NodeId,
     transferId: number,
@@ -54,8 +57,8 @@ export abstract class LeaderMachine {
   }
 
   /**
-   * The answer to a chunk of `acceptSnapshot`: `offset` bytes of the snapshot at `index` have come without a gap. May be sent at once. That
-   * the snapshot is installed is not said with it but by the effects of `snapshotInstalled`.
+   * Builds the reply to an `acceptSnapshot` chunk: `offset` contiguous bytes have arrived. It may be sent at once.
+   * The effects of `snapshotInstalled` report the installation itself.
    */
   snapshotReply(
     to: NodeId,

@@ -1,13 +1,13 @@
-/**
- * What the shell of a group (`src/cluster/replication`) asks of the protocol that it runs. The vocabulary is raft's, with a few words more; the rules of order are those of
- * {@link RaftEffect}. A machine uses the words that it needs. One that orders nothing across its copies uses the log as its own journal (`persist`, then `apply`).
- *
- * A machine that orders its copies promises, of the entries in `apply`:
- * - Every copy gets the same entry at an index, its `term` included, and terms never fall.
- * - A term has one leader. An entry that `proposalsAppended` announced was applied if the entry at its index is a command of its term; otherwise it never will be.
- *   An empty entry of that term may take its place, but only after `stateChanged` has ended the lead.
- * - A leader that applies an entry of its own term has applied all that earlier terms will ever commit.
- */
+// The contract between a replication protocol and the shell that runs it (`src/cluster/replication`). It extends
+// Raft's events and effects, and keeps the ordering rules of `RaftEffect`. A leaderless protocol uses the log as a
+// private journal: `persist`, then `apply`.
+//
+// A protocol that orders writes across replicas guarantees this of the entries in `apply`:
+// - Every replica gets the same entry at an index, including its `term`, and terms never decrease.
+// - A term has one leader. A proposal announced by `proposalsAppended` was applied if the entry at its index is a
+//   command of its term; otherwise it never will be. An empty entry of that term may replace it, but only after
+//   `stateChanged` has ended the leadership.
+// - A leader that applies an entry of its own term has applied all that earlier terms will ever commit.
 import type { Random } from '../core/contracts/world.ts'
 import type { ConsensusProtocol } from './consensus.ts'
 import type { Keyring } from './keyring.ts'
@@ -32,7 +32,7 @@ export const syncProtocols = ['primary-backup', 'chain'] as const
 export type SyncProtocol = (typeof syncProtocols)[number]
 
 export function isSyncProtocol(name: unknown): name is SyncProtocol {
-  return syncProtocols.some((each) => each === name)
+  return syncProtocols.some((protocol) => protocol === name)
 }
 
 /** The in-sync replicas, which hold every write that the group has acknowledged. */
@@ -72,10 +72,7 @@ export type MachineEvent =
    */
   | { readonly type: 'request'; readonly id: number; readonly request: unknown }
   | { readonly type: 'view'; readonly view: GroupView }
-  /**
-   * Tells a Byzantine protocol that a snapshot is due. It is repeated until the protocol emits
-   * `takeSnapshot`.
-   */
+  /** Tells a Byzantine protocol that a snapshot is due. It is repeated until the protocol emits `takeSnapshot`. */
   | { readonly type: 'snapshotWanted' }
 
 export type MachineEffect =
@@ -103,17 +100,11 @@ export interface Standing {
   readonly hasQuorum: boolean
 }
 
-/**
- * One replica's protocol logic, as a synchronous state machine without I/O. It throws if an invariant is
- * violated.
- */
+/** One replica's protocol logic, as a synchronous state machine without I/O. It throws if an invariant is violated. */
 export interface GroupMachine {
   readonly nextDeadlineMs: number
   readonly configuration: Configuration
-  /**
-   * Handles an event, and returns the actions for the caller to perform, such as disk writes and messages to
-   * send.
-   */
+  /** Handles an event, and returns the actions for the caller to perform, such as disk writes and messages to send. */
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[]
   /** Returns the replica's role, term and log positions. */
   status(): RaftStatus
@@ -139,10 +130,7 @@ export interface GroupMachine {
   ): Message | undefined
   /** Builds the reply to a snapshot chunk. Needed only by protocols that emit `acceptSnapshot`. */
   snapshotReply?(to: NodeId, transferId: number, index: number, offset: number): Message
-  /**
-   * In Byzantine protocols, tests whether a received snapshot with this SHA-256 can be trusted. If not, it is
-   * discarded.
-   */
+  /** In Byzantine protocols, whether a received snapshot with this SHA-256 is trusted. If not, it is discarded. */
   vouchesFor?(snapshot: SnapshotMeta, digest: Uint8Array): boolean
 }
 

@@ -1,3 +1,4 @@
+// The keys with which the members of a Byzantine fault-tolerant group authenticate their messages.
 import {
   createHmac,
   createPrivateKey,
@@ -12,21 +13,21 @@ import { invalidArgument } from '../core/contracts/errors.ts'
 import type { Keyring } from './keyring.ts'
 import type { NodeId } from './raft/types.ts'
 
-/** A member's secret is so many random bytes. Its Ed25519 key, which signs, and its X25519 key, which agrees on MAC keys, follow from them. */
+/** The size of a member's random secret. It yields an Ed25519 signing key, and an X25519 key to agree on MAC keys. */
 export const secretBytes = 32
 
 const keyBytes = 32
 const macBytes = 16
 const publicKeyPattern = /^[\w-]{86}$/
 
-/** What stands before the bytes of a key in DER (RFC 8410). */
+/** The DER prefixes of raw keys (RFC 8410). */
 const curves = {
   ed25519: { secret: '302e020100300506032b657004220420', public: '302a300506032b6570032100' },
   x25519: { secret: '302e020100300506032b656e04220420', public: '302a300506032b656e032100' },
 } as const
 type Curve = keyof typeof curves
 
-/** What the other members must know of a member: 86 characters of base64url. Throws `invalid-argument`. */
+/** Derives a member's public key: 86 characters of base64url. Throws `invalid-argument`. */
 export function publicKeyOf(secret: Uint8Array): string {
   const keys = (['ed25519', 'x25519'] as const).map((curve) =>
     createPublicKey(privateKeyOf(secret, curve)).export({ format: 'der', type: 'spki' }).subarray(-keyBytes),
@@ -34,25 +35,25 @@ export function publicKeyOf(secret: Uint8Array): string {
   return Buffer.concat(keys).toString('base64url')
 }
 
-/** `publicKeys`: of all members, this one included. Throws `invalid-argument`, and never shows the secret. */
+/** `publicKeys` lists all members, including this one. Throws `invalid-argument`, without showing the secret. */
 export function createKeyring(
   self: NodeId,
   secret: Uint8Array,
   publicKeys: Readonly<Record<NodeId, string>>,
 ): Keyring {
-  const own = publicKeyOf(secret)
-  if (publicKeys[self] !== own)
+  const ownPublicKey = publicKeyOf(secret)
+  if (publicKeys[self] !== ownPublicKey)
     throw invalidArgument(
       `public key of member ${self}`,
       publicKeys[self],
-      `the key derived from its secret, ${own}`,
+      `the key derived from its secret, ${ownPublicKey}`,
     )
   const signing = privateKeyOf(secret, 'ed25519')
   const agreeing = privateKeyOf(secret, 'x25519')
   const peers = new Map<NodeId, Peer>()
   for (const [id, text] of Object.entries(publicKeys)) {
     const peer = peerOf(id, text, agreeing)
-    // One secret in two hands would be two votes.
+    // Two members with the same secret would give its holder two votes.
     const twin = [...peers].find(([, other]) => other.verifying.equals(peer.verifying))
     if (twin !== undefined)
       throw invalidArgument(`public key of member ${id}`, text, `different from that of member ${twin[0]}`)
@@ -77,9 +78,9 @@ interface Peer {
 }
 
 function peerOf(id: string, text: string, agreeing: KeyObject): Peer {
-  const wrong = (): Error =>
+  const invalidKey = (): Error =>
     invalidArgument(`public key of member ${id}`, text, 'a public key: 86 characters of base64url')
-  if (!publicKeyPattern.test(text)) throw wrong()
+  if (!publicKeyPattern.test(text)) throw invalidKey()
   const bytes = Buffer.from(text, 'base64url')
   try {
     const shared = diffieHellman({
@@ -88,8 +89,8 @@ function peerOf(id: string, text: string, agreeing: KeyObject): Peer {
     })
     return { verifying: importPublic(bytes.subarray(0, keyBytes), 'ed25519'), macKey: derive(shared, 'mac') }
   } catch {
-    // A point of small order agrees on a key that everybody knows.
-    throw wrong()
+    // The key is a point of small order, which would yield a shared secret that everyone knows.
+    throw invalidKey()
   }
 }
 

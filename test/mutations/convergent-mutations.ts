@@ -44,7 +44,7 @@ export const convergentMutations: readonly Mutation[] = [
   {
     name: 'convergent-replays-over-a-newer-snapshot',
     file: 'protocols/convergent/copy-state.ts',
-    find: 'if (change.number > this.#number) this.#apply(change)',
+    find: 'if (change.number > this.#recordNumber) this.#apply(change)',
     replace: 'this.#apply(change)',
     source: 'an old record sets a key back',
     test: 'protocols/convergent/convergent-machine.test.ts',
@@ -92,8 +92,8 @@ export const convergentMutations: readonly Mutation[] = [
   {
     name: 'quorum-closes-a-gap-unseen',
     file: 'protocols/quorum/gaps.ts',
-    find: 'stampOf(state.known, writer) >= each.after',
-    replace: 'each.through > 0',
+    find: 'stampOf(state.known, writer) >= range.after',
+    replace: 'range.through > 0',
     source: 'a copy takes a write that it missed for one that it has deleted',
     test: 'protocols/convergent/random-run.test.ts',
   },

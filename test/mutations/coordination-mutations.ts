@@ -44,7 +44,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'ring-candidate-leads-though-it-passed-a-greater-one-on',
     file: 'protocols/election/ring.ts',
-    find: "if (isLatest && this.#best === id && this.#standing.role === 'candidate') this.#lead()",
+    find: "if (isLatest && this.#bestCandidate === id && this.#standing.role === 'candidate') this.#lead()",
     replace: 'if (isLatest) this.#lead()',
     source: 'Chang and Roberts 1979 with nodes that crash and come back',
     test: 'protocols/election/election.test.ts',
@@ -204,8 +204,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'swim-late-word-of-a-namesake-is-believed',
     file: 'protocols/membership/namesake.ts',
-    find: 'asked?.seq !== seq || ',
-    replace: 'asked === undefined || ',
+    find: 'ping?.seq !== seq || ',
+    replace: 'ping === undefined || ',
     source: 'an answer of an earlier life, which has ended, would end the one that took its name over',
     test: 'protocols/membership/swim.test.ts',
   },

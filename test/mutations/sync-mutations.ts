@@ -6,7 +6,7 @@ export const syncMutations: readonly Mutation[] = [
   {
     name: 'sync-commit-without-waiting-for-group-1',
     file: 'protocols/in-sync/line-up.ts',
-    find: '[...this.#view.sync.inSync, ...this.#asked, ...this.#line]',
+    find: '[...this.#view.sync.inSync, ...this.#requested, ...this.#line]',
     replace: 'this.#line',
     source: 'a copy may lead for as long as group 1 keeps it as in sync',
     expected: ['in-sync-hold-committed'],
@@ -15,7 +15,7 @@ export const syncMutations: readonly Mutation[] = [
   {
     name: 'sync-copy-out-of-sync-leads',
     file: 'protocols/in-sync/succession.ts',
-    find: 'if (place < 0 || sync.epoch !== term)',
+    find: 'if (position < 0 || sync.epoch !== term)',
     replace: 'if (sync.epoch !== term)',
     source: "Kafka's unclean leader election",
     expected: ['in-sync-hold-committed', 'leader-completeness'],
@@ -34,7 +34,7 @@ export const syncMutations: readonly Mutation[] = [
   {
     name: 'sync-asked-copy-does-not-count',
     file: 'protocols/in-sync/line-up.ts',
-    find: '...this.#view.sync.inSync, ...this.#asked, ...this.#line',
+    find: '...this.#view.sync.inSync, ...this.#requested, ...this.#line',
     replace: '...this.#view.sync.inSync, ...this.#line',
     source: 'a question to group 1 may take effect long after it was given up',
     test,

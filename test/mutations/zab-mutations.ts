@@ -35,8 +35,8 @@ export const zabMutations: readonly Mutation[] = [
   {
     name: 'zab-channel-without-order',
     file: session,
-    find: 'if (packet.sequence < this.#taken) return []',
-    replace: 'if (packet.sequence < this.#taken) return []\n    this.#taken = packet.sequence',
+    find: 'if (packet.sequence < this.#delivered) return []',
+    replace: 'if (packet.sequence < this.#delivered) return []\n    this.#delivered = packet.sequence',
     source: 'Zab assumes FIFO channels that lose nothing in the middle (paper section II)',
     expected: ['assertion'],
     recipe,
@@ -44,8 +44,8 @@ export const zabMutations: readonly Mutation[] = [
   {
     name: 'zab-channel-delivers-twice',
     file: session,
-    find: 'if (packet.sequence < this.#taken) return []',
-    replace: 'if (packet.sequence < this.#taken) return [packet]',
+    find: 'if (packet.sequence < this.#delivered) return []',
+    replace: 'if (packet.sequence < this.#delivered) return [packet]',
     source: 'Zab assumes that a channel delivers a prefix of what was sent (paper section II)',
     expected: ['assertion'],
     recipe,

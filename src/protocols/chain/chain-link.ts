@@ -4,16 +4,17 @@ import type { SyncCore } from '../in-sync/sync-core.ts'
 import type { Message, NodeId } from '../raft/types.ts'
 import { decodeRoute, encodeRoute } from './route-codec.ts'
 
-/** The next in the chain. The tail feeds each copy that catches up by itself, so that one which is down holds up no other. */
+/** The replicas that `id` forwards to. The tail feeds each lagging replica, so one that is down blocks no other. */
 export function successorsOf(id: NodeId, { line, behind }: Route): readonly NodeId[] {
-  const place = line.indexOf(id)
-  if (place < 0) return []
-  return place === line.length - 1 ? behind : line.slice(place + 1, place + 2)
+  const position = line.indexOf(id)
+  if (position < 0) return []
+  return position === line.length - 1 ? behind : line.slice(position + 1, position + 2)
 }
 
 /**
- * A copy's place in the chain. It passes on entries, the commit index and the head's rounds as they come, and has no timer. After a repair it asks its new successor
- * where their logs agree and goes on from there, which does the work of the paper's list of sent updates.
+ * One replica's link in chain replication. It forwards entries, the commit index and the head's heartbeat rounds as
+ * they arrive, and has no timer. After a repair, it asks its new successor where their logs agree, and resumes there.
+ * That replaces the paper's list of sent updates.
  */
 export class ChainLink implements Relay {
   readonly #core: SyncCore
@@ -30,7 +31,7 @@ export class ChainLink implements Relay {
     return this.#feed
   }
 
-  /** To each copy directly: a broken chain could not carry the news of its repair. */
+  /** Sends the route to each replica directly, because a broken chain could not carry the news of its repair. */
   announce(route: Route, round: number): void {
     const data = encodeRoute({ route, round })
     for (const to of [...route.line.slice(1), ...route.behind])
@@ -43,8 +44,8 @@ export class ChainLink implements Relay {
     if (announcement?.route.line[0] !== from) return
     const { route, round } = announcement
     core.follow(from, round)
-    if (this.#epoch !== core.term || route.sinceRound > (this.#route?.sinceRound ?? 0)) this.#take(route)
-    // By this the head tells a copy that has failed from one that only gets nothing from its predecessor.
+    if (this.#epoch !== core.term || route.sinceRound > (this.#route?.sinceRound ?? 0)) this.#setRoute(route)
+    // This reply lets the head distinguish a failed replica from one whose predecessor sends it nothing.
     const matchIndex = core.isPrefixOfLeader ? core.durability.persistedIndex : 0
     const noConflict = { rejectedIndex: 0, conflictTerm: 0, conflictIndex: 0 }
     core.send(from, { type: 'appendEntriesReply', success: true, matchIndex, round, ...noConflict })
@@ -52,8 +53,8 @@ export class ChainLink implements Relay {
 
   passOn(): void {
     const { term, round, commitIndex, isPrefixOfLeader } = this.#core
-    if (this.#epoch !== term) this.#take(undefined)
-    // What is left of an earlier epoch must not reach the successor under the name of this one.
+    if (this.#epoch !== term) this.#setRoute(undefined)
+    // Entries left over from an earlier epoch must not reach the successor as part of this epoch.
     if (this.#route === undefined || !isPrefixOfLeader) return
     const feed = (this.#feed ??= this.#makeFeed(this.#route))
     if (round > feed.round) feed.beginRound(round)
@@ -62,7 +63,7 @@ export class ChainLink implements Relay {
     this.#commitIndex = commitIndex
   }
 
-  #take(route: Route | undefined): void {
+  #setRoute(route: Route | undefined): void {
     this.#feed?.close()
     this.#feed = undefined
     this.#route = route

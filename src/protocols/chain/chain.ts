@@ -13,10 +13,10 @@ const style: Style = {
 }
 
 /**
- * Chain replication (van Renesse and Schneider, OSDI 2004). The head orders the entries, each copy passes them to the next, and an entry is committed once the
- * tail, and all before it, have it on their disks. So the head sends each entry once, however many copies there are.
+ * Chain replication (van Renesse and Schneider, OSDI 2004). The head orders the entries, and each replica passes them
+ * on. An entry commits once every replica up to the tail has it on disk. The head sends each entry only once.
  *
- *     head ──> middle ──> tail ──> copies that catch up
+ *     head ──> middle ──> tail ──> replicas that catch up
  *       ^─────────┴─────────┘  how far each disk is
  */
 export const makeChain: MakeMachine = (...start) => new SyncMachine(style, ...start)

@@ -1,16 +1,16 @@
 import type { Route } from '../in-sync/style.ts'
 
-/** What the head tells each copy with each heartbeat. */
+/** The message that the head of a chain sends to each replica with every heartbeat. */
 export interface Announcement {
   readonly route: Route
   readonly round: number
 }
 
 const numberBytes = 8
-/** Far more than a group has, with a move under way. */
+/** Far more replicas than a group has, even during a move. */
 const maxCopies = 64
 
-/** Big-endian doubles: round, the route's first round, the length of the line, the line, the copies behind it. */
+/** Writes big-endian doubles: round, `sinceRound`, the chain's length, its nodes, then the lagging nodes. */
 export function encodeRoute({ route: { line, behind, sinceRound }, round }: Announcement): Uint8Array {
   const numbers = [round, sinceRound, line.length, ...line, ...behind]
   const view = new DataView(new ArrayBuffer(numbers.length * numberBytes))
@@ -18,14 +18,14 @@ export function encodeRoute({ route: { line, behind, sinceRound }, round }: Anno
   return new Uint8Array(view.buffer)
 }
 
-/** `undefined` for anything that a head does not send. */
+/** Returns `undefined` unless the bytes are a valid announcement. */
 export function decodeRoute(bytes: Uint8Array): Announcement | undefined {
   const length = bytes.byteLength / numberBytes
   if (!Number.isInteger(length) || length > 3 + maxCopies) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const numbers = Array.from({ length }, (_, i) => view.getFloat64(i * numberBytes))
   if (!numbers.every((number) => Number.isSafeInteger(number) && number > 0)) return undefined
-  const [round = 0, sinceRound = 0, inLine = 1, ...ids] = numbers
-  if (sinceRound > round || inLine > ids.length || new Set(ids).size < ids.length) return undefined
-  return { route: { line: ids.slice(0, inLine), behind: ids.slice(inLine), sinceRound }, round }
+  const [round = 0, sinceRound = 0, chainLength = 1, ...ids] = numbers
+  if (sinceRound > round || chainLength > ids.length || new Set(ids).size < ids.length) return undefined
+  return { route: { line: ids.slice(0, chainLength), behind: ids.slice(chainLength), sinceRound }, round }
 }

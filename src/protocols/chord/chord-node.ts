@@ -88,10 +88,7 @@ export class ChordNode {
     return Math.min(this.#ring.nextDeadlineMs, this.#messenger.nextDeadlineMs)
   }
 
-  /**
-   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
-   * never decrease.
-   */
+  /** Handles an event, and returns the actions for you to perform, such as sends. `nowMs` must never decrease. */
   step(event: ChordEvent, nowMs: number): ChordEffect[] {
     this.#messenger.nowMs = nowMs
     if (!this.#ring.isGone) this.#handle(event)

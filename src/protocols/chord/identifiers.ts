@@ -9,23 +9,23 @@ import type { ChordId } from './types.ts'
 export const chordIdBits = 52
 export const chordIdEnd = 2 ** chordIdBits
 
-/** Clockwise from `from` to `to`, 0..2^52 - 1. */
+/** The clockwise distance from `from` to `to`, between 0 and 2^52 - 1. */
 export function distance(from: ChordId, to: ChordId): number {
   return to >= from ? to - from : to - from + chordIdEnd
 }
 
-/** Whether `id` lies strictly between, going clockwise from `from` to `to`. From a point to itself is the whole ring but the point. */
+/** Whether `id` is in the clockwise open interval (from, to). If the ends are equal, that is every other point. */
 export function isBetween(from: ChordId, id: ChordId, to: ChordId): boolean {
   if (id === from || id === to) return false
   return from === to || distance(from, id) < distance(from, to)
 }
 
-/** Whether `id` is in (from, to]: belongs to `to` when `from` is the node before it. */
+/** Whether `id` is in (from, to], the range that node `to` owns when `from` is its predecessor. */
 export function belongsTo(from: ChordId, id: ChordId, to: ChordId): boolean {
   return id === to || isBetween(from, id, to)
 }
 
-/** Start of the finger: the paper's n + 2^(i - 1), counting from 0. */
+/** The identifier at which a finger starts: the paper's n + 2^(i - 1), with fingers counted from 0. */
 export function fingerStart(id: ChordId, finger: number): ChordId {
   return (id + 2 ** finger) % chordIdEnd
 }

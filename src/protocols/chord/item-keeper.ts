@@ -11,19 +11,20 @@ type HandOverMessage = Extract<ChordMessage, { readonly type: 'handOver' }>
 type Settled = (isDone: boolean) => void
 
 const maxPutTries = 4
-/** Rounds in which a put reaches the holders of its copies, while they change. */
+/** The most rounds in which a put chases a changing set of replicas. */
 const maxCopyRounds = 4
 const maxHandOverItems = 1_000
 const maxMissedRefreshes = 3
-/** Copies given back to their owners in one refresh. */
+/** The most stale replicas that one refresh returns to their owners. */
 const maxReturned = 1_000
 
 /**
- * The items of one node and what is asked of it about items: puts and gets for its user, the part of the owner, copies on the nodes after the owner, and what moves when
- * ranges do.
+ * The storage half of a Chord node. It serves puts and gets, replicates the items that it owns to its successors, and
+ * hands items over when key ranges change.
  *
- * Versions are ballots, (counter, writer). Whoever puts reads the counters of the owner and of those after it first, and takes one above them all: the node that comes into
- * a range by a crash may know nothing of an item, but the copies do. A put is acknowledged when all that are to hold a copy at that moment have it.
+ * A version is a (counter, writer) pair. A writer first reads the counters of the owner and its successors, and picks
+ * a higher one, because an owner that inherited its range after a crash may not know the item. A put is acknowledged
+ * once every current replica has it.
  */
 export class ItemKeeper {
   readonly #messenger: Messenger
@@ -32,14 +33,14 @@ export class ItemKeeper {
   readonly #hash: ChordHash
   readonly #options: ChordOptions
   readonly #items: ItemStore
-  readonly #putsUnderWay = new Set<string>()
+  readonly #putsInFlight = new Set<string>()
   /** The greatest counter used or seen by this node. */
   #counter = 0
-  /** Those that hold copies of what this node owns, as of the last refresh. */
+  /** The IDs of the predecessor and the replica holders at the last refresh, joined for comparison. */
   #copyHolders = ''
-  /** Whether this node has been told what it owns. */
+  /** True once this node has received its key range from its successor, or has started the ring. */
   hasRange = false
-  /** Whether it takes part: it is in the ring and not about to go. */
+  /** True while the node is in the ring and is not leaving. */
   isOpen = false
 
   constructor(
@@ -65,30 +66,30 @@ export class ItemKeeper {
     return this.#items.within(this.#table.predecessor?.id, this.#messenger.self.id)
   }
 
-  // ---- For the user of this node ----
+  // ---- Calls from this node's user ----
 
   put(request: number, key: string, value: Uint8Array, tries = maxPutTries): void {
     const id = this.#hash(key)
     const done: Settled = (isDone) => this.#messenger.emit({ type: 'putDone', request, isDone })
-    const again = (): void => (tries > 1 ? this.put(request, key, value, tries - 1) : done(false))
+    const retry = (): void => (tries > 1 ? this.put(request, key, value, tries - 1) : done(false))
     const replied = (isStored: boolean, counter: number): void => {
       this.#counter = Math.max(this.#counter, counter)
       if (isStored) done(true)
-      else again()
+      else retry()
     }
-    const found = ({ owners }: LookupResult): void => {
+    const onFound = ({ owners }: LookupResult): void => {
       const [owner] = owners
-      if (owner === undefined) return again()
+      if (owner === undefined) return retry()
       this.#readCounters(key, owners.slice(0, this.#options.copies + 1), () => {
         this.#counter += 1
         const version = { counter: this.#counter, writer: this.#messenger.self.id }
         this.#putAt(owner, { key, id, value, version }, replied)
       })
     }
-    this.#searcher.lookup(id, found, again)
+    this.#searcher.lookup(id, onFound, retry)
   }
 
-  /** From the owner, or else from those after it, who have copies. */
+  /** Reads from the owner, and falls back to the replicas on its successors. */
   get(request: number, key: string): void {
     const done = (value: Uint8Array | undefined, isDone: boolean): void => {
       const effect: ChordEffect = { type: 'getDone', request, value, isDone }
@@ -97,8 +98,8 @@ export class ItemKeeper {
     const ask = (left: readonly ChordPeer[], hasAnswer: boolean): void => {
       const [peer, ...others] = left
       if (peer === undefined) return done(undefined, hasAnswer)
-      const own = peer.id === this.#messenger.self.id ? this.#items.get(key)?.value : undefined
-      if (own !== undefined) return done(own, true)
+      const localValue = peer.id === this.#messenger.self.id ? this.#items.get(key)?.value : undefined
+      if (localValue !== undefined) return done(localValue, true)
       if (peer.id === this.#messenger.self.id) return ask(others, true)
       const answered = (reply: ChordMessage): void => {
         const value = reply.type === 'getReply' ? reply.value : undefined
@@ -107,19 +108,19 @@ export class ItemKeeper {
       }
       this.#messenger.ask(peer, { type: 'get', key }, () => ask(others, hasAnswer), answered)
     }
-    const found = ({ owners }: LookupResult): void => ask(owners.slice(0, this.#options.copies + 1), false)
-    this.#searcher.lookup(this.#hash(key), found, () => done(undefined, false))
+    const onFound = ({ owners }: LookupResult): void => ask(owners.slice(0, this.#options.copies + 1), false)
+    this.#searcher.lookup(this.#hash(key), onFound, () => done(undefined, false))
   }
 
-  // ---- What others ask ----
+  // ---- Requests from other nodes ----
 
   takePut(message: PutMessage): void {
-    // Sent again while the first waits for the copies: that one will answer.
+    // Ignore a resent put while the original waits for its replicas. The original will reply.
     const name = `${message.from.id}/${message.request}`
-    if (this.#putsUnderWay.has(name)) return
-    this.#putsUnderWay.add(name)
+    if (this.#putsInFlight.has(name)) return
+    this.#putsInFlight.add(name)
     this.#putHere(message.item, (isStored, counter) => {
-      this.#putsUnderWay.delete(name)
+      this.#putsInFlight.delete(name)
       this.#messenger.reply(message, { type: 'putReply', isStored, counter })
     })
   }
@@ -140,9 +141,9 @@ export class ItemKeeper {
     if (isTaken) this.#messenger.reply(message, { type: 'handedOver' })
   }
 
-  // ---- When places change ----
+  // ---- Changes of the ring ----
 
-  /** Said even when there is nothing: until then the other does not know what it owns, and takes no puts. */
+  /** Sends even an empty range, because the new owner refuses puts until it has received one. */
   handOverRange(to: ChordPeer, from: ChordId, done: Settled): void {
     this.#handOver(to, this.#items.within(from, to.id), done, true)
   }
@@ -151,7 +152,7 @@ export class ItemKeeper {
     this.#handOver(to, this.ownItems(), done)
   }
 
-  /** When others are to hold the copies, or there is more to own, they are sent at once. */
+  /** Replicates all owned items at once if the predecessor or the replica holders have changed. */
   refreshIfNew(): void {
     const holders = [this.#table.predecessor, ...this.#holders()].map((peer) => peer?.id ?? 'nobody').join()
     if (holders === this.#copyHolders) return
@@ -167,15 +168,15 @@ export class ItemKeeper {
     const sinceMs = this.#messenger.nowMs - maxMissedRefreshes * this.#options.refreshMs
     if (predecessor === undefined) return
     const stale = this.#items.untouched(predecessor.id, this.#messenger.self.id, sinceMs, maxReturned)
-    for (const item of stale) this.#giveBack(item)
+    for (const item of stale) this.#returnToOwner(item)
   }
 
   // ---- Puts ----
 
-  /** Those that do not answer are passed over: the owner refuses a put whose counter turns out too low. */
+  // Raises `#counter` to the peers' counters. Silent peers are skipped: the owner refuses a counter that is too low.
   #readCounters(key: string, peers: readonly ChordPeer[], done: () => void): void {
-    const own = this.#items.get(key)?.version.counter ?? 0
-    this.#counter = Math.max(this.#counter, own)
+    const localCounter = this.#items.get(key)?.version.counter ?? 0
+    this.#counter = Math.max(this.#counter, localCounter)
     const others = peers.filter(({ id }) => id !== this.#messenger.self.id)
     let left = others.length
     if (left === 0) return done()
@@ -197,51 +198,52 @@ export class ItemKeeper {
     this.#messenger.ask(owner, { type: 'put', item }, () => replied(false, 0), answered, 'nothing')
   }
 
-  /** As the owner. Without a predecessor it cannot know what it owns, unless it is alone. */
+  /** Stores an item as its owner. A node without a predecessor cannot know its range, unless it is alone. */
   #putHere(item: ChordItem, done: (isStored: boolean, counter: number) => void): void {
     const { predecessor, successors, hasLost } = this.#table
     const isAlone = successors.length === 0 && !hasLost
     const isOwn =
       predecessor === undefined ? isAlone : belongsTo(predecessor.id, item.id, this.#messenger.self.id)
     if (!isOwn || !this.hasRange || !this.isOpen) return done(false, 0)
-    const held = this.#items.get(item.key)?.version
-    if (held !== undefined && isLater(held, item.version)) return done(false, held.counter)
+    const storedVersion = this.#items.get(item.key)?.version
+    if (storedVersion !== undefined && isLater(storedVersion, item.version))
+      return done(false, storedVersion.counter)
     if (!this.#items.take(item, this.#messenger.nowMs)) return done(false, 0)
-    this.#copy(item, new Set(), maxCopyRounds, (isDone) => done(isDone, item.version.counter))
+    this.#replicate(item, new Set(), maxCopyRounds, (isDone) => done(isDone, item.version.counter))
   }
 
-  /** Those that are to hold it may change meanwhile; done when all that are at the end do. */
-  #copy(item: ChordItem, having: Set<ChordId>, rounds: number, done: Settled): void {
-    const missing = this.#holders().filter(({ id }) => !having.has(id))
+  /** Replicates an item. The holders may change meanwhile, so it repeats until all current ones have the item. */
+  #replicate(item: ChordItem, storedAt: Set<ChordId>, rounds: number, done: Settled): void {
+    const missing = this.#holders().filter(({ id }) => !storedAt.has(id))
     if (missing.length === 0) return done(this.#table.successors.length > 0 || !this.#table.hasLost)
     if (rounds === 0) return done(false)
     let left = missing.length
     for (const holder of missing)
       this.#handOver(holder, [item], (isDone) => {
-        if (isDone) having.add(holder.id)
+        if (isDone) storedAt.add(holder.id)
         left -= 1
-        if (left === 0) this.#copy(item, having, rounds - 1, done)
+        if (left === 0) this.#replicate(item, storedAt, rounds - 1, done)
       })
   }
 
-  // ---- Copies ----
+  // ---- Replicas ----
 
   #holders(): readonly ChordPeer[] {
     return this.#table.successors.slice(0, this.#options.copies - 1)
   }
 
-  /** The owner may have come to its range by a crash, and know nothing of an item: no copy goes before the owner has it. */
-  #giveBack(item: ChordItem): void {
-    const found = ({ owners: [owner] }: LookupResult): void => {
+  /** Sends a stale replica to its owner before dropping it. An owner that took over after a crash may lack the item. */
+  #returnToOwner(item: ChordItem): void {
+    const onFound = ({ owners: [owner] }: LookupResult): void => {
       if (owner === undefined || owner.id === this.#messenger.self.id) return
       this.#handOver(owner, [item], (isDone) => {
         if (isDone) this.#items.drop(item)
       })
     }
-    this.#searcher.lookup(item.id, found, () => {})
+    this.#searcher.lookup(item.id, onFound, () => {})
   }
 
-  /** In messages of bounded size; `done` once all are answered or given up. `isRange`: also when there is nothing. */
+  /** Sends items in bounded messages, and calls `done` when all have settled. `isRange` also sends an empty list. */
   #handOver(to: ChordPeer, items: readonly ChordItem[], done: Settled = () => {}, isRange = false): void {
     const count = Math.max(isRange ? 1 : 0, Math.ceil(items.length / maxHandOverItems))
     let left = count
@@ -253,8 +255,8 @@ export class ItemKeeper {
       if (left === 0) done(isDone)
     }
     for (let part = 0; part < count; part++) {
-      const some = items.slice(part * maxHandOverItems, (part + 1) * maxHandOverItems)
-      const body = { type: 'handOver', items: some, isRange } as const
+      const batch = items.slice(part * maxHandOverItems, (part + 1) * maxHandOverItems)
+      const body = { type: 'handOver', items: batch, isRange } as const
       this.#messenger.ask(
         to,
         body,

@@ -1,19 +1,19 @@
 import { belongsTo } from './identifiers.ts'
 import type { ChordId, ChordItem, ChordVersion } from './types.ts'
 
-interface Held {
+interface StoredItem {
   item: ChordItem
   touchedMs: number
 }
 
-/** Whether `a` is the later one: a total order, as no writer uses a counter twice. */
+/** Whether `a` is later than `b`. The order is total, because no writer uses a counter twice. */
 export function isLater(a: ChordVersion, b: ChordVersion): boolean {
   return a.counter > b.counter || (a.counter === b.counter && a.writer > b.writer)
 }
 
-/** The items of one node: those that it owns, and copies for others. */
+/** A Chord node's in-memory items: those that it owns, and its replicas of other nodes' items. */
 export class ItemStore {
-  readonly #items = new Map<string, Held>()
+  readonly #items = new Map<string, StoredItem>()
   readonly #maxItems: number
 
   constructor(maxItems: number) {
@@ -28,26 +28,26 @@ export class ItemStore {
     return this.#items.get(key)?.item
   }
 
-  /** Of two versions the later one stays. False when there is no room. */
+  /** Stores an item, unless a later version is here. Returns false if the store is full. */
   take(item: ChordItem, nowMs: number): boolean {
-    const held = this.#items.get(item.key)
-    if (held === undefined) {
+    const stored = this.#items.get(item.key)
+    if (stored === undefined) {
       if (this.#items.size >= this.#maxItems) return false
       this.#items.set(item.key, { item, touchedMs: nowMs })
       return true
     }
-    held.touchedMs = nowMs
-    if (isLater(item.version, held.item.version)) held.item = item
+    stored.touchedMs = nowMs
+    if (isLater(item.version, stored.item.version)) stored.item = item
     return true
   }
 
-  /** Items in (from, to]; all when there is no node before. */
+  /** The items in (from, to], or all items if the node has no predecessor. */
   within(from: ChordId | undefined, to: ChordId): ChordItem[] {
     const items = [...this.#items.values()].map(({ item }) => item)
     return from === undefined ? items : items.filter(({ id }) => belongsTo(from, id, to))
   }
 
-  /** Copies outside of (from, to] that nobody has sent since: this node is not the one to hold them any more. */
+  /** Up to `count` replicas outside (from, to] that no owner has refreshed since `sinceMs`. */
   untouched(from: ChordId, to: ChordId, sinceMs: number, count: number): ChordItem[] {
     const stale: ChordItem[] = []
     for (const { item, touchedMs } of this.#items.values()) {
@@ -57,9 +57,9 @@ export class ItemStore {
     return stale
   }
 
-  /** Unless a later one has come meanwhile. */
+  /** Deletes the item, unless a later version has arrived meanwhile. */
   drop(item: ChordItem): void {
-    const held = this.get(item.key)
-    if (held !== undefined && !isLater(held.version, item.version)) this.#items.delete(item.key)
+    const stored = this.get(item.key)
+    if (stored !== undefined && !isLater(stored.version, item.version)) this.#items.delete(item.key)
   }
 }

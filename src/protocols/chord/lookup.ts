@@ -10,13 +10,13 @@ export interface LookupResult {
 const maxCandidates = 32
 
 /**
- * One iterative search (paper, section IV-B): the asker goes from node to node itself, each nearer to the identifier. One that does not answer is
- * passed over for the next nearest that any of those asked has named.
+ * The state of one iterative Chord lookup (paper, section IV-B). The searching node asks ever closer nodes itself. If
+ * one does not answer, it asks the next closest candidate that any reply has named.
  */
 export class Lookup {
   readonly id: ChordId
   readonly #asked = new Set<ChordId>()
-  /** The most that anyone has named. */
+  /** The longest list of the owner and its successors that any reply has given. */
   owners: readonly ChordPeer[] = []
   #candidates: ChordPeer[]
   #hops = 0
@@ -27,7 +27,7 @@ export class Lookup {
     this.#candidates = [...candidates]
   }
 
-  /** The next to ask; undefined when nobody is left. */
+  /** Returns the next node to ask, or `undefined` if no candidate is left. */
   next(): ChordPeer | undefined {
     const peer = this.#candidates.shift()
     if (peer !== undefined) this.#asked.add(peer.id)
@@ -38,7 +38,7 @@ export class Lookup {
     this.#timeouts += 1
   }
 
-  /** Nearer ones before farther ones, each once. */
+  /** Records a reply, and merges its nodes into the candidates: closest first, without duplicates. */
   answered(closer: readonly ChordPeer[], owners: readonly ChordPeer[]): void {
     this.#hops += 1
     if (owners.length > this.owners.length) this.owners = owners

@@ -4,30 +4,33 @@ import type { ChordEffect, ChordMessage, ChordOptions, ChordPeer } from './types
 type Body<T> = T extends unknown ? Omit<T, 'from' | 'to' | 'request'> : never
 export type MessageBody = Body<ChordMessage>
 
-/** What the silence of the one asked says of it: `dead`, that it has crashed; `slow`, that it is better not asked first; `nothing`, as it may wait for others itself. */
+/**
+ * What a timeout says about a peer. `dead`: it has crashed. `slow`: prefer other peers. `nothing`: it may itself be
+ * waiting for others.
+ */
 export type Silence = 'dead' | 'slow' | 'nothing'
 
-/** A node that waits for others while it is asked may take as long as several rounds of theirs. */
+/** A peer that must ask others before it answers gets this many times the usual tries. */
 const waitingRounds = 4
 
-/** Sends for one node and pairs questions with answers; collects the effects of a step, and has its time. */
+/** Sends a Chord node's messages and matches replies to requests. It also holds the current step's time and effects. */
 export class Messenger {
   readonly self: ChordPeer
   nowMs: number
   readonly #requests: Requests
   readonly #tries: number
-  readonly #silent: (peer: ChordPeer, silence: Silence) => void
+  readonly #onSilence: (peer: ChordPeer, silence: Silence) => void
   #effects: ChordEffect[] = []
 
   constructor(
     { self, timeoutMs, tries }: ChordOptions,
     nowMs: number,
-    silent: (peer: ChordPeer, silence: Silence) => void,
+    onSilence: (peer: ChordPeer, silence: Silence) => void,
   ) {
     this.self = self
     this.nowMs = nowMs
     this.#tries = tries
-    this.#silent = silent
+    this.#onSilence = onSilence
     this.#requests = new Requests(timeoutMs, nowMs)
   }
 
@@ -53,7 +56,7 @@ export class Messenger {
     this.#requests.answered(message)
   }
 
-  /** Sent again with the same number while no answer comes, unless silence says only `slow`: what is asked must bear being asked twice. */
+  /** Sends a request, and resends it after each timeout unless `silence` is `slow`. Requests must be idempotent. */
   ask(
     to: ChordPeer,
     body: MessageBody,
@@ -66,7 +69,7 @@ export class Messenger {
     const tries = { dead: this.#tries, slow: 1, nothing: this.#tries * waitingRounds }[silence]
     const send = (): void => this.emit({ type: 'send', message })
     const gaveUp = (): void => {
-      this.#silent(to, silence === 'slow' && this.#tries === 1 ? 'dead' : silence)
+      this.#onSilence(to, silence === 'slow' && this.#tries === 1 ? 'dead' : silence)
       failed()
     }
     this.#requests.begin(request, { to, tries, send, answered, failed: gaveUp }, this.nowMs)

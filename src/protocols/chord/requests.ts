@@ -2,7 +2,7 @@ import type { ChordMessage, ChordPeer } from './types.ts'
 
 export interface ChordRequest {
   readonly to: ChordPeer
-  /** How often it is sent before the other is given up. */
+  /** How many times to send the request before giving up on the peer. */
   readonly tries: number
   send(): void
   answered(message: ChordMessage): void
@@ -12,36 +12,36 @@ export interface ChordRequest {
 interface Pending {
   readonly request: ChordRequest
   readonly triesLeft: number
-  readonly endsMs: number
+  readonly deadlineMs: number
 }
 
-/** Requests under way, each until its answer or its end. All tries have the same length, so they end in the order in which they began. */
+/** A Chord node's requests in flight. All timeouts have the same length, so the map is ordered by deadline. */
 export class Requests {
   readonly #pending = new Map<number, Pending>()
   readonly #timeoutMs: number
-  #last: number
+  #lastNumber: number
 
-  /** Answers to an earlier life of the node must not be taken for answers to this one. */
+  /** Request numbers start from the time, so that replies sent before a restart match no new request. */
   constructor(timeoutMs: number, nowMs: number) {
     this.#timeoutMs = timeoutMs
-    this.#last = Math.floor(nowMs) * 1_024
+    this.#lastNumber = Math.floor(nowMs) * 1_024
   }
 
   get nextDeadlineMs(): number {
-    for (const { endsMs } of this.#pending.values()) return endsMs
+    for (const { deadlineMs } of this.#pending.values()) return deadlineMs
     return Number.POSITIVE_INFINITY
   }
 
   nextNumber(): number {
-    this.#last += 1
-    return this.#last
+    this.#lastNumber += 1
+    return this.#lastNumber
   }
 
   begin(number: number, request: ChordRequest, nowMs: number): void {
     this.#try(number, request, request.tries, nowMs)
   }
 
-  /** False when nothing is known of such a request: late, doubled, or none of this node's. */
+  /** Delivers a reply. Returns false if no request waits for it: it is late, a duplicate, or misdirected. */
   answered(message: ChordMessage): boolean {
     const pending = this.#pending.get(message.request)
     if (pending === undefined || pending.request.to.id !== message.from.id) return false
@@ -51,8 +51,8 @@ export class Requests {
   }
 
   tick(nowMs: number): void {
-    for (const [number, { request, triesLeft, endsMs }] of this.#pending) {
-      if (endsMs > nowMs) return
+    for (const [number, { request, triesLeft, deadlineMs }] of this.#pending) {
+      if (deadlineMs > nowMs) return
       this.#pending.delete(number)
       if (triesLeft > 1) this.#try(number, request, triesLeft - 1, nowMs)
       else request.failed()
@@ -60,7 +60,7 @@ export class Requests {
   }
 
   #try(number: number, request: ChordRequest, triesLeft: number, nowMs: number): void {
-    this.#pending.set(number, { request, triesLeft, endsMs: nowMs + this.#timeoutMs })
+    this.#pending.set(number, { request, triesLeft, deadlineMs: nowMs + this.#timeoutMs })
     request.send()
   }
 }

@@ -6,10 +6,10 @@ import type { RoutingTable } from './routing-table.ts'
 import type { Searcher } from './searcher.ts'
 import type { ChordId, ChordMessage, ChordOptions, ChordPeer } from './types.ts'
 
-/** Every so many rounds of stabilisation a node that is not among the neighbours is asked whether it sees the same ring. */
+/** Once in this many stabilization rounds, the node asks a former neighbour whether it sees the same ring. */
 const roundsToReunite = 4
 
-/** Keeps the place of one node in the ring (paper, section IV-E; Zave, section 4): join, stabilise, rectify, leave. */
+/** Maintains one node's place in the Chord ring: join, stabilize, rectify, leave (paper, IV-E; Zave, section 4). */
 export class RingKeeper {
   readonly #messenger: Messenger
   readonly #table: RoutingTable
@@ -17,13 +17,13 @@ export class RingKeeper {
   readonly #items: ItemKeeper
   readonly #options: ChordOptions
   #phase: 'out' | 'joining' | 'in' | 'leaving' | 'gone' = 'out'
-  #stabilisesMs = Number.POSITIVE_INFINITY
-  #fixesMs = Number.POSITIVE_INFINITY
-  #refreshesMs = Number.POSITIVE_INFINITY
+  #nextStabiliseMs = Number.POSITIVE_INFINITY
+  #nextFixFingerMs = Number.POSITIVE_INFINITY
+  #nextRefreshMs = Number.POSITIVE_INFINITY
   #isStabilising = false
-  #isChecking = false
+  #isCheckingPredecessor = false
   #round = 0
-  /** The predecessor that has acknowledged its keys, and from where on they were. */
+  /** The predecessor that has acknowledged its key range, which starts after `#handedFrom`. */
   #handedTo: ChordId | undefined
   #handedFrom: ChordId = 0
 
@@ -45,7 +45,7 @@ export class RingKeeper {
     return this.#phase === 'in' || this.#phase === 'leaving'
   }
 
-  /** It takes copies already while it joins. */
+  /** True before a join begins. A node that is joining already accepts items. */
   get isOut(): boolean {
     return this.#phase === 'out'
   }
@@ -55,26 +55,26 @@ export class RingKeeper {
   }
 
   get nextDeadlineMs(): number {
-    return Math.min(this.#stabilisesMs, this.#fixesMs, this.#refreshesMs)
+    return Math.min(this.#nextStabiliseMs, this.#nextFixFingerMs, this.#nextRefreshMs)
   }
 
   tick(): void {
     const { nowMs } = this.#messenger
     const { stabiliseMs, fixFingersMs, refreshMs } = this.#options
     if (!this.isIn) return
-    if (nowMs >= this.#stabilisesMs) {
-      this.#stabilisesMs = nowMs + stabiliseMs
+    if (nowMs >= this.#nextStabiliseMs) {
+      this.#nextStabiliseMs = nowMs + stabiliseMs
       this.#round += 1
       this.#stabilise()
       this.#checkPredecessor(undefined)
       if (this.#round % roundsToReunite === 0) this.#reunite()
     }
-    if (nowMs >= this.#fixesMs) {
-      this.#fixesMs = nowMs + fixFingersMs
+    if (nowMs >= this.#nextFixFingerMs) {
+      this.#nextFixFingerMs = nowMs + fixFingersMs
       this.#fixFinger()
     }
-    if (nowMs >= this.#refreshesMs) {
-      this.#refreshesMs = nowMs + refreshMs
+    if (nowMs >= this.#nextRefreshMs) {
+      this.#nextRefreshMs = nowMs + refreshMs
       this.#items.refresh()
     }
   }
@@ -83,12 +83,12 @@ export class RingKeeper {
     const { nowMs } = this.#messenger
     this.#phase = 'in'
     this.#items.isOpen = true
-    this.#stabilisesMs = nowMs + this.#options.stabiliseMs
-    this.#fixesMs = nowMs + this.#options.fixFingersMs
-    this.#refreshesMs = nowMs + this.#options.refreshMs
+    this.#nextStabiliseMs = nowMs + this.#options.stabiliseMs
+    this.#nextFixFingerMs = nowMs + this.#options.fixFingersMs
+    this.#nextRefreshMs = nowMs + this.#options.refreshMs
   }
 
-  /** Paper figure 6, join; the list is that of the successor, read from it while it lives (Zave). */
+  /** Joins as in the paper's figure 6, but copies the successor list from a live successor (Zave). */
   join(contact: ChordPeer): void {
     const { self } = this.#messenger
     if (this.#phase !== 'out' || contact.id === self.id) return
@@ -97,7 +97,7 @@ export class RingKeeper {
       this.#phase = 'out'
       this.#messenger.emit({ type: 'joinFailed' })
     }
-    const found = ({ owners: [successor] }: LookupResult): void => {
+    const onFound = ({ owners: [successor] }: LookupResult): void => {
       if (successor === undefined || successor.id === self.id) return failed()
       this.#messenger.ask(successor, { type: 'getNeighbours' }, failed, (reply) => {
         if (reply.type !== 'neighbours') return failed()
@@ -108,10 +108,10 @@ export class RingKeeper {
       })
     }
     this.#table.remember(contact)
-    this.#searcher.lookupFrom(contact, self.id, found, failed)
+    this.#searcher.lookupFrom(contact, self.id, onFound, failed)
   }
 
-  /** Goes in good order: the keys to the successor; then both neighbours close the gap, as they would after a crash. */
+  /** Leaves gracefully: hands the keys to the successor, and tells both neighbours to close the gap. */
   leave(): void {
     if (this.#phase !== 'in') return
     this.#phase = 'leaving'
@@ -136,12 +136,15 @@ export class RingKeeper {
     if (this.#table.successors.length > 0) this.#stabilise()
   }
 
-  /** Paper figure 6, notify; Zave's Rectify: a predecessor that is nearer is taken at once, another only when the present one is silent. */
+  /**
+   * The paper's notify, or Zave's Rectify. A closer candidate becomes the predecessor at once. Any other does so only
+   * if the current predecessor is silent.
+   */
   rectify(candidate: ChordPeer): void {
     const { self } = this.#messenger
     if (!this.isIn || candidate.id === self.id) return
     const { predecessor } = this.#table
-    // A node that is alone follows the first that comes.
+    // A node that is alone takes the first candidate as its successor.
     if (this.#table.successors.length === 0) this.#table.setSuccessors([candidate])
     if (predecessor === undefined || isBetween(predecessor.id, candidate.id, self.id))
       return this.#setPredecessor(candidate)
@@ -149,11 +152,11 @@ export class RingKeeper {
     else if (this.#handedTo !== candidate.id) this.#handOverRange(candidate)
   }
 
-  /** Zave's StabilizeFromSuccessor. A successor that is silent is given up, and the next one asked at once. */
+  /** Zave's StabilizeFromSuccessor. If the successor is silent, the next one in the list is asked at once. */
   #stabilise(): void {
     const [successor] = this.#table.successors
     if (this.#isStabilising) return
-    // Others than this function find the silent ones too.
+    // A timeout of any other request can also empty the list.
     if (successor === undefined) return this.#isolated()
     this.#isStabilising = true
     const failed = (): void => {
@@ -172,7 +175,7 @@ export class RingKeeper {
     })
   }
 
-  /** Zave's StabilizeFromPredecessor: one that stands between is followed only if it is alive, and then with its own list. */
+  /** Zave's StabilizeFromPredecessor. A closer node becomes the successor only if it answers, with its own list. */
   #follow(between: ChordPeer): void {
     const successor = this.#table.successors[0]?.id
     const failed = (): void => this.#notifySuccessor()
@@ -190,39 +193,38 @@ export class RingKeeper {
     this.#items.refreshIfNew()
   }
 
-  /**
-   * Loss and partitions can leave two rings, each in order, and stabilisation never joins them. One that was known once is asked who comes after this node: in the same
-   * ring that is the successor, in another a node between, which is followed then.
-   */
+  // Message loss and partitions can leave two separate rings, which stabilization never merges. So ask a former
+  // neighbour for this node's successor. In another ring, its answer can be a closer node, which this node then
+  // follows.
   #reunite(): void {
     const contact = this.#table.nextRemembered()
     if (contact === undefined) return
     const { self } = this.#messenger
-    const found = ({ owners }: LookupResult): void => {
+    const onFound = ({ owners }: LookupResult): void => {
       const end = this.#table.successors[0]?.id ?? self.id
       const between = owners.find(({ id }) => isBetween(self.id, id, end))
       if (between !== undefined) this.#follow(between)
     }
-    this.#searcher.lookupFrom(contact, (self.id + 1) % chordIdEnd, found, () => {})
+    this.#searcher.lookupFrom(contact, (self.id + 1) % chordIdEnd, onFound, () => {})
   }
 
   /** Paper figure 6, check_predecessor. */
   #checkPredecessor(candidate: ChordPeer | undefined): void {
     const { predecessor } = this.#table
-    if (predecessor === undefined || this.#isChecking) return
-    this.#isChecking = true
+    if (predecessor === undefined || this.#isCheckingPredecessor) return
+    this.#isCheckingPredecessor = true
     const failed = (): void => {
-      this.#isChecking = false
+      this.#isCheckingPredecessor = false
       if (this.#table.predecessor?.id !== predecessor.id) return
       if (candidate === undefined) this.#table.predecessor = undefined
       else this.#setPredecessor(candidate)
     }
     this.#messenger.ask(predecessor, { type: 'ping' }, failed, () => {
-      this.#isChecking = false
+      this.#isCheckingPredecessor = false
     })
   }
 
-  /** What lies before the new predecessor is its own from now on: it gets it, and this node's stay as copies. */
+  /** The new predecessor takes over the keys up to its ID. This node sends them, and keeps them as replicas. */
   #setPredecessor(peer: ChordPeer): void {
     const { self } = this.#messenger
     const former = this.#table.predecessor
@@ -244,17 +246,17 @@ export class RingKeeper {
   #fixFinger(): void {
     const next = this.#table.nextFingerStart()
     if (next === undefined) return
-    const found = ({ owners: [owner] }: LookupResult): void => {
+    const onFound = ({ owners: [owner] }: LookupResult): void => {
       if (owner !== undefined) this.#table.setFinger(next.finger, owner)
     }
-    this.#searcher.lookup(next.start, found, () => {})
+    this.#searcher.lookup(next.start, onFound, () => {})
   }
 
   #isolated(): void {
     if (!this.#table.hasLost || this.#table.recall()) return
     this.#table.predecessor = undefined
     this.#table.successorAnswered()
-    // What it holds may be old by the time that it finds others: they tell it what it owns.
+    // Its items may be stale when it finds other nodes again, so it waits for a new hand-over of its range.
     this.#items.hasRange = false
     this.#messenger.emit({ type: 'isolated' })
   }

@@ -1,23 +1,23 @@
 import { belongsTo, chordIdBits, distance, fingerStart, isBetween } from './identifiers.ts'
 import type { ChordId, ChordPeer, ChordPlace } from './types.ts'
 
-/** The whole list and what joined while it was used up. */
+/** Room for a whole successor list, plus the nodes that joined while it was failing. */
 const maxGivenUp = 512
 const maxRecalls = 30
-/** Nodes that were neighbours once. */
+/** The most former neighbours to remember. */
 const maxRemembered = 64
 
-/** What a node knows of others: predecessor, successor list, fingers. */
+/** A Chord node's knowledge of its peers: its predecessor, its successor list and its finger table. */
 export class RoutingTable {
   readonly #self: ChordPeer
   readonly #maxSuccessors: number
   #successors: readonly ChordPeer[] = []
   readonly #fingers: (ChordPeer | undefined)[] = Array.from({ length: chordIdBits }, () => undefined)
   #nextFinger = chordIdBits
-  /** Successors that were given up since one last answered. */
-  readonly #givenUp = new Map<ChordId, ChordPeer>()
-  #recalls = 0
-  /** The one named last comes last. */
+  /** The successors that have timed out since a successor last answered. */
+  readonly #timedOut = new Map<ChordId, ChordPeer>()
+  #recallCount = 0
+  /** Current and former neighbours, least recently seen first. They help to merge a split ring. */
   readonly #remembered = new Map<ChordId, ChordPeer>()
   predecessor: ChordPeer | undefined
 
@@ -40,7 +40,7 @@ export class RoutingTable {
     return this.#fingers
   }
 
-  /** Takes over a list as another has given it, with that other before it. In a ring that is shorter than the list it ends before this node. */
+  /** Sets the list from a successor, followed by its own list. In a small ring, it stops before this node. */
   setSuccessors(peers: readonly ChordPeer[]): void {
     const kept: ChordPeer[] = []
     for (const peer of peers) {
@@ -53,11 +53,11 @@ export class RoutingTable {
     for (const peer of kept) this.remember(peer)
   }
 
-  /** The peer does not answer. As successor it goes only when it is the first one (Zave, section 4): the rest of the list is the neighbours' to correct. */
+  /** Drops a silent peer. Only the first successor leaves the list; neighbours correct the rest (Zave, section 4). */
   failed(peer: ChordPeer): void {
     if (this.#successors[0]?.id === peer.id) {
       this.#successors = this.#successors.slice(1)
-      if (this.#givenUp.size < maxGivenUp) this.#givenUp.set(peer.id, peer)
+      if (this.#timedOut.size < maxGivenUp) this.#timedOut.set(peer.id, peer)
     }
     this.forgetFinger(peer)
   }
@@ -68,7 +68,7 @@ export class RoutingTable {
     })
   }
 
-  /** So many at most; the one that was named longest ago goes. */
+  /** Records a neighbour, and evicts the least recently seen one when full. */
   remember(peer: ChordPeer): void {
     this.#remembered.delete(peer.id)
     this.#remembered.set(peer.id, peer)
@@ -77,51 +77,55 @@ export class RoutingTable {
     if (oldest !== undefined) this.#remembered.delete(oldest)
   }
 
-  /** In turn, those that were neighbours once and are not now. */
+  /** Returns the former neighbours in rotation, skipping the current ones. */
   nextRemembered(): ChordPeer | undefined {
-    const near = new Set([this.#self.id, this.predecessor?.id, ...this.#successors.map(({ id }) => id)])
+    const neighbourIds = new Set([
+      this.#self.id,
+      this.predecessor?.id,
+      ...this.#successors.map(({ id }) => id),
+    ])
     for (const peer of this.#remembered.values()) {
-      if (near.has(peer.id)) continue
+      if (neighbourIds.has(peer.id)) continue
       this.remember(peer)
       return peer
     }
     return undefined
   }
 
-  /** Whether there were successors, which do not answer any more. */
+  /** Whether any successor has timed out since one last answered. */
   get hasLost(): boolean {
-    return this.#givenUp.size > 0
+    return this.#timedOut.size > 0
   }
 
-  /** The first successor has answered. */
+  /** Resets the failure history, after the first successor has answered. */
   successorAnswered(): void {
-    this.#givenUp.clear()
-    this.#recalls = 0
+    this.#timedOut.clear()
+    this.#recallCount = 0
   }
 
   /**
-   * The list is used up. Where that was not by crashes but by a network that lost everything for a while, those who were given up are there again: they are tried anew, so
-   * many times. False when it is to be given up for good.
+   * Refills an exhausted successor list with the peers that timed out, since the cause may have been a network
+   * outage. Returns false if there are none, or after too many attempts.
    */
   recall(): boolean {
-    this.#recalls += 1
-    const known = [...this.#givenUp.values(), ...(this.predecessor === undefined ? [] : [this.predecessor])]
-    if (this.#recalls > maxRecalls || known.length === 0) return false
+    this.#recallCount += 1
+    const known = [...this.#timedOut.values(), ...(this.predecessor === undefined ? [] : [this.predecessor])]
+    if (this.#recallCount > maxRecalls || known.length === 0) return false
     this.setSuccessors(known.sort((a, b) => distance(this.#self.id, a.id) - distance(this.#self.id, b.id)))
     return this.#successors.length > 0
   }
 
-  /** Those responsible for `id` as far as this node's own list reaches (the paper's find_successor, with the list of section IV-E.3); empty beyond. */
+  /** The owner of `id` and its successors, if the successor list reaches that far (paper, section IV-E.3). */
   ownersOf(id: ChordId): readonly ChordPeer[] {
     let before = this.#self.id
-    for (const [place, successor] of this.#successors.entries()) {
-      if (belongsTo(before, id, successor.id)) return this.#successors.slice(place)
+    for (const [position, successor] of this.#successors.entries()) {
+      if (belongsTo(before, id, successor.id)) return this.#successors.slice(position)
       before = successor.id
     }
     return []
   }
 
-  /** Nodes known strictly between this one and `id`, the nearest to `id` first. */
+  /** The known nodes strictly between this node and `id`, closest to `id` first. */
   closerTo(id: ChordId, count: number): ChordPeer[] {
     const known = new Map<ChordId, ChordPeer>()
     for (const peer of [...this.#fingers, ...this.#successors])
@@ -129,7 +133,7 @@ export class RoutingTable {
     return [...known.values()].sort((a, b) => distance(a.id, id) - distance(b.id, id)).slice(0, count)
   }
 
-  /** The next finger to look up, from the farthest on; those that are the successor's are not. */
+  /** The next finger to refresh, farthest first. Fingers that point to the successor are set without a lookup. */
   nextFingerStart(): { readonly finger: number; readonly start: ChordId } | undefined {
     const [successor] = this.#successors
     if (successor === undefined) return undefined

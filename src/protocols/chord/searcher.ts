@@ -8,7 +8,7 @@ const candidatesSent = 4
 
 type Found = (result: LookupResult) => void
 
-/** Finds the nodes responsible for identifiers, for this node and for others that ask it. */
+/** Runs Chord lookups for this node, and answers other nodes' lookup requests from the routing table. */
 export class Searcher {
   readonly #messenger: Messenger
   readonly #table: RoutingTable
@@ -20,7 +20,7 @@ export class Searcher {
     this.#maxSuccessors = maxSuccessors
   }
 
-  /** What this node knows, for one that searches. */
+  /** Builds the reply to another node's `findSuccessor` request. */
   here(id: ChordId): {
     readonly type: 'successorFound'
     readonly owners: readonly ChordPeer[]
@@ -38,7 +38,7 @@ export class Searcher {
     this.#continue(search, found, failed)
   }
 
-  /** Without what this node knows itself: for one that is not in, or asks whether others see another ring. */
+  /** Looks up through `contact`, ignoring the routing table. Used to join, and to detect a second ring. */
   lookupFrom(contact: ChordPeer, id: ChordId, found: Found, failed: () => void): void {
     this.#continue(new Lookup(id, [contact]), found, failed)
   }
@@ -52,21 +52,21 @@ export class Searcher {
   }
 
   #continue(search: Lookup, found: Found, failed: () => void): void {
-    const isShort = search.owners.length * 2 < this.#maxSuccessors
-    const peer = isShort ? search.next() : undefined
-    // What is left of a list's end may all have crashed; it is taken only where nobody nearer knows more.
+    const hasFewOwners = search.owners.length * 2 < this.#maxSuccessors
+    const peer = hasFewOwners ? search.next() : undefined
+    // All nodes of a short list may have crashed, so accept it only when no closer node is left to ask.
     const { owners } = search
     if (owners.length > 0 && peer === undefined) return found(search.result(owners))
     if (peer === undefined) return failed()
-    const passOver = (): void => {
+    const skipPeer = (): void => {
       search.failed()
       this.#continue(search, found, failed)
     }
     const answered = (reply: ChordMessage): void => {
-      if (reply.type !== 'successorFound') return passOver()
+      if (reply.type !== 'successorFound') return skipPeer()
       search.answered(reply.closer, reply.owners)
       this.#continue(search, found, failed)
     }
-    this.#messenger.ask(peer, { type: 'findSuccessor', id: search.id }, passOver, answered, 'slow')
+    this.#messenger.ask(peer, { type: 'findSuccessor', id: search.id }, skipPeer, answered, 'slow')
   }
 }

@@ -1,8 +1,7 @@
 /**
- * The vocabulary of the Chord machine: what goes in (events), what comes out (effects), what travels (messages).
- *
- * References: "paper" is Stoica, Morris, Liben-Nowell, Karger, Kaashoek, Dabek and Balakrishnan, *Chord: A Scalable Peer-to-Peer Lookup Protocol for Internet Applications*,
- * IEEE/ACM Transactions on Networking 11(1), 2003; "Zave" is Zave, *Reasoning About Identifier Spaces: How to Make Chord Correct*, IEEE Transactions on Software Engineering 43(12), 2017.
+ * The events, effects and messages of the Chord machine. "The paper" is Stoica et al., *Chord: A Scalable Peer-to-Peer
+ * Lookup Protocol for Internet Applications*, IEEE/ACM Transactions on Networking 11(1), 2003. "Zave" is *Reasoning
+ * About Identifier Spaces: How to Make Chord Correct*, IEEE Transactions on Software Engineering 43(12), 2017.
  */
 
 /** A position on the ring: an integer from 0 to 2^52 - 1. */
@@ -58,10 +57,7 @@ export type ChordMessage = { readonly from: ChordPeer; readonly to: ChordPeer; r
   | { readonly type: 'getCounter'; readonly key: string }
   | { readonly type: 'counter'; readonly counter: number }
   | { readonly type: 'put'; readonly item: ChordItem }
-  /**
-   * `isStored` is false if the node is not the owner, has a later version (`counter`), or could not reach all
-   * replicas.
-   */
+  /** `isStored` is false if the node is not the owner, has a later version (`counter`), or missed a replica. */
   | { readonly type: 'putReply'; readonly isStored: boolean; readonly counter: number }
   | { readonly type: 'get'; readonly key: string }
   | { readonly type: 'getReply'; readonly value: Uint8Array | undefined }
@@ -99,10 +95,7 @@ export type ChordEffect =
   | { readonly type: 'joined' }
   | { readonly type: 'joinFailed' }
   | { readonly type: 'left' }
-  /**
-   * A lookup result: the owner and its successors. `hops` counts the nodes that replied, and `timeouts` those
-   * that did not.
-   */
+  /** A lookup's result: the owner and its successors. `hops` nodes replied, and `timeouts` nodes did not. */
   | {
       readonly type: 'lookedUp'
       readonly request: number
@@ -113,9 +106,7 @@ export type ChordEffect =
   | { readonly type: 'lookupFailed'; readonly request: number }
   /** The result of a put. If `isDone` is false, it was not acknowledged, but may still have been stored. */
   | { readonly type: 'putDone'; readonly request: number; readonly isDone: boolean }
-  /**
-   * The result of a get. `value` is undefined if no replica has the key. `isDone` is false if none replied.
-   */
+  /** The result of a get. `value` is undefined if no replica has the key. `isDone` is false if none replied. */
   | {
       readonly type: 'getDone'
       readonly request: number

@@ -25,10 +25,7 @@ export class Departures {
     for (const departure of departures) this.add(departure)
   }
 
-  /**
-   * The number of departed nodes in this list. A vector clock that is pruned with the list gets this number
-   * as its `epoch`.
-   */
+  /** The number of departed nodes in this list. A vector clock pruned with the list gets it as its `epoch`. */
   get epoch(): number {
     return this.#list.length
   }

@@ -1,7 +1,6 @@
-/**
- * The versions of one key under a dotted version vector (Preguiça, Baquero, Almeida, Fonte and Gonçalves, *Dotted Version Vectors*, 2010). A version is named by its dot, apart
- * from the vector of what has been seen. So two versions of one writer can stand side by side, which a plain vector clock cannot say.
- */
+// Dotted version vectors (Preguiça, Baquero, Almeida, Fonte and Gonçalves, 2010) track the versions of one key. A dot
+// names each version, separately from the vector of seen writes. So two concurrent versions can have the same writer,
+// which a plain vector clock cannot express.
 
 /** Names one write. A writer's stamps only grow. */
 export interface Dot {
@@ -10,13 +9,16 @@ export interface Dot {
 }
 
 export interface Versions<Version extends Dot> {
-  /** The last write of each writer that is taken into account. */
+  /** For each writer, the stamp of its last write that these versions reflect. */
   readonly seen: ReadonlyMap<Version['writer'], Version['stamp']>
-  /** Newest first. More than one: they were written without knowledge of each other. */
+  /** The live versions, newest first. If there are several, they were written concurrently. */
   readonly versions: readonly Version[]
 }
 
-/** What two copies know together. A version goes only if the other side has seen it and holds it no more. Any order and any repetition of joins comes to the same. */
+/**
+ * Merges two replicas' versions. A version is dropped only if the other side has seen it and has replaced it. The
+ * join is commutative, associative and idempotent.
+ */
 export function joinVersions<Version extends Dot>(
   a: Versions<Version>,
   b: Versions<Version>,
@@ -35,7 +37,7 @@ export function hasSeen({ seen }: Pick<Versions<Dot>, 'seen'>, { writer, stamp }
 }
 
 export function holds({ versions }: Pick<Versions<Dot>, 'versions'>, { writer, stamp }: Dot): boolean {
-  return versions.some((each) => each.stamp === stamp && each.writer === writer)
+  return versions.some((version) => version.stamp === stamp && version.writer === writer)
 }
 
 export function newestFirst(a: Dot, b: Dot): number {

@@ -20,9 +20,7 @@ export interface HybridClockOptions {
 
 /** The clock skew that a hybrid clock has observed, in milliseconds. */
 export interface HybridClockSkew {
-  /**
-   * How far the last timestamp is ahead of the wall clock, after a backward step or a fast peer's message.
-   */
+  /** How far the last timestamp is ahead of the wall clock, after a backward step or a fast peer's message. */
   readonly aheadMs: number
   /** The furthest that an accepted remote timestamp was ahead of the wall clock. */
   readonly remoteAheadMsMax: number
@@ -99,7 +97,7 @@ export class HybridClock {
     }
   }
 
-  /** The wall clock where it leads, else one more than the latest known. A counter that is full carries into the milliseconds. */
+  /** Takes the wall time if it is ahead, or else `latest` + 1. A full counter carries into the milliseconds. */
   #advance(latest: HybridTimestamp, wallMs: number): HybridTimestamp {
     const wall = BigInt(checkWallMs(wallMs)) << counterBits
     const next = wall > latest ? wall : latest + 1n

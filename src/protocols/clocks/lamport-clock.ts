@@ -20,10 +20,7 @@ export class LamportClock {
   readonly node: string
   #time: number
 
-  /**
-   * Creates a node's clock, resuming after `time` (default 0). Throws `invalid-argument` if either is
-   * invalid.
-   */
+  /** Creates a node's clock, resuming after `time` (default 0). Throws `invalid-argument` if either is invalid. */
   constructor(node: string, time = 0) {
     this.node = checkNodeName('node', node)
     this.#time = wholeNumber('time', time, 0, lamportTimeMax)

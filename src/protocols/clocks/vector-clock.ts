@@ -22,9 +22,9 @@ export class VectorClock {
   /** The clock before any event. */
   static readonly zero = new VectorClock(none, none, 0)
 
-  /** Entries of nodes that are not known to have departed: all > 0; absent means 0. */
+  /** The counts of nodes that have not departed. All are positive; an absent node counts as 0. */
   readonly #counts: Counts
-  /** Entries of departed nodes of which this clock has not seen the end; absent means all events of the node. */
+  /** The counts of departed nodes whose last event this clock has not seen. An absent node is fully seen. */
   readonly #behind: Counts
   readonly #epoch: number
 
@@ -45,9 +45,7 @@ export class VectorClock {
     return new VectorClock(kept, none, 0)
   }
 
-  /**
-   * The number of departures pruned from this clock. Only clocks of the same epoch can be merged or compared.
-   */
+  /** The number of departures pruned from this clock. Only clocks of the same epoch can be merged or compared. */
   get epoch(): number {
     return this.#epoch
   }
@@ -75,14 +73,12 @@ export class VectorClock {
     return new VectorClock(new Map(this.#counts).set(node, this.get(node) + 1), this.#behind, this.#epoch)
   }
 
-  /**
-   * Returns the entry-wise maximum of two clocks. On receiving a message, use `own.merge(theirs).tick(self)`.
-   */
+  /** Returns the entry-wise maximum of two clocks. On receiving a message, use `own.merge(theirs).tick(self)`. */
   merge(other: VectorClock): VectorClock {
     this.#checkEpoch(other)
     const counts = new Map(this.#counts)
     for (const [node, count] of other.#counts) counts.set(node, Math.max(count, this.get(node)))
-    // Behind only if both are: the one that has no entry knows all of the departed node.
+    // Keep an entry only if both clocks have one. A clock without it has seen all events of the departed node.
     const behind = new Map<string, number>()
     for (const [node, count] of this.#behind) {
       const others = other.#behind.get(node)
@@ -91,9 +87,7 @@ export class VectorClock {
     return new VectorClock(counts, behind, this.#epoch)
   }
 
-  /**
-   * Returns how this clock is causally ordered relative to `other`. Throws `conflict` if their epochs differ.
-   */
+  /** Returns how this clock is causally ordered relative to `other`. Throws `conflict` if their epochs differ. */
   compare(other: VectorClock): Causality {
     this.#checkEpoch(other)
     const isLess = exceeds(other.#counts, this.#counts, 0) || exceeds(other.#behind, this.#behind, Infinity)

@@ -2,16 +2,16 @@ import type { BranchState } from './branch-rules.ts'
 
 export type Decision = 'commit' | 'abort'
 
-/** The coordinator of a commit (Gray and Lamport, "Consensus on Transaction Commit", 2006, section 3). */
+/** The coordinator's state in an atomic commit (Gray and Lamport, "Consensus on Transaction Commit", section 3). */
 export interface Ballot {
-  /** The parties that have not said yes. */
+  /** The parties that have not voted yes. */
   readonly missing: readonly string[]
   readonly decision?: Decision
 }
 
 export type BallotEvent = { readonly prepared: string } | { readonly propose: Decision }
 
-/** A decision is final, and commit needs every vote. */
+/** Applies a vote or a proposal. A decision is final, and a commit needs every party's vote. */
 export function ballotStep(ballot: Ballot, event: BallotEvent): Ballot {
   if (ballot.decision !== undefined) return ballot
   if ('prepared' in event) return { missing: ballot.missing.filter((party) => party !== event.prepared) }
@@ -21,8 +21,9 @@ export function ballotStep(ballot: Ballot, event: BallotEvent): Ballot {
 }
 
 /**
- * What the parties of a three-phase commit decide without their coordinator (Skeen, "Nonblocking Commit Protocols", 1981). `states` are those of the parties that
- * answer. The others are taken for dead, which is wrong in a partition.
+ * The termination rule of three-phase commit, for parties that have lost their coordinator (Skeen, "Nonblocking
+ * Commit Protocols", 1981). `states` come from the parties that answer. The rest are presumed dead, which is wrong in
+ * a partition.
  */
 export function termination(states: readonly BranchState[]): Decision {
   if (states.includes('committed')) return 'commit'

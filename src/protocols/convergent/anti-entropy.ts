@@ -5,11 +5,11 @@ import { fanOut } from './hash-tree.ts'
 import type { Body } from './messages.ts'
 import type { Stamps } from './stamps.ts'
 
-/** What the other copy was when a pull began. All that it had then is here when the pull ends. */
+/** The peer's state when a pull began. When the pull ends, this replica has everything that the peer had then. */
 interface Source {
   readonly known: Stamps
   readonly isSealed: boolean
-  /** The tops that differed, as bits. */
+  /** A bit for each top-level hash that differed. */
   readonly tops: bigint
 }
 
@@ -21,17 +21,18 @@ interface Pull {
 }
 
 /**
- * Pulls all that another copy has and this one lacks (Dynamo, section 4.7). The two compare their hash trees, so only the keys of leaves that differ travel. The side that
- * answers keeps no state.
+ * Repairs a replica by pulling the writes that it lacks from a peer (Dynamo, section 4.7). The two compare hash
+ * trees, first the top level and then the leaves, so only the keys of differing leaves travel. The peer keeps no
+ * state.
  */
 export class AntiEntropy {
   readonly #core: Core
   readonly #learn: (known: Stamps) => void
   readonly #pulls = new Map<NodeId, Pull>()
-  /** Those pulled from in this view, and whether they were sealed by then. */
+  /** The peers pulled from in this view, and whether each was sealed (had stopped taking writes) at the time. */
   readonly #pulled = new Map<NodeId, boolean>()
 
-  /** `learn`: every write up to these stamps is here now. */
+  /** `learn` is called after a pull, when this replica has every write up to the given stamps. */
   constructor(core: Core, learn: (known: Stamps) => void) {
     this.#core = core
     this.#learn = learn
@@ -45,7 +46,7 @@ export class AntiEntropy {
     return this.#pulled.get(from) === true
   }
 
-  /** Does nothing while a pull from there is under way. */
+  /** Starts a pull, unless one from that peer is in flight, or the peer is silent. */
   pull(from: NodeId): void {
     if (this.#pulls.has(from) || !this.#core.isHeard(from)) return
     const pull: Pull = { id: 0, askedMs: 0, source: undefined, key: '' }

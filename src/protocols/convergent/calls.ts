@@ -13,16 +13,20 @@ import { copiesOf } from './view.ts'
 const maxCalls = 50_000
 const maxUnwrittenBytes = 64 * 1024 * 1024
 
-/** A session may carry a copy's stamps this far ahead of its wall clock, and no further: a forged one must not move them for good. */
+/** How far a session may push a replica's stamps past its wall clock. It bounds the harm of a forged session. */
 const maxAheadMs = 60_000
 
-/** The requests under way at a copy: who is admitted, what each waits for, and its answer. */
+/**
+ * The client requests in flight at one replica of a leaderless group. A call is admitted, gathers from other
+ * replicas, waits until this replica has what its session has seen, runs, and is answered once its writes have
+ * spread.
+ */
 export class Calls {
   readonly #core: Core
   readonly #style: Style
   readonly #calls = new Set<Call>()
-  /** Those that wait for this copy to catch up. */
-  readonly #behind = new Set<Call>()
+  /** The calls that wait for this replica to catch up. */
+  readonly #catchingUp = new Set<Call>()
 
   constructor(core: Core, style: Style) {
     this.#core = core
@@ -37,7 +41,7 @@ export class Calls {
     const deadlineMs = nowMs + 2 * silenceMs
     const call: Call = { id, request, startedMs: nowMs, deadlineMs, told: noStamps, outcome: undefined }
     this.#calls.add(call)
-    this.#style.gather(call, this.#lack(call) !== undefined)
+    this.#style.gather(call, this.#missingData(call) !== undefined)
     this.advance(call)
   }
 
@@ -45,23 +49,24 @@ export class Calls {
     if (!this.#calls.has(call)) return
     if (call.outcome === undefined) {
       if (!this.#style.hasGathered(call)) return
-      if (this.#lack(call) !== undefined) return void this.#behind.add(call)
-      this.#behind.delete(call)
+      if (this.#missingData(call) !== undefined) return void this.#catchingUp.add(call)
+      this.#catchingUp.delete(call)
       const error = this.#run(call)
       if (error !== undefined) return this.#end(call, error)
     }
     if (call.request.op === 'read' || this.#style.hasSpread(call)) this.#end(call, undefined)
   }
 
-  /** This copy may have caught up. */
+  /** Rechecks the waiting calls, after this replica may have caught up. */
   wake(): void {
-    for (const call of this.#behind) this.advance(call)
+    for (const call of this.#catchingUp) this.advance(call)
   }
 
   tick(): void {
     for (const call of this.#calls) {
       this.advance(call)
-      if (this.#calls.has(call) && this.#core.nowMs >= call.deadlineMs) this.#end(call, this.#late(call))
+      if (this.#calls.has(call) && this.#core.nowMs >= call.deadlineMs)
+        this.#end(call, this.#timeoutError(call))
     }
   }
 
@@ -90,14 +95,14 @@ export class Calls {
     )
   }
 
-  /** What the call must see and this copy may not have yet, in words. */
-  #lack(call: Call): string | undefined {
+  /** Describes the data that the call must see but this replica may lack, or returns `undefined`. */
+  #missingData(call: Call): string | undefined {
     const { request, startedMs } = call
     const { view, state } = this.#core
-    // A write of one key need only be later than what its session has seen.
+    // A write of one key only needs a later stamp than its session has seen, not the data.
     const mustSee = request.op !== 'write' || latest(request.floor) > this.#maxStamp(request)
     for (const writer of mustSee ? request.floor.keys() : []) {
-      if (this.#isWriter(writer) && !this.#has(call, writer) && !this.#isFresh(writer, startedMs))
+      if (this.#isWriter(writer) && !this.#hasWritesOf(call, writer) && !this.#isFresh(writer, startedMs))
         return `writes of node ${writer} that the session has seen`
     }
     if (request.op === 'write') {
@@ -117,13 +122,14 @@ export class Calls {
     return silent === undefined ? undefined : `an update from node ${silent} within maxStalenessMs`
   }
 
-  /** Every holder has all that is left of the writes of one that has gone. A member may be a holder already, in a view that has not come yet. */
+  // Whether a node may still write. A member may already be a holder in a view that has not arrived here. Every
+  // holder has all surviving writes of any other node.
   #isWriter(id: NodeId): boolean {
     const { holders, members } = this.#core.view
     return holders.includes(id) || members.includes(id)
   }
 
-  #has({ request, told }: Call, writer: NodeId): boolean {
+  #hasWritesOf({ request, told }: Call, writer: NodeId): boolean {
     const known = Math.max(stampOf(this.#core.state.known, writer), stampOf(told, writer))
     return known >= stampOf(request.floor, writer)
   }
@@ -139,7 +145,7 @@ export class Calls {
   #run(call: Call): AlthingError | undefined {
     const core = this.#core
     const { request } = call
-    // It may have waited.
+    // Check again, since the call may have waited.
     const error =
       this.#refusal(request) ?? (request.op === 'write' ? siblingsRefusal(core.state, request) : undefined)
     if (error !== undefined) return error
@@ -162,7 +168,7 @@ export class Calls {
     const { request, startedMs } = call
     const { known, causesOfDeletes } = this.#core.state
     const forget = [...request.floor.keys()].filter(
-      (id) => !this.#isWriter(id) || (!this.#has(call, id) && this.#isFresh(id, startedMs)),
+      (id) => !this.#isWriter(id) || (!this.#hasWritesOf(call, id) && this.#isFresh(id, startedMs)),
     )
     let floor: Stamps = isOneKey(request) && forget.length === 0 ? noStamps : known
     for (const [, entry] of seen) floor = merged(floor, entry.seen)
@@ -172,20 +178,20 @@ export class Calls {
     return { ...page, stamp, after, floor: new Map([...floor].filter(([id]) => this.#isWriter(id))), forget }
   }
 
-  #late(call: Call): AlthingError {
+  #timeoutError(call: Call): AlthingError {
     if (call.outcome !== undefined) {
       const problem = `fewer than ${call.request.w} replicas have confirmed the write in time; it may still reach them`
       return new AlthingError('unavailable', problem, { outcome: 'unknown' })
     }
-    const lack = this.#style.hasGathered(call) ? this.#lack(call) : undefined
-    if (lack === undefined)
+    const missing = this.#style.hasGathered(call) ? this.#missingData(call) : undefined
+    if (missing === undefined)
       return refusal('unavailable', 'too few replicas of the shard have answered in time')
-    return refusal('unavailable', `this replica of the shard is behind: it lacks ${lack}`)
+    return refusal('unavailable', `this replica of the shard is behind: it lacks ${missing}`)
   }
 
   #end(call: Call, error: AlthingError | undefined): void {
     this.#calls.delete(call)
-    this.#behind.delete(call)
+    this.#catchingUp.delete(call)
     this.#core.journal.answer(call.id, error === undefined ? call.outcome : { error })
     this.#style.ended(call, error === undefined ? call.outcome : undefined)
   }

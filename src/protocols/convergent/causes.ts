@@ -1,20 +1,21 @@
+// Causal consistency across the shards of a leaderless store (Lloyd et al., COPS, 2011).
 import type { NodeId } from '../raft/types.ts'
 
-/** A client had seen the writes of `writer` in `shard` up to `stamp`. */
+/** A dependency: the client had seen the writes of `writer` in `shard` up to `stamp`. */
 export type Cause = readonly [shard: number, writer: NodeId, stamp: number]
 
-/** What a client had seen when it wrote. Whoever reads the write must not see less afterwards, in any shard (Lloyd and others, *COPS*, 2011). */
+/** The dependencies of a write. A client that reads the write must afterwards see them too, in every shard. */
 export type Causes = readonly Cause[]
 
-/** In a store of more shards, writes carry no causes: they would outweigh most values. */
+/** In a store with more shards than this, writes carry no causes, which would outweigh most values. */
 export const maxCausalShards = 16
 
-/** Twice the most copies of a shard, as during a move. Only a forged session names more writers. */
+/** Twice the most replicas of a shard, as during a move. Only a forged session names more writers. */
 export const maxWriters = 18
 
 export const maxCauses = maxCausalShards * maxWriters
 
-/** The latest stamp of each writer in each shard. */
+/** Keeps the latest stamp of each writer in each shard. Beyond the limit, the oldest stamps are dropped. */
 export function mergedCauses(lists: readonly Causes[]): Causes {
   const latest = new Map<string, Cause>()
   for (const causes of lists) {

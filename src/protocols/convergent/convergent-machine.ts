@@ -19,24 +19,26 @@ import { Tombstones } from './tombstones.ts'
 import { byId, type View } from './view.ts'
 
 export interface ConvergentParts {
-  /** As the newest snapshot has it. The machine replays the journal over it, and owns it from then on. */
+  /** The state from the newest snapshot. The machine replays the journal over it, and then owns it. */
   readonly state: CopyState
   readonly style: MakeStyle
 }
 
-/** Heartbeats whose times are remembered, for the echo. */
+/** How many heartbeats' send times are remembered, to match the echoes of peers. */
 const beatsKept = 256
 
 /**
- * One copy of a group in which every copy takes writes, as a pure machine. Its style says how calls use the other copies; the rest is shared.
+ * One replica of a leaderless group, in which every replica takes writes, as a pure state machine. The style decides
+ * how calls use the other replicas. Holders are the replicas that serve now; members are those that should.
  *
  *     event ──> step ──┬─ Calls         requests, sessions, partition policy ── Style: quorum or multi-primary
  *                      ├─ AntiEntropy   hash trees
  *                      ├─ Moves         from the holders to the members
- *                      ├─ Tombstones    their end
+ *                      ├─ Tombstones    purges deleted keys
  *                      └─ Journal       what is durable ──> effects
  *
- * No copy leads. The first member that answers is called the leader only because somebody must tell group 1 that a move has ended; two at once do no harm.
+ * The first live member is called the leader only because one node must report a finished move to group 1, which
+ * stores the views. Two such leaders at once do no harm.
  */
 export class ConvergentMachine implements GroupMachine {
   readonly #core: Core
@@ -46,11 +48,11 @@ export class ConvergentMachine implements GroupMachine {
   readonly #moves: Moves
   readonly #tombstones: Tombstones
   readonly #meter = new StalenessMeter()
-  /** It began with the group, and not in place of a copy that was given up. */
+  /** True if this replica was created with the group, and does not replace a lost replica. */
   readonly #isFounder: boolean
-  readonly #beatsMs = new Map<number, number>()
+  readonly #beatSentMs = new Map<number, number>()
   #token: number
-  #beatMs: number
+  #nextBeatMs: number
   #leader: NodeId = 0
   #isEligible = true
 
@@ -81,11 +83,11 @@ export class ConvergentMachine implements GroupMachine {
     this.#calls = new Calls(core, this.#style)
     this.#isFounder = restored.initialConfiguration.voters.length > 0 && restored.votingFloor === undefined
     this.#token = core.life
-    this.#beatMs = nowMs
+    this.#nextBeatMs = nowMs
   }
 
   get nextDeadlineMs(): number {
-    return this.#beatMs
+    return this.#nextBeatMs
   }
 
   get configuration(): Configuration {
@@ -100,7 +102,7 @@ export class ConvergentMachine implements GroupMachine {
     return this.#style.hints
   }
 
-  /** It takes calls, as far as the partition policy lets it. */
+  /** Whether this replica takes calls, subject to the partition policy. */
   get isServing(): boolean {
     return this.#core.isHolder && !this.#core.isSealed
   }
@@ -138,7 +140,7 @@ export class ConvergentMachine implements GroupMachine {
       configurationIndex: 0,
       isEligible: this.#isEligible,
       progress: new Map(),
-      nextDeadlineMs: this.#beatMs,
+      nextDeadlineMs: this.#nextBeatMs,
       committedInTerm: persistedIndex > 0,
     }
   }
@@ -160,7 +162,7 @@ export class ConvergentMachine implements GroupMachine {
     const { journal, peers, nowMs } = this.#core
     switch (event.type) {
       case 'tick':
-        return nowMs >= this.#beatMs ? this.#tick() : undefined
+        return nowMs >= this.#nextBeatMs ? this.#tick() : undefined
       case 'request':
         return this.#calls.add(event.id, event.request as Request)
       case 'receive':
@@ -198,7 +200,7 @@ export class ConvergentMachine implements GroupMachine {
   #adopt(view: View): void {
     const core = this.#core
     if (view.revision <= core.view.revision) return
-    // An empty copy that is called a holder hears of the time of an earlier copy on this node.
+    // A view that names a new, empty replica as a holder refers to an earlier replica on this node.
     if (core.view.revision === 0 && !this.#isFounder && view.holders.includes(core.self)) return
     core.state.setView(view)
     core.meetPeers()
@@ -212,19 +214,19 @@ export class ConvergentMachine implements GroupMachine {
 
   #tick(): void {
     const core = this.#core
-    // On the same grid in all groups of the node, so that their heartbeats share a write to the socket.
-    this.#beatMs = (Math.floor(core.nowMs / core.heartbeatMs) + 1) * core.heartbeatMs
-    if (this.#beatMs <= core.nowMs) this.#beatMs += core.heartbeatMs
+    // All groups of a node beat at the same moments, so that their heartbeats share one socket write.
+    this.#nextBeatMs = (Math.floor(core.nowMs / core.heartbeatMs) + 1) * core.heartbeatMs
+    if (this.#nextBeatMs <= core.nowMs) this.#nextBeatMs += core.heartbeatMs
     this.#antiEntropy.tick()
     this.#moves.tick()
     this.#tombstones.tick()
     this.#style.tick()
     this.#calls.tick()
-    this.#beatsMs.set(++this.#token, core.nowMs)
-    this.#beatsMs.delete(this.#token - beatsKept)
+    this.#beatSentMs.set(++this.#token, core.nowMs)
+    this.#beatSentMs.delete(this.#token - beatsKept)
     for (const peer of core.peers.values()) {
       this.#style.beat(peer)
-      this.#beat(peer.id, peer.beat?.token ?? 0)
+      this.#sendBeat(peer.id, peer.beat?.token ?? 0)
     }
     const mayLead = (id: NodeId): boolean =>
       id === core.self ? this.#isEligible : core.peers.get(id)?.beat?.mayLead !== false
@@ -234,7 +236,7 @@ export class ConvergentMachine implements GroupMachine {
     core.journal.emit({ type: 'stateChanged', role: this.#role, term: journalTerm, leader })
   }
 
-  #beat(to: NodeId, echo: number): void {
+  #sendBeat(to: NodeId, echo: number): void {
     const { top } = this.#core.state
     this.#core.send(to, {
       type: 'beat',
@@ -248,25 +250,25 @@ export class ConvergentMachine implements GroupMachine {
 
   #receive(from: NodeId, data: Uint8Array): void {
     const core = this.#core
-    const letter = readable(data)
+    const letter = tryDecode(data)
     if (letter === undefined) return
     const { view, known, body } = letter
     this.#adopt(view)
     const peer = core.peers.get(from)
     if (view.revision !== core.view.revision || peer === undefined) {
-      // A copy that has left gets no heartbeats, and may be cut off from group 1.
+      // Send the new view to a removed replica. It gets no heartbeats, and may be cut off from group 1.
       if (view.revision < core.view.revision && peer === undefined && body.type === 'beat')
-        this.#beat(from, 0)
+        this.#sendBeat(from, 0)
       return
     }
     peer.heardMs = core.nowMs
     peer.known = merged(peer.known ?? noStamps, known)
-    this.#take(peer, body, known)
+    this.#dispatch(peer, body, known)
     core.keepUp()
     this.#calls.wake()
   }
 
-  #take(peer: Peer, body: Body, known: Stamps): void {
+  #dispatch(peer: Peer, body: Body, known: Stamps): void {
     switch (body.type) {
       case 'beat':
         return this.#takeBeat(peer, body, known)
@@ -285,10 +287,10 @@ export class ConvergentMachine implements GroupMachine {
     }
   }
 
-  /** The peer sent this after it had the heartbeat that it echoes. So freshness is measured on this copy's clock alone. */
+  /** The peer sent this after the heartbeat that it echoes, so freshness is measured on the local clock alone. */
   #takeBeat(peer: Peer, beat: Body<'beat'>, known: Stamps): void {
     peer.beat = { ...beat, known }
-    const echoedMs = this.#beatsMs.get(beat.echo)
+    const echoedMs = this.#beatSentMs.get(beat.echo)
     if (echoedMs !== undefined && stampOf(this.#core.state.known, peer.id) >= stampOf(beat.top, peer.id))
       peer.freshMs = Math.max(peer.freshMs, echoedMs)
   }
@@ -302,8 +304,8 @@ export class ConvergentMachine implements GroupMachine {
   }
 }
 
-/** A message that cannot be read is as good as lost. */
-function readable(data: Uint8Array): Letter | undefined {
+/** Decodes a message. A malformed one is treated as lost. */
+function tryDecode(data: Uint8Array): Letter | undefined {
   try {
     return decodeLetter(data)
   } catch (error) {

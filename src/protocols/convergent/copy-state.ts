@@ -10,18 +10,18 @@ import { noView, type View } from './view.ts'
 
 export interface Slot {
   readonly entry: Entry
-  /** Of the hash tree. */
+  /** The key's leaf in the hash tree. */
   readonly leaf: number
   readonly hash: bigint
 }
 
-/** A record of the journal, or a chunk of a snapshot. */
+/** One journal record, or one chunk of a snapshot. */
 interface Change {
   readonly number: number
   readonly view: View
   readonly known: Stamps
   readonly top: Stamps
-  /** Empty where they are as before. */
+  /** The causes of purged deletes. Empty if they have not changed. */
   readonly ofDeletes: Causes
   readonly items: readonly Item[]
   readonly removed: readonly ByteString[]
@@ -29,37 +29,38 @@ interface Change {
 
 export interface Batch {
   readonly items: readonly Item[]
-  /** Where the next batch begins; `null`: this was the last. */
+  /** The key at which the next batch begins, or `null` after the last batch. */
   readonly next: ByteString | null
 }
 
-/** A batch ends after so many bytes ... */
+/** A batch ends at this many bytes. */
 export const batchBytes = 512 * 1024
-/** ... or after so many keys were looked at, so that no step holds the loop up. */
+/** A batch also ends after scanning this many keys, so that no step blocks the event loop. */
 const batchKeys = 20_000
-/** Counted for each item besides its key and values. */
+/** The bytes counted for each item on top of its key and values. */
 export const itemOverheadBytes = 128
 
 const format = 1
 
 /**
- * All that a copy keeps over a restart. The machine changes it in memory, and puts each step's changes into the journal as one record. A snapshot may therefore be ahead of the
- * journal on the disk: records are numbered, and those that it holds already are passed over.
+ * The durable state of one replica of a leaderless group. The machine changes it in memory, and journals each step's
+ * changes as one record. A snapshot can therefore be ahead of the journal on disk, so records are numbered, and
+ * replay skips those that the snapshot already has.
  */
 export class CopyState {
   readonly tree = new HashTree()
-  /** Times that two versions met here which were written without knowledge of each other. Since the start. */
+  /** How many concurrent writes of one key have met here since this replica started. */
   conflicts = 0
   readonly #slots = new BTree<ByteString, Slot>()
-  /** Those whose newest version is a tombstone. */
+  /** The keys whose newest version is a tombstone. */
   readonly #deleted = new BTree<ByteString, Entry>()
   #view = noView
   #known = noStamps
   #top = noStamps
-  #ofDeletes: Causes = []
-  #recordedOfDeletes: Causes = []
+  #deleteCauses: Causes = []
+  #recordedDeleteCauses: Causes = []
   #bytes = 0
-  #number = 0
+  #recordNumber = 0
   readonly #changedKeys = new Set<ByteString>()
   #isChanged = false
 
@@ -72,14 +73,14 @@ export class CopyState {
     return this.#known
   }
 
-  /** The latest write of each writer that was heard of. Where it is over `known`, there is a gap. */
+  /** The latest known write of each writer. Where it exceeds `known`, this replica lacks some writes. */
   get top(): Stamps {
     return this.#top
   }
 
-  /** The causes of all deletes whose tombstones have ended. A key that is not there may be missing because of one of them. */
+  /** The causes of all deletes whose tombstones were purged. Any absent key may be due to one of them. */
   get causesOfDeletes(): Causes {
-    return this.#ofDeletes
+    return this.#deleteCauses
   }
 
   get keys(): number {
@@ -106,12 +107,12 @@ export class CopyState {
     return this.#slots.get(key)?.entry
   }
 
-  /** Of the keys that are not deleted. */
+  /** Counts the live keys in a range. */
   count(key: ByteString, end: ByteString | null): number {
     return this.#slots.count(key, end) - this.#deleted.count(key, end)
   }
 
-  /** The wanted entries from `key` on, as many as make one message. */
+  /** Returns the wanted entries from `key` on, as many as fit in one message. */
   batch(key: ByteString, end: ByteString | null, isWanted: (slot: Slot) => boolean): Batch {
     const items: Item[] = []
     let next: ByteString | null = null
@@ -147,17 +148,17 @@ export class CopyState {
 
   addCausesOfDeletes(lists: readonly Causes[]): void {
     if (lists.every((causes) => causes.length === 0)) return
-    this.#ofDeletes = mergedCauses([this.#ofDeletes, ...lists])
+    this.#deleteCauses = mergedCauses([this.#deleteCauses, ...lists])
     this.#isChanged = true
   }
 
-  /** Takes in what another copy has of a key. */
+  /** Merges another replica's entry for a key. */
   merge([key, other]: Item): void {
-    const own = this.get(key)
-    const { entry, isConflict } = mergeEntries(own, other, this.#known)
+    const local = this.get(key)
+    const { entry, isConflict } = mergeEntries(local, other, this.#known)
     for (const { writer, stamp } of other.versions) this.hearOf(writer, stamp)
     if (isConflict) this.conflicts += 1
-    if (entry !== own) this.set(key, entry)
+    if (entry !== local) this.set(key, entry)
   }
 
   set(key: ByteString, entry: Entry | undefined): void {
@@ -166,7 +167,7 @@ export class CopyState {
     this.#isChanged = true
   }
 
-  /** What has changed since the last one; `undefined`: nothing. */
+  /** Returns a journal record of the changes since the last call, or `undefined` if there are none. */
   takeRecord(): Uint8Array | undefined {
     if (!this.#isChanged) return undefined
     const items: Item[] = []
@@ -178,44 +179,44 @@ export class CopyState {
     }
     this.#changedKeys.clear()
     this.#isChanged = false
-    this.#number += 1
-    const ofDeletes = this.#ofDeletes === this.#recordedOfDeletes ? [] : this.#ofDeletes
-    this.#recordedOfDeletes = this.#ofDeletes
+    this.#recordNumber += 1
+    const ofDeletes = this.#deleteCauses === this.#recordedDeleteCauses ? [] : this.#deleteCauses
+    this.#recordedDeleteCauses = this.#deleteCauses
     return encodeChange({ ...this.#head(), ofDeletes, items, removed })
   }
 
-  /** Throws `corrupt`. */
+  /** Applies a journal record, unless the snapshot already includes it. Throws `corrupt`. */
   replay(record: Uint8Array): void {
     const change = decodeChange(record)
-    if (change.number > this.#number) this.#apply(change)
+    if (change.number > this.#recordNumber) this.#apply(change)
   }
 
-  /** The state as it is now, frozen. */
+  /** Returns the current state in chunks. Later changes do not affect them. */
   snapshot(): Iterable<Uint8Array> {
     return chunksOf(this.#head(), this.#slots.clone())
   }
 
-  /** Takes in one chunk of a snapshot, at the start. Throws `corrupt`. */
+  /** Loads one chunk of a snapshot at startup. Throws `corrupt`. */
   restore(chunk: Uint8Array): void {
     this.#apply(decodeChange(chunk))
   }
 
   #head(): Omit<Change, 'items' | 'removed'> {
     return {
-      number: this.#number,
+      number: this.#recordNumber,
       view: this.#view,
       known: this.#known,
       top: this.#top,
-      ofDeletes: this.#ofDeletes,
+      ofDeletes: this.#deleteCauses,
     }
   }
 
   #apply({ number, view, known, top, ofDeletes, items, removed }: Change): void {
-    this.#number = number
+    this.#recordNumber = number
     this.#view = view
     this.#known = known
     this.#top = top
-    if (ofDeletes.length > 0) this.#ofDeletes = ofDeletes
+    if (ofDeletes.length > 0) this.#deleteCauses = ofDeletes
     for (const [key, entry] of items) this.#put(key, entry)
     for (const key of removed) this.#put(key, undefined)
   }
@@ -231,7 +232,7 @@ export class CopyState {
       this.#slots.delete(key)
       return
     }
-    // No two writes of a key have one name, so the names stand for the values.
+    // A writer and a stamp identify a write, so the values need not be hashed.
     const hash = hash64(`${entry.versions.map(({ writer, stamp }) => `${writer}:${stamp}`).join()} ${key}`)
     const leaf = before?.leaf ?? leafOf(key)
     this.#slots.set(key, { entry, leaf, hash })

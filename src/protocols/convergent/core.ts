@@ -7,15 +7,15 @@ import { type Body, encodeLetter } from './messages.ts'
 import { latest, noStamps, raised, type Stamps } from './stamps.ts'
 import { copiesOf, type View } from './view.ts'
 
-/** Another copy, as this one knows it. Made anew with each view, for the node may have a new copy by then. */
+/** What this replica knows of another. It is recreated for each view, since the node may have a new replica by then. */
 export class Peer {
   readonly id: NodeId
   heardMs: number
-  /** What it has on its disk; `undefined` until it has spoken in this view. */
+  /** The writes on the peer's disk, or `undefined` until it has sent a message in this view. */
   known: Stamps | undefined
-  /** From its last heartbeat. */
+  /** The peer's last heartbeat. */
   beat: (Body<'beat'> & { readonly known: Stamps }) | undefined
-  /** This copy has every write that the peer had taken by this time. */
+  /** This replica has every write that the peer had accepted by this time. */
   freshMs = Number.NEGATIVE_INFINITY
 
   constructor(id: NodeId, heardMs: number) {
@@ -24,19 +24,19 @@ export class Peer {
   }
 }
 
-/** What the parts of a convergent machine share: the state, the other copies, the time and the way out. */
+/** The context that the parts of a `ConvergentMachine` share: the state, the peers, the time and the outbox. */
 export class Core {
   readonly self: NodeId
   readonly state: CopyState
   readonly journal: Journal
   readonly heartbeatMs: number
-  /** A peer that has been silent for so long counts as away. */
+  /** A peer that has been silent for this long counts as away. */
   readonly silenceMs: number
   nowMs: number
   peers: ReadonlyMap<NodeId, Peer> = new Map()
-  /** This copy is leaving, and takes no more calls. */
+  /** True once this replica is leaving the group, and takes no more calls. */
   isSealed = false
-  /** Tells this start of the copy from earlier ones, whose answers may still come. */
+  /** A random base for this run's request IDs, so that late replies to an earlier run match none. */
   readonly life: number
   readonly #startedMs: number
   #lastId: number
@@ -61,13 +61,13 @@ export class Core {
     return this.view.holders.includes(this.self)
   }
 
-  /** In touch with a majority of the holders. */
+  /** Whether this replica has recently heard from a majority of the holders. */
   get hasQuorum(): boolean {
     const { holders } = this.view
     return 2 * holders.filter((id) => this.isHeard(id)).length > holders.length
   }
 
-  /** The latest stamp that was heard of. */
+  /** The latest stamp that this replica has heard of. */
   get clock(): number {
     return Math.max(latest(this.state.known), latest(this.state.top))
   }
@@ -77,7 +77,7 @@ export class Core {
     return heardMs !== undefined && this.nowMs - heardMs <= this.silenceMs
   }
 
-  /** A copy that has just started gives the others time to speak. */
+  /** Whether a peer counts as down. After a start, peers get `silenceMs` to send their first message. */
   isAway(id: NodeId): boolean {
     return !this.isHeard(id) && this.nowMs - this.#startedMs > this.silenceMs
   }
@@ -87,21 +87,21 @@ export class Core {
   }
 
   meetPeers(): void {
-    const copies = copiesOf(this.view)
-    const others = copies.includes(this.self) ? copies.filter((id) => id !== this.self) : []
+    const replicas = copiesOf(this.view)
+    const others = replicas.includes(this.self) ? replicas.filter((id) => id !== this.self) : []
     const heardMs = (id: NodeId): number => this.peers.get(id)?.heardMs ?? Number.NEGATIVE_INFINITY
     this.peers = new Map(others.map((id) => [id, new Peer(id, heardMs(id))]))
   }
 
-  /** A holder's next write will have a later stamp than any it has heard of. So it knows all of its own up to there, and may say so. */
+  /** Raises a holder's own entry in `known` to the clock. That is safe, since its next write gets a later stamp. */
   keepUp(): void {
     if (this.isHolder) this.state.know(raised(noStamps, this.self, this.clock))
   }
 
   send(to: NodeId | readonly NodeId[], body: Body): void {
-    const all = typeof to === 'number' ? [to] : to
-    if (all.length === 0) return
+    const recipients = typeof to === 'number' ? [to] : to
+    if (recipients.length === 0) return
     const data = encodeLetter({ view: this.view, known: this.state.known, body })
-    for (const id of all) this.journal.send(id, data)
+    for (const id of recipients) this.journal.send(id, data)
   }
 }

@@ -1,4 +1,4 @@
-/** The parts that messages, journal and snapshots share. Readers throw `corrupt`. */
+// The binary formats that a leaderless group's messages, journal and snapshots share. Readers throw `corrupt`.
 import * as form from '../../core/contracts/binary-format.ts'
 import { readList } from '../../core/contracts/binary.ts'
 import { hasSeen } from '../clocks/dotted-versions.ts'

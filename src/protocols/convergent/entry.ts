@@ -1,36 +1,37 @@
+// The versions of one key in a leaderless group, and the rule by which two replicas merge them.
 import type { ByteString } from '../../core/base/bytes.ts'
 import { hasSeen, holds, joinVersions } from '../clocks/dotted-versions.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Causes } from './causes.ts'
 import { type Stamps, stampOf } from './stamps.ts'
 
-/** Names one write: the copy that took it, and its stamp. */
+/** Identifies one write: the replica that accepted it, and its stamp. */
 export interface WriteId {
   readonly writer: NodeId
   readonly stamp: number
 }
 
 export interface Version extends WriteId {
-  /** `undefined`: a tombstone. */
+  /** `undefined` marks a tombstone. */
   readonly value: Uint8Array | undefined
   readonly after: Causes
 }
 
-/** What a copy has of a key. */
+/** A replica's state for one key. */
 export interface Entry {
   readonly seen: Stamps
   /** Newest first, never empty. */
   readonly versions: readonly Version[]
-  /** Otherwise the last writer wins. It travels with the entry, so that a copy can merge before it knows the settings of its store. */
+  /** If false, the last writer wins. Each entry carries it, so a replica can merge before it knows the settings. */
   readonly keepsSiblings: boolean
 }
 
 export type Item = readonly [key: ByteString, entry: Entry]
 
 export interface Merge {
-  /** `undefined`: nothing is left of it. The very `own` where nothing is new. */
+  /** The merged entry: `undefined` if no version survives, or `own` itself if nothing changed. */
   readonly entry: Entry | undefined
-  /** Each side had a version that the other had not seen. */
+  /** Whether each side had a version that the other had not seen. */
   readonly isConflict: boolean
 }
 
@@ -42,12 +43,12 @@ export function isAmong({ writer, stamp }: WriteId, known: Stamps): boolean {
   return stamp <= stampOf(known, writer)
 }
 
-/** It has a version that a copy with `known` may lack. */
+/** Whether the entry has a version that a replica with `known` may lack. */
 export function isNews(entry: Entry, known: Stamps): boolean {
   return entry.versions.some((version) => !isAmong(version, known))
 }
 
-/** A version that `known` covers and `own` does not hold was replaced or deleted here. It stays away, even when its tombstone is gone. */
+/** A version that `known` covers but `own` lacks was replaced or deleted here, so it must not come back. */
 export function mergeEntries(own: Entry | undefined, other: Entry, known: Stamps): Merge {
   const alive = other.versions.filter(
     (version) => !isAmong(version, known) || (own !== undefined && holds(own, version)),

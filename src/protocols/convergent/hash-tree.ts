@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 
-/** Each node of the upper level has as many leaves below it. */
+/** The number of top-level nodes, and of leaves below each. */
 export const fanOut = 64
 const leafCount = fanOut * fanOut
 
@@ -14,14 +14,14 @@ export function hash64(text: string): bigint {
 }
 
 /**
- * A hash tree (Merkle, *A Digital Signature Based on a Conventional Encryption Function*, 1987) over a set of hashes, with two levels of 64. A node is the exclusive or of all that is below it,
- * so that a change costs two steps, and two members find what differs in two exchanges.
+ * A Merkle tree (Merkle, 1987) over a set of hashes, with two levels of 64. Each node is the XOR of the hashes below
+ * it. So a change updates two nodes, and two replicas find their differences in two exchanges.
  */
 export class HashTree {
   readonly #leaves = new BigUint64Array(leafCount)
   readonly #tops = new BigUint64Array(fanOut)
 
-  /** Puts a hash in, or takes it out again. */
+  /** Adds a hash, or removes it if it was added before. */
   toggle(leaf: number, hash: bigint): void {
     const top = Math.floor(leaf / fanOut)
     this.#leaves[leaf] = (this.#leaves[leaf] as bigint) ^ hash

@@ -1,12 +1,12 @@
 import type { MachineEffect } from '../machine.ts'
 import type { Entry, NodeId, RestoredState } from '../raft/types.ts'
 
-/** The term of every entry: no copy leads, so there is no other. */
+/** The term of every entry. A leaderless group has no elections, so it never changes. */
 export const journalTerm = 1
 
 /**
- * The group's log as a copy's own journal. Nothing leaves the copy before all that it has changed so far is on its disk: neither a message nor an answer. So a crash takes
- * back nothing that anybody was told.
+ * Uses the group's log as one replica's private journal. It holds back messages and answers until all earlier changes
+ * are on disk, so a crash never undoes anything that a peer or a client was told.
  */
 export class Journal {
   readonly #self: NodeId
@@ -15,7 +15,7 @@ export class Journal {
   #persistedIndex: number
   #sequence = 0
   #durableSequence = 0
-  /** On their way to the disk, oldest first. */
+  /** The entries that are being written to disk, oldest first. */
   readonly #unwritten: Entry[] = []
   #unwrittenBytes = 0
   readonly #answers: { readonly after: number; readonly id: number; readonly answer: unknown }[] = []
@@ -26,13 +26,13 @@ export class Journal {
 
   constructor(self: NodeId, { snapshot, entries, hardState }: RestoredState) {
     const snapshotIndex = snapshot?.index ?? 0
-    const later = entries.filter(({ index }) => index > snapshotIndex)
+    const afterSnapshot = entries.filter(({ index }) => index > snapshotIndex)
     this.#self = self
     this.#firstIndex = snapshotIndex + 1
-    this.#lastIndex = later.at(-1)?.index ?? snapshotIndex
+    this.#lastIndex = afterSnapshot.at(-1)?.index ?? snapshotIndex
     this.#persistedIndex = this.#lastIndex
     this.#needsTerm = hardState.term < journalTerm
-    if (later.length > 0) this.#effects.push({ type: 'apply', entries: later })
+    if (afterSnapshot.length > 0) this.#effects.push({ type: 'apply', entries: afterSnapshot })
   }
 
   get firstIndex(): number {
@@ -76,14 +76,14 @@ export class Journal {
     this.emit({ type: 'apply', entries })
   }
 
-  /** No other copy reads this log, so nothing before a snapshot is kept. */
+  /** Discards the log up to a snapshot. No other replica reads it, so nothing needs to be kept. */
   compacted(index: number): void {
     if (index < this.#firstIndex) return
     this.#firstIndex = index + 1
     this.emit({ type: 'compactLog', index })
   }
 
-  /** Ends a step, whose changes are `record`. */
+  /** Journals a step's changes, and returns its effects with the answers that have become durable. */
   endStep(record: Uint8Array | undefined): MachineEffect[] {
     if (record !== undefined) this.#append(record)
     const after = this.#sequence > this.#durableSequence ? this.#sequence : 0
@@ -92,8 +92,8 @@ export class Journal {
       this.emit({ type: 'send', message, after })
     }
     for (const [id, answer] of this.#newAnswers) this.#answers.push({ after, id, answer })
-    const held = this.#answers.findIndex((each) => each.after > this.#durableSequence)
-    for (const { id, answer } of this.#answers.splice(0, held < 0 ? this.#answers.length : held))
+    const firstHeld = this.#answers.findIndex((each) => each.after > this.#durableSequence)
+    for (const { id, answer } of this.#answers.splice(0, firstHeld < 0 ? this.#answers.length : firstHeld))
       this.emit({ type: 'answer', id, answer })
     const effects = this.#effects
     this.#effects = []

@@ -1,4 +1,4 @@
-/** What a call does to the copy's own state, once that holds all that the call must see. */
+// Runs reads and writes on a leaderless replica's own state, once it has all the data that the call must see.
 import type { ByteString } from '../../core/base/bytes.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { storeLimits } from '../../core/contracts/store.ts'
@@ -15,12 +15,12 @@ export interface Page {
   readonly more: boolean
 }
 
-/** A put that would leave more siblings beside itself is refused ... */
+/** A put is refused if it would leave more siblings (concurrent versions) than this. */
 const maxSiblings = 32
-/** ... or more bytes of them. */
+/** It is also refused if the remaining siblings would be larger than this. */
 const maxSiblingBytes = storeLimits.valueBytesMax
 
-/** One call deletes at most so many keys of a range. */
+/** The most keys of a range that one call deletes. */
 const maxClearedKeys = 1_000
 
 export function isOneKey({ key, end }: { key: ByteString; end: ByteString | null }): boolean {
@@ -50,7 +50,7 @@ export function readPage(
   return { items, count, more: live < count }
 }
 
-/** The keys that a write is about to change, as they are. */
+/** Reads the current entries of the keys that a write is about to change. */
 export function pageBefore(state: CopyState, { key, end }: WriteRequest | ClearRequest): Page {
   return readPage(
     state,
@@ -69,7 +69,7 @@ export function siblingsRefusal(state: CopyState, request: WriteRequest): Althin
   )
 }
 
-/** Makes the versions. `minStamp`: they are later than this. Returns the entries as they are now. */
+/** Writes a new version of each affected key, stamped later than `stampMin`. Returns the new entries. */
 export function writeOwn(
   core: Core,
   request: WriteRequest | ClearRequest,
@@ -89,7 +89,7 @@ export function writeOwn(
     state.know(raised(noStamps, self, stamp))
     const value = request.op === 'write' ? request.value : undefined
     const siblings = request.op === 'write' ? siblingsLeft(own, request) : []
-    // The write knows all that this copy does. That covers tombstones which have ended here, and makes `seen` the list of its causes.
+    // The write has seen all that this replica has. That covers purged tombstones, and makes `seen` its causes.
     const seen = merged(state.known, own?.seen ?? noStamps)
     const entry = { seen, versions: [{ writer: self, stamp, value, after }, ...siblings], keepsSiblings }
     if (request.op === 'write' && request.replaces !== undefined && siblings.length > 0) state.conflicts += 1

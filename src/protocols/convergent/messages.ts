@@ -6,7 +6,7 @@ import type { View } from './view.ts'
 
 const { byteString, flag, record, uint } = form
 
-/** Where a range ends, or a transfer goes on. `null`: nowhere. */
+/** The key at which a range ends or a transfer continues, or `null` for none. */
 const bound = form.mapped(
   form.optional(byteString),
   (key) => key ?? null,
@@ -17,27 +17,30 @@ const hashes = form.list<bigint>({
   read: (reader) => reader.bigUint(64),
 })
 
-/** The messages between copies, with their fields. The order of both is the format: add at the end. */
+/** The messages between leaderless replicas. The order of types and fields is the wire format: add at the end. */
 const bodies = {
-  /** Each heartbeat. `echo` is the last `token` that the sender got from the receiver. `stage`: see `Moves`. */
+  /** A heartbeat. `echo` is the last `token` that the sender got from the receiver. For `stage`, see `Moves`. */
   beat: record({ top: stamps, token: uint, echo: uint, stage: uint, mayLead: flag }),
-  /** Asks for the entries of a range that the asker's `known` does not cover. */
+  /** Asks for the entries in a range that the sender's `known` does not cover. */
   fetch: record({ id: uint, key: byteString, end: bound }),
   fetched: record({ id: uint, items: itemList, next: bound }),
   /** The first exchange of anti-entropy: the upper level of the hash tree. */
   askTops: record({ id: uint }),
   tops: record({ id: uint, hashes, isSealed: flag, ofDeletes: causes }),
-  /** The second: the asker's leaves below the tops that differ (`tops`, a set of bits), answered by the entries of the leaves that differ, from `key` on. */
+  /**
+   * The second exchange: the sender's leaves below the differing `tops`, a bit set. The reply has the entries of the
+   * differing leaves, from `key` on.
+   */
   askLeaves: record({ id: uint, tops: hashes, hashes, key: byteString }),
   leaves: record({ id: uint, items: itemList, next: bound }),
-  /** Quorum. It holds every write that its sender took after the stamp `after`, up to `through`. An `id` over 0 asks for `stored`. */
+  /** Quorum style: all writes that the sender accepted in (`after`, `through`]. An `id` above 0 asks for `stored`. */
   store: record({ id: uint, items: itemList, after: uint, through: uint }),
   stored: record({ id: uint }),
-  /** Multi-primary. Every write after `from` and up to `to`, causes first. `hasMore`: the receiver is to ask for the rest. */
+  /** Multi-primary style: all writes in (`from`, `to`], causes first. With `hasMore`, ask for the rest. */
   writes: record({ items: itemList, from: stamps, to: stamps, hasMore: flag }),
-  /** Asks for the writes after the asker's `known`. */
+  /** Asks for the writes after the sender's `known`. */
   askWrites: record({}),
-  /** The sender's log does not reach back so far. */
+  /** Replies that the sender's log does not reach back that far. */
   truncated: record({}),
 }
 
@@ -49,7 +52,7 @@ export type Body<Type extends keyof Bodies = keyof Bodies> = Type extends unknow
 
 export interface Letter {
   readonly view: View
-  /** The writes that the sender has on its disk, without a gap. */
+  /** The sender has all writes up to these stamps on disk. */
   readonly known: Stamps
   readonly body: Body
 }
@@ -68,7 +71,7 @@ export function encodeLetter({ view, known, body }: Letter): Uint8Array {
   return writer.finish()
 }
 
-/** Throws `corrupt`. */
+/** Decodes a message with its envelope. Throws `corrupt`. */
 export function decodeLetter(bytes: Uint8Array): Letter {
   const reader = new BinaryReader(bytes, 'a message between replicas')
   const { type, view, known } = head.read(reader)

@@ -3,21 +3,21 @@ import type { AntiEntropy } from './anti-entropy.ts'
 import type { Core } from './core.ts'
 import { isMoving } from './view.ts'
 
-/** How far a copy is in a move. A member goes from `copying` over `copied` to `ready`; one that leaves, from `copying` to `sealed`. */
+/** A replica's progress in a move. Members go `copying`, `copied`, `ready`. Leaving ones go `copying`, `sealed`. */
 const stages = { copying: 0, copied: 1, ready: 2, sealed: 3 } as const
 
-/** An evicted holder is given up after so many times the silence that makes it count as away. */
-const givenUpAfter = 5
+/** An evicted holder is considered lost after this many times `silenceMs` without a message. */
+const lostAfterSilences = 5
 
 /**
- * Takes the copies from the holders of a view to its members.
+ * Moves a leaderless group from its holders (the current replicas) to its members (the target replicas).
  *
- * 1. A copy that has the view answers nothing of an earlier one. From then on a quorum is needed among the holders and among the members.
- * 2. Every member pulls from every holder. So it gets each write of earlier views, however few copies had it.
- * 3. When all have done so, a holder that leaves is sealed: it takes no more calls. Members pull from it once more, and are ready.
- * 4. When all members are ready, the configuration names them as its voters. Group 1 is told, and makes them the holders.
+ * 1. A replica with the new view ignores older ones. A quorum is now needed among both holders and members.
+ * 2. Every member pulls from every holder, so it gets each earlier write, however few replicas had it.
+ * 3. Each leaving holder is then sealed: it takes no more calls. Members pull from it once more, and are ready.
+ * 4. Once all members are ready, they become the voters. Group 1, which stores the view, makes them the holders.
  *
- * Until then the holders have everything, so a move can be called off or redirected at any time.
+ * Until then the holders have all the data, so a move can be cancelled or redirected at any time.
  */
 export class Moves {
   readonly #core: Core
@@ -28,7 +28,7 @@ export class Moves {
     this.#core = core
     this.#antiEntropy = antiEntropy
     this.#sinceMs = core.nowMs
-    // It may have been sealed before it stopped.
+    // The replica may have been sealed before it restarted.
     core.isSealed = this.#isLeaving(core.self)
   }
 
@@ -42,7 +42,7 @@ export class Moves {
     return sources.every(isFinal) ? stages.ready : stages.copied
   }
 
-  /** Joint while the move is under way. */
+  /** The group's configuration, which is joint during a move. */
   get configuration(): Configuration {
     const { view } = this.#core
     const isDone = !isMoving(view) || view.members.every((id) => this.#stageOf(id) === stages.ready)
@@ -80,14 +80,16 @@ export class Moves {
     return id === this.#core.self ? this.stage : (this.#core.peers.get(id)?.beat?.stage ?? stages.copying)
   }
 
-  /** The other holders, but for those that are lost. With more than half of them lost the move waits: writes with a majority would go with them. */
+  /** The other holders that are not lost. If most are lost, the move waits, or majority writes would be lost too. */
   #sources(): NodeId[] {
     const { view, peers, self, nowMs, silenceMs } = this.#core
     const isLost = (id: NodeId): boolean =>
       id !== self &&
       view.evicted.includes(id) &&
-      nowMs - Math.max(this.#sinceMs, peers.get(id)?.heardMs ?? 0) > givenUpAfter * silenceMs
-    const left = view.holders.filter((id) => !isLost(id))
-    return (2 * left.length >= view.holders.length ? left : view.holders).filter((id) => id !== self)
+      nowMs - Math.max(this.#sinceMs, peers.get(id)?.heardMs ?? 0) > lostAfterSilences * silenceMs
+    const surviving = view.holders.filter((id) => !isLost(id))
+    return (2 * surviving.length >= view.holders.length ? surviving : view.holders).filter(
+      (id) => id !== self,
+    )
   }
 }

@@ -1,4 +1,6 @@
-/** What the host of a copy asks of its machine, and what it is answered. */
+// The requests that a node passes to its replica of a leaderless group, and their answers.
+
+/** The fields that all requests have. */
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { PartitionPolicy } from '../../core/contracts/shards.ts'
@@ -7,23 +9,23 @@ import type { Causes } from './causes.ts'
 import type { Item, WriteId } from './entry.ts'
 import type { Stamps } from './stamps.ts'
 
-interface Terms {
+interface BaseRequest {
   readonly key: ByteString
-  /** The keys are `key <= k < end`; `null`: to the last. */
+  /** The request covers `key <= k < end`. `null` means no upper bound. */
   readonly end: ByteString | null
-  /** What the caller's session has written and seen of this shard. Not trusted. */
+  /** The writes in this shard that the caller's session has made or seen. It comes from the client, untrusted. */
   readonly floor: Stamps
   readonly wallMs: number
   readonly onPartition: PartitionPolicy
-  /** The call goes to `n` copies; a read waits for `r` and a write for `w`. With multi-primary `r` and `w` are 1. */
+  /** The call goes to `n` replicas. A read waits for `r`, and a write for `w`; both are 1 in multi-primary groups. */
   readonly n: number
   readonly r: number
   readonly w: number
 }
 
-export interface ReadRequest extends Terms {
+export interface ReadRequest extends BaseRequest {
   readonly op: 'read'
-  /** Of keys that are not deleted. */
+  /** The most live keys to return. */
   readonly limit: number
   readonly isDescending: boolean
   /** Values do not count towards the size of the answer. */
@@ -31,40 +33,40 @@ export interface ReadRequest extends Terms {
   readonly maxStalenessMs: number | undefined
 }
 
-interface Writing extends Terms {
+interface MutatingRequest extends BaseRequest {
   readonly keepsSiblings: boolean
   readonly after: Causes
 }
 
 /** Writes or deletes `key`. */
-export interface WriteRequest extends Writing {
+export interface WriteRequest extends MutatingRequest {
   readonly op: 'write'
   readonly value: Uint8Array | undefined
-  /** The siblings that the caller has read. Absent: a put replaces the version that a read shows, and a delete all. */
+  /** The siblings that the caller has read. If absent, a put replaces the newest version, and a delete all of them. */
   readonly replaces: readonly WriteId[] | undefined
 }
 
 /** Deletes the first keys of a range. */
-export interface ClearRequest extends Writing {
+export interface ClearRequest extends MutatingRequest {
   readonly op: 'clear'
 }
 
 export type Request = ReadRequest | WriteRequest | ClearRequest
 
 export interface Outcome {
-  /** A read: what it found, with the deleted keys between. A write: what was there before. */
+  /** For a read, the entries found, including tombstones. For a write, the previous entries. */
   readonly items: readonly Item[]
-  /** Keys in the range that are not deleted; of a write, before it. */
+  /** The number of live keys in the range, before any write. */
   readonly count: number
-  /** There are keys after `items`. */
+  /** Whether more keys follow `items`. */
   readonly more: boolean
-  /** Of the last write that it made, or else the copy's clock. */
+  /** The stamp of the call's last write, or else the replica's clock. */
   readonly stamp: number
-  /** What the session has seen now, once it has forgotten the writers in `forget`. */
+  /** The stamps to add to the session's floor, after it has dropped the writers in `forget`. */
   readonly floor: Stamps
-  /** The causes of what a read has found. */
+  /** The causes of the versions that a read found. */
   readonly after: Causes
-  /** Writers that have left, or whose stamp in the session's floor was never given out. */
+  /** The writers that have left, or whose stamp in the session's floor was never issued. */
   readonly forget: readonly NodeId[]
 }
 

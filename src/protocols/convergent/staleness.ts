@@ -4,7 +4,7 @@ import { isAmong, type Item } from './entry.ts'
 import type { ReadRequest } from './requests.ts'
 import { merged, noStamps, type Stamps, stampsPerMs } from './stamps.ts'
 
-/** One weak read of a key that has been answered. */
+/** An answered weak read of one key, kept to compare with replies that arrive later. */
 export interface Probe {
   readonly seen: Stamps
   readonly wallMs: number
@@ -12,7 +12,10 @@ export interface Probe {
   isStale: boolean
 }
 
-/** Holds answers against what other copies say later. A read is behind by the age of the oldest write that it missed, as far as wall clocks agree. */
+/**
+ * Measures how stale weak reads were, by comparing them with late replies from other replicas. A read is behind by
+ * the age of the oldest write that it missed, within the skew of the wall clocks.
+ */
 export class StalenessMeter {
   #checked = 0
   #stale = 0
@@ -27,7 +30,7 @@ export class StalenessMeter {
     return { seen, wallMs, isChecked: false, isStale: false }
   }
 
-  /** `items`: a late reply. */
+  /** Compares a probe with the items of a late reply. */
   check(probe: Probe, items: readonly Item[]): void {
     if (!probe.isChecked) this.#checked += 1
     probe.isChecked = true

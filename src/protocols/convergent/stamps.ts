@@ -1,8 +1,8 @@
 import type { NodeId } from '../raft/types.ts'
 
 /**
- * A vector clock that counts in stamps: for each writer, the last of its writes. A stamp is microseconds since 1970, raised over all that its writer has heard of. So stamps put
- * causes before effects, tell the time, and fit the counters of a session. A value that never changes.
+ * An immutable vector clock that maps each writer to the stamp of its last write. A stamp is Unix microseconds,
+ * raised above every stamp that its writer has heard of. So stamps respect causality, and tell the time.
  */
 export type Stamps = ReadonlyMap<NodeId, number>
 
@@ -14,7 +14,7 @@ export function stampOf(stamps: Stamps, writer: NodeId): number {
   return stamps.get(writer) ?? 0
 }
 
-/** `a` holds all that `b` does. */
+/** Whether `a` includes every write that `b` includes. */
 export function covers(a: Stamps, b: Stamps): boolean {
   for (const [writer, stamp] of b) if (stamp > stampOf(a, writer)) return false
   return true
@@ -24,7 +24,7 @@ export function raised(stamps: Stamps, writer: NodeId, stamp: number): Stamps {
   return stamp > stampOf(stamps, writer) ? new Map(stamps).set(writer, stamp) : stamps
 }
 
-/** What either holds. `a` itself where `b` adds nothing. */
+/** The entry-wise maximum. Returns `a` itself if `b` adds nothing. */
 export function merged(a: Stamps, b: Stamps): Stamps {
   if (covers(a, b)) return a
   const both = new Map(a)
@@ -32,7 +32,7 @@ export function merged(a: Stamps, b: Stamps): Stamps {
   return both
 }
 
-/** What both hold. */
+/** The entry-wise minimum. */
 export function common(a: Stamps, b: Stamps): Stamps {
   return new Map([...a].map(([writer, stamp]) => [writer, Math.min(stamp, stampOf(b, writer))]))
 }

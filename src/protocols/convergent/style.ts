@@ -7,41 +7,41 @@ import type { Outcome, Request } from './requests.ts'
 import type { StalenessMeter } from './staleness.ts'
 import type { Stamps } from './stamps.ts'
 
-/** A request under way. It gathers what it must see, runs on this copy, and a write then spreads. */
+/** A request in flight. It gathers the data that it must see, runs on this replica, and then spreads its writes. */
 export interface Call {
-  /** Of the request. */
+  /** The ID that the answer must carry. */
   readonly id: number
   readonly request: Request
   readonly startedMs: number
   deadlineMs: number
-  /** Other copies have given it all that they have of its keys up to these stamps. */
+  /** Other replicas have supplied all their writes of the call's keys up to these stamps. */
   told: Stamps
-  /** Set once it has run here. */
+  /** Set once the call has run on this replica. */
   outcome: Outcome | undefined
 }
 
-/** What quorum and multi-primary do differently. All else is `ConvergentMachine`. */
+/** The strategy in which quorum and multi-primary replication differ. `ConvergentMachine` does the rest. */
 export interface Style {
-  /** The word for a holder. */
+  /** The name of a serving replica's role, for display. */
   readonly role: string
-  /** Keys that wait to be handed to a copy that was away. */
+  /** The number of keys that await hinted handoff to a replica that was away. */
   readonly hints: number
-  /** Why the call cannot succeed now. */
+  /** Returns an error if the request cannot succeed now. */
   refusal(request: Request): AlthingError | undefined
-  /** `needsMore`: this copy lacks something that the call's session has seen. */
+  /** Starts to collect data for a call. `needsMore` is true if this replica is behind the call's session. */
   gather(call: Call, needsMore: boolean): void
   hasGathered(call: Call): boolean
-  /** This copy has taken these writes, in this order. */
+  /** Starts to replicate the writes that this replica has just accepted, in their order. */
   spread(call: Call, written: readonly Item[]): void
   hasSpread(call: Call): boolean
-  /** It has been answered, or has failed. `outcome` is that of a success. */
+  /** Called after the call has been answered. `outcome` is `undefined` if it failed. */
   ended(call: Call, outcome: Outcome | undefined): void
   receive(peer: Peer, body: Body, known: Stamps): void
-  /** Before each heartbeat to the peer. */
+  /** Called before each heartbeat to the peer. */
   beat(peer: Peer): void
   tick(): void
   viewChanged(): void
-  /** `known` is about to grow by these stamps, whose writes came in no order. */
+  /** Called before `known` grows by these stamps, whose writes arrived out of order. */
   learned(known: Stamps): void
 }
 
@@ -49,7 +49,7 @@ export interface StyleParts {
   readonly core: Core
   readonly antiEntropy: AntiEntropy
   readonly meter: StalenessMeter
-  /** The call may be able to go on. */
+  /** Resumes a call that may now be able to continue. */
   advance(call: Call): void
 }
 

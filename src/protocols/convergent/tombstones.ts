@@ -5,21 +5,22 @@ import { isAmong } from './entry.ts'
 import { common, covers, merged, type Stamps } from './stamps.ts'
 import { isMoving } from './view.ts'
 
-/** Tombstones looked at in one round. */
+/** The most tombstones that one tick scans. */
 const roundKeys = 10_000
 
 /**
- * Ends tombstones once they are causally stable (Baquero, Almeida and Shoker, *Making Operation-Based CRDTs Operation-Based*, 2014): every copy has the delete, and this copy has
- * every write that was made without knowledge of it. No clock decides, so no absence is too long. What the tombstone kept away, the copy's `known` keeps away from then on.
+ * Purges tombstones once they are causally stable (Baquero, Almeida and Shoker, *Making Operation-Based CRDTs
+ * Operation-Based*, 2014): every replica has the delete, and this one has every concurrent write. No timeout is
+ * involved, so a replica may be away for any time. After a purge, `known` keeps the deleted versions from returning.
  */
 export class Tombstones {
   readonly #core: Core
   readonly #antiEntropy: AntiEntropy
   readonly #learn: (known: Stamps) => void
-  /** What all copies had at one time, and all that any had heard of by then. */
+  /** The current round: the writes that all replicas had when it began, and those that any had heard of. */
   #round: { readonly everywhere: Stamps; readonly anywhere: Stamps } | undefined
-  #from: ByteString = ''
-  #nextMs = 0
+  #resumeKey: ByteString = ''
+  #nextRoundMs = 0
 
   constructor(core: Core, antiEntropy: AntiEntropy, learn: (known: Stamps) => void) {
     this.#core = core
@@ -35,13 +36,13 @@ export class Tombstones {
     const { state, view, isHolder, nowMs, silenceMs } = this.#core
     if (!isHolder || isMoving(view)) return
     this.#closeGaps()
-    if (state.tombstones === 0 || nowMs < this.#nextMs) return
+    if (state.tombstones === 0 || nowMs < this.#nextRoundMs) return
     if (this.#round === undefined) return this.#begin()
     if (!covers(state.known, this.#round.anywhere)) return
     this.#remove(this.#round.everywhere)
-    if (this.#from !== '') return
+    if (this.#resumeKey !== '') return
     this.#round = undefined
-    this.#nextMs = nowMs + silenceMs
+    this.#nextRoundMs = nowMs + silenceMs
   }
 
   #begin(): void {
@@ -59,14 +60,14 @@ export class Tombstones {
   #remove(everywhere: Stamps): void {
     const { state } = this.#core
     const stable: ByteString[] = []
-    const from = this.#from
+    const from = this.#resumeKey
     let keys = 0
-    this.#from = ''
+    this.#resumeKey = ''
     state.deleted.scan(from, null, ({ versions }, key) => {
-      if (keys++ === roundKeys) this.#from = key
-      else if (versions.every((each) => each.value === undefined && isAmong(each, everywhere)))
+      if (keys++ === roundKeys) this.#resumeKey = key
+      else if (versions.every((version) => version.value === undefined && isAmong(version, everywhere)))
         stable.push(key)
-      return this.#from === ''
+      return this.#resumeKey === ''
     })
     state.addCausesOfDeletes(
       stable.flatMap((key) => state.get(key)?.versions.map(({ after }) => after) ?? []),
@@ -74,16 +75,16 @@ export class Tombstones {
     for (const key of stable) state.set(key, undefined)
   }
 
-  /** A writer that was lost never fills the gaps between its last writes. What no holder has is gone, so after a pull from each there is no gap. */
+  /** A lost writer never fills the gaps in its writes. After a pull from each holder, the missing ones are gone. */
   #closeGaps(): void {
     const { state, view, peers } = this.#core
     for (const { beat } of peers.values())
       for (const [writer, stamp] of beat?.top ?? [])
         if (!view.holders.includes(writer)) state.hearOf(writer, stamp)
-    const ofFormer = new Map([...state.top].filter(([writer]) => !view.holders.includes(writer)))
-    if (covers(state.known, ofFormer)) return
+    const formerWriters = new Map([...state.top].filter(([writer]) => !view.holders.includes(writer)))
+    if (covers(state.known, formerWriters)) return
     const unpulled = [...peers.keys()].filter((id) => !this.#antiEntropy.hasPulled(id))
     for (const id of unpulled) this.#antiEntropy.pull(id)
-    if (unpulled.length === 0) this.#learn(ofFormer)
+    if (unpulled.length === 0) this.#learn(formerWriters)
   }
 }

@@ -1,14 +1,14 @@
 import type { NodeId } from '../raft/types.ts'
 
-/** Who has copies, as group 1 decided it. Every message carries its sender's view, and counts only at a copy with the same. */
+/** The placement of a leaderless group, from the cluster's metadata. Replicas ignore messages of another view. */
 export interface View {
-  /** 0: this copy has not been told yet. */
+  /** 0 until this replica has received a view. */
   readonly revision: number
-  /** They have the data, and take calls. In the order of their ids. */
+  /** The nodes that have the data and take calls, sorted by ID. */
   readonly holders: readonly NodeId[]
-  /** Where the copies belong. While these are not the holders, the group is moving. */
+  /** The nodes that should hold the replicas. While they differ from the holders, the group is moving. */
   readonly members: readonly NodeId[]
-  /** Holders that the cluster is removing: a move does not wait for one that is silent. */
+  /** The holders that the cluster is removing. A move does not wait for them if they are silent. */
   readonly evicted: readonly NodeId[]
 }
 

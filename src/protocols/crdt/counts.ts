@@ -1,14 +1,15 @@
+// The state that the counter CRDTs share: one count for each replica, merged by maximum.
 import * as form from '../../core/contracts/binary-format.ts'
 
 /** The positive total that each replica has added, by replica name. */
 export type Counts = ReadonlyMap<string, bigint>
 
-/** Bits of one replica's count on the wire: far beyond what can be counted by ones. */
+/** The width of one replica's count on the wire, far beyond what single increments can reach. */
 export const maxCountBits = 128
-/** Bytes of UTF-8 aside, what a name may have. */
+/** The longest replica name, in characters rather than bytes. */
 const maxReplicaChars = 256
 
-/** Takes the greater of each entry. Returns the entries of `into` that grew. */
+/** Keeps the greater count of each replica. Returns the entries of `into` that grew. */
 export function mergeCounts(into: Map<string, bigint>, from: Counts): Map<string, bigint> {
   const grown = new Map<string, bigint>()
   for (const [replica, count] of from) {

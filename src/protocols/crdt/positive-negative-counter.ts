@@ -12,12 +12,12 @@ export class PositiveNegativeCounter {
   /** The unique name of this replica. */
   readonly replica: string
   readonly #added: GrowOnlyCounter
-  readonly #taken: GrowOnlyCounter
+  readonly #subtracted: GrowOnlyCounter
 
   /** Creates a counter at zero. Each replica needs a unique name. */
   constructor(replica: string) {
     this.#added = new GrowOnlyCounter(replica)
-    this.#taken = new GrowOnlyCounter(replica)
+    this.#subtracted = new GrowOnlyCounter(replica)
     this.replica = replica
   }
 
@@ -31,7 +31,7 @@ export class PositiveNegativeCounter {
 
   /** The total of all changes that this replica has seen. */
   get value(): bigint {
-    return this.#added.value - this.#taken.value
+    return this.#added.value - this.#subtracted.value
   }
 
   /** Adds `amount` (default 1). Throws `invalid-argument` unless it is a non-negative integer. */
@@ -41,7 +41,7 @@ export class PositiveNegativeCounter {
 
   /** Subtracts `amount` (default 1). Throws `invalid-argument` unless it is a non-negative integer. */
   decrement(amount: bigint | number = 1): void {
-    this.#taken.increment(amount)
+    this.#subtracted.increment(amount)
   }
 
   /** Adds a positive or negative integer. */
@@ -57,18 +57,18 @@ export class PositiveNegativeCounter {
   merge(other: PositiveNegativeCounter | Uint8Array): void {
     if (other instanceof PositiveNegativeCounter) {
       this.#added.merge(other.#added)
-      this.#taken.merge(other.#taken)
+      this.#subtracted.merge(other.#subtracted)
       return
     }
-    // Both halves are read before one is merged: bytes that are wrong change nothing.
-    const [added, taken] = splitState(this.replica, other)
+    // Decode both halves before merging either, so that malformed bytes change nothing.
+    const [added, subtracted] = splitState(this.replica, other)
     this.#added.merge(added)
-    this.#taken.merge(taken)
+    this.#subtracted.merge(subtracted)
   }
 
   /** Serializes the full state. Equal states give equal bytes. */
   encode(): Uint8Array {
-    return joinStates(this.#added.encode(), this.#taken.encode())
+    return joinStates(this.#added.encode(), this.#subtracted.encode())
   }
 
   /**
@@ -77,18 +77,18 @@ export class PositiveNegativeCounter {
    */
   takeDelta(): Uint8Array | undefined {
     const added = this.#added.takeDelta()
-    const taken = this.#taken.takeDelta()
-    if (added === undefined && taken === undefined) return undefined
-    return joinStates(added ?? emptyState, taken ?? emptyState)
+    const subtracted = this.#subtracted.takeDelta()
+    if (added === undefined && subtracted === undefined) return undefined
+    return joinStates(added ?? emptyState, subtracted ?? emptyState)
   }
 }
 
 const emptyState = new GrowOnlyCounter('empty').encode()
 
-function joinStates(added: Uint8Array, taken: Uint8Array): Uint8Array {
+function joinStates(added: Uint8Array, subtracted: Uint8Array): Uint8Array {
   const writer = new BinaryWriter()
   writer.bytes(added)
-  writer.raw(taken)
+  writer.raw(subtracted)
   return writer.copy()
 }
 

@@ -33,13 +33,11 @@ export interface BullyMessage {
   readonly term: number
 }
 
-/**
- * What the node is about.
- * - `asking`: whether any greater node is up; until 2 delays after the question.
- * - `waiting`: a greater one is, and must have been elected by then.
- * - `halting`: it is the greatest, and waits until the smaller ones have stopped.
- * - `halted`: a greater one has stopped this node, and must show itself as leader by then.
- */
+// A node's phase in an election. Each phase but `normal` times out after a few message delays.
+// - `asking`: it has asked whether any higher node is up.
+// - `waiting`: a higher node is up, and should soon be elected.
+// - `halting`: it is the highest, and waits for the lower nodes to stop.
+// - `halted`: a higher node has stopped it, and should soon announce itself as leader.
 type Phase = 'normal' | 'asking' | 'waiting' | 'halting' | 'halted'
 
 /**
@@ -57,13 +55,10 @@ export class Bully implements ElectionMachine<BullyMessage> {
   #phase: Phase = 'normal'
   #haltedBy: NodeId = 0
   #phaseEndsMs = Number.POSITIVE_INFINITY
-  #heartbeatMs = Number.POSITIVE_INFINITY
+  #nextHeartbeatMs = Number.POSITIVE_INFINITY
   #nowMs: number
 
-  /**
-   * Creates a node that starts an election at its first `tick`. Throws `invalid-argument` for invalid
-   * options.
-   */
+  /** Creates a node that starts an election at its first `tick`. Throws `invalid-argument` for invalid options. */
   constructor(options: Pick<ElectionOptions, 'id' | 'members'> & Partial<ElectionOptions>, nowMs: number) {
     this.#options = withDefaults(electionMachineDefaults, options)
     checkElectionOptions(this.#options)
@@ -83,13 +78,10 @@ export class Bully implements ElectionMachine<BullyMessage> {
 
   /** When the next `tick` event is due, in monotonic milliseconds. */
   get nextDeadlineMs(): number {
-    return Math.min(this.#phaseEndsMs, this.#heartbeatMs)
+    return Math.min(this.#phaseEndsMs, this.#nextHeartbeatMs)
   }
 
-  /**
-   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
-   * never decrease.
-   */
+  /** Handles an event, and returns the actions for you to perform, such as sends. `nowMs` must never decrease. */
   step(event: ElectionEvent<BullyMessage>, nowMs: number): ElectionEffect<BullyMessage>[] {
     this.#nowMs = nowMs
     switch (event.type) {
@@ -114,14 +106,14 @@ export class Bully implements ElectionMachine<BullyMessage> {
   }
 
   #tick(): void {
-    if (this.#nowMs >= this.#heartbeatMs) this.#showLife()
+    if (this.#nowMs >= this.#nextHeartbeatMs) this.#sendHeartbeats()
     if (this.#nowMs < this.#phaseEndsMs) return
     switch (this.#phase) {
       case 'asking':
         return this.#haltSmaller()
       case 'halting':
         return this.#lead()
-      // The leader is silent, or whoever was to become it.
+      // The leader, or the node that was about to lead, is silent.
       case 'normal':
       case 'waiting':
       case 'halted':
@@ -158,13 +150,13 @@ export class Bully implements ElectionMachine<BullyMessage> {
     }
   }
 
-  /** Only smaller nodes ask. A leader shows itself; any other elects in the asker's place. */
+  /** Answers `areYouUp` from a lower node. A leader announces itself; any other node takes over the election. */
   #answer(from: NodeId, term: number): void {
     this.#standing.heardTerm(term)
     if (!this.#isEligible) return
     this.#send('up', from)
     const { role, termSeen } = this.#standing
-    // One that has followed a leader of a greater term, in another part of the network, follows none of this term.
+    // A node that has seen a higher term, in another partition, would not follow this one.
     if (role === 'leader' && termSeen === this.#standing.term) this.#send('alive', from, termSeen)
     else if (this.#phase === 'normal') this.#elect()
   }
@@ -172,7 +164,7 @@ export class Bully implements ElectionMachine<BullyMessage> {
   #halt(from: NodeId, term: number): void {
     this.#standing.heardTerm(term)
     this.#standing.set('follower', 0)
-    this.#heartbeatMs = Number.POSITIVE_INFINITY
+    this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     this.#haltedBy = from
     this.#enter('halted', 4)
     this.#send('halted', from)
@@ -183,20 +175,20 @@ export class Bully implements ElectionMachine<BullyMessage> {
     const isOld = term < standing.term || (term === standing.term && from < standing.leader)
     standing.heardTerm(term)
     if (this.#isEligible && from < this.#options.id) {
-      // Both of two leaders that were apart, or a node that came up: the greater one takes over.
+      // A partition has healed, or this node has just started. The higher node takes over.
       if (this.#phase === 'normal') this.#elect()
       return
     }
-    // A node that is no candidate starts no election, so it must accept a leader that never saw its term.
-    const takesAny = !this.#isEligible && standing.leader === 0
-    if ((isOld && !takesAny) || (this.#phase === 'halted' && from < this.#haltedBy)) return
-    this.#heartbeatMs = Number.POSITIVE_INFINITY
+    // An ineligible node starts no election, so it must accept a leader that never saw its term.
+    const acceptsAnyLeader = !this.#isEligible && standing.leader === 0
+    if ((isOld && !acceptsAnyLeader) || (this.#phase === 'halted' && from < this.#haltedBy)) return
+    this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     standing.set('follower', from, term)
     this.#expectLeader()
   }
 
   #elect(): void {
-    this.#heartbeatMs = Number.POSITIVE_INFINITY
+    this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     if (!this.#isEligible) {
       this.#standing.set('follower', 0)
       this.#phase = 'normal'
@@ -225,15 +217,15 @@ export class Bully implements ElectionMachine<BullyMessage> {
     this.#phase = 'normal'
     this.#phaseEndsMs = Number.POSITIVE_INFINITY
     for (const smaller of this.#smaller) this.#send('elected', smaller, term)
-    this.#showLife()
+    this.#sendHeartbeats()
   }
 
-  /** To the smaller ones, who follow; and to the greater ones, which may come up, or not stand, or lead as well in another part of the network. */
-  #showLife(): void {
+  /** Sends heartbeats. Higher nodes get them too: they may have restarted, be ineligible, or lead another partition. */
+  #sendHeartbeats(): void {
     const { heartbeatMs } = this.#options
-    const isFirst = this.#heartbeatMs === Number.POSITIVE_INFINITY
-    this.#heartbeatMs = this.#nowMs + heartbeatMs
-    // The smaller ones have just been told that it is elected.
+    const isFirst = this.#nextHeartbeatMs === Number.POSITIVE_INFINITY
+    this.#nextHeartbeatMs = this.#nowMs + heartbeatMs
+    // The lower nodes have just received `elected`.
     const receivers = isFirst ? this.#greater : [...this.#smaller, ...this.#greater]
     for (const member of receivers) this.#send('alive', member, this.#standing.term)
   }

@@ -12,11 +12,11 @@ export interface RaftElectionOptions {
   readonly heartbeatMs: number
   readonly electionTimeoutMs: number
   readonly eligible: boolean
-  /** What this machine last had made durable, if it has a past. */
+  /** The state from this machine's last `persist` effect, after a restart. */
   readonly state?: Uint8Array
 }
 
-/** A vote, and the log: which holds an empty entry for each reign, and nothing else. */
+/** The saved state: the vote, and a log with one empty entry for each leader's term. */
 interface Durable {
   hardState: HardState
   snapshot?: { readonly index: number; readonly term: number }
@@ -27,20 +27,20 @@ const maxEntriesKept = 64
 const entriesKept = 16
 
 /**
- * Raft as an election and nothing more: a group of no commands, whose log holds the empty entry of each leader and is cut short. The machine is
- * `Raft` itself; here is what a shell would do about its log.
+ * Uses Raft for leader election alone. It runs the real `Raft` machine without commands, and does the work of its
+ * storage: it saves the short log as one JSON value, and compacts it.
  */
 export class RaftElection implements ElectionMachine<Message> {
   readonly #raft: Raft
   readonly #options: RaftElectionOptions
   readonly #durable: Durable
-  /** What to step once the write of that sequence is durable. */
-  readonly #awaited = new Map<number, RaftEvent>()
+  /** The event to pass to Raft once the write with that sequence number is durable. */
+  readonly #afterPersist = new Map<number, RaftEvent>()
   #sequence = 0
   #effects: ElectionEffect<Message>[] = []
   #state: ElectionState = { role: 'follower', term: 0, leader: 0 }
 
-  /** Throws `corrupt` when the saved state is not one of its own. */
+  /** Throws `corrupt` if the saved state is malformed. */
   constructor(options: RaftElectionOptions, random: Random, nowMs: number) {
     const { id, members, heartbeatMs, electionTimeoutMs, eligible, state } = options
     this.#options = options
@@ -68,8 +68,8 @@ export class RaftElection implements ElectionMachine<Message> {
 
   step(event: ElectionEvent<Message>, nowMs: number): ElectionEffect<Message>[] {
     if (event.type === 'persisted') {
-      const awaited = this.#awaited.get(event.sequence)
-      this.#awaited.delete(event.sequence)
+      const awaited = this.#afterPersist.get(event.sequence)
+      this.#afterPersist.delete(event.sequence)
       if (awaited !== undefined) this.#step(awaited, nowMs)
     } else if (event.type !== 'suspect') this.#step(event, nowMs)
     else if (this.#state.leader !== 0 && this.#state.leader !== this.#options.id)
@@ -86,7 +86,7 @@ export class RaftElection implements ElectionMachine<Message> {
   #perform(effect: RaftEffect, nowMs: number): void {
     switch (effect.type) {
       case 'persist':
-        this.#note(effect)
+        this.#updateDurable(effect)
         return this.#persist({ type: 'persisted', sequence: effect.sequence })
       case 'send':
         this.#effects.push({ type: 'send', message: effect.message })
@@ -95,7 +95,7 @@ export class RaftElection implements ElectionMachine<Message> {
         const last = effect.entries.at(-1)
         assert(last !== undefined, 'entries are applied')
         this.#step({ type: 'applied', index: last.index }, nowMs)
-        return this.#cutLog(last.index)
+        return this.#compactLog(last.index)
       }
       case 'stateChanged': {
         const { term, leader } = effect
@@ -107,7 +107,7 @@ export class RaftElection implements ElectionMachine<Message> {
       case 'sendSnapshot':
         return this.#sendSnapshot(effect.to)
       case 'acceptSnapshot': {
-        // The state that it stands for is empty: nothing has to be fetched.
+        // The snapshot has no data, so there is nothing to fetch.
         const { from, transferId, snapshot } = effect.message
         return this.#step({ type: 'snapshotInstalled', from, transferId, snapshot }, nowMs)
       }
@@ -117,12 +117,12 @@ export class RaftElection implements ElectionMachine<Message> {
         return
       }
       default:
-        // The others answer to what is never asked here: proposals, reads, changes of members; or tell of what is no concern of an election.
+        // The other effects concern proposals, reads and membership changes, which an election never makes.
         return
     }
   }
 
-  #note({ hardState, entries, snapshot }: Extract<RaftEffect, { type: 'persist' }>): void {
+  #updateDurable({ hardState, entries, snapshot }: Extract<RaftEffect, { type: 'persist' }>): void {
     if (hardState !== undefined) this.#durable.hardState = hardState
     if (snapshot !== undefined) {
       this.#durable.snapshot = { index: snapshot.index, term: snapshot.term }
@@ -136,12 +136,12 @@ export class RaftElection implements ElectionMachine<Message> {
 
   #persist(then: RaftEvent): void {
     this.#sequence += 1
-    this.#awaited.set(this.#sequence, then)
+    this.#afterPersist.set(this.#sequence, then)
     const state = bytesFromText(JSON.stringify(this.#durable))
     this.#effects.push({ type: 'persist', sequence: this.#sequence, state })
   }
 
-  #cutLog(index: number): void {
+  #compactLog(index: number): void {
     if (this.#durable.entries.length <= maxEntriesKept) return
     const term = this.#raft.term(index)
     if (term === undefined) return

@@ -23,17 +23,11 @@ export interface RingToken {
     | 'alive'
     | 'resigned'
   readonly about: NodeId
-  /**
-   * A serial number that distinguishes election messages about the same node, so that duplicates are
-   * forwarded only once.
-   */
+  /** Distinguishes election messages about the same node, so that duplicates are forwarded only once. */
   readonly serial: number
   /** The leader's term, or for a candidate's token the highest term seen so far. */
   readonly term: number
-  /**
-   * The number of nodes that this election message has visited. It is dropped after a full round if no node
-   * has consumed it.
-   */
+  /** The number of nodes that this message has visited. It is dropped after a full round if none has consumed it. */
   readonly hops: number
 }
 
@@ -46,7 +40,7 @@ export type RingMessage = { readonly from: NodeId; readonly to: NodeId; readonly
   | { readonly type: 'probe' }
 )
 
-/** Tokens that a node remembers having passed on. */
+/** How many forwarded tokens a node remembers, to drop duplicates. */
 const tokensKept = 1_024
 
 /**
@@ -59,13 +53,13 @@ export class RingElection implements ElectionMachine<RingMessage> {
   readonly #standing = new Standing<RingMessage>()
   readonly #successors: Successors
   #isEligible: boolean
-  /** The greatest candidate that has passed here, the own one included; 0 outside of an election. */
-  #best: NodeId = 0
+  /** The highest candidate seen in the current election, including this node, or 0 outside an election. */
+  #bestCandidate: NodeId = 0
   #silenceEndsMs = Number.POSITIVE_INFINITY
-  #heartbeatMs = Number.POSITIVE_INFINITY
+  #nextHeartbeatMs = Number.POSITIVE_INFINITY
   readonly #passed = new Set<string>()
   #serial: number
-  #announcesMs: number
+  #announceAtMs: number
   #nowMs: number
 
   /**
@@ -87,10 +81,10 @@ export class RingElection implements ElectionMachine<RingMessage> {
     this.#standing.heardTerm(term)
     this.#isEligible = eligible
     this.#nowMs = nowMs
-    // Unlike those of an earlier life, as far as anyone still has one of them.
+    // Start from the time, so that serials differ from those of tokens sent before a restart.
     this.#serial = Math.floor(nowMs) * 1_024
-    this.#announcesMs = nowMs
-    // Until all others know that they may not pass over this node any more.
+    this.#announceAtMs = nowMs
+    // Wait until all other nodes know that they must no longer skip this one.
     if (eligible && electsAtStart) this.#silenceEndsMs = nowMs + 2 * delayMsMax
   }
 
@@ -101,24 +95,21 @@ export class RingElection implements ElectionMachine<RingMessage> {
 
   /** When the next `tick` event is due, in monotonic milliseconds. */
   get nextDeadlineMs(): number {
-    const ownMs = Math.min(this.#announcesMs, this.#silenceEndsMs, this.#heartbeatMs)
+    const ownMs = Math.min(this.#announceAtMs, this.#silenceEndsMs, this.#nextHeartbeatMs)
     return Math.min(ownMs, this.#successors.nextDeadlineMs)
   }
 
-  /**
-   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
-   * never decrease.
-   */
+  /** Handles an event, and returns the actions for you to perform, such as sends. `nowMs` must never decrease. */
   step(event: ElectionEvent<RingMessage>, nowMs: number): ElectionEffect<RingMessage>[] {
     this.#nowMs = nowMs
     switch (event.type) {
       case 'tick':
-        if (this.#announcesMs <= nowMs) {
-          this.#announcesMs = Number.POSITIVE_INFINITY
+        if (this.#announceAtMs <= nowMs) {
+          this.#announceAtMs = Number.POSITIVE_INFINITY
           this.#successors.announce()
         }
         this.#successors.tick(nowMs)
-        if (nowMs >= this.#heartbeatMs) this.#showLife()
+        if (nowMs >= this.#nextHeartbeatMs) this.#sendHeartbeat()
         if (nowMs >= this.#silenceEndsMs) this.#elect()
         break
       case 'receive': {
@@ -152,7 +143,7 @@ export class RingElection implements ElectionMachine<RingMessage> {
         return this.#heardLeader(token)
       case 'resigned':
         if (about === this.#options.id) return
-        // Whoever stands begins an election, whose token goes on in the place of this one.
+        // An eligible node starts an election, whose token replaces this one.
         if (about === this.#standing.leader) this.#elect()
         if (this.#standing.role !== 'candidate') this.#pass(token)
         return
@@ -174,21 +165,21 @@ export class RingElection implements ElectionMachine<RingMessage> {
   #heardCandidate(token: RingToken): void {
     const { id } = this.#options
     if (token.about === id) {
-      // One that was stopped by a greater candidate, or has resigned, does not lead though its number comes back.
+      // A node that has yielded to a higher candidate, or has resigned, must not lead when its token returns.
       const isLatest = token.serial === this.#serial
-      if (isLatest && this.#best === id && this.#standing.role === 'candidate') this.#lead()
+      if (isLatest && this.#bestCandidate === id && this.#standing.role === 'candidate') this.#lead()
       return
     }
     if (this.#isEligible && token.about < id) {
       const { role, term, termSeen } = this.#standing
-      // One that has followed a leader of a greater term, in another part of the network, follows none of this term.
-      if (role === 'leader' && term === termSeen) this.#showLife()
-      else if (this.#best < id) this.#elect()
+      // A node that has seen a higher term, in another partition, would not follow this one.
+      if (role === 'leader' && term === termSeen) this.#sendHeartbeat()
+      else if (this.#bestCandidate < id) this.#elect()
       return
     }
     if (this.#isEligible) {
-      this.#best = Math.max(this.#best, token.about)
-      this.#heartbeatMs = Number.POSITIVE_INFINITY
+      this.#bestCandidate = Math.max(this.#bestCandidate, token.about)
+      this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
       this.#standing.set('follower', 0)
       this.#expectWithin(this.#roundsMs(3))
     }
@@ -200,51 +191,51 @@ export class RingElection implements ElectionMachine<RingMessage> {
     const standing = this.#standing
     if (token.about === id) return
     if (this.#isEligible && token.about < id) {
-      // Both of two leaders that were apart, or a node that came up: the greater one takes over.
-      if (this.#best < id) this.#elect()
+      // A partition has healed, or this node has just started. The higher node takes over.
+      if (this.#bestCandidate < id) this.#elect()
       return
     }
     this.#pass(token)
     const isOld =
       token.term < standing.term || (token.term === standing.term && token.about < standing.leader)
-    // A node that is no candidate starts no election, so it must accept a leader that never saw its term.
-    const takesAny = !this.#isEligible && standing.leader === 0
-    if ((isOld && !takesAny) || token.about < this.#best) return
-    this.#best = 0
-    this.#heartbeatMs = Number.POSITIVE_INFINITY
+    // An ineligible node starts no election, so it must accept a leader that never saw its term.
+    const acceptsAnyLeader = !this.#isEligible && standing.leader === 0
+    if ((isOld && !acceptsAnyLeader) || token.about < this.#bestCandidate) return
+    this.#bestCandidate = 0
+    this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     standing.set('follower', token.about, token.term)
     const { heartbeatMs } = this.#options
     this.#expectWithin(heartbeatsMissedMax * heartbeatMs + this.#roundsMs(1))
   }
 
   #elect(): void {
-    this.#heartbeatMs = Number.POSITIVE_INFINITY
+    this.#nextHeartbeatMs = Number.POSITIVE_INFINITY
     if (!this.#isEligible) {
-      this.#best = 0
+      this.#bestCandidate = 0
       this.#standing.set('follower', 0)
       this.#silenceEndsMs = Number.POSITIVE_INFINITY
       return
     }
     const { id } = this.#options
-    this.#best = id
+    this.#bestCandidate = id
     this.#standing.set('candidate', 0)
     this.#expectWithin(this.#roundsMs(3))
-    this.#begin('candidate', this.#standing.termSeen)
+    this.#sendNewToken('candidate', this.#standing.termSeen)
   }
 
   #lead(): void {
     const { id } = this.#options
     const term = this.#standing.nextTerm(this.#options)
-    this.#best = 0
+    this.#bestCandidate = 0
     this.#silenceEndsMs = Number.POSITIVE_INFINITY
-    this.#heartbeatMs = this.#nowMs + this.#options.heartbeatMs
+    this.#nextHeartbeatMs = this.#nowMs + this.#options.heartbeatMs
     this.#standing.set('leader', id, term)
-    this.#begin('elected', term)
+    this.#sendNewToken('elected', term)
   }
 
-  #showLife(): void {
-    this.#heartbeatMs = this.#nowMs + this.#options.heartbeatMs
-    this.#begin('alive', this.#standing.term)
+  #sendHeartbeat(): void {
+    this.#nextHeartbeatMs = this.#nowMs + this.#options.heartbeatMs
+    this.#sendNewToken('alive', this.#standing.term)
   }
 
   #setEligible(eligible: boolean): void {
@@ -254,11 +245,11 @@ export class RingElection implements ElectionMachine<RingMessage> {
     if (eligible) return this.#elect()
     if (role === 'follower') return
     this.#elect()
-    if (role === 'leader') this.#begin('resigned', term)
+    if (role === 'leader') this.#sendNewToken('resigned', term)
   }
 
-  /** A token about this node. */
-  #begin(type: RingToken['type'], term: number): void {
+  /** Sends a new token about this node around the ring. */
+  #sendNewToken(type: RingToken['type'], term: number): void {
     this.#serial += 1
     this.#pass({ type, about: this.#options.id, serial: this.#serial, term, hops: 0 })
   }
@@ -267,7 +258,7 @@ export class RingElection implements ElectionMachine<RingMessage> {
     this.#successors.pass({ ...token, hops: token.hops + 1 }, this.#nowMs)
   }
 
-  /** The longest that a token takes for so many rounds, with two nodes passed over on the way. */
+  /** The longest that a token needs for this many rounds, if it skips two dead nodes on the way. */
   #roundsMs(rounds: number): number {
     const { members, delayMsMax } = this.#options
     return (rounds * members.length + 8) * delayMsMax

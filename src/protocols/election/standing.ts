@@ -3,13 +3,13 @@ import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ElectionEffect, ElectionOptions, ElectionRole, ElectionState, NodeId } from './types.ts'
 
-/** Role, term and leader of one machine, and the effects of the step under way. */
+/** The state that the bully and ring elections share: a node's role, term and leader, and the step's effects. */
 export class Standing<Message> {
   #state: ElectionState = { role: 'follower', term: 0, leader: 0 }
-  #told: ElectionState = this.#state
+  #reported: ElectionState = this.#state
   #effects: ElectionEffect<Message>[] = []
   #sequence = 0
-  /** The greatest term that this node has heard of, from whomever. */
+  /** The highest term that this node has heard of, from any node. */
   termSeen = 0
 
   get state(): ElectionState {
@@ -28,10 +28,10 @@ export class Standing<Message> {
     return this.#state.term
   }
 
-  /** The least term over all that were heard of which is this node's own: there are as many kinds of terms as members. */
+  /** This node's lowest term above all that it has seen. A term's remainder names its owner, so none is shared. */
   nextTerm({ id, members }: ElectionOptions): number {
-    const place = [...members].sort((a, b) => a - b).indexOf(id)
-    const base = Math.floor(this.termSeen / members.length) * members.length + place + 1
+    const rank = [...members].sort((a, b) => a - b).indexOf(id)
+    const base = Math.floor(this.termSeen / members.length) * members.length + rank + 1
     return base > this.termSeen ? base : base + members.length
   }
 
@@ -48,7 +48,7 @@ export class Standing<Message> {
     this.#effects.push({ type: 'send', message })
   }
 
-  /** The greatest term led in, as {@link Standing.take} made it durable. Throws `corrupt`. */
+  /** Reads the last term led from the state that {@link Standing.take} persisted. Throws `corrupt`. */
   static termIn(state: Uint8Array): number {
     const term = Number(textFromBytes(state))
     if (Number.isSafeInteger(term) && term >= 0) return term
@@ -58,14 +58,14 @@ export class Standing<Message> {
     )
   }
 
-  /** The effects of the step: a change of state comes before what is sent, so that a leader has stopped before another hears that it has. */
+  /** Returns the step's effects. A state change precedes the messages, so a leader stops before others hear of it. */
   take(): ElectionEffect<Message>[] {
     const sends = this.#effects
     this.#effects = []
     const { role, term, leader } = this.#state
-    const told = this.#told
-    if (role === told.role && term === told.term && leader === told.leader) return sends
-    this.#told = this.#state
+    const reported = this.#reported
+    if (role === reported.role && term === reported.term && leader === reported.leader) return sends
+    this.#reported = this.#state
     const changed = { type: 'stateChanged', role, term, leader } as const
     if (role !== 'leader') return [changed, ...sends]
     this.#sequence += 1

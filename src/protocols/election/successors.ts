@@ -3,18 +3,18 @@ import type { NodeId } from './types.ts'
 
 export interface SuccessorsOptions {
   readonly id: NodeId
-  /** In the order of the ring. */
+  /** All members, in ring order. */
   readonly members: readonly NodeId[]
-  /** A token that is not acknowledged within this time is sent again, and after that to the next. */
+  /** A token that is not acknowledged within this time is resent once, and then goes to the next node. */
   readonly replyMsMax: number
-  /** How often those who were passed over are asked whether they are up again. */
+  /** How often skipped nodes are probed for recovery. */
   readonly probeMs: number
   send(message: RingMessage): void
-  /** The token has come back to this node, for nobody else is up. */
+  /** Called when a token returns to this node at once, because no other node is up. */
   round(token: RingToken): void
 }
 
-interface Passing {
+interface TokenInFlight {
   readonly token: RingToken
   readonly to: NodeId
   readonly tries: number
@@ -23,19 +23,19 @@ interface Passing {
 }
 
 const maxTries = 2
-/** Tokens on their way from here. Past it the oldest is given up: its election is begun again when no result comes. */
+/** The most unacknowledged tokens. Beyond it, the oldest is dropped; its election times out and restarts. */
 const maxPassings = 256
 
-/** Keeps the ring closed: passes each token to the next node that acknowledges it, and remembers who does not. */
+/** Forwards a ring election's tokens to the next node that acknowledges them, and skips nodes that do not. */
 export class Successors {
   readonly #options: SuccessorsOptions
-  /** All others, the next one first. */
+  /** The other members in ring order, starting with the next. */
   readonly #others: readonly NodeId[]
   readonly #down = new Set<NodeId>()
   readonly #heardMs = new Map<NodeId, number>()
-  readonly #passings = new Map<number, Passing>()
+  readonly #inFlight = new Map<number, TokenInFlight>()
   #sequence = 0
-  #probesMs = Number.POSITIVE_INFINITY
+  #nextProbeMs = Number.POSITIVE_INFINITY
 
   constructor(options: SuccessorsOptions) {
     this.#options = options
@@ -44,12 +44,12 @@ export class Successors {
   }
 
   get nextDeadlineMs(): number {
-    let earliestMs = this.#probesMs
-    for (const { endsMs } of this.#passings.values()) earliestMs = Math.min(earliestMs, endsMs)
+    let earliestMs = this.#nextProbeMs
+    for (const { endsMs } of this.#inFlight.values()) earliestMs = Math.min(earliestMs, endsMs)
     return earliestMs
   }
 
-  /** Whoever has passed this node over learns that it is up. */
+  /** Tells all other nodes that this one is up, in case they have been skipping it. */
   announce(): void {
     const { id, send } = this.#options
     for (const member of this.#others)
@@ -62,40 +62,40 @@ export class Successors {
     this.#send(token, next, 1, nowMs)
   }
 
-  /** The token, if the message brings one. */
+  /** Handles a message, and returns its token, if it has one. */
   receive(message: RingMessage, nowMs: number): RingToken | undefined {
     const { from, sequence } = message
     this.#heardMs.set(from, nowMs)
-    if (this.#down.delete(from) && this.#down.size === 0) this.#probesMs = Number.POSITIVE_INFINITY
+    if (this.#down.delete(from) && this.#down.size === 0) this.#nextProbeMs = Number.POSITIVE_INFINITY
     if (message.type === 'passed') {
-      this.#passings.delete(sequence)
+      this.#inFlight.delete(sequence)
       return undefined
     }
     this.#options.send({ type: 'passed', from: this.#options.id, to: from, sequence })
-    if (this.#down.size > 0 && this.#probesMs === Number.POSITIVE_INFINITY) this.#probesMs = nowMs
+    if (this.#down.size > 0 && this.#nextProbeMs === Number.POSITIVE_INFINITY) this.#nextProbeMs = nowMs
     return message.type === 'pass' ? message.token : undefined
   }
 
   tick(nowMs: number): void {
-    for (const [sequence, passing] of [...this.#passings]) {
-      if (nowMs < passing.endsMs || !this.#passings.delete(sequence)) continue
+    for (const [sequence, passing] of [...this.#inFlight]) {
+      if (nowMs < passing.endsMs || !this.#inFlight.delete(sequence)) continue
       const { token, to, tries, sinceMs } = passing
-      // It may have come up after the token was lost on it: then it must not be passed over.
+      // A node that restarted after losing the token must not be skipped.
       const isUp = (this.#heardMs.get(to) ?? Number.NEGATIVE_INFINITY) >= sinceMs
       if (!this.#down.has(to) && (isUp || tries < maxTries)) {
         this.#send(token, to, isUp ? 1 : tries + 1, nowMs)
         continue
       }
       this.#down.add(to)
-      this.#probesMs = Math.min(this.#probesMs, nowMs + this.#options.probeMs)
+      this.#nextProbeMs = Math.min(this.#nextProbeMs, nowMs + this.#options.probeMs)
       this.pass(token, nowMs)
     }
-    if (nowMs >= this.#probesMs) this.#probe(nowMs)
+    if (nowMs >= this.#nextProbeMs) this.#probe(nowMs)
   }
 
-  /** Only those before the next one that is up: the others are asked by the nodes before them. Alone, all. */
+  /** Probes the skipped nodes up to the next live one, which probes those after it. */
   #probe(nowMs: number): void {
-    this.#probesMs = nowMs + this.#options.probeMs
+    this.#nextProbeMs = nowMs + this.#options.probeMs
     for (const member of this.#others) {
       if (!this.#down.has(member)) return
       const { id } = this.#options
@@ -105,15 +105,15 @@ export class Successors {
 
   #send(token: RingToken, to: NodeId, tries: number, nowMs: number): void {
     const sequence = ++this.#sequence
-    this.#passings.set(sequence, {
+    this.#inFlight.set(sequence, {
       token,
       to,
       tries,
       sinceMs: nowMs,
       endsMs: nowMs + this.#options.replyMsMax,
     })
-    const [oldest] = this.#passings.keys()
-    if (this.#passings.size > maxPassings && oldest !== undefined) this.#passings.delete(oldest)
+    const [oldest] = this.#inFlight.keys()
+    if (this.#inFlight.size > maxPassings && oldest !== undefined) this.#inFlight.delete(oldest)
     this.#options.send({ type: 'pass', from: this.#options.id, to, sequence, token })
   }
 }

@@ -1,13 +1,11 @@
-/**
- * The vocabulary that the bully and the ring machine share: what goes in (events), what comes out (effects).
- *
- * Both assume a synchronous system: every message arrives within `delayMsMax`, handling included, and a node that does not answer in time has crashed. While that
- * holds there is at most one leader at a time. While it does not (messages lost or late, a network in parts) every part may have a leader of its own; once it holds
- * again the greatest node leads alone.
- *
- * A term is a ballot number: it belongs to one member by its remainder, so no two nodes ever lead in the same term. Terms grow along what the nodes that elect
- * remember; a leader that nobody of them has heard of may have had a greater one. So a term names a leadership, but fences nothing.
- */
+// The events, effects and options that the bully and ring elections share.
+//
+// Both assume a synchronous system: every message is delivered and handled within `maxDelayMs`, and a silent node has
+// crashed. While that holds, there is at most one leader. With lost or late messages, each partition may have its
+// own. Once it holds again, the highest node leads alone.
+//
+// A term's remainder identifies its member, so no two nodes lead in the same term. But a new leader's term may be
+// lower than that of an old leader that no voter remembers. So a term is not a fencing token.
 
 /** A member's ID, a positive integer. The highest live, eligible member leads. */
 export type NodeId = number
@@ -61,14 +59,9 @@ export interface ElectionOptions {
   readonly delayMsMax: number
   /** The leader's heartbeat interval in milliseconds. Default: 500. */
   readonly heartbeatMs: number
-  /**
-   * The highest term in which this node has led. Pass it after a restart to avoid reusing a term. Default: 0.
-   */
+  /** The highest term in which this node has led. Pass it after a restart to avoid reusing a term. Default: 0. */
   readonly term: number
-  /**
-   * Whether to start an election at startup, rather than wait for a leader or a `suspect` event. Default:
-   * `true`.
-   */
+  /** Whether to start an election at startup, rather than wait for a leader or a `suspect` event. Default: `true`. */
   readonly electsAtStart: boolean
   /** Whether this node may become leader initially. Default: `true`. */
   readonly eligible: boolean
@@ -91,10 +84,7 @@ export const electionMachineDefaults = {
  * such as sending messages.
  */
 export interface ElectionMachine<Message> {
-  /**
-   * Handles an event, and returns the actions for you to perform, such as sending messages. `nowMs` must
-   * never decrease.
-   */
+  /** Handles an event, and returns the actions for you to perform, such as sends. `nowMs` must never decrease. */
   step(event: ElectionEvent<Message>, nowMs: number): ElectionEffect<Message>[]
   /** When the next `tick` event is due, in monotonic milliseconds. */
   readonly nextDeadlineMs: number

@@ -1,7 +1,7 @@
-// The part of WebAssembly's binary format that the kernel needs (core specification 2.0, chapter 5).
+// A small WebAssembly assembler for the erasure coding kernel (core specification 2.0, chapter 5).
 // Instructions take their operands as arguments, as in the folded text format.
 
-/** Bytes, nested in any way. */
+/** Encoded instructions: bytes, in arrays nested to any depth. */
 export type Code = number | readonly Code[]
 
 export interface WasmFunction {
@@ -29,7 +29,7 @@ export const local = {
 }
 
 export const i32 = {
-  /** Of a value >= 0. The format is signed, so bit 6 of the last byte must be clear. */
+  /** Takes a value >= 0. The encoding is signed, so bit 6 of the last byte must be clear. */
   const: (value: number): Code => [0x41, leb128(value, 0x40)],
   add: (a: Code, b: Code): Code => [a, b, 0x6a],
   below: (a: Code, b: Code): Code => [a, b, 0x49],
@@ -44,7 +44,7 @@ export const v128 = {
     alignedTo16,
     unsigned(offset),
   ],
-  /** Sixteen times this byte. */
+  /** A vector of sixteen copies of this byte. */
   const: (byte: number): Code => [simd(0x0c), Array.from({ length: 16 }, () => byte)],
   /** Looks up each byte of `indexes` among the bytes of `table`. */
   swizzle: (table: Code, indexes: Code): Code => [table, indexes, simd(0x0e)],
@@ -59,7 +59,7 @@ export function doWhile(body: Code, condition: Code): Code {
   return [0x03, types.none, body, condition, 0x0d, 0, end]
 }
 
-/** A module that exports functions without results, and as `memory` a memory that cannot grow. */
+/** Builds a module that exports the functions, which return nothing, and a fixed-size `memory`. */
 export function assemble(functions: readonly WasmFunction[], pages: number): Uint8Array {
   const signatures = functions.map(({ parameters }) => [
     types.function,

@@ -6,7 +6,7 @@ const polynomial = 0x11d
 /** Rows of equal length. */
 export type Matrix = readonly Uint8Array[]
 
-/** The powers of 2, which are all elements but 0. */
+/** The powers of 2, which cover every element except 0. */
 const powers = new Uint8Array(255)
 const logarithms = new Uint8Array(256)
 for (let exponent = 0, power = 1; exponent < 255; exponent++) {
@@ -26,8 +26,8 @@ export function reciprocal(a: number): number {
 }
 
 /**
- * For each row of `targets`, the factors by which the rows of `basis` add up to it: `targets` times the inverse of `basis`.
- * This is Gauss-Jordan elimination by columns. The steps that turn `basis` into the identity turn `targets` into the answer.
+ * Returns `targets` times the inverse of `basis`: the factors that express each target row in the basis rows. It uses
+ * Gauss-Jordan elimination by columns. The steps that turn `basis` into the identity turn `targets` into the result.
  */
 export function inTermsOf(basis: Matrix, targets: Matrix): Matrix {
   const rows = [...basis, ...targets].map((row) => row.slice())

@@ -1,7 +1,7 @@
 // Multiplies a matrix with pieces of bytes in GF(256), sixteen bytes at a time, in WebAssembly SIMD.
 //
-// A product distributes over the two nibbles of a byte: f * b = f * (b & 0x0f) ^ f * (b & 0xf0). So a factor needs two tables of sixteen
-// bytes, and one swizzle does sixteen lookups (Plank, Greenan and Miller, FAST 2013).
+// A product distributes over the two nibbles of a byte: f * b = f * (b & 0x0f) ^ f * (b & 0xf0). So a factor needs
+// two tables of sixteen bytes, and one swizzle does sixteen lookups (Plank, Greenan and Miller, FAST 2013).
 //
 // Pieces pass through the module's memory slice by slice. It keeps its size of about 2 MiB, however long they are:
 //
@@ -9,7 +9,7 @@
 import { assemble, type Code, doWhile, i32, local, pageBytes, v128, type WasmFunction } from './assembler.ts'
 import { type Matrix, times } from './field.ts'
 
-/** What we use of the global, whose types come only with those of browsers. */
+/** The part of the global that we use. TypeScript declares it only in its browser types. */
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object
   readonly Instance: new (module: object) => { readonly exports: unknown }
@@ -30,10 +30,10 @@ const outputsAt = maxInputs * maxRows * tableBytes
 const inputsAt = outputsAt + maxRows * sliceBytes
 const pages = Math.ceil((inputsAt + maxInputs * sliceBytes) / pageBytes)
 
-/** One for all codes, because each instance reserves gigabytes of addresses. Calls are synchronous, and none reads what another left. */
+/** One instance serves all codes, as each reserves gigabytes of address space. Calls are synchronous and stateless. */
 let compiled: Exports | undefined
 
-/** A new piece for each row: the sum of the inputs, each times its factor in that row. Takes 1 to 255 inputs of equal length. */
+/** Returns a piece for each row: the sum of the inputs times the row's factors. Takes 1 to 255 equal-length inputs. */
 export function multiply(matrix: Matrix, inputs: readonly Uint8Array[]): Uint8Array[] {
   const outputs: Uint8Array[] = []
   for (let first = 0; first < matrix.length; first += maxRows) {
@@ -84,7 +84,7 @@ function compile(): Exports {
   return new WebAssembly.Instance(new WebAssembly.Module(assemble(passes, pages))).exports as Exports
 }
 
-/** A {@link Pass} for so many rows. Each row's sum stays in a register while the inner loop visits the inputs. */
+/** Builds a {@link Pass} for this many rows. Each row's sum stays in a register while the loop visits the inputs. */
 function passOf(rows: number): WasmFunction {
   const [bytes, tablesEnd, offset, table, input, low, high, firstSum] = [0, 1, 2, 3, 4, 5, 6, 7] as const
   const { get, set } = local

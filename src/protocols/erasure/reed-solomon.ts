@@ -1,10 +1,11 @@
-// A systematic Reed-Solomon code: data pieces stay as they are, and any `data` of all pieces give back the others.
+// A systematic Reed-Solomon code: data pieces are stored as they are, and any `data` pieces can rebuild the rest.
 //
-// Stored parity depends on the following, so it must never change. Places count from 0, data first. Bytes are elements of GF(256) modulo 0x11d.
-// Each byte of the parity piece at place p is the sum, over all data places d, of the byte at the same offset times 1 / (p xor d).
-// These factors form a Cauchy matrix. Each square part of one has an inverse, which is why any `data` pieces suffice.
+// Stored parity depends on the following, so it must never change. A place is a piece's index, with data first. Bytes
+// are elements of GF(256) modulo 0x11d. Each byte of the parity piece at place p is the sum, over all data places d,
+// of the byte at the same offset times 1 / (p xor d). These factors form a Cauchy matrix. All of its square
+// submatrices are invertible, which is why any `data` pieces suffice.
 //
-// The code fills in pieces that are known to be missing. It does not notice a damaged piece: check checksums first.
+// The code rebuilds pieces that are known to be missing. It does not detect damage, so verify checksums first.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { inTermsOf, reciprocal } from './field.ts'
@@ -13,12 +14,12 @@ import { multiply } from './kernel.ts'
 /** Each place needs its own element of the field. */
 const maxPlaces = 256
 
-/** Pieces may have any length, but all the same. Arguments are only read, and results share memory with nothing. */
+/** Encodes and rebuilds pieces of equal length. It never modifies its arguments, and returns new buffers. */
 export class ReedSolomon {
   readonly #data: number
   readonly #parity: number
 
-  /** At least one piece of each kind, and at most 256 together. */
+  /** Takes the number of data and parity pieces: at least one of each, and at most 256 in all. */
   constructor(data: number, parity: number) {
     wholeNumber('data', data, 1, maxPlaces - 1)
     wholeNumber('parity', parity, 1, maxPlaces - data)
@@ -26,7 +27,7 @@ export class ReedSolomon {
     this.#parity = parity
   }
 
-  /** The parity pieces only, in the order of their places. */
+  /** Returns the parity pieces, in the order of their places. */
   encode(data: readonly Uint8Array[]): Uint8Array[] {
     checkCount('data', data, this.#data)
     checkPieces('data', [...data.entries()])
@@ -34,7 +35,7 @@ export class ReedSolomon {
     return multiply(rows, data)
   }
 
-  /** The pieces of the `wanted` places, in that order. `pieces` has an entry for each place: `undefined` where the piece is missing. */
+  /** Returns the pieces at the `wanted` places. `pieces` has an entry for each place, `undefined` if it is missing. */
   rebuild(pieces: readonly (Uint8Array | undefined)[], wanted: readonly number[]): Uint8Array[] {
     const places = this.#data + this.#parity
     checkCount('pieces', pieces, places)

@@ -10,8 +10,8 @@ export interface FixedTimeoutOptions {
 }
 
 /**
- * Suspects after a fixed time of silence. Its `suspicion` is the number of intervals that have passed since the last heartbeat. Simple to reason about: found within `intervalMs * missedMax`
- * after the last heartbeat, no sooner and no later; on a network that is worse than thought it is wrong again and again, for it learns nothing.
+ * Suspects a process after a fixed number of missed heartbeats. `suspicion` counts the intervals since the last one.
+ * Its detection time is predictable, but it does not adapt, so it raises repeated false alarms on a slow network.
  */
 export class FixedTimeoutDetector implements FailureDetector {
   readonly #intervalMs: number

@@ -19,9 +19,10 @@ export interface PhiAccrualOptions {
 }
 
 /**
- * The phi accrual failure detector (Hayashibara, Défago, Yared, Katayama 2004): phi = -log10 of the probability that a heartbeat comes later than now, if the intervals are distributed
- * normally with the mean and the deviation of those in a window. A phi of 1 is wrong one time in ten, of 2 one in a hundred, as far as the model holds. It adapts to the network;
- * deviation floor, pause and first estimate are those that Akka and Cassandra added in practice.
+ * The phi accrual failure detector (Hayashibara, Défago, Yared and Katayama, 2004). It models recent heartbeat
+ * intervals as a normal distribution. Phi is -log10 of the probability that a heartbeat comes later than now, so a
+ * suspicion at phi 1 is wrong one time in ten, and at 2 one in a hundred. The minimum deviation, the acceptable pause
+ * and the first estimate follow Akka and Cassandra.
  */
 export class PhiAccrualDetector implements FailureDetector {
   readonly threshold: number
@@ -50,11 +51,10 @@ export class PhiAccrualDetector implements FailureDetector {
   heartbeat(nowMs: number): void {
     const last = this.#lastMs
     this.#lastMs = nowMs
-    // The silence that ended a suspicion says nothing about the usual interval.
+    // A gap long enough to raise suspicion says nothing about the usual interval.
     if (last !== undefined && !this.#isSuspectedAfter(nowMs - last)) this.#add(nowMs - last)
   }
 
-  /** Phi. */
   suspicion(nowMs: number): number {
     return this.#lastMs === undefined ? 0 : this.#phi(nowMs - this.#lastMs)
   }
@@ -88,14 +88,14 @@ export class PhiAccrualDetector implements FailureDetector {
   }
 }
 
-/** -log10 of the upper tail of the normal distribution at `z` deviations; grows without end and never falls. */
+/** -log10 of the normal distribution's upper tail at `z` deviations. It grows monotonically, without bound. */
 function phiOf(z: number): number {
-  // Far out the tail is below what a double holds: its asymptotic form instead, which is met there to three digits.
+  // Far out, the tail underflows a double. Use its asymptotic form, which is accurate to three digits there.
   if (z > 8) return (z * z) / 2 / Math.LN10 + Math.log10(z * Math.sqrt(2 * Math.PI))
   return -Math.log10(upperTail(z))
 }
 
-/** 1 - the distribution function, by the continued fraction of W. J. Lentz for z >= 2 and the power series below. */
+/** 1 - the normal CDF, by Lentz's continued fraction for z >= 2, and by the power series below that. */
 function upperTail(z: number): number {
   if (z < 0) return 1 - upperTail(-z)
   const density = Math.exp((-z * z) / 2) / Math.sqrt(2 * Math.PI)

@@ -6,7 +6,10 @@ import type { Message, NodeId } from '../raft/types.ts'
 type AppendReply = Extract<Message, { type: 'appendEntriesReply' }>
 type SnapshotReply = Extract<Message, { type: 'installSnapshotReply' }>
 
-/** Sends this copy's log to some others, as a leader of raft does, and knows how far they are. It may know that of more copies than it feeds. */
+/**
+ * Replicates the local log to some peers, as a Raft leader does, and tracks their progress. A chain's head also
+ * tracks peers that it does not feed itself.
+ */
 export class Feed {
   readonly #core: Core
   readonly #replicator: Replicator
@@ -26,7 +29,7 @@ export class Feed {
     return this.#replicator.round
   }
 
-  /** Nothing is known of a newcomer, and its answers to rounds before `firstRound` are passed over: it may have given up a copy since. */
+  /** Sets the peers to track and to feed. A new peer's replies before `firstRound` may describe a deleted replica. */
   setPeers(known: readonly NodeId[], fed: readonly NodeId[], firstRound: number): void {
     const { log, nowMs, options } = this.#core
     for (const peer of this.#fed) {
@@ -38,9 +41,9 @@ export class Feed {
     for (const id of known)
       if (!this.#peers.has(id))
         this.#peers.set(id, new Progress(id, log.lastIndex + 1, firstRound, nowMs, options))
-    const before = this.#fed
+    const previouslyFed = this.#fed
     this.#fed = [...this.#peers.values()].filter(({ id }) => fed.includes(id))
-    for (const peer of this.#fed) if (!before.includes(peer)) peer.becomeProbe(log.lastIndex + 1)
+    for (const peer of this.#fed) if (!previouslyFed.includes(peer)) peer.becomeProbe(log.lastIndex + 1)
   }
 
   close(): void {
@@ -61,7 +64,7 @@ export class Feed {
       if (peer.toldCommitIndex < this.#core.commitIndex) this.#replicator.announce(peer)
   }
 
-  /** Returns whether the answer counted. */
+  /** Handles a peer's reply. Returns false if it was ignored as stale or from an unknown peer. */
   answered(message: AppendReply | SnapshotReply): boolean {
     const peer = this.#peers.get(message.from)
     if (peer === undefined || message.round < peer.firstRound) return false
@@ -70,7 +73,7 @@ export class Feed {
     const isFed = this.#fed.includes(peer)
     if (message.type === 'installSnapshotReply') this.#snapshotAnswered(peer, message)
     else if (message.success) this.#matched(peer, message.matchIndex)
-    // The leader's rounds are no clock for a copy in between, which may have started anew: only the leader may conclude from them that data is lost.
+    // Only the leader may infer data loss from a round number. A relay may have restarted since that round.
     else if (isFed)
       this.#replicator.refused(peer, this.#core.role === 'leader' ? message : { ...message, round: 0 })
     if (isFed) this.#replicator.replicate(peer)
@@ -83,7 +86,7 @@ export class Feed {
   }
 
   peerUnreachable(id: NodeId): void {
-    const peer = this.#fed.find((each) => each.id === id)
+    const peer = this.#fed.find((fedPeer) => fedPeer.id === id)
     if (peer?.state === 'replicate') peer.becomeProbe()
   }
 
@@ -95,7 +98,7 @@ export class Feed {
     this.#core.emit({ type: 'snapshotProgress', message })
   }
 
-  /** A copy in between may be behind the one that it feeds: it was dropped from the chain, or has lost in a crash what it had passed on. */
+  /** A relay can be behind its successor, if it was dropped from the chain or lost forwarded entries in a crash. */
   #matched(peer: Progress, index: number): void {
     const { role, log } = this.#core
     this.#replicator.matched(peer, role === 'leader' ? index : Math.min(index, log.lastIndex))

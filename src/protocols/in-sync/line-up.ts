@@ -4,24 +4,26 @@ import type { NodeId } from '../raft/types.ts'
 import type { SyncCore } from './sync-core.ts'
 import { filledUp, haveArrived, minimumOf } from './view-rules.ts'
 
-/** Of another copy. Times but `lastReplyMs` leave out the stalls of the leader. */
+/** How well a follower keeps up. All times but `lastReplyMs` exclude the leader's own stalls. */
 interface Pace {
   lastReplyMs: number
   heardMs: number
-  /** Where the leader's log ended at `owedMs`. A copy that has reached this is set the next mark. */
+  /** The leader's last index at `owedMs`. Once the follower reaches it, the mark moves to the new end. */
   owedIndex: number
   owedMs: number
 }
 
-/** Election timeouts that a copy may take to reach the end of the log. */
+/** How many election timeouts a follower may take to reach the end of the log. */
 const lagTimeouts = 2
 
 /**
- * The leader's judgement of who keeps up, and its way into group 1.
+ * Tracks which replicas keep up with the leader (the `line`), and asks group 1, the cluster's metadata, to record
+ * them as the in-sync set.
  *
  *     behind ── reaches the end of the log in time ──> line ── has all that is committed, and group 1 agrees ──> in sync
  *
- * A commit waits for everyone who is, or may yet come to be, in the set that group 1 keeps: so a copy counts before it is asked for, and until it is known to be out.
+ * A commit waits for every replica that is, or may become, part of the recorded set. So a replica counts from before
+ * it is requested until its removal is confirmed.
  */
 export class LineUp {
   readonly #core: SyncCore
@@ -31,31 +33,31 @@ export class LineUp {
   #view: GroupView
   #line: readonly NodeId[]
   #counted: readonly NodeId[] = []
-  /** All who stood in a set that was asked for on the grounds of the present view. */
-  #asked: readonly NodeId[] = []
-  #askAgainMs = 0
-  #lookedMs: number
-  /** Time without this node's own stalls, for which nobody else is to blame. */
+  /** Every replica in a set that was requested on the basis of the current view. */
+  #requested: readonly NodeId[] = []
+  #nextRequestMs = 0
+  #evaluatedMs: number
+  /** Elapsed time without this node's own stalls, for which no follower is to blame. */
   #awakeMs = 0
   #unstuckMs = 0
 
-  /** `firstIndex`: of the epoch's first entry. `gone`: a live view of who is thought to have stopped. */
+  /** `firstIndex` is the epoch's first entry. `gone` is the live set of replicas suspected to be down. */
   constructor(core: SyncCore, view: GroupView, firstIndex: number, gone: ReadonlySet<NodeId>) {
     this.#core = core
     this.#view = view
     this.#firstIndex = firstIndex
     this.#gone = gone
-    this.#lookedMs = core.nowMs
+    this.#evaluatedMs = core.nowMs
     this.#line = view.sync.inSync.filter((id) => !gone.has(id))
-    this.#count()
+    this.#updateCounted()
   }
 
-  /** The leader, then those who keep up. The array is replaced when it changes. */
+  /** The leader, then the followers that keep up. The array is replaced when it changes. */
   get line(): readonly NodeId[] {
     return this.#line
   }
 
-  /** Those without whom nothing is committed and no read confirmed, the leader among them. */
+  /** The replicas that must acknowledge each commit and each read, including the leader. */
   get counted(): readonly NodeId[] {
     return this.#counted
   }
@@ -68,49 +70,49 @@ export class LineUp {
     return minimumOf(this.#view)
   }
 
-  /** For how long commits have waited for a copy that does not keep up, or for more copies. */
+  /** How long commits have been waiting for a lagging replica, or for enough replicas. */
   get stuckMs(): number {
     return this.#awakeMs - this.#unstuckMs
   }
 
-  /** Members that could lead in this copy's place at once. */
+  /** The members that could take over as leader at once. */
   get heirs(): readonly NodeId[] {
     const { members, sync } = this.#view
     return this.#line.slice(1).filter((id) => members.includes(id) && sync.inSync.includes(id))
   }
 
-  /** The members can do without `id`, which is none of them. */
+  /** Whether `id` is no longer a member, and the members can do without it. */
   isDismissed(id: NodeId): boolean {
     const { members, sync } = this.#view
     if (members.includes(id)) return false
     if (!sync.inSync.includes(id)) return true
-    const staying = this.#line.filter((each) => members.includes(each) && sync.inSync.includes(each))
+    const staying = this.#line.filter((replica) => members.includes(replica) && sync.inSync.includes(replica))
     return haveArrived(this.#view) && staying.length >= this.minimum
   }
 
-  /** What was asked on the grounds of an earlier view is in this one, or will never be granted. */
+  /** Forgets earlier requests: each is either reflected in this view, or will never be granted. */
   viewChanged(view: GroupView): void {
     this.#view = view
-    this.#asked = []
-    this.#askAgainMs = 0
+    this.#requested = []
+    this.#nextRequestMs = 0
   }
 
-  /** With each heartbeat, and when there is news. */
-  look(peers: ReadonlyMap<NodeId, Progress>): void {
+  /** Re-evaluates the followers. Called on each heartbeat, and when the view or a peer's status changes. */
+  check(peers: ReadonlyMap<NodeId, Progress>): void {
     const { nowMs, options, id: self } = this.#core
-    this.#awakeMs += Math.min(nowMs - this.#lookedMs, 2 * options.heartbeatMs)
-    this.#lookedMs = nowMs
+    this.#awakeMs += Math.min(nowMs - this.#evaluatedMs, 2 * options.heartbeatMs)
+    this.#evaluatedMs = nowMs
     for (const id of [...this.#paces.keys()]) if (!peers.has(id)) this.#paces.delete(id)
     const inTime = [...peers.values()].filter((peer) => this.#hasKeptUp(peer)).map(({ id }) => id)
     const joining = inTime.filter((id) => !this.#line.includes(id))
     const line = [...this.#withoutFailed(), ...joining].filter((id) => id === self || !this.isDismissed(id))
     if (line.join() !== this.#line.join()) this.#line = line
-    this.#ask(peers)
-    this.#count()
+    this.#requestSet(peers)
+    this.#updateCounted()
     if (this.#counted.length === line.length && line.length >= this.minimum) this.#unstuckMs = this.#awakeMs
   }
 
-  /** Whether the copy answers, and has just reached its mark in time. */
+  /** Whether the follower is responsive, and has just reached its mark in time. */
   #hasKeptUp({ id, matchIndex, lastReplyMs }: Progress): boolean {
     const { lastIndex } = this.#core.log
     const nowMs = this.#awakeMs
@@ -125,14 +127,15 @@ export class LineUp {
     return isInTime && !this.#isSilent(id)
   }
 
-  /** One that fails holds up all after it in a chain: the silent go first, or else the first that lags, and the rest get their time anew. */
+  // Drops the silent replicas, or else the first that lags. In a chain, one failure stalls all replicas after it, so
+  // the rest get a fresh deadline.
   #withoutFailed(): readonly NodeId[] {
     const silent = this.#line.filter((id) => this.#isSilent(id))
     const failed = silent.length > 0 ? silent : this.#line.filter((id) => this.#lags(id)).slice(0, 1)
     if (failed.length === 0) return this.#line
-    const left = this.#line.filter((id) => !failed.includes(id))
-    for (const [id, pace] of this.#paces) if (left.includes(id)) pace.owedMs = this.#awakeMs
-    return left
+    const remaining = this.#line.filter((id) => !failed.includes(id))
+    for (const [id, pace] of this.#paces) if (remaining.includes(id)) pace.owedMs = this.#awakeMs
+    return remaining
   }
 
   #isSilent(id: NodeId): boolean {
@@ -145,8 +148,8 @@ export class LineUp {
     return this.#awakeMs - owedMs >= lagTimeouts * this.#core.options.electionTimeoutMs
   }
 
-  /** Also for the set as it is, once another was asked for: only a new view ends the doubt about that one. */
-  #ask(peers: ReadonlyMap<NodeId, Progress>): void {
+  /** Requests the new in-sync set. After any request, it keeps asking, since only a new view settles the outcome. */
+  #requestSet(peers: ReadonlyMap<NodeId, Progress>): void {
     const { commitIndex, nowMs, options } = this.#core
     const { revision, sync } = this.#view
     // Earlier leaders may have committed anything before the epoch's first entry.
@@ -154,14 +157,14 @@ export class LineUp {
     const isComplete = (id: NodeId): boolean =>
       sync.inSync.includes(id) || (peers.get(id)?.matchIndex ?? 0) >= completeIndex
     const inSync = filledUp(this.#line.filter(isComplete), this.#view)
-    const isAsItIs = this.#asked.length === 0 && inSync.join() === sync.inSync.join()
-    if (isAsItIs || nowMs < this.#askAgainMs) return
-    this.#asked = [...new Set([...this.#asked, ...inSync])]
-    this.#askAgainMs = nowMs + 2 * options.heartbeatMs
+    const isUnchanged = this.#requested.length === 0 && inSync.join() === sync.inSync.join()
+    if (isUnchanged || nowMs < this.#nextRequestMs) return
+    this.#requested = [...new Set([...this.#requested, ...inSync])]
+    this.#nextRequestMs = nowMs + 2 * options.heartbeatMs
     this.#core.emitLast({ type: 'changeView', revision, sync: { epoch: sync.epoch, inSync } })
   }
 
-  #count(): void {
-    this.#counted = [...new Set([...this.#view.sync.inSync, ...this.#asked, ...this.#line])]
+  #updateCounted(): void {
+    this.#counted = [...new Set([...this.#view.sync.inSync, ...this.#requested, ...this.#line])]
   }
 }

@@ -23,26 +23,29 @@ interface Transfer {
   hasToldTarget: boolean
 }
 
-/** Election timeouts without a way to commit after which those who wait are told so. */
+/** After this many election timeouts without a possible commit, waiting callers get an error. */
 const stuckTimeouts = 2
-/** Election timeouts between two offers of a leader that should not lead: each holds up writes. */
+/** Election timeouts between rounds of hand-over offers. Each offer blocks writes for a while. */
 const offerTimeouts = 3
 
-/** All that a copy keeps only while it leads one epoch. The commit index is Kafka's high watermark: the least that any copy in sync has on its disk. */
+/**
+ * The leader's state for one epoch of primary-backup or chain replication: commits, reads and hand-over. The commit
+ * index is Kafka's high watermark: the lowest index that every in-sync replica has on disk.
+ */
 export class Reign {
   readonly feed: Feed
   readonly #options: ReignOptions
   readonly #core: SyncCore
   readonly #reads: LeaderReads
   readonly #lineUp: LineUp
-  /** Of the empty entry that the epoch begins with. */
+  /** The index of the empty entry that begins the epoch. */
   readonly #firstIndex: number
   #route: Route = { line: [], behind: [], sinceRound: 0 }
-  readonly #tail: Uncommitted
+  readonly #uncommitted: Uncommitted
   #heartbeatDueMs = 0
   #announceDueMs = Number.POSITIVE_INFINITY
   #transfer: Transfer | undefined
-  #offerMs = 0
+  #nextOfferMs = 0
   #offers = 0
 
   constructor(options: ReignOptions) {
@@ -53,13 +56,13 @@ export class Reign {
     this.#reads = new LeaderReads(core)
     this.#firstIndex = core.log.lastIndex + 1
     this.#lineUp = new LineUp(core, view, this.#firstIndex, gone)
-    this.#tail = new Uncommitted(core)
+    this.#uncommitted = new Uncommitted(core)
     this.#reroute()
-    this.#tail.append('empty', [new Uint8Array(0)])
-    this.#beat()
+    this.#uncommitted.append('empty', [new Uint8Array(0)])
+    this.#heartbeat()
   }
 
-  /** All copies in sync have followed it into its epoch, so it knows what is committed. */
+  /** Whether the epoch's first entry has committed, so that this leader knows all earlier commits. */
   get isEstablished(): boolean {
     return this.#core.commitIndex >= this.#firstIndex
   }
@@ -68,7 +71,10 @@ export class Reign {
     return this.#lineUp.line.length >= this.#lineUp.minimum
   }
 
-  /** It ends its reign, so that proposers learn that their outcome is unknown. The next one takes no proposals until it can commit, and so needs no such end. */
+  /**
+   * Whether a stuck leader must step down, so that proposers learn that their outcome is unknown. An epoch takes no
+   * proposals until it is established, so it need not end before that.
+   */
   get isOver(): boolean {
     return this.isEstablished && this.#isStuck
   }
@@ -86,20 +92,20 @@ export class Reign {
     const { nowMs } = this.#core
     if (nowMs >= this.#heartbeatDueMs) {
       if (nowMs >= (this.#transfer?.deadlineMs ?? nowMs)) this.#transfer = undefined
-      this.look(true)
+      this.check(true)
     }
     if (nowMs >= this.#announceDueMs) this.#announceCommit()
   }
 
   viewChanged(view: GroupView): void {
     this.#lineUp.viewChanged(view)
-    this.look()
+    this.check()
   }
 
-  /** Judges who keeps up, and acts on it. */
-  look(isBeatDue = false): void {
-    this.#lineUp.look(this.feed.peers)
-    if (this.#reroute() || isBeatDue) this.#beat()
+  /** Re-evaluates which followers keep up, and acts on the result. */
+  check(isBeatDue = false): void {
+    this.#lineUp.check(this.feed.peers)
+    if (this.#reroute() || isBeatDue) this.#heartbeat()
     this.advance()
     if (this.#isStuck) this.#reads.dropAll()
     this.#offerLead()
@@ -111,12 +117,12 @@ export class Reign {
       this.#core.emitLast({ type: 'proposalsDropped', id, reason })
       return
     }
-    if (!admitProposal(this.#core, this.#tail, id, data, false)) return
-    this.#tail.append('command', data)
+    if (!admitProposal(this.#core, this.#uncommitted, id, data, false)) return
+    this.#uncommitted.append('command', data)
     this.feed.replicate()
   }
 
-  /** Whoever leads next is one of those who count now, and follows this leader no more from then on: so all of them must confirm it. */
+  /** Starts a linearizable read. Every counted replica must confirm it, since any of them could be the next leader. */
   read(from: NodeId, id: number): void {
     this.#reads.add(from, id)
     if (this.#isStuck) this.#reads.dropAll()
@@ -130,7 +136,7 @@ export class Reign {
     this.advance()
   }
 
-  /** A disk went on, or a copy has answered. */
+  /** Commits and confirms what it can, after a disk write has finished or a follower has replied. */
   advance(): void {
     this.#commit()
     this.#confirmReads()
@@ -141,9 +147,9 @@ export class Reign {
     this.#core.send(transfer.to, { type: 'timeoutNow' })
   }
 
-  /** A snapshot that came before this reign may move the commit index in it. */
+  /** Recounts the uncommitted bytes, since a snapshot received before this epoch can move the commit index. */
   recountBytes(): void {
-    this.#tail.recount()
+    this.#uncommitted.recount()
   }
 
   get #isStuck(): boolean {
@@ -153,7 +159,7 @@ export class Reign {
   #refusalOf(data: readonly Uint8Array[]): 'out-of-sync' | 'transferring' | 'overloaded' | undefined {
     if (!this.hasEnough) return 'out-of-sync'
     if (this.#transfer !== undefined || !this.isEstablished) return 'transferring'
-    return hasRoomFor(this.#core.options, this.#tail.bytes, data) ? undefined : 'overloaded'
+    return hasRoomFor(this.#core.options, this.#uncommitted.bytes, data) ? undefined : 'overloaded'
   }
 
   #commit(): void {
@@ -161,8 +167,8 @@ export class Reign {
     const index = this.#leastOf(matchIndexOf, durability.persistedIndex)
     if (index <= commitIndex || index < this.#firstIndex) return
     if (this.#lineUp.counted.length < this.#lineUp.minimum) return
-    this.#tail.commitTo(index)
-    // While entries are on their way they will carry the commit index.
+    this.#uncommitted.commitTo(index)
+    // Entries in flight will carry the commit index.
     if (index < log.lastIndex) return
     this.#announceDueMs = Math.min(this.#announceDueMs, nowMs + options.announceDelayMs)
     if (nowMs >= this.#announceDueMs) this.#announceCommit()
@@ -180,8 +186,8 @@ export class Reign {
     this.#confirmReads()
   }
 
-  #leastOf(valueOf: (peer: Progress) => number, own: number): number {
-    let least = own
+  #leastOf(valueOf: (peer: Progress) => number, ownValue: number): number {
+    let least = ownValue
     for (const id of this.#lineUp.counted) {
       if (id === this.#core.id) continue
       const peer = this.feed.peers.get(id)
@@ -196,15 +202,15 @@ export class Reign {
     this.feed.beginRound(round)
   }
 
-  #beat(): void {
+  #heartbeat(): void {
     const { nowMs, options } = this.#core
-    // Multiples of the interval, so that all the groups of a node beat in one turn of its loop.
+    // Align to multiples of the interval, so that all groups of a node beat in one turn of the event loop.
     this.#heartbeatDueMs = (Math.floor(nowMs / options.heartbeatMs) + 1) * options.heartbeatMs
     this.#options.relay?.announce(this.#route, this.feed.round + 1)
     this.#beginRound()
   }
 
-  /** Returns whether the route is another one. */
+  /** Updates the route and the feed. Returns whether the route changed. */
   #reroute(): boolean {
     const { line, behind } = this.#lineUp
     if (line === this.#route.line && behind.join() === this.#route.behind.join()) return false
@@ -215,14 +221,15 @@ export class Reign {
     return true
   }
 
-  /** A leader that should not lead, or is no member any more, asks the others in turn. It leads on while none takes over. */
+  /** An ineligible or removed leader offers the lead to each heir in turn, and keeps leading until one accepts. */
   #offerLead(): void {
     const { isEligible, id, nowMs, options } = this.#core
     if (isEligible && !this.#lineUp.isDismissed(id)) return
     const { heirs } = this.#lineUp
-    if (heirs.length === 0 || nowMs < this.#offerMs || this.#transfer !== undefined) return
+    if (heirs.length === 0 || nowMs < this.#nextOfferMs || this.#transfer !== undefined) return
     const heir = heirs[this.#offers++ % heirs.length] as NodeId
-    if (this.#offers % heirs.length === 0) this.#offerMs = nowMs + offerTimeouts * options.electionTimeoutMs
+    if (this.#offers % heirs.length === 0)
+      this.#nextOfferMs = nowMs + offerTimeouts * options.electionTimeoutMs
     this.transferTo(heir)
   }
 }

@@ -2,34 +2,34 @@ import type { Message, NodeId } from '../raft/types.ts'
 import type { Feed } from './feed.ts'
 import type { SyncCore } from './sync-core.ts'
 
-/** Whom the leader of an epoch sends entries to, itself or through others. It decides how fast they arrive, never what is committed. */
+/** The replicas that an epoch's leader sends entries to, directly or not. It affects speed, never what commits. */
 export interface Route {
-  /** The leader, then the copies that keep up, in order. */
+  /** The leader, then the replicas that keep up, in order. */
   readonly line: readonly NodeId[]
-  /** The copies that catch up, or do not answer. */
+  /** The replicas that are catching up, or are not responding. */
   readonly behind: readonly NodeId[]
-  /** The leader's first round with this route. */
+  /** The leader's first heartbeat round with this route. */
   readonly sinceRound: number
 }
 
-/** What primary-backup and chain do not share. */
+/** The strategy in which primary-backup and chain replication differ. `SyncMachine` does the rest. */
 export interface Style {
-  /** For people: what the copy at `place`, counted from 0, is among `count` in sync. */
+  /** The display name of the role at position `place`, from 0, among `count` in-sync replicas. */
   roleAt(place: number, count: number): string
-  /** Those that get their entries from `id`. */
+  /** The replicas that receive their entries from `id`. */
   fedBy(id: NodeId, route: Route): readonly NodeId[]
-  /** Absent where the leader feeds all. */
+  /** Absent if the leader feeds all replicas itself. */
   makeRelay?(core: SyncCore): Relay
 }
 
-/** How entries pass through a copy that does not lead. */
+/** Forwards entries through a replica that is not the leader. */
 export interface Relay {
-  /** Absent while this copy passes nothing on. */
+  /** Absent while this replica forwards nothing. */
   readonly feed: Feed | undefined
-  /** On the leader, with each heartbeat. */
+  /** Called on the leader with each heartbeat. */
   announce(route: Route, round: number): void
-  /** The message is of this copy's epoch. */
+  /** Handles a protocol message of the current epoch. */
   receive(message: Extract<Message, { type: 'protocol' }>): void
-  /** After each step. */
+  /** Forwards new entries. Called after each step. */
   passOn(): void
 }

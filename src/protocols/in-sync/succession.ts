@@ -3,18 +3,19 @@ import type { NodeId } from '../raft/types.ts'
 import type { SyncCore } from './sync-core.ts'
 import { filledUp } from './view-rules.ts'
 
-/** Election timeouts more that a copy waits which should not lead: after that it is better than none. */
+/** An ineligible replica waits this many more election timeouts. After that, it is better than no leader. */
 const reluctantTimeouts = 3
 
 /**
- * When a copy that does not lead asks group 1 for the next epoch. Only one in sync ever does, and they take turns in the order of the set. A wrong suspicion costs
- * time and nothing else: group 1 grants one claim, and the old leader cannot commit without the claimant.
+ * Decides when a follower claims the next epoch from group 1, the cluster's metadata. Only in-sync replicas claim, in
+ * the order of the set. A false suspicion costs only time: group 1 grants one claim, and the old leader cannot commit
+ * without the claimant.
  */
 export class Succession {
   readonly #core: SyncCore
   readonly #gone: Set<NodeId>
   #askAgainMs = 0
-  /** The leader of `epoch` has asked this copy to take over. */
+  /** The leader of `epoch` has asked this replica to take over. */
   #invitation = { epoch: 0, untilMs: 0 }
 
   constructor(core: SyncCore, gone: Set<NodeId>) {
@@ -31,16 +32,16 @@ export class Succession {
     this.#askAgainMs = 0
   }
 
-  /** `Infinity` for never. */
+  /** When this replica should claim the next epoch, or `Infinity` for never. */
   dueMs({ sync }: GroupView): number {
     const { id, term, heardMs, options, isEligible } = this.#core
-    const place = sync.inSync.indexOf(id)
-    if (place < 0 || sync.epoch !== term) return Number.POSITIVE_INFINITY
+    const position = sync.inSync.indexOf(id)
+    if (position < 0 || sync.epoch !== term) return Number.POSITIVE_INFINITY
     if (this.#isInvited) return this.#askAgainMs
-    let ahead = 0
-    for (let at = 0; at < place; at++) if (!this.#gone.has(sync.inSync[at] as NodeId)) ahead++
-    const isLeaderGone = place === 0 || this.#gone.has(sync.inSync[0] as NodeId)
-    const turn = isLeaderGone ? ahead / 2 : (1 + ahead) / 2
+    let livePredecessors = 0
+    for (let at = 0; at < position; at++) if (!this.#gone.has(sync.inSync[at] as NodeId)) livePredecessors++
+    const isLeaderGone = position === 0 || this.#gone.has(sync.inSync[0] as NodeId)
+    const turn = isLeaderGone ? livePredecessors / 2 : (1 + livePredecessors) / 2
     const reluctance = isEligible || sync.inSync.length === 1 ? 0 : reluctantTimeouts
     return Math.max(this.#askAgainMs, heardMs + (turn + reluctance) * options.electionTimeoutMs)
   }
@@ -49,12 +50,12 @@ export class Succession {
     const { id, nowMs, options } = this.#core
     if (nowMs < this.dueMs(view)) return
     const [leader = id, ...rest] = view.sync.inSync
-    const others = rest.filter((each) => each !== id)
-    const isKept = leader !== id && this.#isInvited
-    const inSync = filledUp([id, ...others, ...(isKept ? [leader] : [])], view)
+    const others = rest.filter((replica) => replica !== id)
+    const keepsLeader = leader !== id && this.#isInvited
+    const inSync = filledUp([id, ...others, ...(keepsLeader ? [leader] : [])], view)
     this.#askAgainMs = nowMs + 2 * options.heartbeatMs
-    // Until it is heard again the next reign routes nothing through it.
-    if (leader !== id && !isKept) this.#gone.add(leader)
+    // The next epoch routes nothing through the old leader until it is heard from again.
+    if (leader !== id && !keepsLeader) this.#gone.add(leader)
     const sync = { epoch: view.sync.epoch + 1, inSync }
     this.#core.emitLast({ type: 'changeView', revision: view.revision, sync })
   }

@@ -3,24 +3,24 @@ import { Core } from '../raft/core.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { MessageBody } from '../raft/member-core.ts'
 
-/** Raft's term, log and commit index, where the term is the epoch and a vote for itself says that this copy has led in it. */
+/** Raft's core, reused for in-sync replication. The term is the epoch, and a vote for itself marks an epoch it led. */
 export class SyncCore extends Core {
-  /** Entries come from a neighbour, who need not be the leader. */
+  /** True in a chain, where entries come from a predecessor that need not be the leader. */
   isRelayed = false
-  /** When the leader was last heard; before that, when the epoch or this start began. */
+  /** When the leader was last heard from, or else when the epoch or this process began. */
   heardMs = this.nowMs
-  /** The newest round of this epoch's leader, however it came here. */
+  /** The latest heartbeat round of this epoch's leader, whether received directly or relayed. */
   round = 0
-  #more: MachineEffect[] = []
+  #extraEffects: MachineEffect[] = []
 
-  /** An effect that raft does not have. It comes after the others of the step. */
+  /** Emits an effect that Raft does not have, after the step's other effects. */
   emitLast(effect: MachineEffect): void {
-    this.#more.push(effect)
+    this.#extraEffects.push(effect)
   }
 
   takeEffects(): readonly MachineEffect[] {
     const effects = this.endStep()
-    return this.#more.length === 0 ? effects : [...effects, ...this.#more.splice(0)]
+    return this.#extraEffects.length === 0 ? effects : [...effects, ...this.#extraEffects.splice(0)]
   }
 
   enterEpoch(epoch: number): void {
@@ -29,32 +29,32 @@ export class SyncCore extends Core {
     this.round = 0
   }
 
-  /** Entries, or a part of a snapshot, came from `sender`. */
+  /** Called when entries or a snapshot chunk arrive from `sender`. */
   override heardFromLeader(sender: NodeId, round: number): void {
     if (this.isRelayed) this.round = Math.max(this.round, round)
     else this.follow(sender, round)
   }
 
-  /** The leader itself has spoken. */
+  /** Records a message that came from the leader itself. */
   follow(leader: NodeId, round: number): void {
     super.heardFromLeader(leader, round)
     this.heardMs = this.nowMs
     this.round = Math.max(this.round, round)
   }
 
-  /** What a neighbour is told to be on this disk, the leader is told too: it alone commits. */
+  /** Copies each acknowledgement of a predecessor's entries to the leader, which alone commits. */
   override send(to: NodeId, body: MessageBody, claimedIndex = 0): void {
     super.send(to, body, claimedIndex)
     if (body.type === 'appendEntriesReply' && body.success && this.leader !== 0 && to !== this.leader)
       super.send(this.leader, body, claimedIndex)
   }
 
-  /** In a chain, the last answer may have gone to another predecessor. */
+  /** Never skips a repeated reply: in a chain, the last one may have gone to another predecessor. */
   override repeatsAnswer(): boolean {
     return false
   }
 
-  /** Only the leader of an epoch makes its entries: a log that ends in one is a prefix of that leader's. */
+  /** Only an epoch's leader creates its entries, so a log that ends in one is a prefix of that leader's. */
   get isPrefixOfLeader(): boolean {
     return this.log.lastTerm === this.term
   }

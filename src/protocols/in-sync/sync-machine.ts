@@ -21,16 +21,16 @@ import { Succession } from './succession.ts'
 import { SyncCore } from './sync-core.ts'
 
 /**
- * One copy of a group that commits what all its copies in sync have: the part that primary-backup and chain share. There are no elections. Group 1 keeps the set,
- * and changes it by compare-and-set on its last view.
+ * One replica of a primary-backup or chain group. An entry commits once all in-sync replicas have it. There are no
+ * elections: group 1, the cluster's metadata, stores the in-sync set, and changes it by compare-and-set.
  *
- *     event ──> step ──┬─ Succession    a copy in sync claims the next epoch
+ *     event ──> step ──┬─ Succession    an in-sync replica claims the next epoch
  *                      ├─ Reign         one epoch as leader: commits, reads, hand-over ── LineUp: who is in sync
  *                      ├─ Relay         in a chain: passes entries on
- *                      └─ raft's parts  the log, and how it is brought to another copy
+ *                      └─ raft's parts  the log, and its replication
  *
- * Why nothing acknowledged is lost: each member of the set holds all that is committed, and only a member may lead. Why an old leader does no harm: the next one
- * was in its set, and answers it no more.
+ * No acknowledged write is lost, because each in-sync replica has every commit, and only such a replica may lead. An
+ * old leader cannot commit, because its successor was in its set, and no longer acknowledges it.
  */
 export class SyncMachine extends LeaderMachine implements GroupMachine {
   readonly #style: Style
@@ -38,7 +38,7 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
   readonly #relay: Relay | undefined
   readonly #succession: Succession
   protected readonly forwardedReads: ForwardedReads
-  /** Copies that are thought to have stopped, until they are heard again. */
+  /** The replicas suspected to be down, until they are heard from again. */
   readonly #gone = new Set<NodeId>()
   #view: GroupView | undefined
   #configuration: Configuration = { voters: [] }
@@ -57,7 +57,7 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[] {
     this.core.beginStep(nowMs)
     this.#handle(event)
-    if (this.#reign?.isOver === true) this.#enter(this.core.term)
+    if (this.#reign?.isOver === true) this.#enterEpoch(this.core.term)
     this.#relay?.passOn()
     this.forwardedReads.check()
     return this.core.takeEffects()
@@ -72,7 +72,7 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
     return Math.min(silenceMs, claimMs, this.forwardedReads.deadlineMs)
   }
 
-  /** The copies in sync, in their order, stand as voters, the other members as learners. */
+  /** Shows the in-sync replicas as voters, in their order, and the other members as learners. */
   override get configuration(): Configuration {
     return this.#configuration
   }
@@ -92,7 +92,7 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
     const { id, leader, term, log, commitIndex } = this.core
     const { voters } = this.#configuration
     const role = voters.includes(id) ? this.#style.roleAt(voters.indexOf(id), voters.length) : 'catching up'
-    // A leader that cannot commit begins a new epoch, in which nothing is committed until it can.
+    // A stuck leader begins a new epoch, so a commit in the current epoch shows that the group serves.
     const isServed = leader !== 0 && log.term(commitIndex) === term
     return { role, hasQuorum: isServed && this.#reign?.hasEnough !== false }
   }
@@ -141,7 +141,7 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
         return this.#reign?.transferTo(event.to)
       case 'setEligible':
         core.setEligible(event.eligible)
-        return this.#reign?.look()
+        return this.#reign?.check()
       case 'changeConfiguration':
         return assert(false, 'the members come with the view')
       default:
@@ -159,20 +159,20 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
   #viewChanged(view: GroupView): void {
     const core = this.core
     const { epoch, inSync } = view.sync
-    // Who has won an epoch is alive. Two that still suspected each other would take it from each other without a pause.
+    // The winner of an epoch is alive. Two replicas that kept suspecting each other would trade the lead forever.
     if (epoch > (this.#view?.sync.epoch ?? epoch)) this.#gone.delete(inSync[0] as NodeId)
     this.#view = view
     this.#configuration = { voters: inSync, learners: view.members.filter((id) => !inSync.includes(id)) }
     this.#succession.viewChanged()
-    if (epoch > core.term) this.#enter(epoch)
+    if (epoch > core.term) this.#enterEpoch(epoch)
     if (this.#reign !== undefined) return this.#reign.viewChanged(view)
-    // Nobody leads an epoch twice: after a crash others may hold entries of it that this copy has lost, and would make anew with other content.
+    // Never lead an epoch twice. After a crash, this replica could reuse the index of an entry that it lost.
     if (epoch < core.term || inSync[0] !== core.id || core.vote !== 0) return
     core.becomeAppointedLeader()
     this.#reign = new Reign({ core, style: this.#style, relay: this.#relay, view, gone: this.#gone })
   }
 
-  #enter(epoch: number): void {
+  #enterEpoch(epoch: number): void {
     this.#reign?.end()
     this.#reign = undefined
     this.core.enterEpoch(epoch)
@@ -185,13 +185,13 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
     if (!isGone) return
     this.#gone.add(peer)
     if (peer === leader) this.core.becomeFollower(term, 0)
-    this.#reign?.look()
+    this.#reign?.check()
   }
 
   #receive(message: Message): void {
     const core = this.core
-    if (message.term > core.term) this.#enter(message.term)
-    if (message.term < core.term) return this.#refuse(message)
+    if (message.term > core.term) this.#enterEpoch(message.term)
+    if (message.term < core.term) return this.#refuseStale(message)
     this.#gone.delete(message.from)
     switch (message.type) {
       case 'appendEntries':
@@ -217,8 +217,8 @@ export class SyncMachine extends LeaderMachine implements GroupMachine {
     }
   }
 
-  /** Of an earlier epoch: those who ask are told the present one. */
-  #refuse(message: Message): void {
+  /** Refuses a request from an earlier epoch. The reply tells the sender the current one. */
+  #refuseStale(message: Message): void {
     if (message.type === 'appendEntries') refuseStaleEntries(this.core, { ...message, round: 0 })
     else if (message.type === 'installSnapshot') refuseStaleChunk(this.core, { ...message, round: 0 })
     else if (message.type === 'readIndex') refuseReadIndex(this.core, message.from, message.id)

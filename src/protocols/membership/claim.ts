@@ -1,3 +1,4 @@
+// Helpers for claims. A claim is SWIM's unit of gossip: it says that a member is alive, suspect, failed or has left.
 import { type Claim, claimStates, type ClaimState, type MemberDetails } from './types.ts'
 
 const rankOf: Readonly<Record<ClaimState, number>> = {
@@ -9,7 +10,7 @@ const rankOf: Readonly<Record<ClaimState, number>> = {
 
 type Stated = Pick<Claim, 'incarnation' | 'state'>
 
-/** > 0: `a` overrules `b`. A total order, so that what holds does not depend on the order in which claims arrive. */
+/** Positive if `a` overrides `b`. The order is total, so the result does not depend on the order of arrival. */
 export function compareClaims(a: Stated, b: Stated): number {
   return a.incarnation - b.incarnation || rankOf[a.state] - rankOf[b.state]
 }
@@ -18,7 +19,7 @@ export function isLive({ state }: { readonly state: ClaimState }): boolean {
   return state === 'alive' || state === 'suspect'
 }
 
-/** Bytes that the claim takes in a message, at most: see `message-codec.ts`. */
+/** An upper bound on the claim's encoded size. See `message-codec.ts`. */
 export function claimBytes({ id, by, details }: Claim): number {
   return 1 + textBytes(id) + 9 + 1 + textBytes(by) + (details === undefined ? 1 : detailsBytes(details))
 }
@@ -30,7 +31,7 @@ export function tagBytes(tags: Readonly<Record<string, string>>): number {
 }
 
 function detailsBytes({ address, tags, degraded }: MemberDetails): number {
-  // Each text of a tag has a head of three bytes at most.
+  // A tag's name and value each have a length prefix of at most three bytes.
   return 1 + textBytes(address) + 3 + tagBytes(tags) + 6 * Object.keys(tags).length + textBytes(degraded)
 }
 
@@ -42,7 +43,7 @@ export function utf8Bytes(text: string): number {
   let bytes = text.length
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i)
-    // Each half of a pair counts three bytes, though the two take four: never fewer than they take.
+    // A surrogate pair counts as six bytes rather than four, so the result is an upper bound.
     if (unit > 0x7f) bytes += unit > 0x7ff ? 2 : 1
   }
   return bytes
@@ -58,7 +59,7 @@ export function equalDetails(a: MemberDetails, b: MemberDetails): boolean {
   )
 }
 
-/** A number of 32 bits; the digest of a set of claims is the exclusive or of theirs. */
+/** A 32-bit hash of a claim. The digest of a set of claims is the XOR of their hashes. */
 export function claimDigest({ id, incarnation, state }: Claim): number {
   let hash = 0x811c9dc5 ^ rankOf[state]
   for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)

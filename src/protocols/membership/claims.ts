@@ -4,25 +4,25 @@ import { MemberRecord } from './member-record.ts'
 import { Suspicion } from './suspicion.ts'
 import { type Claim, type MemberDetails, type MemberId, membershipLimits } from './types.ts'
 
-/** Takes in what is claimed of members, by others and by this one, and passes on what is news. */
+/** Applies SWIM claims (a member is alive, suspect, failed or has left) to the member list, and gossips new ones. */
 export class Claims {
   readonly #core: Core
   readonly #rivalAt: (address: string) => void
-  /** Members that are met now are known to all others already. */
+  /** True while the members being added are new only to this member, so that they need not be gossiped. */
   isNewHere = false
 
-  /** `rivalAt` hears where another is said to go by this member's name. */
+  /** `rivalAt` is called with the address of another process that is reported to use this member's name. */
   constructor(core: Core, rivalAt: (address: string) => void) {
     this.#core = core
     this.#rivalAt = rivalAt
   }
 
-  /** Each by itself: a claim that is stale, or of a member that cannot be taken in, changes nothing. */
+  /** Applies gossiped claims one by one. A stale claim, or one about a member that does not fit, changes nothing. */
   takeRumours(claims: readonly Claim[]): void {
     for (const claim of claims) this.take(claim)
   }
 
-  /** Another member's whole state. What it takes for failed this one only suspects, so that it can be refuted (as memberlist does). */
+  /** Applies a peer's full state. As in memberlist, a failure becomes a suspicion, which can still be refuted. */
   takeState(claims: readonly Claim[]): void {
     for (const claim of claims) {
       const record = this.#core.records.get(claim.id)
@@ -36,22 +36,22 @@ export class Claims {
   take(claim: Claim): void {
     if (claim.incarnation >= membershipLimits.maxIncarnation) return
     if (claim.id === this.#core.options.id) {
-      this.#takeOfSelf(claim)
+      this.#applyToSelf(claim)
       return
     }
     const record = this.#core.records.get(claim.id)
-    if (record === undefined) this.#takeOfStranger(claim)
-    else this.#takeOfKnown(record, claim)
+    if (record === undefined) this.#applyToUnknown(claim)
+    else this.#applyToKnown(record, claim)
   }
 
-  /** This member's own finding: no answer from `record`. */
+  /** Suspects a member that did not answer this member's own probe. */
   suspect(record: MemberRecord): void {
     const { id, incarnation, state } = record.claim
     if (state === 'alive') this.#core.stats.suspicions++
     this.take({ id, incarnation, state: 'suspect', by: this.#core.options.id })
   }
 
-  /** Suspicions that nobody has refuted in time. */
+  /** Declares a member failed once its suspicion has timed out without a refutation. */
   settle(): void {
     const { suspects, stats, options, nowMs } = this.#core
     for (const record of [...suspects]) {
@@ -62,7 +62,7 @@ export class Claims {
     }
   }
 
-  /** A new incarnation, which overrules what is said. */
+  /** Overrides a claim about this member by announcing a higher incarnation. */
   refute(incarnation: number): void {
     this.#core.stats.refutations++
     this.#core.restate({ incarnation: incarnation + 1 })
@@ -85,16 +85,16 @@ export class Claims {
     core.emit({ type: 'forgotten', id: record.id })
   }
 
-  #takeOfSelf(claim: Claim): void {
+  #applyToSelf(claim: Claim): void {
     const { self, health } = this.#core
-    // That it has left is the last that this life says.
+    // A member that has left refutes nothing.
     if (self.state !== 'alive' || claim.incarnation < self.incarnation) return
     if (claim.state === 'suspect' || claim.state === 'failed') health.change(1)
     else if (claim.state === 'alive' && this.#isOwn(claim)) return
     this.refute(claim.incarnation)
   }
 
-  /** The claim is what this member says. Otherwise it is left over from an earlier life, or there is another that goes by its name. */
+  /** Whether a claim about this member is its own, rather than from before a restart or from a namesake. */
   #isOwn({ incarnation, details }: Claim): boolean {
     const { self } = this.#core
     if (details === undefined) return true
@@ -103,10 +103,10 @@ export class Claims {
     return false
   }
 
-  #takeOfStranger(claim: Claim): void {
+  #applyToUnknown(claim: Claim): void {
     const core = this.#core
     const { details } = claim
-    // One that has ended, and of whom nothing is known, is none of this member's.
+    // Ignore an unknown member that has already failed or left.
     if (details === undefined || !isLive(claim) || !this.#hasRoom()) return
     const alive: Claim = { id: claim.id, incarnation: claim.incarnation, state: 'alive', by: '' }
     const record = new MemberRecord(alive, details, core.nowMs)
@@ -115,10 +115,10 @@ export class Claims {
     core.digested(alive)
     if (!this.isNewHere) core.news.add({ ...alive, details })
     core.changed(record)
-    if (claim.state === 'suspect') this.#takeOfKnown(record, claim)
+    if (claim.state === 'suspect') this.#applyToKnown(record, claim)
   }
 
-  #takeOfKnown(record: MemberRecord, claim: Claim): void {
+  #applyToKnown(record: MemberRecord, claim: Claim): void {
     const order = compareClaims(claim, record.claim)
     if (order === 0) this.#confirm(record, claim)
     if (order <= 0) return
@@ -127,18 +127,18 @@ export class Claims {
     const wasLive = record.isLive
     if (state === 'alive' && claim.details === undefined) return
     if (wasLive) core.digested(record.claim)
-    const isRestated = !this.#learnDetails(record, claim)
+    const hasNewDetails = !this.#learnDetails(record, claim)
     record.claim = { id, incarnation, state, by }
     if (record.isLive) core.digested(record.claim)
     if (state === 'suspect') this.#beginSuspicion(record, by)
     else this.#endSuspicion(record)
-    if (wasLive !== record.isLive) this.#cameOrWent(record)
+    if (wasLive !== record.isLive) this.#livenessChanged(record)
     core.news.add(state === 'alive' ? record.whole : record.claim)
-    if (isRestated) core.detailsChanged(record)
+    if (hasNewDetails) core.detailsChanged(record)
     else core.changed(record)
   }
 
-  /** `true`: they are what they were. */
+  /** Adopts the claim's address and tags. Returns true if nothing changed. */
   #learnDetails(record: MemberRecord, { details, incarnation }: Claim): boolean {
     if (
       details === undefined ||
@@ -150,7 +150,7 @@ export class Claims {
     return false
   }
 
-  #cameOrWent(record: MemberRecord): void {
+  #livenessChanged(record: MemberRecord): void {
     const core = this.#core
     if (!record.isLive) {
       record.endedMs = core.nowMs
@@ -166,7 +166,7 @@ export class Claims {
 
   #confirm(record: MemberRecord, { state, by }: Claim): void {
     if (state !== 'suspect' || record.suspicion?.confirm(by) !== true) return
-    // The first few confirmations travel as far as the suspicion itself.
+    // The first few confirmations are gossiped like the suspicion itself.
     record.claim = { ...record.claim, by }
     this.#core.news.add(record.claim)
   }
@@ -187,7 +187,7 @@ export class Claims {
     const { options, size } = this.#core
     const { suspicionAlpha, suspicionBeta, suspicionConfirmations, probeIntervalMs } = options
     const minMs = suspicionAlpha * Math.max(1, Math.log10(size)) * probeIntervalMs
-    // Besides this member and the suspect there must be enough who could confirm.
+    // There must be enough members to confirm, besides this one and the suspect.
     const isDynamic = options.refinements.dynamicSuspicion && size - 2 >= suspicionConfirmations
     return { minMs, maxMs: suspicionBeta * minMs, confirmations: isDynamic ? suspicionConfirmations : 0 }
   }

@@ -6,21 +6,21 @@ import type { MemberRecord } from './member-record.ts'
 import { ProbeOrder } from './probe-order.ts'
 import type { Claim, MemberDetails, MemberId, SwimEffect, SwimMessage, SwimOptions } from './types.ts'
 
-/** A message before the news that travels with it is chosen. */
+/** A message without its sender, and without the claims that will be piggybacked on it. */
 export type Bare = SwimMessage extends infer Each
   ? Each extends SwimMessage
     ? Omit<Each, 'from' | 'claims'>
     : never
   : never
 
-/** What all parts of the machine share: the members, the news, the effects of the step under way. */
+/** The state that all parts of the SWIM machine share: the members, the gossip queue, and the step's effects. */
 export class Core {
   readonly options: SwimOptions
   readonly random: Random
   readonly news = new Dissemination()
   readonly health: LocalHealth
   readonly records = new Map<MemberId, MemberRecord>()
-  /** Live others. */
+  /** The other live members, in probe order. */
   readonly order: ProbeOrder
   readonly suspects = new Set<MemberRecord>()
   readonly recovering = new Set<MemberRecord>()
@@ -36,7 +36,7 @@ export class Core {
     refusedMembers: 0,
   }
   nowMs: number
-  /** Since when this member is as well, or as degraded, as it says. */
+  /** When this member's own state (healthy, degraded or left) last changed. */
   selfSinceMs: number
   self: Claim & { readonly details: MemberDetails }
   #digest: number
@@ -68,27 +68,27 @@ export class Core {
     this.#effects.push(effect)
   }
 
-  /** Live members, this one included. */
+  /** The number of live members, including this one. */
   get size(): number {
     return this.order.size + 1
   }
 
-  /** Of the live members' claims, this one's own among them. */
+  /** A hash of the live members' claims, including this member's. Peers compare it to skip a full sync. */
   get digest(): number {
     return this.#digest
   }
 
-  /** Puts a claim into the digest, or takes it out. */
+  /** Adds a claim to the digest, or removes it if it was added before. */
   digested(claim: Claim): void {
     this.#digest = (this.#digest ^ claimDigest(claim)) >>> 0
   }
 
-  /** How often each piece of news is sent. */
+  /** How many times each claim is gossiped. */
   get transmissions(): number {
     return Math.max(1, Math.ceil(this.options.lambda * Math.log(this.size + 1)))
   }
 
-  /** News of this member itself: it alone makes them. */
+  /** Changes this member's claim about itself, and gossips it. */
   restate(
     change: Partial<Pick<Claim, 'incarnation' | 'state'>> & { readonly details?: MemberDetails },
   ): void {
@@ -100,7 +100,7 @@ export class Core {
     this.news.add(this.self)
   }
 
-  /** Sends with as much news as fits; `first` goes with it in any case, and does not count as told. */
+  /** Sends a message with as many claims as fit. `first` is always included, and does not count as a transmission. */
   send(to: string, message: Bare, first?: Claim): void {
     const { id, messageBytesMax } = this.options
     const room = messageBytesMax - headBytes(id, message)
@@ -117,7 +117,7 @@ export class Core {
     this.#effects.push({ type: 'send', to, message: whole })
   }
 
-  /** What the receiver must hear of itself: that it is not taken for alive. */
+  /** The claim that tells a receiver it is suspected or failed, so that it can refute (Lifeguard's Buddy System). */
   buddyClaim(record: MemberRecord | undefined): Claim | undefined {
     if (record === undefined || record.claim.state === 'alive' || record.claim.state === 'left')
       return undefined
@@ -133,20 +133,17 @@ export class Core {
     this.#effects.push({ type: 'changed', member: record.view(this.nowMs), before })
   }
 
-  /** The details changed, but not the state. */
+  /** Reports a change of a member's details, even if its state is the same. */
   detailsChanged(record: MemberRecord): void {
     if (record.state(this.nowMs) !== record.shown) this.changed(record)
     else this.#effects.push({ type: 'changed', member: record.view(this.nowMs), before: record.shown })
   }
 }
 
-/** All of a message but its claims, at most: the numbers and heads take 48 bytes at most. */
+/** An upper bound on a message's size without its claims. Numbers and length prefixes take at most 48 bytes. */
 export function headBytes(from: MemberId, message: Bare): number {
-  const texts =
-    message.type === 'ping'
-      ? textBytes(message.to)
-      : message.type === 'pingRequest'
-        ? textBytes(message.target) + textBytes(message.targetAddress)
-        : 0
-  return 48 + textBytes(from) + texts
+  const bytes = 48 + textBytes(from)
+  if (message.type === 'ping') return bytes + textBytes(message.to)
+  if (message.type !== 'pingRequest') return bytes
+  return bytes + textBytes(message.target) + textBytes(message.targetAddress)
 }

@@ -8,19 +8,19 @@ interface News {
 }
 
 /**
- * The news that this member passes on with its messages (section 4.1 of the SWIM paper): each piece a bounded number of times, those that were sent least often
- * first. One piece about each member at most: a newer claim takes the place of the older.
+ * The gossip queue: claims that this member piggybacks on its messages (SWIM, section 4.1). Each is sent a bounded
+ * number of times, least sent first. A newer claim about a member replaces the older one.
  */
 export class Dissemination {
   readonly #news = new Map<MemberId, News>()
-  /** By how often they were sent; in each the older first. */
+  /** The queued claims, indexed by how often they were sent. Each map is ordered oldest first. */
   readonly #bySent: Map<MemberId, News>[] = []
 
   get size(): number {
     return this.#news.size
   }
 
-  /** `claim` is news, from now on and from the start. */
+  /** Queues a claim, with its send count at 0. */
   add(claim: Claim): void {
     this.remove(claim.id)
     const news = { claim, bytes: claimBytes(claim), sent: 0 }
@@ -35,22 +35,22 @@ export class Dissemination {
     this.#bySent[news.sent]?.delete(id)
   }
 
-  /** Claims for one message of at most `bytes`; each is given up after its `limit`th time. */
+  /** Picks claims of at most `bytes` in all for one message. A claim leaves the queue after `limit` sends. */
   take(bytes: number, limit: number, except?: MemberId): Claim[] {
     const taken: News[] = []
-    let left = bytes
+    let bytesLeft = bytes
     for (const level of this.#bySent) {
       for (const news of level.values()) {
-        if (news.bytes > left || news.claim.id === except) continue
-        left -= news.bytes
+        if (news.bytes > bytesLeft || news.claim.id === except) continue
+        bytesLeft -= news.bytes
         taken.push(news)
       }
     }
-    for (const news of taken) this.#count(news, limit)
+    for (const news of taken) this.#countSend(news, limit)
     return taken.map(({ claim }) => claim)
   }
 
-  #count(news: News, limit: number): void {
+  #countSend(news: News, limit: number): void {
     const { id } = news.claim
     this.#bySent[news.sent]?.delete(id)
     news.sent++

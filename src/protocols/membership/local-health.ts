@@ -1,12 +1,13 @@
 /**
- * How far this member may trust its own findings (section IV.A of the Lifeguard paper): a score from 0 (healthy) to `maxScore`. It rises with what a slow member
- * sees (probes that fail, helpers that are silent, suspicions of itself) and falls with each probe that succeeds.
+ * How much this member may trust its own probes (Lifeguard, section IV.A), from 0 (healthy) to `maxScore`. The score
+ * rises with the symptoms of being slow: failed probes, silent helpers, being suspected. Each successful probe lowers
+ * it.
  */
 export class LocalHealth {
   readonly #maxScore: number
   #score = 0
 
-  /** `maxScore` 0: it never changes. */
+  /** With a `maxScore` of 0, the score never changes. */
   constructor(maxScore: number) {
     this.#maxScore = maxScore
   }
@@ -15,7 +16,7 @@ export class LocalHealth {
     return this.#score
   }
 
-  /** By what the period and the time-out of probes are stretched. */
+  /** The factor by which the probe interval and timeout are stretched. */
   get multiplier(): number {
     return this.#score + 1
   }

@@ -2,21 +2,22 @@ import { isLive } from './claim.ts'
 import type { Suspicion } from './suspicion.ts'
 import type { Claim, MemberDetails, MemberId, MemberState, MemberView } from './types.ts'
 
-/** Slow answers in a row after which a member is degraded as this one sees it: one alone may be the network's. */
+/** After this many slow answers in a row, a member counts as degraded. A single one may be due to the network. */
 const maxSlowAnswers = 2
 
-/** What this member holds of another. */
+/** What this member of a SWIM group knows about one other member. */
 export class MemberRecord {
   readonly id: MemberId
   details: MemberDetails
   claim: Claim
-  /** Exactly while the claim that holds is `suspect`. */
+  /** Set exactly while the current claim is `suspect`. */
   suspicion: Suspicion | undefined
-  /** Of a failed one: who suspected it. */
+  /** If the member has failed, the members that suspected it. */
   blamedBy: readonly MemberId[] = []
+  /** The state that was last reported in a `changed` effect. */
   shown: MemberState | undefined
   sinceMs: number
-  /** When it failed or left; 0: it has not. */
+  /** When the member failed or left, or 0 while it is live. */
   endedMs = 0
   recoveredUntilMs = 0
   #roundTripMs = -1
@@ -34,7 +35,7 @@ export class MemberRecord {
     return isLive(this.claim)
   }
 
-  /** The claim that holds, with all that is known. */
+  /** The current claim, including the member's details. */
   get whole(): Claim {
     return { ...this.claim, details: this.details }
   }

@@ -4,36 +4,36 @@ import { tagBytes, utf8Bytes } from './claim.ts'
 import { type Claim, claimStates, type MemberDetails, membershipLimits, type SwimMessage } from './types.ts'
 
 /**
- * A message of a member as bytes: one MessagePack array.
+ * The wire format of SWIM messages: one MessagePack array.
  *
  *     [version, type, from, claims, ...body]
  *     claim     [id, incarnation, state, by, details or null]
  *     details   [address, [name, value, name, value, ...], degraded]
  *
- * A receiver passes over what follows the fields that it knows, so that a later version may add some.
+ * A receiver ignores any fields after those that it knows, so that a later version can add some.
  */
 const membershipVersion = 1
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
 
-/** Claims that one message may hold: more than fit into a datagram. */
+/** The most claims in one message, which is more than fit in a datagram. */
 const maxClaims = 16_384
 const maxSeq = 2 ** 32
 const maxScore = 1_000
 
-const seq = (value: unknown): number => whole(value, maxSeq)
-const score = (value: unknown): number => whole(value, maxScore)
+const seq = (value: unknown): number => integerBelow(value, maxSeq)
+const score = (value: unknown): number => integerBelow(value, maxScore)
 const addressOf = (value: unknown): string => textOf(value, 1, membershipLimits.maxAddressBytes)
 
-/** The fields of each type, in their order on the wire, with their checks. The first type has the code 1. */
+/** The fields of each message type in wire order, with their validators. Type codes count from 1. */
 const bodies = {
   ping: { seq, to: idOf, score },
   ack: { seq, score },
   pingRequest: { seq, target: idOf, targetAddress: addressOf },
   nack: { seq },
   gossip: {},
-  slow: { roundTripMs: length },
-  sync: { digest: (value: unknown) => whole(value, 2 ** 32) },
+  slow: { roundTripMs: duration },
+  sync: { digest: (value: unknown) => integerBelow(value, 2 ** 32) },
   page: { wantsBack: flag },
 } satisfies {
   [Each in SwimMessage as Each['type']]: {
@@ -49,7 +49,7 @@ export function encodeSwimMessage(message: SwimMessage): Uint8Array {
   return packr.pack([membershipVersion, types.indexOf(type) + 1, from, claims.map(encodeClaim), ...body])
 }
 
-/** Throws `corrupt` on anything that {@link encodeSwimMessage} does not make. */
+/** Throws `corrupt` for any bytes that {@link encodeSwimMessage} would not produce. */
 export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
   try {
     const [version, code, from, claims, ...body] = arrayOf(packr.unpack(bytes))
@@ -59,10 +59,13 @@ export function decodeSwimMessage(bytes: Uint8Array): SwimMessage {
     const message: Record<string, unknown> = { type, from: idOf(from), claims: claimsOf(claims) }
     for (const [name, check] of Object.entries<(value: unknown) => unknown>(bodies[type]))
       message[name] = check(body.shift())
-    // A ping or an ack may end with the life of its sender.
+    // A ping or an ack may end with its sender's `life`, which settles name conflicts.
     const [since, draw] = body
     if ((type === 'ping' || type === 'ack') && since !== undefined)
-      message['life'] = { since: whole(since, membershipLimits.maxIncarnation), draw: whole(draw, 2 ** 32) }
+      message['life'] = {
+        since: integerBelow(since, membershipLimits.maxIncarnation),
+        draw: integerBelow(draw, 2 ** 32),
+      }
     return message as unknown as SwimMessage
   } catch (cause) {
     throw new AlthingError('corrupt', 'malformed membership message', { cause })
@@ -91,13 +94,13 @@ function claimsOf(value: unknown): Claim[] {
 
 function claimOf(value: unknown): Claim {
   const [id, incarnation, stateCode, by, details] = arrayOf(value)
-  const state = claimStates[whole(stateCode, claimStates.length)]
+  const state = claimStates[integerBelow(stateCode, claimStates.length)]
   if (state === undefined) throw new Error('a membership message has an unknown member state')
   if (state === 'alive' && details === null)
     throw new Error('a membership message reports a member as alive, but lacks its details')
   return {
     id: idOf(id),
-    incarnation: whole(incarnation, membershipLimits.maxIncarnation),
+    incarnation: integerBelow(incarnation, membershipLimits.maxIncarnation),
     state,
     by: textOf(by, 0, membershipLimits.maxIdBytes),
     ...(details === null ? {} : { details: detailsOf(details) }),
@@ -140,13 +143,13 @@ function textOf(value: unknown, min: number, max: number): string {
   return value
 }
 
-function whole(value: unknown, below: number): number {
+function integerBelow(value: unknown, below: number): number {
   if (!Number.isSafeInteger(value) || (value as number) < 0 || (value as number) >= below)
     throw new Error('expected an integer within range in a membership message')
   return value as number
 }
 
-function length(value: unknown): number {
+function duration(value: unknown): number {
   if (typeof value !== 'number' || !(value >= 0 && value < 2 ** 40))
     throw new Error('expected a duration in a membership message')
   return value

@@ -1,33 +1,33 @@
 import type { Core } from './core.ts'
 import type { Life, SwimMessage } from './types.ts'
 
-/** Questions without an answer after which the one at an address is taken for dead. */
+/** After this many unanswered pings, the process at an address is presumed dead. */
 const maxAsks = 2
-/** Addresses that are remembered; the oldest goes. */
+/** The most addresses to remember. The oldest is evicted. */
 const maxAddresses = 16
-/** So many claims of this member's name within 60 periods are no leftover of an earlier life. */
+/** This many claims of this member's name within 60 periods cannot be left over from before a restart. */
 const maxClaims = 3
 
-interface Asked {
+interface PingState {
   seq: number
   atMs: number
   unanswered: number
-  /** It has answered, and came later than this one. */
+  /** True if the process has answered, and started later than this one. */
   isJunior: boolean
 }
 
 /**
- * Settles with another process that goes by the name of this member which of the two stays: the one that has begun first. Each asks the other itself, and yields only to an answer of
- * just now: what others say of a namesake may be of an earlier life, which has ended.
+ * Resolves a conflict with another process that uses this member's name: the one that started first stays. Each pings
+ * the other directly, and yields only to a fresh answer, since gossip may describe a process that has exited.
  *
- *     newcomer ── ping, its life ──▶ the one that was there      which asks too, and is told that the other came later
- *     newcomer ◀── ack, its life ──  and ends
+ *     newcomer ── ping, its life ──▶ the older process, which pings too and learns that it stays
+ *     newcomer ◀── ack, its life ──  the newcomer yields
  */
 export class Namesake {
   readonly #core: Core
   readonly #nextSeq: () => number
-  readonly #asked = new Map<string, Asked>()
-  #told: { readonly address: string; readonly atMs: number } | undefined
+  readonly #pings = new Map<string, PingState>()
+  #lastReported: { readonly address: string; readonly atMs: number } | undefined
   #life: Life | undefined
   #hasYielded = false
   #claims = { count: 0, sinceMs: 0 }
@@ -37,47 +37,47 @@ export class Namesake {
     this.#nextSeq = nextSeq
   }
 
-  /** This member has ended: the other was first. */
+  /** True once this member has stopped because the other process started first. */
   get hasYielded(): boolean {
     return this.#hasYielded
   }
 
-  /** Another is said to go by this name at `address`. One that goes on claiming it is reported even if it cannot be asked. */
+  /** Handles gossip that this name is at `address`. Repeated claims are reported even if pings get no answer. */
   claimed(address: string): void {
     const { nowMs, options } = this.#core
-    this.#ask(address)
+    this.#ping(address)
     if (nowMs - this.#claims.sinceMs > 60 * options.probeIntervalMs)
       this.#claims = { count: 0, sinceMs: nowMs }
-    if (++this.#claims.count === maxClaims) this.#tellOf(address)
+    if (++this.#claims.count === maxClaims) this.#reportConflict(address)
   }
 
-  /** At most once in the time for an answer. */
-  #ask(address: string): void {
+  /** Pings the address, at most once per probe timeout. */
+  #ping(address: string): void {
     const { nowMs, options, health } = this.#core
-    const asked = this.#asked.get(address)
-    if (asked !== undefined && nowMs < asked.atMs + options.probeTimeoutMs) return
+    const ping = this.#pings.get(address)
+    if (ping !== undefined && nowMs < ping.atMs + options.probeTimeoutMs) return
     const seq = this.#nextSeq()
-    const unanswered = (asked?.unanswered ?? 0) + 1
-    this.#asked.delete(address)
-    this.#asked.set(address, { seq, atMs: nowMs, unanswered, isJunior: asked?.isJunior ?? false })
-    const [oldest] = this.#asked.keys()
-    if (this.#asked.size > maxAddresses && oldest !== undefined) this.#asked.delete(oldest)
+    const unanswered = (ping?.unanswered ?? 0) + 1
+    this.#pings.delete(address)
+    this.#pings.set(address, { seq, atMs: nowMs, unanswered, isJunior: ping?.isJunior ?? false })
+    const [oldest] = this.#pings.keys()
+    if (this.#pings.size > maxAddresses && oldest !== undefined) this.#pings.delete(oldest)
     const question = { type: 'ping', seq, to: options.id, score: health.score, life: this.#ownLife } as const
     this.#core.sendWith(address, question, [])
   }
 
-  /** Whether it is still to be found out if the one at `address` lives and was first: until then a newcomer is not to be heard of. */
+  /** Whether a joining member must stay quiet, because the process at `address` may be alive and older. */
   mustWaitFor(address: string): boolean {
     const { nowMs, options } = this.#core
-    const asked = this.#asked.get(address)
-    if (asked?.isJunior === true) return false
-    if (asked !== undefined && asked.unanswered >= maxAsks && nowMs >= asked.atMs + options.probeTimeoutMs)
+    const ping = this.#pings.get(address)
+    if (ping?.isJunior === true) return false
+    if (ping !== undefined && ping.unanswered >= maxAsks && nowMs >= ping.atMs + options.probeTimeoutMs)
       return false
-    this.#ask(address)
+    this.#ping(address)
     return true
   }
 
-  /** From one that goes by this name. */
+  /** Handles a message from a process that uses this member's name. */
   heard(message: SwimMessage, replyTo: string): void {
     const { self, options, health } = this.#core
     if (self.state === 'left' || replyTo === self.details.address) return
@@ -86,34 +86,38 @@ export class Namesake {
       return
     }
     if (message.type === 'ping' && message.life !== undefined && message.to === options.id) {
-      // By another address of its own.
+      // The ping is this process's own, and came through another of its addresses.
       if (this.#isOwn(message.life)) return
       const answer = { type: 'ack', seq: message.seq, score: health.score, life: this.#ownLife } as const
       this.#core.sendWith(replyTo, answer, [])
-      // It ends by that answer, and gives none itself.
-      if (isBefore(this.#ownLife, message.life)) this.#tellOf(replyTo)
+      // The other process yields when it gets this answer, and will not reply itself.
+      if (isBefore(this.#ownLife, message.life)) this.#reportConflict(replyTo)
     }
-    this.#ask(replyTo)
+    this.#ping(replyTo)
   }
 
   #answered(seq: number, life: Life | undefined, address: string): void {
-    const asked = this.#asked.get(address)
-    if (life === undefined || asked?.seq !== seq || asked.unanswered === 0) return
-    asked.unanswered = 0
-    asked.isJunior = isBefore(this.#ownLife, life)
-    if (asked.isJunior) {
-      this.#tellOf(address)
+    const ping = this.#pings.get(address)
+    if (life === undefined || ping?.seq !== seq || ping.unanswered === 0) return
+    ping.unanswered = 0
+    ping.isJunior = isBefore(this.#ownLife, life)
+    if (ping.isJunior) {
+      this.#reportConflict(address)
       return
     }
     this.#hasYielded = true
     this.#core.emit({ type: 'conflict', address, yields: true })
   }
 
-  /** Of one that is to end, once for each time that it may take to. */
-  #tellOf(address: string): void {
+  /** Reports a process that should yield, at most once in the time that it may need to do so. */
+  #reportConflict(address: string): void {
     const { nowMs, options } = this.#core
-    if (address === this.#told?.address && nowMs < this.#told.atMs + 10 * options.probeIntervalMs) return
-    this.#told = { address, atMs: nowMs }
+    if (
+      address === this.#lastReported?.address &&
+      nowMs < this.#lastReported.atMs + 10 * options.probeIntervalMs
+    )
+      return
+    this.#lastReported = { address, atMs: nowMs }
     this.#core.emit({ type: 'conflict', address, yields: false })
   }
 

@@ -2,24 +2,24 @@ import type { Claims } from './claims.ts'
 import type { Core } from './core.ts'
 import type { MemberId } from './types.ts'
 
-/** The local health score from which a member calls itself degraded, and to which it must fall before it calls itself well. */
+/** A member becomes degraded at the first local health score, and healthy again at the second. */
 const scoreDegraded = 4
 const scoreWell = 1
-/** Periods for which it counts that another has found this member slow. */
+/** For how many probe periods a peer's report that this member is slow counts. */
 const reportPeriods = 10
 const maxReports = 16
-/** So many must have found it slow: one alone may be slow itself. */
+/** This many peers must report this member as slow, since a single reporter may be slow itself. */
 const minReporters = 2
 
 /**
- * What this member says of its own health: slow is not dead. The first of these that holds: what the program says (`setHealth`), a stall of its event loop, that others find its
- * answers late, that its own probes fail.
+ * Decides whether this member announces itself as degraded, and why. The first reason that applies wins: the
+ * application's `setHealth`, an event loop stall, peers' reports of slow answers, or its own failing probes.
  */
 export class OwnHealth {
   readonly #core: Core
   readonly #claims: Claims
   readonly #reports = new Map<MemberId, number>()
-  #said = ''
+  #applicationReason = ''
   #stallUntilMs = 0
   #isDoubtful = false
 
@@ -29,7 +29,7 @@ export class OwnHealth {
   }
 
   say(degraded: string): void {
-    this.#said = degraded
+    this.#applicationReason = degraded
     this.settle()
   }
 
@@ -56,7 +56,7 @@ export class OwnHealth {
       if (nowMs - atMs > reportPeriods * options.probeIntervalMs) this.#reports.delete(by)
     }
     this.#isDoubtful = health.score >= (this.#isDoubtful ? scoreWell + 1 : scoreDegraded)
-    if (this.#said !== '') return this.#said
+    if (this.#applicationReason !== '') return this.#applicationReason
     if (nowMs < this.#stallUntilMs) return 'event-loop'
     if (this.#reports.size >= Math.max(1, Math.min(minReporters, order.size))) return 'response-time'
     return this.#isDoubtful ? 'local-health' : ''

@@ -2,8 +2,8 @@ import type { Random } from '../../core/contracts/world.ts'
 import type { MemberId } from './types.ts'
 
 /**
- * Whom to probe next: round and round through a list that is shuffled anew after each round, and into which new members are put at a random place (section 4.3 of the SWIM
- * paper). So between two probes of one member lie at most `2n - 1` periods.
+ * Picks the next member to probe (SWIM, section 4.3). It cycles through a list that is reshuffled after each round,
+ * and inserts new members at random. So two probes of one member are at most `2n - 1` periods apart.
  */
 export class ProbeOrder {
   readonly #random: Random
@@ -25,20 +25,20 @@ export class ProbeOrder {
 
   add(id: MemberId): void {
     if (this.#position.has(id)) return
-    // The one who stood there goes to the end: it has its turn in this round, if perhaps twice.
-    const place = this.#random.integer(0, this.#order.length)
-    const moved = this.#order[place]
+    // The displaced member moves to the end, so it is still probed in this round, perhaps twice.
+    const index = this.#random.integer(0, this.#order.length)
+    const moved = this.#order[index]
     this.#put(this.#order.length, moved ?? id)
-    if (moved !== undefined) this.#put(place, id)
+    if (moved !== undefined) this.#put(index, id)
   }
 
   remove(id: MemberId): void {
-    const place = this.#position.get(id)
-    if (place === undefined) return
+    const index = this.#position.get(id)
+    if (index === undefined) return
     this.#position.delete(id)
-    // Those who had their turn stay before `next`, those who wait behind it.
-    let hole = place
-    if (place < this.#next) {
+    // Members that were probed in this round stay before `#next`, and the others from there on.
+    let hole = index
+    if (index < this.#next) {
       this.#next--
       hole = this.#fill(hole, this.#next)
     }
@@ -52,21 +52,21 @@ export class ProbeOrder {
     return this.#order[this.#next++]
   }
 
-  /** Up to `count` different members, none of them among `except`. */
+  /** Picks up to `count` distinct random members that satisfy `isFit`. */
   some(count: number, isFit: (id: MemberId) => boolean): MemberId[] {
     const size = this.#order.length
-    const found: MemberId[] = []
+    const picked: MemberId[] = []
     const start = size === 0 ? 0 : this.#random.integer(0, size - 1)
-    // A few draws find them among many; a walk through all finds them among few.
-    for (let i = 0; i < 3 * count && size > 4 * count && found.length < count; i++) {
+    // In a large group, a few random draws suffice. The scan below covers small groups and bad luck.
+    for (let i = 0; i < 3 * count && size > 4 * count && picked.length < count; i++) {
       const id = this.#order[this.#random.integer(0, size - 1)] as MemberId
-      if (!found.includes(id) && isFit(id)) found.push(id)
+      if (!picked.includes(id) && isFit(id)) picked.push(id)
     }
-    for (let i = 0; i < size && found.length < count; i++) {
+    for (let i = 0; i < size && picked.length < count; i++) {
       const id = this.#order[(start + i) % size] as MemberId
-      if (!found.includes(id) && isFit(id)) found.push(id)
+      if (!picked.includes(id) && isFit(id)) picked.push(id)
     }
-    return found
+    return picked
   }
 
   #fill(hole: number, from: number): number {
@@ -74,9 +74,9 @@ export class ProbeOrder {
     return from
   }
 
-  #put(place: number, id: MemberId): void {
-    this.#order[place] = id
-    this.#position.set(id, place)
+  #put(index: number, id: MemberId): void {
+    this.#order[index] = id
+    this.#position.set(id, index)
   }
 
   #shuffle(): void {

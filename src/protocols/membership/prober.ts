@@ -15,36 +15,37 @@ interface Probe {
   isAnswered: boolean
 }
 
-/** Probes that are over, whose answers may still come: they tell a slow member from a dead one. */
+/** How many expired probes to remember. A late answer to one distinguishes a slow member from a dead one. */
 const maxPast = 16
 
 /**
- * The failure detector (section 3 of the SWIM paper): in each period one member is pinged; without an answer in time others are asked to ping it; without any until
- * the end of the period it is suspected. With LHA-Probe both times grow while this member has reason to doubt itself.
+ * SWIM's failure detector (section 3). Each period, it pings one member. If the ping times out, it asks helpers to
+ * ping that member. Without any answer by the end of the period, it suspects the member. With Lifeguard's LHA-Probe,
+ * both times grow while this member's own health is poor.
  */
 export class Prober {
   readonly #core: Core
   readonly #claims: Claims
-  readonly #past = new Map<number, { readonly target: MemberId; readonly sentMs: number }>()
+  readonly #expired = new Map<number, { readonly target: MemberId; readonly sentMs: number }>()
   #probe: Probe | undefined
-  #nextMs: number
+  #nextPeriodMs: number
   #seq: number
 
   constructor(core: Core, claims: Claims) {
     this.#core = core
     this.#claims = claims
-    // The members' periods begin at different times.
-    this.#nextMs = core.nowMs + core.random.float() * core.options.probeIntervalMs
+    // Stagger the members' periods.
+    this.#nextPeriodMs = core.nowMs + core.random.float() * core.options.probeIntervalMs
     this.#seq = core.random.integer(1, 2 ** 31)
   }
 
   get dueMs(): number {
     const probe = this.#probe
-    if (probe === undefined || probe.isAnswered || probe.isAsked) return this.#nextMs
-    return Math.min(probe.indirectMs, this.#nextMs)
+    if (probe === undefined || probe.isAnswered || probe.isAsked) return this.#nextPeriodMs
+    return Math.min(probe.indirectMs, this.#nextPeriodMs)
   }
 
-  /** A number for a question to which an answer is awaited; no other question of this life has it. */
+  /** Returns a sequence number for a ping, unique within this process's run. */
   nextSeq(): number {
     this.#seq = this.#seq >= 2 ** 32 - 1 ? 1 : this.#seq + 1
     return this.#seq
@@ -54,21 +55,21 @@ export class Prober {
     const { nowMs } = this.#core
     const probe = this.#probe
     if (probe !== undefined && !probe.isAnswered && !probe.isAsked && nowMs >= probe.indirectMs)
-      this.#askOthers(probe)
-    if (nowMs < this.#nextMs) return
-    if (probe !== undefined) this.#judge(probe)
+      this.#askHelpers(probe)
+    if (nowMs < this.#nextPeriodMs) return
+    if (probe !== undefined) this.#conclude(probe)
     this.#begin()
   }
 
-  /** This member stood still: whether an answer came in time cannot be told. */
+  /** Abandons the current probe after this member has stalled, since the answer may have come in time. */
   stalled(): void {
     const { nowMs, options, random } = this.#core
-    if (this.#probe !== undefined) this.#keep(this.#probe)
+    if (this.#probe !== undefined) this.#rememberExpired(this.#probe)
     this.#probe = undefined
-    this.#nextMs = nowMs + random.float() * options.probeTimeoutMs
+    this.#nextPeriodMs = nowMs + random.float() * options.probeTimeoutMs
   }
 
-  /** `isTimely`: the answer was not held up on this side. */
+  /** Handles an ack. `isTimely` is false if a local stall delayed it. */
   acked({ from, seq }: Ack, isTimely: boolean): void {
     const probe = this.#probe
     if (probe?.seq !== seq) {
@@ -92,11 +93,11 @@ export class Prober {
     const { probeIntervalMs, probeTimeoutMs } = core.options
     const { multiplier } = core.health
     this.#probe = undefined
-    this.#nextMs = core.nowMs + probeIntervalMs * multiplier
+    this.#nextPeriodMs = core.nowMs + probeIntervalMs * multiplier
     const target = core.order.next()
     const record = target === undefined ? undefined : core.records.get(target)
     if (record === undefined) {
-      // Nobody to learn from: what was held against oneself fades.
+      // With no peers to probe, the health score recovers by itself.
       core.health.change(-1)
       return
     }
@@ -106,7 +107,7 @@ export class Prober {
       target: record.id,
       sentMs: core.nowMs,
       indirectMs: core.nowMs + probeTimeoutMs * multiplier,
-      endMs: this.#nextMs,
+      endMs: this.#nextPeriodMs,
       helpers: [],
       silent: new Set(),
       isAsked: false,
@@ -117,7 +118,7 @@ export class Prober {
     core.send(record.details.address, ping, core.buddyClaim(record))
   }
 
-  #askOthers(probe: Probe): void {
+  #askHelpers(probe: Probe): void {
     const core = this.#core
     probe.isAsked = true
     const record = core.records.get(probe.target)
@@ -139,33 +140,33 @@ export class Prober {
     }
   }
 
-  #judge(probe: Probe): void {
+  #conclude(probe: Probe): void {
     const core = this.#core
-    this.#keep(probe)
+    this.#rememberExpired(probe)
     if (probe.isAnswered) return
     const record = core.records.get(probe.target)
     if (record?.isLive !== true) return
     core.stats.probesFailed++
-    // Helpers that say that they heard nothing either show that this member is heard; each that is silent is held against it (as memberlist does).
+    // A nack shows that this member can be heard. As in memberlist, each silent helper counts against its health.
     core.health.change(probe.helpers.length === 0 ? 1 : probe.silent.size)
     this.#claims.suspect(record)
   }
 
-  #keep({ seq, target, sentMs, isAnswered }: Probe): void {
+  #rememberExpired({ seq, target, sentMs, isAnswered }: Probe): void {
     if (isAnswered) return
-    this.#past.set(seq, { target, sentMs })
-    for (const oldest of this.#past.keys()) {
-      if (this.#past.size <= maxPast) break
-      this.#past.delete(oldest)
+    this.#expired.set(seq, { target, sentMs })
+    for (const oldest of this.#expired.keys()) {
+      if (this.#expired.size <= maxPast) break
+      this.#expired.delete(oldest)
     }
   }
 
   #ackedLate(from: MemberId, seq: number, isTimely: boolean): void {
-    const past = this.#past.get(seq)
-    if (past?.target !== from) return
-    this.#past.delete(seq)
+    const expired = this.#expired.get(seq)
+    if (expired?.target !== from) return
+    this.#expired.delete(seq)
     const record = this.#core.records.get(from)
-    if (record !== undefined && isTimely) this.#measure(record, past.sentMs)
+    if (record !== undefined && isTimely) this.#measure(record, expired.sentMs)
   }
 
   #measure(record: MemberRecord, sentMs: number): void {

@@ -4,19 +4,19 @@ import type { Ack, MemberId, PingRequest } from './types.ts'
 interface Relay {
   readonly target: MemberId
   readonly replyTo: string
-  /** The asker's number of its question. */
+  /** The sequence number of the requester's probe. */
   readonly seq: number
   readonly nackMs: number
   readonly endMs: number
   isNacked: boolean
 }
 
-/** Pings for others that are under way, past which no more are taken on. */
+/** The most indirect probes in flight. Further requests are ignored. */
 const maxRelays = 256
-/** Of the asker's time-out: when it is told that there is no answer yet, so that it hears of it in time (section IV.A of the Lifeguard paper). */
+/** A nack is sent after this share of the probe timeout, so that it arrives in time (Lifeguard, section IV.A). */
 const nackShare = 0.8
 
-/** Pings that others have asked this member for, because they had no answer themselves. */
+/** SWIM's indirect probes: pings that this member sends for peers whose own ping got no answer. */
 export class Relays {
   readonly #core: Core
   readonly #relays = new Map<number, Relay>()
@@ -49,7 +49,7 @@ export class Relays {
     core.send(targetAddress, ping, core.buddyClaim(record))
   }
 
-  /** `true`: it was the answer to one of these. */
+  /** Forwards an ack to the requester. Returns false if it answers no indirect probe. */
   acked({ seq, from }: Ack): boolean {
     const relay = this.#relays.get(seq)
     if (relay?.target !== from) return false

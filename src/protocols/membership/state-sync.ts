@@ -5,65 +5,65 @@ import type { MemberRecord } from './member-record.ts'
 import type { Namesake } from './namesake.ts'
 import type { Claim, MemberId, Page, Sync } from './types.ts'
 
-/** Whole states given in one period; whoever asks later asks again. */
+/** The most full states to send in one period. Peers that get none ask again. */
 const maxStatesPerPeriod = 8
 const maxSeedsAsked = 16
 
 /**
- * Hands whole states over: at the join, and again and again between two at random, for what no news has brought (a member that was cut off, news that was lost each time). Members
- * that have failed are looked for too: so two halves of a group find together again.
+ * Exchanges full member lists: on joining, and periodically with a random peer, to repair what gossip has missed. It
+ * also contacts failed members, so that the halves of a partitioned group merge again.
  */
 export class StateSync {
   readonly #core: Core
   readonly #claims: Claims
   readonly #namesake: Namesake
   #seeds: readonly string[] = []
-  /** Addresses to join at which no member is known yet. */
-  #unmet: readonly string[] = []
-  #joinMs = Number.POSITIVE_INFINITY
+  /** The seed addresses at which no member is known yet. */
+  #unmetSeeds: readonly string[] = []
+  #nextJoinMs = Number.POSITIVE_INFINITY
   #joinAttempts = 0
-  #syncMs: number
-  #reconnectMs: number
-  /** It knew nobody when it asked to join: until then what it is told is news to nobody else. */
+  #nextSyncMs: number
+  #nextReconnectMs: number
+  /** Until this time, after a first join, what this member learns is new only to itself, and is not gossiped. */
   #newUntilMs = 0
-  /** Syncs that follow a join at once: pages of the first one may have been lost. */
-  #owed = 0
-  #given = 0
-  #givenSinceMs = 0
+  /** How many quick syncs still follow a join, in case pages of the first one were lost. */
+  #quickSyncsLeft = 0
+  #statesSent = 0
+  #periodStartMs = 0
 
   constructor(core: Core, claims: Claims, namesake: Namesake) {
     const { nowMs, random, options } = core
     this.#core = core
     this.#claims = claims
     this.#namesake = namesake
-    this.#syncMs = nowMs + options.syncIntervalMs * (0.5 + random.float() / 2)
-    this.#reconnectMs = nowMs + options.reconnectIntervalMs * (0.5 + random.float() / 2)
+    this.#nextSyncMs = nowMs + options.syncIntervalMs * (0.5 + random.float() / 2)
+    this.#nextReconnectMs = nowMs + options.reconnectIntervalMs * (0.5 + random.float() / 2)
   }
 
   get dueMs(): number {
-    return Math.min(this.#joinMs, this.#syncMs, this.#reconnectMs)
+    return Math.min(this.#nextJoinMs, this.#nextSyncMs, this.#nextReconnectMs)
   }
 
   join(addresses: readonly string[]): void {
     this.#seeds = addresses
-    this.#unmet = addresses.filter((address) => address !== this.#core.self.details.address)
+    this.#unmetSeeds = addresses.filter((address) => address !== this.#core.self.details.address)
     this.#joinAttempts = 0
-    this.#joinMs = addresses.length === 0 ? Number.POSITIVE_INFINITY : this.#core.nowMs
+    this.#nextJoinMs = addresses.length === 0 ? Number.POSITIVE_INFINITY : this.#core.nowMs
     this.tick()
   }
 
   tick(): void {
     const { nowMs, options } = this.#core
-    if (nowMs >= this.#joinMs) this.#askSeeds()
-    if (nowMs >= this.#syncMs) {
-      const isOwed = this.#owed > 0 && this.#owed-- > 0
-      this.#syncMs = nowMs + this.#jittered(isOwed ? options.probeIntervalMs : options.syncIntervalMs)
+    if (nowMs >= this.#nextJoinMs) this.#askSeeds()
+    if (nowMs >= this.#nextSyncMs) {
+      const isQuick = this.#quickSyncsLeft > 0 && this.#quickSyncsLeft-- > 0
+      this.#nextSyncMs = nowMs + this.#jittered(isQuick ? options.probeIntervalMs : options.syncIntervalMs)
       const [id] = this.#core.order.some(1, () => true)
       if (id !== undefined) this.ask(this.#core.records.get(id) as MemberRecord)
     }
-    if (nowMs >= this.#reconnectMs) {
-      this.#reconnectMs = nowMs + this.#jittered(options.reconnectIntervalMs)
-      this.#lookForOneThatIsMissing()
+    if (nowMs >= this.#nextReconnectMs) {
+      this.#nextReconnectMs = nowMs + this.#jittered(options.reconnectIntervalMs)
+      this.#contactMissingMember()
     }
   }
 
@@ -78,13 +78,13 @@ export class StateSync {
   asked({ digest }: Sync, replyTo: string): void {
     if (digest === this.#core.digest) {
       this.#core.sendWith(replyTo, { type: 'page', wantsBack: false }, [this.#core.self])
-    } else this.#give(replyTo, true)
+    } else this.#sendState(replyTo, true)
   }
 
   received({ from, wantsBack, claims }: Page, replyTo: string): void {
-    const wasJoining = this.#joinMs < Number.POSITIVE_INFINITY
+    const wasJoining = this.#nextJoinMs < Number.POSITIVE_INFINITY
     const rival = wasJoining ? this.#rivalIn(claims) : undefined
-    // The join is tried again until that is settled.
+    // The join is retried until the name conflict is settled.
     if (rival !== undefined && this.#namesake.mustWaitFor(rival)) return
     const { nowMs, options, order } = this.#core
     if (wasJoining && order.size === 0) this.#newUntilMs = nowMs + 3 * options.probeIntervalMs
@@ -92,56 +92,56 @@ export class StateSync {
     this.#claims.isNewHere = nowMs < this.#newUntilMs
     this.#claims.takeState(claims)
     this.#claims.isNewHere = false
-    if (wantsBack) this.#give(replyTo, false)
+    if (wantsBack) this.#sendState(replyTo, false)
     if (wasJoining) this.#joined(from)
   }
 
-  /** Where another lives, or has lived until just now, by this member's name. */
+  /** The address of another process that the claims show alive under this member's name. */
   #rivalIn(claims: readonly Claim[]): string | undefined {
     const { id, details } = this.#core.self
-    const claim = claims.find((each) => each.id === id && isLive(each))
+    const claim = claims.find((other) => other.id === id && isLive(other))
     return claim?.details?.address === details.address ? undefined : claim?.details?.address
   }
 
   #joined(by: MemberId): void {
     const { nowMs, options } = this.#core
-    this.#owed = 2
-    this.#syncMs = nowMs + this.#jittered(options.probeIntervalMs)
-    // The group is told of this member by itself too, not only by the one it has asked.
+    this.#quickSyncsLeft = 2
+    this.#nextSyncMs = nowMs + this.#jittered(options.probeIntervalMs)
+    // Gossip this member's arrival too, rather than rely on the seed alone.
     this.#core.news.add(this.#core.self)
     this.#core.emit({ type: 'joined', by })
   }
 
   #answered(): void {
-    this.#joinMs = Number.POSITIVE_INFINITY
+    this.#nextJoinMs = Number.POSITIVE_INFINITY
     this.#seeds = []
   }
 
   #askSeeds(): void {
     const { nowMs, options } = this.#core
     this.#joinAttempts++
-    this.#joinMs = nowMs + this.#jittered(options.probeIntervalMs * Math.min(8, this.#joinAttempts))
+    this.#nextJoinMs = nowMs + this.#jittered(options.probeIntervalMs * Math.min(8, this.#joinAttempts))
     const from = (this.#joinAttempts - 1) * maxSeedsAsked
     const count = Math.min(maxSeedsAsked, this.#seeds.length)
     for (let i = 0; i < count; i++) this.askAt(this.#seeds[(from + i) % this.#seeds.length] as string)
   }
 
-  #lookForOneThatIsMissing(): void {
+  #contactMissingMember(): void {
     const { records, random } = this.#core
     const all = [...records.values()]
     const known = new Set(all.map(({ details }) => details.address))
-    this.#unmet = this.#unmet.filter((address) => !known.has(address))
+    this.#unmetSeeds = this.#unmetSeeds.filter((address) => !known.has(address))
     const failed = all.filter(({ claim }) => claim.state === 'failed')
-    const missing = failed.length + this.#unmet.length
+    const missing = failed.length + this.#unmetSeeds.length
     if (missing === 0) return
     const choice = random.integer(0, missing - 1)
     const record = failed[choice]
-    if (record === undefined) this.askAt(this.#unmet[choice - failed.length] as string)
+    if (record === undefined) this.askAt(this.#unmetSeeds[choice - failed.length] as string)
     else this.ask(record)
   }
 
-  #give(to: string, wantsBack: boolean): void {
-    if (!this.#mayGive()) return
+  #sendState(to: string, wantsBack: boolean): void {
+    if (!this.#maySendState()) return
     const core = this.#core
     const room = core.options.messageBytesMax - headBytes(core.options.id, { type: 'page', wantsBack })
     let page: Claim[] = []
@@ -153,7 +153,7 @@ export class StateSync {
       page = []
       bytes = 0
     }
-    for (const claim of this.#all()) {
+    for (const claim of this.#allClaims()) {
       const size = claimBytes(claim)
       if (bytes + size > room) flush()
       page.push(claim)
@@ -162,18 +162,18 @@ export class StateSync {
     flush()
   }
 
-  *#all(): Generator<Claim> {
+  *#allClaims(): Generator<Claim> {
     yield this.#core.self
     for (const record of this.#core.records.values()) yield record.whole
   }
 
-  #mayGive(): boolean {
+  #maySendState(): boolean {
     const { nowMs, options } = this.#core
-    if (nowMs - this.#givenSinceMs >= options.probeIntervalMs) {
-      this.#givenSinceMs = nowMs
-      this.#given = 0
+    if (nowMs - this.#periodStartMs >= options.probeIntervalMs) {
+      this.#periodStartMs = nowMs
+      this.#statesSent = 0
     }
-    return this.#given++ < maxStatesPerPeriod
+    return this.#statesSent++ < maxStatesPerPeriod
   }
 
   #jittered(ms: number): number {

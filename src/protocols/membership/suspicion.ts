@@ -3,13 +3,13 @@ import type { MemberId } from './types.ts'
 export interface SuspicionBounds {
   readonly minMs: number
   readonly maxMs: number
-  /** Confirmations by others after which it lasts `minMs`; 0: it lasts `minMs` from the start. */
+  /** After this many confirmations, the timeout is `minMs`. With 0, it is `minMs` from the start. */
   readonly confirmations: number
 }
 
 /**
- * How long one suspicion may still be refuted (LHA-Suspicion, section IV.B of the Lifeguard paper): long while this member alone suspects, for it may be this member that is
- * slow, and shorter with each other that comes to the same finding on its own.
+ * The timeout of one suspicion (Lifeguard's LHA-Suspicion, section IV.B). It is long while only this member suspects,
+ * since this member may be the slow one, and shrinks with each independent confirmation.
  */
 export class Suspicion {
   readonly #bounds: SuspicionBounds
@@ -27,7 +27,7 @@ export class Suspicion {
     return this.#by
   }
 
-  /** When the suspect is to be taken for failed. */
+  /** When the suspect will be declared failed. */
   get dueMs(): number {
     const { minMs, maxMs, confirmations } = this.#bounds
     if (confirmations === 0) return this.#startMs + this.#grantedMs + minMs
@@ -35,14 +35,14 @@ export class Suspicion {
     return this.#startMs + this.#grantedMs + Math.max(minMs, maxMs - (maxMs - minMs) * share)
   }
 
-  /** Another suspects it too. `true`: that was not known, and counts. */
+  /** Records that another member suspects it too. Returns true if that is new, and shortens the timeout. */
   confirm(by: MemberId): boolean {
     if (this.#by.length > this.#bounds.confirmations || this.#by.includes(by)) return false
     this.#by.push(by)
     return true
   }
 
-  /** Time in which this member could not hear a refutation does not count; no more of it than a suspicion may last. */
+  /** Extends the timeout by a local stall, in which no refutation could arrive. Extensions total at most `maxMs`. */
   grant(ms: number): void {
     this.#grantedMs = Math.min(this.#bounds.maxMs, this.#grantedMs + ms)
   }

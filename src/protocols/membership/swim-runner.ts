@@ -5,13 +5,13 @@ import type { SwimEffect, SwimEvent, SwimMessage, SwimOptions } from './types.ts
 export interface SwimRunnerOptions {
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   readonly swim: Partial<SwimOptions> & Pick<SwimOptions, 'id' | 'address'>
-  /** What it cannot send is lost. It must not call the runner. */
+  /** Sends a message, or drops it. It must not call the runner. */
   send(to: string, message: SwimMessage): void
-  /** All effects but `send`, in order. It may call the runner. */
+  /** Receives all other effects, in order. It may call the runner. */
   happened(effect: Exclude<SwimEffect, { type: 'send' }>): void
 }
 
-/** The shell of {@link Swim} over a world's time: performs its effects and wakes it. Begins at once; ends with `close`. */
+/** Runs a {@link Swim} machine on a clock: performs its effects and sets its timer, from construction to `close`. */
 export class SwimRunner {
   readonly swim: Swim
   readonly #options: SwimRunnerOptions

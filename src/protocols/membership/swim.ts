@@ -22,17 +22,18 @@ import {
 import { validateSwimOptions } from './validate-options.ts'
 
 /**
- * One member of a group that keeps watch over itself, as a pure machine: SWIM (Das, Gupta, Motivala 2002, with suspicion, round-robin probes and infection-style dissemination) with
- * the refinements of Lifeguard (Dadgar, Phillips, Currey 2018), and two of ours: no verdicts after a stall of one's own, and members that are slow are degraded, not
- * suspect. Events in, effects out; no I/O, no clock, no promise.
+ * One member of a gossip group, as a pure state machine. It implements SWIM (Das, Gupta and Motivala, 2002) with
+ * suspicion, round-robin probes and infection-style dissemination, and Lifeguard (Dadgar, Phillips and Currey, 2018).
+ * We add two rules: a member suspects nobody right after its own stall, and a slow member is degraded, not suspect.
  *
  *     event ──> step ──┬─ Prober       ping, ping request, verdict          ┐
- *                      ├─ Relays       pings for others, nack               ├─ Claims ──> what holds of whom, news
- *                      ├─ StateSync    join, whole states, lost halves      ┘
- *                      ├─ Namesake     which of two with one name stays
- *                      └─ OwnHealth    what this member says of itself
+ *                      ├─ Relays       pings for others, nack               ├─ Claims ──> member list, gossip
+ *                      ├─ StateSync    join, full sync, reconnection        ┘
+ *                      ├─ Namesake     name conflicts
+ *                      └─ OwnHealth    whether this member is degraded
  *
- * It tells who answers. Who belongs to a group, and who may decide anything, is not for it to say: two sides of a partition both take the other for failed.
+ * It reports who responds. It must not decide membership or authority, since each side of a partition sees the other
+ * as failed.
  */
 export class Swim {
   readonly options: SwimOptions
@@ -43,10 +44,10 @@ export class Swim {
   readonly #sync: StateSync
   readonly #health: OwnHealth
   readonly #namesake: Namesake
-  #forgetMs: number
+  #nextForgetMs: number
   #isLeaveTold = false
 
-  /** `random` is drawn from as long as the machine lives. Throws `invalid-argument`. `nowMs`: monotonic time. */
+  /** The machine keeps drawing from `random`. `nowMs` is monotonic time. Throws `invalid-argument`. */
   constructor(
     options: Partial<SwimOptions> & Pick<SwimOptions, 'id' | 'address'>,
     random: Random,
@@ -62,14 +63,14 @@ export class Swim {
     this.#relays = new Relays(this.#core)
     this.#sync = new StateSync(this.#core, this.#claims, this.#namesake)
     this.#health = new OwnHealth(this.#core, this.#claims)
-    this.#forgetMs = nowMs + this.options.forgetMs / 2
+    this.#nextForgetMs = nowMs + this.options.forgetMs / 2
   }
 
-  /** When the next `tick` is to be stepped; it may change with each step. */
+  /** When the next `tick` is due. It may change with each step. */
   get dueMs(): number {
     const { self, suspects, recovering } = this.#core
     if (self.state === 'left' || this.#namesake.hasYielded) return Number.POSITIVE_INFINITY
-    let dueMs = Math.min(this.#prober.dueMs, this.#relays.dueMs, this.#sync.dueMs, this.#forgetMs)
+    let dueMs = Math.min(this.#prober.dueMs, this.#relays.dueMs, this.#sync.dueMs, this.#nextForgetMs)
     for (const { suspicion } of suspects) dueMs = Math.min(dueMs, suspicion?.dueMs ?? dueMs)
     for (const { recoveredUntilMs } of recovering) dueMs = Math.min(dueMs, recoveredUntilMs)
     return dueMs
@@ -92,15 +93,16 @@ export class Swim {
     return this.#core.stats
   }
 
-  /** This member as it shows itself. */
+  /** This member's own state, as it announces it. */
   get self(): MemberView {
     const { self, health } = this.#core
     const { id, incarnation, details, state } = self
+    const liveState = details.degraded === '' ? 'alive' : 'degraded'
     return {
       id,
       address: details.address,
       tags: details.tags,
-      state: state === 'left' ? 'left' : details.degraded === '' ? 'alive' : 'degraded',
+      state: state === 'left' ? 'left' : liveState,
       sinceMs: this.#core.selfSinceMs,
       incarnation,
       degraded: details.degraded,
@@ -110,7 +112,7 @@ export class Swim {
     }
   }
 
-  /** All others that are known, those that failed or left lately too. */
+  /** All other known members, including those that failed or left recently. */
   *members(): Generator<MemberView> {
     for (const record of this.#core.records.values()) yield record.view(this.#core.nowMs)
   }
@@ -119,12 +121,12 @@ export class Swim {
     return this.#core.records.get(id)?.view(this.#core.nowMs)
   }
 
-  /** Members that are believed to live, this one included. */
+  /** The number of members believed to be alive, including this one. */
   get size(): number {
     return this.#core.size
   }
 
-  /** Pieces of news that this member still passes on. */
+  /** The number of claims that this member is still gossiping. */
   get newsSize(): number {
     return this.#core.news.size
   }
@@ -171,7 +173,7 @@ export class Swim {
     this.#prober.tick()
     this.#sync.tick()
     this.#settleRecovered()
-    if (this.#core.nowMs >= this.#forgetMs) this.#forgetEnded()
+    if (this.#core.nowMs >= this.#nextForgetMs) this.#forgetEnded()
   }
 
   #receive(message: SwimMessage, replyTo: string, isTimely: boolean): void {
@@ -215,10 +217,15 @@ export class Swim {
     const core = this.#core
     if (to !== core.options.id) return
     const record = core.records.get(from)
-    // One that calls from elsewhere hears where it is said to be: it may share its name with another.
-    const elsewhere = record?.isLive === true && record.details.address !== replyTo ? record.whole : undefined
-    core.send(replyTo, { type: 'ack', seq, score: core.health.score }, core.buddyClaim(record) ?? elsewhere)
-    // It knows this member, but not the other way round: it came while this one was cut off, or was forgotten.
+    // Tell a sender at an unexpected address where its name is recorded. It may have a name conflict.
+    const recordedClaim =
+      record?.isLive === true && record.details.address !== replyTo ? record.whole : undefined
+    core.send(
+      replyTo,
+      { type: 'ack', seq, score: core.health.score },
+      core.buddyClaim(record) ?? recordedClaim,
+    )
+    // The sender is unknown here: it joined while this member was cut off, or it was forgotten.
     if (record === undefined) this.#sync.askAt(replyTo)
   }
 
@@ -237,7 +244,7 @@ export class Swim {
     const record = core.records.get(id)
     if (id === core.options.id || record?.details.address === address) return
     if (record !== undefined) this.#claims.forget(record)
-    // Whoever introduced it here has told the others too.
+    // The caller introduces it to the other members too, so it is not gossiped.
     this.#claims.isNewHere = true
     this.#claims.take({
       id,
@@ -249,7 +256,7 @@ export class Swim {
     this.#claims.isNewHere = false
   }
 
-  /** Others hear of it at once: this member may be gone before its next period. */
+  /** Announces the departure at once, since this member may exit before its next period. */
   #leave(): void {
     const core = this.#core
     core.restate({ state: 'left' })
@@ -274,7 +281,7 @@ export class Swim {
   #forgetEnded(): void {
     const { records, nowMs } = this.#core
     const { forgetMs } = this.options
-    this.#forgetMs = nowMs + forgetMs / 2
+    this.#nextForgetMs = nowMs + forgetMs / 2
     for (const record of [...records.values()]) {
       if (record.endedMs > 0 && nowMs - record.endedMs >= forgetMs) this.#claims.forget(record)
     }

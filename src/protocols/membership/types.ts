@@ -1,52 +1,55 @@
+// The messages, events, effects and options of the SWIM gossip machine in `swim.ts`.
+
 /** A member's unique name in its group, of 1 to 128 bytes. It stays the same across restarts. */
 export type MemberId = string
 
-/** What one member says of another (or of itself), in the order in which one overrules another at the same incarnation. */
+/** The states that a claim can assert. At the same incarnation, a later one overrides an earlier one. */
 export const claimStates = ['alive', 'suspect', 'failed', 'left'] as const
 export type ClaimState = (typeof claimStates)[number]
 
-/** What a member tells of itself. Only the member itself changes it, each time with a new incarnation. */
+/** What a member publishes about itself. Only that member changes it, each time with a new incarnation. */
 export interface MemberDetails {
-  /** Where its transport reaches it. */
+  /** The address at which other members reach it. */
   readonly address: string
-  /** Labels of the user: a role, a zone, a version. */
+  /** The user's labels, such as a role, a zone or a version. */
   readonly tags: Readonly<Record<string, string>>
-  /** Why it works, but not well; empty: it is well. */
+  /** The reason why the member is degraded, or empty if it is healthy. */
   readonly degraded: string
 }
 
 /**
- * A statement about a member. Claims about one member are ordered by incarnation, then by state ({@link claimStates}); the greatest holds. So members that have
- * heard the same claims, in any order, any number of times, agree; and an old claim that comes again changes nothing.
+ * A statement about a member. Claims about one member are ordered by incarnation, then by state ({@link
+ * claimStates}), and the greatest wins. So members that have heard the same claims agree, in any order and despite
+ * repeats.
  */
 export interface Claim {
   readonly id: MemberId
-  /** Raised by the member itself alone, to refute and to change its details (section 4.2 of the SWIM paper). */
+  /** Only the member itself raises it, to refute a claim or to change its details (SWIM, section 4.2). */
   readonly incarnation: number
   readonly state: ClaimState
-  /** Who suspects it, or found it failed; empty otherwise. */
+  /** The member that suspects it or declared it failed, or else empty. */
   readonly by: MemberId
-  /** Always with `alive`; with others where a whole state is handed over. */
+  /** Always present with `alive`. With other states, present only in a full state sync. */
   readonly details?: MemberDetails
 }
 
-/** Bounds of what members may say, in bytes of UTF-8 where they are texts. */
+/** Limits on the contents of claims. Texts are measured in UTF-8 bytes. */
 export const membershipLimits = {
   maxIdBytes: 128,
   maxAddressBytes: 255,
-  /** Of all names and values of the tags together. */
+  /** The total for all tag names and values. */
   maxTagBytes: 400,
   maxTags: 32,
   maxDegradedBytes: 100,
-  /** A claim with a greater one is no claim: it could not be refuted. */
+  /** A claim with a greater incarnation is ignored, since it could not be refuted. */
   maxIncarnation: 2 ** 48,
 } as const
 
-/** One process among those that ever go by a name. */
+/** Identifies one process among all that ever use a member's name. */
 export interface Life {
-  /** The incarnation that it began with. */
+  /** The incarnation at which the process started. */
   readonly since: number
-  /** Drawn, to tell apart those that began with the same. */
+  /** A random number that breaks ties between processes with the same `since`. */
   readonly draw: number
 }
 
@@ -54,11 +57,11 @@ export interface Ping {
   readonly type: 'ping'
   readonly from: MemberId
   readonly seq: number
-  /** For whom it is: another member may have taken over the address of the one that is meant. */
+  /** The intended receiver. Another member may have taken over its address. */
   readonly to: MemberId
-  /** Local health score of the sender. */
+  /** The sender's local health score. */
   readonly score: number
-  /** To one that goes by the same name: which of the two stays is settled by it. */
+  /** Sent only to a process with the same name, to settle which of the two stays. */
   readonly life?: Life
   readonly claims: readonly Claim[]
 }
@@ -83,7 +86,7 @@ export interface PingRequest {
   readonly claims: readonly Claim[]
 }
 
-/** From one that was asked: it has had no answer so far. The asker's own path works, then. */
+/** A helper's report that its indirect ping has had no answer yet. It proves that the requester's network works. */
 export interface Nack {
   readonly type: 'nack'
   readonly from: MemberId
@@ -91,14 +94,14 @@ export interface Nack {
   readonly claims: readonly Claim[]
 }
 
-/** Claims alone, or none. */
+/** Carries only claims. */
 export interface Gossip {
   readonly type: 'gossip'
   readonly from: MemberId
   readonly claims: readonly Claim[]
 }
 
-/** The receiver answers late. */
+/** Tells the receiver that it answers slowly. */
 export interface Slow {
   readonly type: 'slow'
   readonly from: MemberId
@@ -106,20 +109,20 @@ export interface Slow {
   readonly claims: readonly Claim[]
 }
 
-/** Asks for the receiver's whole state, unless the two have the same. */
+/** Asks for the receiver's full state, unless the digests match. */
 export interface Sync {
   readonly type: 'sync'
   readonly from: MemberId
-  /** Of the members that the sender believes to live. */
+  /** A hash of the members that the sender believes to be alive. */
   readonly digest: number
   readonly claims: readonly Claim[]
 }
 
-/** Part of a whole state; the sender itself is in the first one. */
+/** One part of a full state. The first page includes the sender. */
 export interface Page {
   readonly type: 'page'
   readonly from: MemberId
-  /** The receiver is to send its own state too. */
+  /** Asks the receiver to send its own state too. */
   readonly wantsBack: boolean
   readonly claims: readonly Claim[]
 }
@@ -169,93 +172,93 @@ export interface MemberView {
   readonly healthScore: number | undefined
 }
 
-/** What happens to a member. */
+/** An input to the SWIM machine. */
 export type SwimEvent =
-  /** The time of {@link Swim.dueMs} has come. */
+  /** Send it when {@link Swim.dueMs} is reached. */
   | { readonly type: 'tick' }
-  /** `replyTo`: where an answer to the sender goes. */
+  /** `replyTo` is the sender's address. */
   | { readonly type: 'receive'; readonly message: SwimMessage; readonly replyTo: string }
-  /** Finds its group through any of these; again and again until one answers, or until there are none. */
+  /** Joins through any of these seeds. It retries until one answers, or until a `join` with no addresses. */
   | { readonly type: 'join'; readonly addresses: readonly string[] }
   | { readonly type: 'leave' }
   | { readonly type: 'setTags'; readonly tags: Readonly<Record<string, string>> }
-  /** What the program says of itself; empty: it is well. */
+  /** The application's reason for being degraded, or empty if it is healthy. */
   | { readonly type: 'setHealth'; readonly degraded: string }
-  /** Someone else has seen to it that this member is one of the group: it is believed alive until it does not answer. */
+  /** Adds a member that is known from elsewhere. It is believed alive until it fails to answer. */
   | { readonly type: 'introduce'; readonly id: MemberId; readonly address: string }
-  /** Someone else knows that it is one no more. */
+  /** Removes a member that is known from elsewhere to be gone. */
   | { readonly type: 'remove'; readonly id: MemberId }
 
-/** What is to be done, in this order. A message that cannot be sent is lost: nothing waits for it. */
+/** An action for the caller to perform, in order. A message that cannot be sent may be dropped. */
 export type SwimEffect =
   | { readonly type: 'send'; readonly to: string; readonly message: SwimMessage }
   /** `before` is absent for a member that was not known. */
   | { readonly type: 'changed'; readonly member: MemberView; readonly before: MemberState | undefined }
-  /** It ended long ago, and its place was needed or its time had come. */
+  /** A member that failed or left was dropped from the list, to make room or because `forgetMs` has passed. */
   | { readonly type: 'forgotten'; readonly id: MemberId }
-  /** A member has answered: this one belongs to the group. */
+  /** A seed has answered, so this member is in the group. */
   | { readonly type: 'joined'; readonly by: MemberId }
-  /** That this member leaves has been told as often as any news is. */
+  /** This member has announced its departure as often as any claim is gossiped. */
   | { readonly type: 'leaveTold' }
-  /** Another process goes by this member's name, from another address. `yields`: it was first, and this one has ended: it says and does nothing any more. */
+  /** A process at another address uses this member's name. With `yields`, it was first, and this one has stopped. */
   | { readonly type: 'conflict'; readonly address: string; readonly yields: boolean }
 
 export interface SwimOptions {
   readonly id: MemberId
   readonly address: string
   readonly tags: Readonly<Record<string, string>>
-  /** The first one of this life. Greater than that of the life before spares a round of refutation; of two processes with one name the one with the smaller stays. */
+  /** The initial incarnation. Raising it on a restart saves a refutation. In a name conflict, the lower stays. */
   readonly incarnation: number
-  /** The protocol period: one other member is probed in each. */
+  /** The protocol period. One other member is probed in each. */
   readonly probeIntervalMs: number
-  /** After so long without an answer others are asked; less than the period. */
+  /** How long a ping may go unanswered before helpers are asked. It must be less than the period. */
   readonly probeTimeoutMs: number
-  /** How many others are asked (`k`). */
+  /** The number of helpers to ask: the paper's `k`. */
   readonly indirectProbes: number
-  /** Each piece of news is sent `lambda * ln(members + 1)` times by each member. */
+  /** Each member gossips each claim `lambda * ln(members + 1)` times. */
   readonly lambda: number
-  /** A suspicion lasts at least `suspicionAlpha * log10(members)` periods (at least `suspicionAlpha`), */
+  /** A suspicion lasts at least `suspicionAlpha * max(1, log10(members))` periods. */
   readonly suspicionAlpha: number
-  /** and at most so many times that, while fewer than {@link suspicionConfirmations} others share it. */
+  /** An unconfirmed suspicion lasts this many times the minimum. */
   readonly suspicionBeta: number
-  /** Independent confirmations after which a suspicion lasts no longer than it must. */
+  /** The number of independent confirmations that shortens a suspicion to the minimum. */
   readonly suspicionConfirmations: number
-  /** Which of the refinements of Lifeguard are on, and ours for a member that stood still. */
+  /** Switches for Lifeguard's refinements, and for our handling of local stalls. */
   readonly refinements: Refinements
-  /** The greatest local health score: the period and the timeout grow up to `1 + scoreMax` times. */
+  /** The highest local health score. The period and the timeout stretch by up to this plus 1. */
   readonly scoreMax: number
-  /** A round trip over this is slow. */
+  /** A round trip longer than this is slow. */
   readonly slowMs: number
   /** How late this member's own timer must be to count as a stall. */
   readonly stallMs: number
-  /** For so long after a stall of a whole period a member calls itself degraded. */
+  /** How long a member stays degraded after a stall of a whole period. */
   readonly degradedHoldMs: number
-  /** For so long one that came back is shown as recovered. */
+  /** How long a member that has returned is shown as `recovered`. */
   readonly recoveredMs: number
-  /** How often the whole state is compared with that of another member. */
+  /** How often the full state is compared with a peer's. */
   readonly syncIntervalMs: number
-  /** How often one that failed is looked for. */
+  /** How often a failed member is contacted. */
   readonly reconnectIntervalMs: number
-  /** How long one that failed or left is remembered. */
+  /** How long a member that failed or left is remembered. */
   readonly forgetMs: number
-  /** Members past which no new one is taken in, this one included. */
+  /** The most members, including this one. Further ones are ignored. */
   readonly maxMembers: number
-  /** No message is larger when encoded. */
+  /** The largest encoded message. */
   readonly messageBytesMax: number
 }
 
 export interface Refinements {
-  /** Probe less eagerly while the own probes fail (LHA-Probe), with `nack`s. */
+  /** Probes less eagerly while this member's own probes fail (LHA-Probe), and sends `nack`s. */
   readonly localHealth: boolean
-  /** Suspicions that end sooner the more members share them (LHA-Suspicion). */
+  /** Shortens a suspicion as more members confirm it (LHA-Suspicion). */
   readonly dynamicSuspicion: boolean
-  /** A suspect hears of it with the first message to it (Buddy System). */
+  /** Tells a suspect about the suspicion in the first message to it (Buddy System). */
   readonly buddy: boolean
-  /** No verdict about others right after a stall of one's own. */
+  /** Suspects nobody right after a local stall. */
   readonly stallAware: boolean
 }
 
-/** Times that are not given follow from the two of the probes ({@link swimTimes}). */
+/** The default options. The remaining times follow from the probe interval and timeout: see {@link swimTimes}. */
 export const swimDefaults = {
   tags: {},
   incarnation: 1,
@@ -281,7 +284,7 @@ type SwimTime =
   | 'syncIntervalMs'
   | 'reconnectIntervalMs'
 
-/** With the default period and time-out: 250 ms, 250 ms, 10 s, 60 s, 30 s, 5 s. */
+/** Derives the other times. The defaults give 250 ms, 250 ms, 10 s, 60 s, 30 s and 5 s. */
 export function swimTimes(
   probeIntervalMs: number,
   probeTimeoutMs: number,

@@ -9,23 +9,24 @@ import type { Call, Style, StyleParts } from '../convergent/style.ts'
 import type { NodeId } from '../raft/types.ts'
 import { WriteLog } from './write-log.ts'
 
-/** What has been sent to a peer, and is taken to arrive. */
+/** What has been sent to a peer, and is assumed to arrive. */
 interface Stream {
   readonly sent: Stamps
   readonly position: number
-  /** The peer will ask for the rest. */
+  /** True if more writes remain, which the peer will ask for. */
   readonly isWaiting: boolean
 }
 
 const unsent: Stream = { sent: noStamps, position: 0, isWaiting: false }
 
-/** Reads whose check is remembered, for late answers. */
+/** How many staleness probes are remembered, to match late answers. */
 const probesKept = 32
 
 /**
- * Every copy is a primary (Petersen, Spreitzer, Terry, Theimer and Demers, *Flexible Update Propagation for Weakly Consistent Replication*, 1997: Bayou). A call needs this copy alone.
- * Each copy sends each other the writes that it lacks, whoever took them, in the order of its log. The receiver takes them only if it has all before them, so no write arrives
- * before its causes. A copy that the log does not reach back to is filled by hash trees (section 3.3), in no order: until then only the floors of sessions keep causes first.
+ * Multi-primary replication as in Bayou (Petersen et al., *Flexible Update Propagation for Weakly Consistent
+ * Replication*, 1997). A call needs only the local replica. Each replica streams its log to each peer, which accepts
+ * writes only without a gap, so no write arrives before its causes. A peer that is behind the log's start is repaired
+ * by hash trees (section 3.3), in no order. Until that ends, only the sessions' floors preserve causality.
  */
 export class MultiPrimaryStyle implements Style {
   readonly role = 'primary'
@@ -63,7 +64,7 @@ export class MultiPrimaryStyle implements Style {
     return true
   }
 
-  /** One read of a key in each heartbeat is held against the other copies. */
+  /** Once per heartbeat, compares a read of one key with the other replicas, to measure staleness. */
   ended({ request }: Call, outcome: Outcome | undefined): void {
     if (!this.#mayProbe || outcome === undefined || request.op !== 'read' || !isOneKey(request)) return
     const core = this.#core
@@ -75,7 +76,7 @@ export class MultiPrimaryStyle implements Style {
   }
 
   receive(peer: Peer, body: Body): void {
-    if (body.type === 'writes') this.#take(peer.id, body)
+    if (body.type === 'writes') this.#receiveWrites(peer.id, body)
     else if (body.type === 'truncated') this.#parts.antiEntropy.pull(peer.id)
     else if (body.type === 'askWrites') {
       this.#streams.delete(peer.id)
@@ -108,7 +109,7 @@ export class MultiPrimaryStyle implements Style {
     this.#log.omit(new Map([...stamps].filter(([writer, stamp]) => stamp > stampOf(known, writer))))
   }
 
-  /** `isDue`: sends even if there is no write to send. That shows the peer whether it has missed a message. */
+  /** Sends a peer the writes that it lacks. With `isDue`, sends even an empty batch, which reveals a lost message. */
   #push({ id, known }: Peer, isDue: boolean): void {
     const core = this.#core
     if (known === undefined || !core.isHeard(id)) return
@@ -126,11 +127,11 @@ export class MultiPrimaryStyle implements Style {
     core.send(id, { type: 'writes', items, from, to, hasMore })
   }
 
-  #take(peer: NodeId, { items, from, to, hasMore }: Body<'writes'>): void {
+  #receiveWrites(peer: NodeId, { items, from, to, hasMore }: Body<'writes'>): void {
     const core = this.#core
     const { state, nowMs, silenceMs } = core
     if (!covers(state.known, from)) {
-      // All that is on its way shows the same gap.
+      // Ask only once in a while, since every message in flight shows the same gap.
       if (nowMs - (this.#askedMs.get(peer) ?? -Infinity) < silenceMs / 2) return
       this.#askedMs.set(peer, nowMs)
       return core.send(peer, { type: 'askWrites' })

@@ -2,20 +2,23 @@ import { batchBytes, itemOverheadBytes } from '../convergent/copy-state.ts'
 import { bytesOf, isAmong, type Item, newest } from '../convergent/entry.ts'
 import { covers, merged, raised, type Stamps } from '../convergent/stamps.ts'
 
-/** Beyond this, the oldest writes go. A copy that lacks them is brought up to date by hash trees. */
+/** Beyond this size, the oldest writes are dropped. A replica that lacks them is repaired by hash trees. */
 export const maxLogBytes = 8 * 1024 * 1024
 
 export interface Excerpt {
   readonly items: readonly Item[]
-  /** Where the next excerpt begins. */
+  /** The log position at which the next excerpt begins. */
   readonly position: number
   readonly hasMore: boolean
 }
 
-/** The last writes, in the order in which this copy took them in: so causes come first. Each is its key's entry as its writer left it. In memory only. */
+/**
+ * A multi-primary replica's recent writes, in memory. They are in order of arrival, so causes come first. Each item
+ * is its key's entry as the writer left it.
+ */
 export class WriteLog {
   #items: Item[] = []
-  /** Of the first in `items`. */
+  /** The log position of the first item. */
   #position = 0
   #bytes = 0
   /** Writes up to these stamps may be missing: Bayou's O vector. */
@@ -25,7 +28,7 @@ export class WriteLog {
     this.#omitted = omitted
   }
 
-  /** It has every write that a copy with `known` lacks. */
+  /** Whether the log has every write that a replica with `known` lacks. */
   reaches(known: Stamps): boolean {
     return covers(known, this.#omitted)
   }
@@ -39,7 +42,7 @@ export class WriteLog {
     this.#bytes += sizeOf(item)
   }
 
-  /** The writes from `position` on that `known` does not cover, as many as make one message. */
+  /** The writes from `position` on that `known` does not cover, as many as fit in one message. */
   after(known: Stamps, position: number): Excerpt {
     const items: Item[] = []
     let at = Math.max(0, position - this.#position)
@@ -52,7 +55,7 @@ export class WriteLog {
     return { items, position: this.#position + at, hasMore: at < this.#items.length }
   }
 
-  /** Drops the oldest writes that every copy has, and those over the bound. */
+  /** Drops the oldest writes while every replica has them, or while the log is too large. */
   truncate(everywhere: Stamps): void {
     let count = 0
     for (const item of this.#items) {

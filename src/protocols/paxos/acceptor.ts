@@ -5,13 +5,13 @@ import type { ElectionTimer } from './election-timer.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 
-/** An accept that would leave a wider gap after the last slot is not taken: the disk needs an entry for each slot of a gap. */
+/** An accept that would leave a wider gap is refused, because each slot of a gap needs an entry on disk. */
 export const maxGapSlots = 1_024
 
-/** A member that is further ahead of a candidate would rather lead itself than send all that in phase 1. */
+/** A member that is this far ahead of a candidate runs for leader itself, rather than send it all in phase 1. */
 export const maxLagSlots = 1_024
 
-/** Acceptor and learner. It answers any proposer, whatever its own configuration says: only proposers count quorums. */
+/** The acceptor and learner of Multi-Paxos. It answers any proposer, since only proposers count quorums. */
 export class Acceptor {
   readonly #member: Member
   readonly #electionTimer: ElectionTimer
@@ -22,11 +22,12 @@ export class Acceptor {
     this.#electionTimer = electionTimer
   }
 
-  /** The newest round of the promised ballot that has come; 0 for none. */
+  /** The latest heartbeat round received in the promised ballot, or 0. */
   get heardRound(): number {
     return this.#heard.ballot === this.#member.term ? this.#heard.round : 0
   }
 
+  /** Answers a pre-vote. It supports the candidate unless a leader is alive or this member is far better placed. */
   canvassed(from: NodeId, request: Request): void {
     const member = this.#member
     if (this.#electionTimer.isInTouchWithLeader && member.leader !== from) return
@@ -49,7 +50,7 @@ export class Acceptor {
     member.tell(from, { kind: 'promise', first, last: member.slots.lastIndex, votes })
   }
 
-  /** Phase 2b. Slots are independent, so a gap before them does not keep values from being accepted. */
+  /** Phase 2b. Slots are independent, so values are accepted even after a gap. */
   accept(from: NodeId, ballot: number, { first, values, chosen, round }: MessageOf<'accept'>): void {
     const member = this.#member
     const { slots, durability } = member
@@ -76,7 +77,7 @@ export class Acceptor {
     if (!this.#follows(from, term, round)) return
     member.flush()
     if (snapshot.index <= member.commitIndex) this.confirmSnapshot(from, transferId, snapshot)
-    // The promise reaches the disk first. Otherwise a crash could leave a member that knows values of a ballot above its own next one.
+    // Persist the promise first, or a crash could leave values from a ballot above this member's next one.
     else if (member.durability.hardStateBarrier === 0) member.emit({ type: 'acceptSnapshot', message })
   }
 
@@ -86,7 +87,7 @@ export class Acceptor {
     this.#member.send(to, { type: 'installSnapshotReply', ...reply }, index)
   }
 
-  /** A promise that left out compacted or lost votes would tell the proposer that those slots are free. */
+  /** Whether a promise would be complete. Omitting compacted or lost votes would make those slots look free. */
   #canReport({ first, heldIndex, heldTerm }: Request): boolean {
     if (first < this.#member.slots.firstIndex) return false
     return !this.#member.hasLostVotes({ index: heldIndex, term: heldTerm })

@@ -1,14 +1,12 @@
 import type { NodeId } from '../raft/types.ts'
 
-/**
- * A ballot is the paper's proposal number. Proposers draw from disjoint sets (section 2.5): the last six digits name the proposer, so 3 000 002 is the third
- * attempt, made by member 2.
- */
+// A ballot is the Paxos paper's proposal number. Proposers draw from disjoint sets (section 2.5): the last six digits
+// name the proposer, so 3 000 002 is the third attempt, made by member 2.
 const ballotsPerAttempt = 1_000_000
 
 export const maxProposerId = ballotsPerAttempt - 1
 
-/** 0 for a number that is nobody's ballot. */
+/** The member that owns a ballot, or 0 if the number is no valid ballot. */
 export function proposerOf(ballot: number): NodeId {
   return ballot < ballotsPerAttempt ? 0 : ballot % ballotsPerAttempt
 }

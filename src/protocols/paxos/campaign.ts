@@ -5,15 +5,15 @@ import type { MessageOf } from './messages.ts'
 import type { ElectionTimer } from './election-timer.ts'
 import { PhaseOne, type Recovered, requestOf } from './phase-one.ts'
 
-/** A member's way to the lead: it canvasses, draws a ballot above all that it has heard of, and runs phase 1. */
+/** A Multi-Paxos member's bid for leadership: a pre-vote (the canvass), then phase 1 with a new highest ballot. */
 export class Campaign {
   readonly #member: Member
   readonly #electionTimer: ElectionTimer
   readonly #supporters = new Map<NodeId, boolean>()
   #ballotSeen = 0
-  /** Absent while the candidate still canvasses. */
+  /** Absent during the canvass. */
   #phaseOne: PhaseOne | undefined
-  #repeatMs = Number.POSITIVE_INFINITY
+  #resendMs = Number.POSITIVE_INFINITY
 
   constructor(member: Member, electionTimer: ElectionTimer) {
     this.#member = member
@@ -26,14 +26,14 @@ export class Campaign {
 
   get nextDeadlineMs(): number {
     if (!this.#member.mayCampaign) return Number.POSITIVE_INFINITY
-    return Math.min(this.#electionTimer.deadlineMs, this.#repeatMs)
+    return Math.min(this.#electionTimer.deadlineMs, this.#resendMs)
   }
 
   tick(): void {
     const { mayCampaign, nowMs } = this.#member
     if (!mayCampaign) return
     if (nowMs >= this.#electionTimer.deadlineMs) this.canvass()
-    else if (nowMs >= this.#repeatMs) this.#sendPrepares()
+    else if (nowMs >= this.#resendMs) this.#sendPrepares()
   }
 
   canvass(): void {
@@ -48,7 +48,7 @@ export class Campaign {
     this.supported(member.id, member.term)
   }
 
-  /** `ballot` is the one that the supporter has promised. */
+  /** Counts a supporter of the canvass. `ballot` is the highest that it has promised. */
   supported(from: NodeId, ballot: number): void {
     if (this.#member.role !== 'candidate' || this.#phaseOne !== undefined) return
     this.#ballotSeen = Math.max(this.#ballotSeen, ballot)
@@ -72,7 +72,7 @@ export class Campaign {
     if (page.first + page.votes.length <= page.last) this.#electionTimer.turnedPage(this.#member.id)
   }
 
-  /** After each event. Ends a campaign that is lost or won, and returns what a won one has found. */
+  /** Called after each event. Ends a campaign that is lost or won, and returns what a winning phase 1 recovered. */
   conclude(): Recovered | undefined {
     const member = this.#member
     if (member.role === 'candidate' && !member.mayCampaign) member.become('follower')
@@ -83,13 +83,13 @@ export class Campaign {
   }
 
   #sendPrepares(): void {
-    this.#repeatMs = this.#member.nowMs + 2 * this.#member.options.heartbeatMs
+    this.#resendMs = this.#member.nowMs + 2 * this.#member.options.heartbeatMs
     this.#phaseOne?.prepare()
   }
 
   #end(): void {
     if (this.#supporters.size > 0) this.#supporters.clear()
     this.#phaseOne = undefined
-    this.#repeatMs = Number.POSITIVE_INFINITY
+    this.#resendMs = Number.POSITIVE_INFINITY
   }
 }

@@ -2,16 +2,16 @@ import type { Random } from '../../core/contracts/world.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Member } from './member.ts'
 
-/** When a member stops waiting for a leader. Random timeouts elect the distinguished proposer (section 2.4); safety never depends on them. */
+/** Decides when a Paxos member stops waiting for a leader. Safety never depends on these timeouts (section 2.4). */
 export class ElectionTimer {
   readonly #member: Member
   readonly #random: Random
   #heardMs = Number.NEGATIVE_INFINITY
   #timeoutMs = 0
   #deadlineMs: number
-  /** The leader's process has ended, and no ballot has begun since. */
+  /** True if the leader's process has exited, and no ballot has begun since. */
   #hasLeaderGone = false
-  /** Whose phase 1 last turned a page here, and when. */
+  /** The proposer whose phase 1 last needed another page of votes from this member, and when. */
   #paging = { proposer: 0, atMs: Number.NEGATIVE_INFINITY }
 
   constructor(member: Member, random: Random) {
@@ -31,7 +31,7 @@ export class ElectionTimer {
     return role === 'leader' || (leader !== 0 && nowMs - this.#heardMs < options.electionTimeoutMs)
   }
 
-  /** Draws a new timeout, so that proposers that duelled once do not duel again. */
+  /** Draws a new random timeout, so that two proposers do not keep duelling. */
   restart(): void {
     const { nowMs, options } = this.#member
     const share = this.#random.float()
@@ -41,18 +41,18 @@ export class ElectionTimer {
     this.#deadlineMs = nowMs + this.#timeoutMs
   }
 
-  /** Phase 1 is under way, here or elsewhere. It gets a whole timeout. */
+  /** Grants a full timeout to a phase 1 that has begun, here or elsewhere. */
   awaitBallot(): void {
     this.#hasLeaderGone = false
     this.restart()
   }
 
-  /** A promise of several pages is under way. */
+  /** Records that a promise of several pages is in progress. */
   turnedPage(proposer: NodeId): void {
     this.#paging = { proposer, atMs: this.#member.nowMs }
   }
 
-  /** A long phase 1 outlasts the patience of those that have nothing more to report. They must not end it. */
+  /** Whether another candidate's long phase 1 is in progress. Members that have timed out must not disrupt it. */
   isPagingForAnother(candidate: NodeId): boolean {
     const { nowMs, options } = this.#member
     const { proposer, atMs } = this.#paging
@@ -70,14 +70,14 @@ export class ElectionTimer {
     this.restart()
   }
 
-  /** Waits only long enough for a living leader to speak first. */
+  /** Shortens the wait to just long enough for a live leader's heartbeat. */
   shorten(): void {
     const { nowMs, options } = this.#member
     const soonMs = nowMs + options.heartbeatMs * 2 * (1 + this.#random.float())
     this.#deadlineMs = Math.min(this.#deadlineMs, soonMs)
   }
 
-  /** Another member canvasses. It gets two heartbeats to begin its ballot. */
+  /** Gives another member that canvasses two heartbeats to begin its ballot. */
   giveWay(): void {
     const { nowMs, options } = this.#member
     this.#deadlineMs = Math.max(this.#deadlineMs, nowMs + 2 * options.heartbeatMs)

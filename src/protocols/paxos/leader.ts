@@ -11,14 +11,14 @@ import { bytesOfValues, noData, type Value } from './values.ts'
 import { RoundLeader } from '../raft/round-leader.ts'
 import { admitChange, admitProposal, type ChangeRefusal } from '../raft/proposals.ts'
 
-/** The distinguished proposer and learner (section 3), from the end of phase 1 to the end of its ballot. */
+/** The Multi-Paxos leader, or distinguished proposer (section 3), from the end of phase 1 until its ballot ends. */
 export class Leader extends RoundLeader {
   readonly handOver: HandOver
-  /** It has found a stop sign. It gets the slots up to that chosen, takes no commands, and ends. */
+  /** True if phase 1 found a stop sign (a change of voters). The leader only completes the slots up to it. */
   readonly isStopped: boolean
   readonly #member: Member
   readonly #phaseTwo: PhaseTwo
-  /** The open slots that hold a configuration, in order. */
+  /** The undecided slots that hold a configuration, in order. */
   readonly #openChanges: number[] = []
   #openBytes = 0
   #isDone = false
@@ -29,7 +29,7 @@ export class Leader extends RoundLeader {
     this.isStopped = isStopped
     this.#member = member
     this.#phaseTwo = phaseTwo
-    // Any voter may begin a higher ballot at any time. The leader waits for its open slots only so that their proposers get an answer.
+    // Any voter may begin a higher ballot at any time. Waiting for open slots only gets their proposers an answer.
     this.handOver = new HandOver(member, this.peers, {
       isReady: (heir) =>
         member.commitIndex >= phaseTwo.lastIndex && this.peers.get(heir)?.matchIndex === phaseTwo.lastIndex,
@@ -38,7 +38,7 @@ export class Leader extends RoundLeader {
         member.tell(heir, { kind: 'takeOver' })
       },
     })
-    // The opening entry closes the earlier ballots: their values in later slots are ghosts.
+    // The opening entry closes all earlier ballots: their values in later slots will be applied as no-ops.
     const index = member.commitIndex + values.length + 1
     const opening: Value = { index, term: member.term, kind: 'empty', data: noData }
     this.#propose(isStopped ? values : [...values, opening])
@@ -49,7 +49,7 @@ export class Leader extends RoundLeader {
     return this.#phaseTwo.round
   }
 
-  /** Its opening entry is chosen, so it knows all that earlier ballots have chosen. */
+  /** Whether the opening entry is chosen, so that this leader knows all that earlier ballots chose. */
   get isReady(): boolean {
     return this.#member.slots.chosenTerm === this.#member.term
   }
@@ -59,12 +59,13 @@ export class Leader extends RoundLeader {
   }
 
   propose(id: number, data: readonly Uint8Array[]): void {
-    if (admitProposal(this.#member, this.#tail, id, data, this.#isLeaving)) this.#proposeNew('command', data)
+    if (admitProposal(this.#member, this.#uncommitted, id, data, this.#isLeaving))
+      this.#proposeNew('command', data)
   }
 
   changeConfiguration(id: number, target: Configuration): void {
     const member = this.#member
-    if (!admitChange(member, this.#tail, id, target, this.#changeRefusal())) return
+    if (!admitChange(member, this.#uncommitted, id, target, this.#changeRefusal())) return
     this.#proposeNew('configuration', [encodeConfiguration(firstStep(member.configuration, target))])
   }
 
@@ -72,10 +73,10 @@ export class Leader extends RoundLeader {
     const peer = this.heardFrom(from, answer.round)
     if (peer === undefined) return
     this.#phaseTwo.accepted(peer, answer)
-    this.#goOn(peer)
+    this.#learnAndFeed(peer)
   }
 
-  /** Learns the slots that a majority has accepted. It pauses at each configuration, because the votes after it are counted by that one. */
+  /** Learns the slots that a majority has accepted. It stops at each configuration, which decides the next quorum. */
   learn(): void {
     const member = this.#member
     const before = member.commitIndex
@@ -91,14 +92,14 @@ export class Leader extends RoundLeader {
     if (member.commitIndex > before && !this.#isDone) this.#learned()
   }
 
-  /** An acceptor's round may be that of another ballot. */
+  /** Ignores a round that this ballot has not reached, since it belongs to another ballot. */
   protected override heardFrom(from: NodeId, round: number): Progress | undefined {
     return round > this.round ? undefined : super.heardFrom(from, round)
   }
 
   protected installed(peer: Progress, index: number): void {
     this.#phaseTwo.holds(peer, index)
-    this.#goOn(peer)
+    this.#learnAndFeed(peer)
   }
 
   protected sendRound(): void {
@@ -109,16 +110,16 @@ export class Leader extends RoundLeader {
     this.#phaseTwo.announce()
   }
 
-  get #tail(): { lastIndex: number; bytes: number } {
+  get #uncommitted(): { lastIndex: number; bytes: number } {
     return { lastIndex: this.#phaseTwo.lastIndex, bytes: this.#openBytes }
   }
 
   get #isLeaving(): boolean {
-    return this.isStopped || this.handOver.isUnderWay
+    return this.isStopped || this.handOver.isInProgress
   }
 
   #changeRefusal(): ChangeRefusal | undefined {
-    if (this.handOver.isUnderWay) return 'transferring'
+    if (this.handOver.isInProgress) return 'transferring'
     if (!this.isReady) return 'not-ready'
     return this.#openChanges.length > 0 ? 'in-progress' : undefined
   }
@@ -135,7 +136,7 @@ export class Leader extends RoundLeader {
     this.#phaseTwo.propose(values)
   }
 
-  #goOn(peer: Progress): void {
+  #learnAndFeed(peer: Progress): void {
     this.learn()
     if (!this.#isDone) this.#phaseTwo.feed(peer)
   }
@@ -145,14 +146,12 @@ export class Leader extends RoundLeader {
     if (this.isReady && isJoint(configuration) && this.#openChanges.length === 0)
       this.#proposeNew('configuration', [encodeConfiguration(leaveJoint(configuration))])
     this.beginReadRound()
-    // While slots are open, their accepts carry the news.
+    // While slots are open, their accepts carry the chosen index.
     if (commitIndex >= this.#phaseTwo.lastIndex) this.armAnnouncement()
   }
 
-  /**
-   * A leader that wrote the stop sign itself goes on with the new voters without a phase 1. Its opening entry lies before the stop sign, so no lower ballot can have
-   * chosen anything after it.
-   */
+  // A leader that wrote the stop sign itself continues with the new voters, without a phase 1. Its opening entry
+  // precedes the stop sign, so no lower ballot can have chosen anything after it.
   #configurationChosen(): void {
     const member = this.#member
     if (this.isStopped && member.commitIndex === this.#phaseTwo.lastIndex) {
@@ -162,7 +161,7 @@ export class Leader extends RoundLeader {
     }
     this.peers.configurationChanged(this.round + 1)
     this.peers.configurationCommitted()
-    // The new voters cannot vouch for what the old ones chose during a round.
+    // The new voters cannot confirm a read round that the old ones began.
     this.reads.startOver()
     this.beginRound()
     if (isJoint(member.configuration) || member.quorum.has(member.id)) {

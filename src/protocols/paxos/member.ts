@@ -21,10 +21,12 @@ import { MemberCore } from '../raft/member-core.ts'
 const beginning: LogPosition = { index: 0, term: 0 }
 
 /**
- * The state that acceptor, learner and proposer share. Its `configuration` is the newest that is known to be chosen: one that is only accepted has no force.
+ * The state that a Multi-Paxos member's acceptor, learner and proposer share. Its `configuration` is the newest
+ * chosen one; one that is only accepted has no effect.
  *
- * The hard state holds the promised ballot as `term`, and the chosen index as `vote`. The chosen index rides along with other writes and may lag. Only a newly
- * chosen configuration forces a write: a member that forgot it would look for voters that are gone.
+ * The hard state stores the promised ballot as `term`, and the chosen index as `vote`. The chosen index is saved with
+ * other writes, and may lag. Only a newly chosen configuration forces a write, or a restart could look for voters
+ * that are gone.
  */
 export class Member extends MemberCore {
   readonly slots: Slots
@@ -50,7 +52,7 @@ export class Member extends MemberCore {
     this.#promised = term
     this.#maxVotedBallot = snapshot === undefined ? 0 : term
     for (const { ballot } of votes) this.#maxVotedBallot = Math.max(this.#maxVotedBallot, ballot)
-    // A copy that was given up leaves its hard state behind, but no slots.
+    // A replica that was deleted leaves its hard state behind, but no slots.
     this.learn(Math.min(hardState.vote, this.slots.lastIndex))
     this.isHardStateDirty = false
     if ((entries.at(-1)?.index ?? base.index) < base.index) this.persist([], snapshot)
@@ -77,29 +79,29 @@ export class Member extends MemberCore {
     return this.slots.chosenIndex
   }
 
-  /** Decides the first open slot, and those after it up to the next configuration. Outgoing voters have no say. */
+  /** The quorum for the open slots up to the next configuration. It excludes outgoing voters. */
   get quorum(): Quorum {
     return this.#quorum
   }
 
-  /** An outgoing voter may lead too: perhaps none of the new voters knows yet that it is one. */
+  /** An outgoing voter may lead too, since the new voters may not yet know that they are voters. */
   get mayCampaign(): boolean {
-    // No ballot can name it, so it only accepts and learns.
+    // This ID does not fit in a ballot, so the member only accepts and learns.
     if (this.id > maxProposerId) return false
     const isWilling = this.isEligible || this.isOnlyVoter
     return isWilling && isVoterOf(this.configuration, this.id) && !this.hasLostVotes(beginning)
   }
 
-  /** Whether this member gave up votes that may matter, and neither it nor a candidate at `position` makes up for them. */
+  /** Whether this member lost votes that may matter, which neither it nor a candidate at `position` has regained. */
   hasLostVotes(position: LogPosition): boolean {
     const floor = this.votingFloor
     if (!isBehind(position.index, position.term, floor)) return false
     if (!isBehind(this.slots.chosenIndex, this.slots.chosenTerm, floor)) return false
-    const own = this.slots.position
-    return isBehind(own.index, own.term, floor)
+    const ownPosition = this.slots.position
+    return isBehind(ownPosition.index, ownPosition.term, floor)
   }
 
-  /** The message leaves once the promise is durable, and the votes up to `claimedIndex` too (section 2.5). */
+  /** Sends a message once the promise, and the votes up to `claimedIndex`, are durable (section 2.5). */
   tell(to: NodeId, message: PaxosMessage, claimedIndex = 0): void {
     this.send(to, { type: 'protocol', data: encodeMessage(message) }, claimedIndex)
   }
@@ -108,7 +110,7 @@ export class Member extends MemberCore {
     this.setRole(role, leader)
   }
 
-  /** Accepts nothing below `ballot` from now on. A higher ballot ends this member's own. */
+  /** Promises to accept nothing below `ballot`. A higher ballot ends this member's own. */
   promise(ballot: number): void {
     if (ballot <= this.#promised) return
     this.#promised = ballot
@@ -125,7 +127,7 @@ export class Member extends MemberCore {
     this.persist(changed.map(storedVote))
   }
 
-  /** This member's votes up to `index` are for the chosen values. */
+  /** Marks the slots up to `index` as chosen. This member's votes there must be for the chosen values. */
   learn(index: number): readonly Entry[] {
     if (index <= this.slots.chosenIndex) return []
     // A leader that was just deposed must fail its proposals before another leader's entries answer them.
@@ -136,7 +138,7 @@ export class Member extends MemberCore {
     return entries
   }
 
-  /** The model stands at `snapshot`, which is durable and ahead of the chosen slots. */
+  /** Continues from a durable snapshot that is ahead of the chosen slots, and has replaced the applied state. */
   install(snapshot: SnapshotMeta): void {
     const { persistedIndex } = this.durability
     this.slots.skipTo(snapshot)

@@ -1,10 +1,11 @@
+// The messages of Multi-Paxos, and their wire format. Section numbers refer to Lamport's "Paxos Made Simple".
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration } from '../raft/configuration.ts'
 import type { EntryKind } from '../raft/types.ts'
 import { bytesOfValues, type Value, type Vote } from './values.ts'
 
-/** What a candidate asks for, and what it holds itself: see `Slots.position`. */
+/** What a candidate asks acceptors to report, and how far its own log goes (see `Slots.position`). */
 export interface Request {
   /** The first slot to report. */
   readonly first: number
@@ -12,9 +13,9 @@ export interface Request {
   readonly heldTerm: number
 }
 
-/** The `term` of the envelope is the highest ballot that the sender has promised. For a proposer, that is its own. */
+/** The envelope's `term` is the highest ballot that the sender has promised. For a proposer, that is its own. */
 export type PaxosMessage =
-  /** "Would you promise?" The question changes nothing, so a member that was cut off deposes nobody. */
+  /** A pre-vote: "would you promise?" It changes nothing, so a member that was cut off cannot depose the leader. */
   | ({ readonly kind: 'canvass' } & Request)
   | { readonly kind: 'support' }
   /** Phase 1a, for all slots from `first` on. */
@@ -23,7 +24,7 @@ export type PaxosMessage =
   | {
       readonly kind: 'promise'
       readonly first: number
-      /** The acceptor has votes after this page if it has not reached `last`. */
+      /** The acceptor's last slot. If the page ends before it, more votes follow. */
       readonly last: number
       readonly votes: readonly Vote[]
     }
@@ -42,7 +43,7 @@ export type PaxosMessage =
       readonly kind: 'accepted'
       readonly first: number
       readonly count: number
-      /** Each slot up to here is accepted in this ballot or known to be chosen, and on the disk. */
+      /** Each slot up to here is on disk, and is accepted in this ballot or known to be chosen. */
       readonly held: number
       /** The first slot that the acceptor lacks, if that is before `first`; otherwise 0. */
       readonly missing: number
@@ -52,13 +53,13 @@ export type PaxosMessage =
     }
   /** The sender has promised a higher ballot (section 2.2, last paragraph). */
   | { readonly kind: 'preempted' }
-  /** The leader asks its heir to begin phase 1 at once. */
+  /** The leader asks its successor to begin phase 1 at once. */
   | { readonly kind: 'takeOver' }
 
 export type MessageOf<Kind extends PaxosMessage['kind']> = Extract<PaxosMessage, { kind: Kind }>
 
-/** The numbers of each kind, in their order on the wire. They follow one byte, the place of the kind in this table. Values or votes come last. */
-const numbers = {
+/** The numeric fields of each kind, in wire order. The kind's index here precedes them, and values or votes follow. */
+const numericFields = {
   canvass: ['first', 'heldIndex', 'heldTerm'],
   support: [],
   prepare: ['first', 'heldIndex', 'heldTerm'],
@@ -69,14 +70,14 @@ const numbers = {
   takeOver: [],
 } as const satisfies { [Kind in PaxosMessage['kind']]: readonly (keyof MessageOf<Kind>)[] }
 
-export const messageKinds = Object.keys(numbers) as readonly PaxosMessage['kind'][]
+export const messageKinds = Object.keys(numericFields) as readonly PaxosMessage['kind'][]
 
 const valueKinds: readonly EntryKind[] = ['command', 'empty', 'configuration']
 
 export function encodeMessage(message: PaxosMessage): Uint8Array {
   const writer = new BinaryWriter(64 + (message.kind === 'accept' ? bytesOfValues(message.values) : 0))
   writer.byte(messageKinds.indexOf(message.kind))
-  for (const name of numbers[message.kind]) writer.uint(Reflect.get(message, name) as number)
+  for (const name of numericFields[message.kind]) writer.uint(Reflect.get(message, name) as number)
   if (message.kind === 'accept') for (const value of message.values) writeValue(writer, value)
   if (message.kind === 'promise') {
     for (const { ballot, value } of message.votes) {
@@ -87,7 +88,7 @@ export function encodeMessage(message: PaxosMessage): Uint8Array {
   return writer.finish()
 }
 
-/** `undefined` when the bytes are not a message of a sender that has promised `ballot`. The data of values are views of `data`. */
+/** Returns `undefined` if the bytes are malformed, or name a ballot above `ballot`. Values are views of `data`. */
 export function decodeMessage(data: Uint8Array, ballot: number): PaxosMessage | undefined {
   try {
     return readMessage(new BinaryReader(data, 'a Paxos message from another node'), ballot)
@@ -101,7 +102,7 @@ function readMessage(reader: BinaryReader, ballot: number): PaxosMessage {
   const kind = messageKinds[reader.byte()]
   if (kind === undefined) throw reader.corrupt('is of an unknown kind')
   const fields: Record<string, unknown> = { kind }
-  for (const name of numbers[kind]) fields[name] = reader.uint()
+  for (const name of numericFields[kind]) fields[name] = reader.uint()
   const first = fields['first'] as number
   if (first === 0 || first > 2 ** 52) throw reader.corrupt('refers to an invalid log slot')
   if (kind === 'accept') fields['values'] = readRest(reader, first, (at) => readValue(reader, at, ballot))

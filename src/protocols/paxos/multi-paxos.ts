@@ -24,14 +24,16 @@ import { ElectionTimer } from './election-timer.ts'
 const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
 
 /**
- * One member of a Multi-Paxos group, as a pure machine. Section numbers in this folder are those of Lamport, "Paxos Made Simple", 2001.
+ * One member of a Multi-Paxos group, as a pure state machine. Section numbers in this folder refer to Lamport, "Paxos
+ * Made Simple", 2001.
  *
  *     event ──> step ──┬─ Acceptor   promises, votes, learns what is chosen
  *                      ├─ Campaign   canvass, then PhaseOne for all open slots
  *                      ├─ Leader     PhaseTwo for each slot; reads, changes of members, HandOver
  *                      └─ Member     promised ballot, Slots, what is durable ──> effects
  *
- * Slots are accepted in any order, but learned in order. So a slot is only ever learned by the voters that the chosen slots before it name.
+ * Slots are accepted in any order, but learned in order. So each slot is decided by the voters that the chosen slots
+ * before it name.
  */
 export class MultiPaxos extends LeaderMachine implements GroupMachine {
   protected readonly core: Member
@@ -52,7 +54,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
 
   step(event: MachineEvent, nowMs: number): RaftEffect[] {
     this.core.beginStep(nowMs)
-    // This comes first: after a stall, the others may long have a new leader.
+    // Check this first: after a stall, the others may have elected a new leader long ago.
     if (this.#leader?.hasQuorumContact() === false) this.#endBallot()
     this.#handle(event)
     this.#settle()
@@ -70,8 +72,13 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
 
   standing(): Standing {
     const { role, quorum, id } = this.core
-    const follows = quorum.has(id) ? 'acceptor' : 'learner'
-    const roles = { leader: 'leader', candidate: 'proposer', 'pre-candidate': 'proposer', follower: follows }
+    const followerRole = quorum.has(id) ? 'acceptor' : 'learner'
+    const roles = {
+      leader: 'leader',
+      candidate: 'proposer',
+      'pre-candidate': 'proposer',
+      follower: followerRole,
+    }
     return { role: roles[role], hasQuorum: this.#electionTimer.isInTouchWithLeader }
   }
 
@@ -135,7 +142,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     assert(to === member.id && from !== member.id, 'a message is for this node', { id: member.id, from, to })
     if (message.type === 'protocol') {
       const decoded = decodeMessage(message.data, ballot)
-      if (decoded !== undefined) this.#receiveOwn(from, ballot, decoded)
+      if (decoded !== undefined) this.#receivePaxos(from, ballot, decoded)
     } else if (message.type === 'installSnapshot') {
       if (proposerOf(ballot) === from) this.#acceptor.takeChunk(message)
     } else if (message.type === 'installSnapshotReply') {
@@ -145,7 +152,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     }
   }
 
-  #receiveOwn(from: NodeId, ballot: number, message: PaxosMessage): void {
+  #receivePaxos(from: NodeId, ballot: number, message: PaxosMessage): void {
     const member = this.core
     const isProposer = proposerOf(ballot) === from
     switch (message.kind) {
@@ -174,7 +181,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     }
   }
 
-  /** The higher ballot may have failed long ago. So a leader soon canvasses again, and its followers support it unless they have found another. */
+  /** The higher ballot may have failed long ago, so a leader soon canvasses again. Loyal followers will support it. */
   #preempted(ballot: number): void {
     if (ballot <= this.core.term) return
     this.core.promise(ballot)
@@ -183,7 +190,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     this.#electionTimer.shorten()
   }
 
-  /** A snapshot that was under way may end after this member has begun a ballot. That ballot started from other slots, so it ends. */
+  /** A snapshot transfer may finish after this member has begun a ballot. That ballot used other slots, so it ends. */
   #install(snapshot: SnapshotMeta): void {
     if (snapshot.index <= this.core.commitIndex) return
     if (this.core.role !== 'follower') this.#endBallot()
@@ -206,7 +213,7 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
     else this.#leader?.handOver.giveWay()
   }
 
-  /** Begins and ends the lead as the step has left things. */
+  /** Ends or begins this member's leadership, according to the state that the step has left. */
   #settle(): void {
     const member = this.core
     const leader = this.#leader

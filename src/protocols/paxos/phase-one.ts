@@ -4,10 +4,10 @@ import type { MessageOf, Request } from './messages.ts'
 import { isStopSign } from './stop-sign.ts'
 import { entryOf, noVote, type Value, type Vote } from './values.ts'
 
-/** What a new leader must propose before anything of its own. */
+/** The values from earlier ballots that a new leader must propose before any of its own. */
 export interface Recovered {
   readonly values: readonly Value[]
-  /** The last value is a stop sign. Other voters decide the slots after it, and they have promised nothing. */
+  /** The last value is a stop sign (a change of voters). The later slots belong to voters that have not promised. */
   readonly isStopped: boolean
 }
 
@@ -16,18 +16,18 @@ export function requestOf({ slots }: Member, first = slots.chosenIndex + 1): Req
   return { first, heldIndex: index, heldTerm: term }
 }
 
-/** Phase 1 of one ballot, for all open slots at once (section 3). It holds no more votes than the longest log of an acceptor. */
+/** Phase 1 of one Paxos ballot, for all open slots at once (section 3). Memory is bounded by the longest log. */
 export class PhaseOne {
   readonly ballot: number
   readonly #member: Member
   readonly #first: number
   /** For each slot from `#first` on, the reported vote with the highest ballot. */
   readonly #highest: Vote[]
-  /** The acceptors that have not finished, and the slot that each is to report next. */
+  /** The acceptors that have not finished, with the next slot that each must report. */
   readonly #awaited = new Map<NodeId, number>()
   readonly #promised = new Map<NodeId, boolean>()
 
-  /** The member has just promised its own ballot. */
+  /** `member` has just promised its own ballot. */
   constructor(member: Member) {
     this.ballot = member.term
     this.#member = member
@@ -40,7 +40,7 @@ export class PhaseOne {
     member.flush()
   }
 
-  /** The own promise must be durable: after a crash the ballot could otherwise be used again (section 2.5). */
+  /** This member's own promise must be durable, or it could reuse the ballot after a crash (section 2.5). */
   get isComplete(): boolean {
     const { durability, quorum } = this.#member
     return durability.hardStateBarrier === 0 && quorum.voteOutcome(this.#promised) === 'won'
@@ -50,7 +50,7 @@ export class PhaseOne {
     for (const [acceptor, first] of this.#awaited) this.#ask(acceptor, first)
   }
 
-  /** Returns whether the page was news. An acceptor counts only with its last page. */
+  /** Records one page of a promise, and returns whether it was new. An acceptor counts after its last page. */
   promised(from: NodeId, { first, last, votes }: MessageOf<'promise'>): boolean {
     if (this.#awaited.get(from) !== first) return false
     for (const vote of votes) this.#consider(vote)
@@ -64,7 +64,7 @@ export class PhaseOne {
     return true
   }
 
-  /** P2c: in each slot the value of the highest vote, and a no-op where nobody has voted. */
+  /** P2c: picks the value of the highest vote in each slot, and a no-op where nobody has voted. */
   recover(): Recovered {
     const values: Value[] = []
     let term = this.#member.slots.chosenTerm

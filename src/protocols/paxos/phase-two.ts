@@ -6,22 +6,23 @@ import type { Member } from './member.ts'
 import { encodeMessage, type MessageOf } from './messages.ts'
 import { bytesOfValues, type Value } from './values.ts'
 
-/** What an acceptor has answered, besides the slots that it holds without a gap. */
+/** What an acceptor has reported, beyond the prefix of slots that it holds. */
 interface Answers {
-  /** The newest run of accepted slots. Earlier runs count again when the gap before them is filled. */
+  /** `first` to `last` is the newest run of accepted slots. Earlier runs count once the gap before them is filled. */
   first: number
   last: number
   chosen: number
 }
 
 /**
- * Phase 2 of one ballot: sends each slot's value to every member, and counts who has accepted it. A member that lags gets the chosen values by the same accepts,
- * or a snapshot.
+ * Phase 2 of one Paxos ballot: sends each slot's value to every member, and counts who has accepted it. A lagging
+ * member gets the chosen values through the same accepts, or a snapshot.
  */
 export class PhaseTwo {
   readonly peers: Peers
   readonly #member: Member
   readonly #proposed: { lastIndex: number }
+  /** Keyed by `Progress`, so that a peer that is removed and added again starts afresh. */
   readonly #answers = new WeakMap<Progress, Answers>()
   #round = 0
   /** The newest accept. Most peers get the same one, so it is encoded once. */
@@ -54,7 +55,7 @@ export class PhaseTwo {
     return this.#round
   }
 
-  /** The leader's own acceptor writes while the others get their accepts. */
+  /** Proposes values. The leader's own acceptor writes them while the accepts are in flight. */
   propose(values: readonly Value[]): void {
     this.#member.accept(values)
     this.#proposed.lastIndex += values.length
@@ -72,7 +73,7 @@ export class PhaseTwo {
     }
   }
 
-  /** Each heartbeat names the next slot, so a peer that has missed an accept says so. */
+  /** Sends heartbeats. Each names the next slot, so a peer that has missed an accept reports the gap. */
   beginRound(): void {
     this.#round++
     for (const peer of this.peers.values()) {
@@ -81,7 +82,7 @@ export class PhaseTwo {
     }
   }
 
-  /** Tells the learners that do not know yet what is chosen (section 2.3). */
+  /** Sends the chosen index to the learners that do not know it yet (section 2.3). */
   announce(): void {
     for (const peer of this.peers.values()) {
       const isNews = peer.state === 'replicate' && peer.toldCommitIndex < this.#member.commitIndex
@@ -90,7 +91,7 @@ export class PhaseTwo {
   }
 
   accepted(peer: Progress, answer: MessageOf<'accepted'>): void {
-    this.#note(peer, answer)
+    this.#recordAnswer(peer, answer)
     this.holds(peer, answer.held)
     if (answer.missing === 0) return
     if (answer.missing <= peer.matchIndex && answer.round > peer.matchedRound && !peer.hasLostData) {
@@ -101,7 +102,7 @@ export class PhaseTwo {
     if (!isStale && peer.isCurrentRefusal(answer.first - 1)) peer.becomeProbe(answer.missing)
   }
 
-  /** The peer holds all slots up to `index`. It may know chosen slots after a stop sign at which this ballot ends. */
+  /** Records that the peer holds all slots up to `index`, which may lie beyond this ballot's stop sign. */
   holds(peer: Progress, index: number): void {
     if (peer.matched(Math.min(index, this.lastIndex))) peer.matchedRound = this.#round
     if (peer.state !== 'snapshot' || peer.matchIndex < this.#member.slots.firstIndex - 1) return
@@ -109,23 +110,23 @@ export class PhaseTwo {
     this.#member.emit({ type: 'cancelSnapshot', to: peer.id })
   }
 
-  /** A majority has accepted each slot from the first open one up to this one. */
+  /** The last slot up to which a majority has accepted every open slot. */
   acceptedByQuorum(): number {
-    return Math.min(this.#member.quorum.acknowledged(this.#reachOf), this.lastIndex)
+    return Math.min(this.#member.quorum.acknowledged(this.#acceptedThrough), this.lastIndex)
   }
 
-  /** How far the voter has accepted, counted from the first open slot. */
-  readonly #reachOf = (voter: NodeId): number => {
+  /** The last slot up to which the voter has accepted every open slot. */
+  readonly #acceptedThrough = (voter: NodeId): number => {
     const { id, commitIndex, configuration, configurationIndex, durability } = this.#member
     if (voter === id) return durability.persistedIndex
     const peer = this.peers.get(voter) as Progress
     const answers = this.#answersOf(peer)
-    // The release lets the old voters go, so it needs new voters that can recover without them.
+    // The entry that ends a joint configuration dismisses the old voters, so the new ones must know the stop sign.
     if (isJoint(configuration) && answers.chosen < configurationIndex) return 0
     return Math.max(peer.matchIndex, answers.first <= commitIndex + 1 ? answers.last : 0)
   }
 
-  #note(peer: Progress, { first, count, chosen }: MessageOf<'accepted'>): void {
+  #recordAnswer(peer: Progress, { first, count, chosen }: MessageOf<'accepted'>): void {
     const answers = this.#answersOf(peer)
     answers.chosen = Math.max(answers.chosen, chosen)
     if (count === 0 || first + count - 1 <= answers.last) return
@@ -142,7 +143,7 @@ export class PhaseTwo {
     return answers
   }
 
-  /** Only to a peer that answers: transfers to the others would fail one after the other. */
+  /** Sends a snapshot only to a responsive peer. Transfers to the others would fail again and again. */
   #startSnapshot(peer: Progress): void {
     const { nowMs, options } = this.#member
     if (nowMs - peer.lastReplyMs >= options.electionTimeoutMs) return

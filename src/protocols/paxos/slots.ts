@@ -4,7 +4,7 @@ import type { Entry, LogPosition } from '../raft/types.ts'
 import { entryOf, noVote, type Value, type Vote } from './values.ts'
 
 /**
- * The instances of consensus that one member holds, one per slot.
+ * One Multi-Paxos member's log. Each slot is an instance of consensus.
  *
  *     snapshot │ chosen: entries │ open: votes, of any ballots, with gaps
  *              firstIndex   chosenIndex                          lastIndex
@@ -12,10 +12,10 @@ import { entryOf, noVote, type Value, type Vote } from './values.ts'
 export class Slots {
   readonly #chosen: RaftLog
   readonly #open: Vote[]
-  /** Saves {@link heldThrough} the walk over what it has seen before. */
+  /** Caches the last result of {@link heldThrough}, so that it need not rescan. */
   #held = { ballot: 0, index: 0 }
 
-  /** `votes` are of the slots right after `base`. */
+  /** `votes` are for the slots right after `base`. */
   constructor(base: LogPosition, votes: Vote[]) {
     this.#chosen = new RaftLog(base.index, base.term)
     this.#open = votes
@@ -39,8 +39,9 @@ export class Slots {
   }
 
   /**
-   * How far this member holds one leader's sequence without a gap, and the term that the last of those entries would have. Votes that another member has lost
-   * do not matter if they lie behind this position: either this member has them too, or a later leader has made them ghosts.
+   * How far this member holds one leader's slots without a gap, and the term that the last would have. Votes that
+   * another member lost before this position do not matter: this member has them too, or a later leader has voided
+   * them.
    */
   get position(): LogPosition {
     const ballot = this.#open[0]?.ballot ?? 0
@@ -48,7 +49,7 @@ export class Slots {
     return { index, term: this.term(index) as number }
   }
 
-  /** For an open slot: the term that it would have if this member's votes were chosen. */
+  /** The term of an entry. For an open slot, the term that it would have if this member's votes were chosen. */
   term(index: number): number | undefined {
     if (index <= this.chosenIndex) return this.#chosen.term(index)
     if ((this.#voteAt(index)?.ballot ?? 0) === 0) return undefined
@@ -56,7 +57,7 @@ export class Slots {
     return votes.reduce((term, { value }) => Math.max(term, value.term), this.chosenTerm)
   }
 
-  /** Each slot up to this one is chosen, or accepted in `ballot`. */
+  /** The last index up to which each slot is chosen, or accepted in `ballot`. */
   heldThrough(ballot: number): number {
     let index = Math.max(this.chosenIndex, this.#held.ballot === ballot ? this.#held.index : 0)
     while (this.#voteAt(index + 1)?.ballot === ballot) index++
@@ -78,15 +79,13 @@ export class Slots {
     return values
   }
 
-  /** One page for the promise of `ballot`. A chosen value is reported with that very ballot, so it beats every vote. */
+  /** One page of the promise for `ballot`. A chosen value is reported with `ballot` itself, so it beats every vote. */
   votes(first: number, ballot: number, maxBytes: number): Vote[] {
     const values = this.values(first, this.lastIndex, maxBytes)
     return values.map((value) => this.#voteAt(value.index) ?? { ballot, value })
   }
 
-  /**
-   * Votes for `values`, which are of consecutive slots. Returns the votes from the first one that changed to the end: the disk cuts off whatever follows a write.
-   */
+  /** Votes for `values` in consecutive slots. Returns every vote from the first change, since a write truncates. */
   accept(ballot: number, values: readonly Value[]): readonly Vote[] {
     const { chosenIndex } = this
     const fresh = values.filter(({ index }) => index > chosenIndex && this.#voteAt(index)?.ballot !== ballot)
@@ -95,13 +94,13 @@ export class Slots {
     const firstChanged = Math.min(first, this.lastIndex + 1)
     while (this.lastIndex < first - 1) this.#open.push(noVote(this.lastIndex + 1))
     for (const value of fresh) this.#open[value.index - chosenIndex - 1] = { ballot, value }
-    // A ballot below the term of a chosen entry can choose nothing after it. If its votes stayed, each write would repeat them.
+    // A ballot below a chosen entry's term can choose nothing after it. Drop its votes, or each write repeats them.
     while ((this.#open.at(-1) as Vote).ballot < this.chosenTerm) this.#open.pop()
     if (this.#held.ballot !== ballot) this.#held = { ballot, index: 0 }
     return this.#open.slice(firstChanged - chosenIndex - 1)
   }
 
-  /** The votes up to `index` are for the chosen values. Returns their entries. */
+  /** Marks the votes up to `index` as chosen, and returns their entries. */
   choose(index: number): readonly Entry[] {
     let term = this.chosenTerm
     const entries = this.#open.splice(0, index - this.chosenIndex).map(({ ballot, value }) => {
@@ -125,7 +124,7 @@ export class Slots {
     return entries
   }
 
-  /** A snapshot says nothing about later slots, so their votes stay. */
+  /** Skips to a snapshot. It says nothing about later slots, so their votes stay. */
   skipTo({ index, term }: LogPosition): void {
     this.#open.splice(0, index - this.chosenIndex)
     this.#chosen.reset(index, term)

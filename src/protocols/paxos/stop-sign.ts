@@ -1,10 +1,10 @@
 /**
- * A change of voters takes two slots:
+ * In Multi-Paxos, a change of voters takes two slots:
  *
  *     … old voters decide … stop sign │ … new voters decide … release …
  *
- * The stop sign names both sets, as a joint configuration does. The release names only the new set. It is chosen once a majority of the new voters has the stop
- * sign on disk as chosen. From then on they can recover without the old voters, which may be switched off.
+ * The stop sign names both sets, as a joint configuration. The release names only the new set. It is chosen once a
+ * majority of the new voters has durably learned the stop sign. They can then recover without the old voters.
  */
 import { decodeConfiguration, isJoint, jointOf, sameVoters } from '../raft/configuration.ts'
 import type { Configuration, Entry } from '../raft/types.ts'

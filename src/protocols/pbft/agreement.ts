@@ -9,15 +9,15 @@ type PrePrepare = MessageOf<'pre-prepare'>
 type Prepare = MessageOf<'prepare'>
 type Commit = MessageOf<'commit'>
 
-/** The primary has at most so many batches under way (TOCS section 6.1). Later commands wait, and share the next batch's signatures. */
+/** The most batches in flight at the primary (TOCS section 6.1). Later commands share the next batch's signatures. */
 export const maxBatches = 4
 
-/** Of each replica's prepares the newest so many are kept, and so many pre-prepares that came early. */
+/** How many prepares are kept per replica, and how many pre-prepares that arrived early. */
 const maxKept = 4 * maxBatches
 
 /**
- * The three phases (OSDI section 4.2). A digest stands for the whole log before it, so each prepare and commit counts for all earlier slots too. Only a replica's
- * newest ones are ever sent again.
+ * PBFT's three phases: pre-prepare, prepare and commit (OSDI section 4.2). A digest covers the whole log before it,
+ * so each prepare and commit also counts for all earlier slots, and only the newest ones are ever resent.
  */
 export class Agreement {
   /** The last view whose primary gave this replica two different logs. */
@@ -25,10 +25,10 @@ export class Agreement {
   readonly #replica: Replica
   readonly #prepares = new Map<NodeId, Prepare[]>()
   readonly #commits = new Map<NodeId, Commit>()
-  #early: PrePrepare[] = []
+  #earlyPrePrepares: PrePrepare[] = []
   #ownPrepare: Prepare | undefined
-  /** Its own commits count when their certificates are durable. */
-  #unwritten: { readonly sequence: number; readonly commit: Commit }[] = []
+  /** This replica's own commits, which count only once their certificates are durable. */
+  #unwrittenCommits: { readonly sequence: number; readonly commit: Commit }[] = []
 
   constructor(replica: Replica) {
     this.#replica = replica
@@ -37,19 +37,19 @@ export class Agreement {
 
   receivePrePrepare(from: NodeId, message: PrePrepare): void {
     if (message.view !== this.#replica.view || from !== this.#replica.primary) return
-    this.#early.push(message)
-    this.#early.sort((a, b) => startOf(a) - startOf(b))
+    this.#earlyPrePrepares.push(message)
+    this.#earlyPrePrepares.sort((a, b) => startOf(a) - startOf(b))
     this.resume()
   }
 
-  /** Goes on from the end of the log, however that has changed. */
+  /** Continues from the current end of the log: prepares it, and accepts the early pre-prepares that now fit. */
   resume(): void {
     const replica = this.#replica
     this.prepare()
-    if (this.#early.length === 0) return
+    if (this.#earlyPrePrepares.length === 0) return
     const waiting: PrePrepare[] = []
     let bytes = 0
-    for (const message of this.#early) {
+    for (const message of this.#earlyPrePrepares) {
       if (message.view !== replica.view) continue
       if (replica.isActive && startOf(message) <= replica.log.last.index) this.#accept(message)
       else if (bytes < replica.options.inflightBytesMax && waiting.length < maxKept) {
@@ -57,10 +57,10 @@ export class Agreement {
         for (const { data } of message.operations) bytes += data.byteLength
       }
     }
-    this.#early = waiting
+    this.#earlyPrePrepares = waiting
   }
 
-  /** Signs the log as it ends now, unless it has. */
+  /** Signs and multicasts a prepare for the end of the log, unless that was already done. */
   prepare(): void {
     const replica = this.#replica
     const { index, digest } = replica.log.last
@@ -87,8 +87,8 @@ export class Agreement {
   }
 
   persisted(sequence: number): void {
-    const newest = this.#unwritten.findLast((each) => each.sequence <= sequence)
-    this.#unwritten = this.#unwritten.filter((each) => each.sequence > sequence)
+    const newest = this.#unwrittenCommits.findLast((each) => each.sequence <= sequence)
+    this.#unwrittenCommits = this.#unwrittenCommits.filter((each) => each.sequence > sequence)
     if (newest !== undefined) this.receiveCommit(this.#replica.id, newest.commit)
   }
 
@@ -122,17 +122,17 @@ export class Agreement {
     this.prepare()
   }
 
-  /** Signatures are checked only when a quorum agrees, and no more of them than it takes. */
+  /** Builds a prepared certificate. It verifies signatures only once a quorum agrees, and no more than it needs. */
   #certify(claim: Claim): void {
     const replica = this.#replica
     const { quorum } = replica.roster
     if (claim.view !== replica.view || !replica.log.has(claim)) return
     const matching: { signer: NodeId; signature: string }[] = []
     for (const [signer, prepares] of this.#prepares) {
-      const found = prepares.find(
+      const prepare = prepares.find(
         (each) => each.claim.digest === claim.digest && compareClaims(each.claim, claim) === 0,
       )
-      if (found !== undefined) matching.push({ signer, signature: found.signature })
+      if (prepare !== undefined) matching.push({ signer, signature: prepare.signature })
     }
     if (matching.length < quorum) return
     const statement = statements.prepare(claim)
@@ -146,7 +146,7 @@ export class Agreement {
     if (votes.length < quorum) return
     replica.setPrepared({ claim, votes })
     replica.multicast(this.#ownCommit, 'durable')
-    this.#unwritten.push({ sequence: replica.sequence, commit: this.#ownCommit })
+    this.#unwrittenCommits.push({ sequence: replica.sequence, commit: this.#ownCommit })
     this.#commit()
   }
 

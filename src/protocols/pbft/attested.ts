@@ -5,7 +5,7 @@ export interface Attested extends Position {
   readonly witnesses: readonly NodeId[]
 }
 
-/** The positions after `after` that `count` replicas name alike, the latest first. */
+/** The log positions beyond `after` that at least `count` PBFT replicas report identically, latest first. */
 export function attestedBy(
   count: number,
   after: number,

@@ -14,7 +14,8 @@ const macBytes = 16
 const senderBytes = 8
 
 /**
- * Makes and checks one replica's MACs and signatures. Every message is `body, sender, MAC`. A signature is added only where a replica must convince a third one.
+ * Creates and verifies a PBFT replica's MACs and signatures. Every message is `body, sender, MAC`. Signatures are
+ * used only where a replica must convince a third one.
  */
 export class Authenticator {
   readonly #id: NodeId
@@ -27,7 +28,7 @@ export class Authenticator {
     this.#keyring = keyring
   }
 
-  /** `body` is an encoded message. */
+  /** Appends the sender and a MAC for `to` to an encoded message. */
   seal(to: NodeId, body: Uint8Array): Uint8Array {
     const data = Buffer.allocUnsafe(body.byteLength + senderBytes + macBytes)
     data.set(body)
@@ -37,12 +38,12 @@ export class Authenticator {
     return data
   }
 
-  /** `undefined` unless `from` made these bytes for this replica, and they are well formed. */
+  /** Decodes a sealed message. Returns `undefined` unless it is well formed, and `from` made it for this replica. */
   open(from: NodeId, data: Uint8Array): PbftMessage | undefined {
     const macAt = data.byteLength - macBytes
     const senderAt = macAt - senderBytes
     if (senderAt < 1) return undefined
-    // Both directions have one key: a message that comes back names the wrong sender.
+    // Both directions share a key, so the sender field is what exposes a reflected message.
     if (new DataView(data.buffer, data.byteOffset).getFloat64(senderAt, true) !== from) return undefined
     const mac = this.#keyring.mac(from, new Uint8Array(data.buffer, data.byteOffset, macAt))
     if (mac === undefined || !endsWith(data, mac)) return undefined
@@ -54,7 +55,7 @@ export class Authenticator {
     }
   }
 
-  /** The shell's snapshot messages have no place for bytes of ours, so `round` carries 48 bits of a MAC. */
+  /** Authenticates a snapshot message. It has no field for a MAC, so `round` carries 48 bits of one. */
   stamp<Given extends TransferMessage>(message: Given): Given {
     return { ...message, round: this.#transferMac(message.to, message) }
   }
@@ -74,7 +75,7 @@ export class Authenticator {
     )
   }
 
-  /** Whether these are the signatures of `count` different members, or more. */
+  /** Whether `votes` are valid signatures of at least `count` distinct members. */
   areVotes(votes: Votes, count: number, statement: Uint8Array): boolean {
     return (
       areDistinct(votes, count) &&
@@ -82,6 +83,7 @@ export class Authenticator {
     )
   }
 
+  /** Whether the operation carries a valid signature of its client. */
   isRequested(operation: Operation): boolean {
     if (operation.client === undefined) return false
     const { id, timestamp, signature } = operation.client
@@ -103,13 +105,13 @@ export class Authenticator {
   }
 }
 
-/** Reads a sealed message and checks no MAC: for those who watch a replica's own messages. Throws `corrupt`. */
+/** Decodes a sealed message without checking its MAC, to observe a replica's own messages. Throws `corrupt`. */
 export function peek(data: Uint8Array): PbftMessage {
   const body = new Uint8Array(data.buffer, data.byteOffset, data.byteLength - senderBytes - macBytes)
   return decode(messageFormat, body, 'a message')
 }
 
-/** In constant time. */
+/** Compares in constant time. */
 function endsWith(data: Uint8Array, mac: Uint8Array): boolean {
   const macAt = data.byteLength - macBytes
   let difference = 0

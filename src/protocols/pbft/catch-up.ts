@@ -7,16 +7,16 @@ import { reachedBy } from './roster.ts'
 import { sizeOf } from './slot-log.ts'
 
 /**
- * Brings a replica up to date without the primary, and helps others to the same. One honest replica's word that it has executed a log is enough, so this needs
- * f + 1 equal digests and no view.
+ * Brings a PBFT replica up to date without the primary, and serves other replicas that catch up. One honest replica
+ * that has executed a log proves it, so this needs only f + 1 equal digests, in any view.
  */
 export class CatchUp {
   readonly #replica: Replica
-  /** How far f + 1 replicas were at the last heartbeat. In the normal case this one gets there by itself. */
+  /** The index that f + 1 replicas had executed at the last heartbeat. Normally this one reaches it unaided. */
   #aheadIndex = 0
   readonly #answers = new Map<NodeId, readonly Position[]>()
   #fetch: Fetch | undefined
-  /** Since the last heartbeat. */
+  /** The bytes served to each replica since the last heartbeat. */
   readonly #servedBytes = new Map<NodeId, number>()
 
   constructor(replica: Replica) {
@@ -39,7 +39,7 @@ export class CatchUp {
     this.#aheadIndex = reachedBy(roster.weak, claims)
     if (this.#fetch !== undefined) return this.#fetch.ask()
     if (!isBehind) return
-    // Any of the claims may be inflated, so it asks about all of them.
+    // Any of the claims may be inflated, so ask about all of them.
     const indexes = [...new Set(claims)].filter((index) => index > executed && index <= this.#aheadIndex)
     replica.multicast({ kind: 'fetch-digests', indexes })
   }

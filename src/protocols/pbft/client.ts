@@ -4,10 +4,10 @@ import type { Replica } from './replica.ts'
 import type { Slot } from './slot-log.ts'
 import { statements } from './statements.ts'
 
-/** The answer to the event `request`, whose value is a command, or `undefined` for a null request. */
+/** The answer to a `request` event, whose value is a command, or `undefined` for a null request. */
 export type RequestAnswer =
   | { readonly isExecuted: true; readonly index: number }
-  /** `none`: it never will be. */
+  /** With the outcome `none`, the request will never be executed. */
   | {
       readonly isExecuted: false
       readonly outcome: 'none' | 'unknown'
@@ -15,29 +15,32 @@ export type RequestAnswer =
     }
 
 interface Call extends Pick<Operation, 'kind' | 'data'> {
-  /** Of the event; absent in the replica's own calls. */
+  /** The ID of the `request` event. Absent if the replica made the call itself. */
   readonly id?: number
   readonly sinceMs: number
 }
 
 const maxCalls = 256
-/** In election timeouts: how long a call waits, and how often this replica seconds a wish for a snapshot that it does not share. */
-const patience = 10
+/** In election timeouts: how long a call waits, and how often this replica seconds another's snapshot request. */
+const callTimeouts = 10
 const noData = new Uint8Array(0)
 
-/** A replica as the paper's client: it sends one request at a time to all replicas, which replace a primary that ignores it (OSDI section 4.1). */
+/**
+ * A replica acting as PBFT's client (OSDI section 4.1). It sends one request at a time to all replicas, which replace
+ * a primary that ignores it.
+ */
 export class Client {
   readonly #replica: Replica
   readonly #execution: Execution
   readonly #deliver: (request: Operation) => void
   readonly #calls: Call[] = []
-  /** For the first call. */
+  /** The signed request for the first queued call. */
   #request: Operation | undefined
-  /** The snapshot after which this replica wants another. */
+  /** The index of the snapshot after which this replica wants a new one. */
   #wantedAfter = -1
   #secondedMs = Number.NEGATIVE_INFINITY
 
-  /** `deliver` gives a request to this replica itself. */
+  /** `deliver` passes a request to this replica itself. */
   constructor(replica: Replica, execution: Execution, deliver: (request: Operation) => void) {
     this.#replica = replica
     this.#execution = execution
@@ -54,7 +57,7 @@ export class Client {
     else this.#calls.push({ id, kind: command === undefined ? 'null' : 'command', data, sinceMs: nowMs })
   }
 
-  /** Makes all replicas wait for the primary as this one does. */
+  /** Sends a null request, so that all replicas start to time the primary as this one does. */
   nudge(): void {
     if (this.#calls.length === 0)
       this.#calls.push({ kind: 'null', data: noData, sinceMs: this.#replica.nowMs })
@@ -65,14 +68,14 @@ export class Client {
   }
 
   executed({ index, operation: { view, client } }: Slot): void {
-    const own = this.#request?.client
-    if (client?.id !== this.#replica.id || own === undefined || view !== this.#request?.view) return
-    if (client.signature === own.signature) this.#finish({ isExecuted: true, index })
+    const ownClient = this.#request?.client
+    if (client?.id !== this.#replica.id || ownClient === undefined || view !== this.#request?.view) return
+    if (client.signature === ownClient.signature) this.#finish({ isExecuted: true, index })
     // A request from before a restart has used up the timestamp.
-    else if (client.timestamp >= own.timestamp) this.#request = undefined
+    else if (client.timestamp >= ownClient.timestamp) this.#request = undefined
   }
 
-  /** A snapshot has taken the place of slots, and perhaps of the request's. */
+  /** Called when a snapshot has replaced slots, which may have included the request. */
   restored(): void {
     if (this.#request !== undefined)
       this.#finish({ isExecuted: false, outcome: 'unknown', reason: 'overtaken' })
@@ -80,27 +83,27 @@ export class Client {
 
   tick(): void {
     const { nowMs, options } = this.#replica
-    const longAgoMs = nowMs - patience * options.electionTimeoutMs
+    const longAgoMs = nowMs - callTimeouts * options.electionTimeoutMs
     while ((this.#calls[0]?.sinceMs ?? nowMs) < longAgoMs)
       this.#finish({ isExecuted: false, outcome: this.#request ? 'unknown' : 'none', reason: 'timeout' })
     if (this.#request?.view === this.#replica.view) this.#send(this.#request)
     const { snapshotRequests, snapshotIndex } = this.#execution
     if (snapshotRequests.size === 0 || this.#wantedAfter === snapshotIndex || this.#secondedMs > longAgoMs)
       return
-    // One replica may need a snapshot alone. A liar gets no more of them than this allows.
+    // Second the request, since one replica alone may need a snapshot. The interval limits what a liar can cause.
     this.#secondedMs = nowMs
     this.wantSnapshot()
   }
 
-  /** Sends the next request, if it is time. */
+  /** Signs and sends the next request, if none is in flight in this view. */
   advance(): void {
     const replica = this.#replica
     const { view, executed, id } = replica
-    this.#queueRetryHint()
+    this.#queueSnapshotRequest()
     const call = this.#calls[0]
     // Once a slot of this view is executed, a request of an earlier view never will be.
     if (call === undefined || this.#request?.view === view || replica.log.termAt(executed) !== view) return
-    if (call.kind === 'snapshot' && !this.#isWishing) {
+    if (call.kind === 'snapshot' && !this.#needsSnapshotRequest) {
       this.#calls.shift()
       this.#request = undefined
       return this.advance()
@@ -111,13 +114,13 @@ export class Client {
     this.#send(this.#request)
   }
 
-  get #isWishing(): boolean {
+  get #needsSnapshotRequest(): boolean {
     const { snapshotRequests, snapshotIndex } = this.#execution
     return this.#wantedAfter === snapshotIndex && !snapshotRequests.has(this.#replica.id)
   }
 
-  #queueRetryHint(): void {
-    if (this.#isWishing && !this.#calls.some(({ kind }) => kind === 'snapshot'))
+  #queueSnapshotRequest(): void {
+    if (this.#needsSnapshotRequest && !this.#calls.some(({ kind }) => kind === 'snapshot'))
       this.#calls.push({ kind: 'snapshot', data: noData, sinceMs: this.#replica.nowMs })
   }
 

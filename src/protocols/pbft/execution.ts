@@ -7,28 +7,28 @@ import type { Slot } from './slot-log.ts'
 const noData = new Uint8Array(0)
 
 /**
- * Executes the committed slots in order, and keeps the checkpoints (OSDI section 4.3).
+ * Executes PBFT's committed slots in order, and takes checkpoints (OSDI section 4.3).
  *
- * A checkpoint here is the digest of the log, which costs nothing; it moves the watermarks. Snapshots are rare checkpoints with the state. One is taken at the slot
- * where f + 1 replicas have wished for it since the last.
+ * A checkpoint here is just the log's digest, which is free, and moves the watermarks. Snapshots of the state are
+ * rare. One is taken at the slot where f + 1 replicas have requested it since the last one.
  */
 export class Execution {
-  /** Of the last snapshot that was agreed on, taken here or not. */
+  /** The index of the last agreed snapshot, whether or not this replica took it. */
   snapshotIndex: number
-  /** Whose wishes for the next snapshot are executed. */
+  /** The replicas whose requests for the next snapshot have been executed. */
   readonly snapshotRequests = new Set<NodeId>()
   readonly #replica: Replica
   readonly #served: (slot: Slot) => void
   readonly #checkpoints = new Map<NodeId, MessageOf<'checkpoint'>>()
-  #own: MessageOf<'checkpoint'>
+  #ownCheckpoint: MessageOf<'checkpoint'>
 
-  /** `served` is told of each request that its client did sign. */
+  /** `served` is called for each executed request that has a valid client signature. */
   constructor(replica: Replica, served: (slot: Slot) => void) {
     const { index, digest } = replica.log.start
     this.#replica = replica
     this.#served = served
     this.snapshotIndex = index
-    this.#own = { kind: 'checkpoint', index, digest }
+    this.#ownCheckpoint = { kind: 'checkpoint', index, digest }
   }
 
   run(): void {
@@ -41,7 +41,7 @@ export class Execution {
       replica.executed = index
       if (!replica.keys.isRequested(operation)) continue
       this.#served(slot)
-      if (!this.#completesWishes(operation)) continue
+      if (!this.#triggersSnapshot(operation)) continue
       replica.emit({ type: 'apply', entries })
       replica.emit({ type: 'takeSnapshot' })
       entries = []
@@ -51,7 +51,7 @@ export class Execution {
     this.#takeCheckpoint()
   }
 
-  /** The state was replaced by the snapshot at the start of the log. */
+  /** Called after the state was replaced by the snapshot at the start of the log. */
   restored(): void {
     const replica = this.#replica
     replica.executed = replica.log.start.index
@@ -68,11 +68,11 @@ export class Execution {
   }
 
   retransmit({ id, status }: Peer): void {
-    if (status.lowWatermark < this.#own.index) this.#replica.send(id, this.#own)
+    if (status.lowWatermark < this.#ownCheckpoint.index) this.#replica.send(id, this.#ownCheckpoint)
   }
 
-  /** A wish from before the last snapshot is spent, however often a primary orders it. */
-  #completesWishes({ kind, client }: Operation): boolean {
+  /** Counts a snapshot request, and returns whether f + 1 are in. Those from before the last snapshot never count. */
+  #triggersSnapshot({ kind, client }: Operation): boolean {
     if (kind !== 'snapshot' || client === undefined || client.timestamp < this.snapshotIndex) return false
     return this.snapshotRequests.add(client.id).size >= this.#replica.roster.weak
   }
@@ -88,19 +88,20 @@ export class Execution {
       this.snapshotIndex,
       replica.executed - (replica.executed % replica.checkpointInterval),
     )
-    if (index <= this.#own.index) return
-    this.#own = { kind: 'checkpoint', index, digest: replica.log.digestAt(index) as string }
-    replica.multicast(this.#own)
+    if (index <= this.#ownCheckpoint.index) return
+    this.#ownCheckpoint = { kind: 'checkpoint', index, digest: replica.log.digestAt(index) as string }
+    replica.multicast(this.#ownCheckpoint)
     this.#stabilize()
   }
 
-  /** A later checkpoint stands for the earlier ones. One that contradicts this replica's log counts for nothing. */
+  /** Raises the low watermark. A later checkpoint covers earlier ones; one that contradicts this log is ignored. */
   #stabilize(): void {
     const replica = this.#replica
-    const own = this.#own.index
-    const indexes = [...this.#checkpoints.values(), this.#own].map(({ index, digest }) =>
-      index > own ? own : digest === replica.log.digestAt(index) ? index : 0,
-    )
+    const ownIndex = this.#ownCheckpoint.index
+    const indexes = [...this.#checkpoints.values(), this.#ownCheckpoint].map(({ index, digest }) => {
+      if (index > ownIndex) return ownIndex
+      return digest === replica.log.digestAt(index) ? index : 0
+    })
     replica.lowWatermark = Math.max(replica.lowWatermark, reachedBy(replica.roster.quorum, indexes))
   }
 }

@@ -4,22 +4,22 @@ import type { Replica } from './replica.ts'
 import { chain, countFitting, type Slot } from './slot-log.ts'
 
 /**
- * Gets the log that ends at a position which this replica has reason to trust. It goes backwards, so each answer is checked against the digest before anything of
- * it is kept, and any replica may answer.
+ * Fetches the part of the PBFT log that ends at a trusted position. It works backwards, so each answer is checked
+ * against a known digest before it is kept, and any replica may answer.
  */
 export class Fetch {
   readonly end: Position
-  /** When it began, or last got further. */
+  /** When the fetch began, or last made progress. */
   progressMs: number
   readonly #replica: Replica
   readonly #sources: readonly NodeId[]
-  #asked = 0
-  /** The slots after here have come. */
+  #requestCount = 0
+  /** The slots after this position have arrived. */
   #front: Position
   /** The latest run of slots comes first. */
   readonly #runs: Slot[][] = []
 
-  /** The `sources` are asked in turn, so a slow one holds up little. */
+  /** The `sources` are asked in turn, so a slow one delays the fetch only briefly. */
   constructor(replica: Replica, end: Position, sources: readonly NodeId[]) {
     this.#replica = replica
     this.end = this.#front = { index: end.index, digest: end.digest }
@@ -28,20 +28,18 @@ export class Fetch {
     this.ask()
   }
 
-  /**
-   * Once it is done: the slots that the log lacks or has otherwise. `undefined` until then, and for ever if they contradict what is committed.
-   */
+  /** The fetched slots that the log lacks or differs in. `undefined` until done, or if they contradict a commit. */
   get missing(): Slot[] | undefined {
     const { log, committed } = this.#replica
     if (!this.#isDone || this.end.index < committed) return undefined
     const slots = this.#runs.toReversed().flat()
-    const joint = [this.#front, ...slots].findLast((position) => log.has(position))
-    if (joint === undefined || joint.index < committed) return undefined
-    return slots.slice(joint.index - this.#front.index)
+    const lastShared = [this.#front, ...slots].findLast((position) => log.has(position))
+    if (lastShared === undefined || lastShared.index < committed) return undefined
+    return slots.slice(lastShared.index - this.#front.index)
   }
 
   ask(): void {
-    const to = this.#sources[this.#asked++ % this.#sources.length]
+    const to = this.#sources[this.#requestCount++ % this.#sources.length]
     if (this.#isDone || to === undefined) return
     this.#replica.send(to, { kind: 'fetch', end: this.#front, after: this.#replica.committed })
   }
@@ -61,7 +59,7 @@ export class Fetch {
   }
 }
 
-/** The last operations of those that were asked for; `undefined` if the log has none of them. */
+/** Serves a fetch with the last of the requested operations that fit, or `undefined` if the log has none. */
 export function answerFetch(
   { log, options }: Replica,
   { end, after }: MessageOf<'fetch'>,

@@ -1,10 +1,8 @@
-/**
- * How a replica's state lies on the disk. The log has one entry for each slot, and then one more, the trailer, with all else that must survive a crash. Each write
- * overwrites the trailer and ends with a new one, so the slots and the certificate for them change together.
- *
- * `hardState.term` is the view. `hardState.vote` is the view of the certificate: a snapshot beyond the end of the log takes the trailer with it, and this tells what
- * was lost.
- */
+// A PBFT replica's state on disk. The log has one entry per slot, then a trailer with everything else that must
+// survive a crash. Each write replaces the trailer, so the slots and their certificate change together.
+//
+// `hardState.term` is the view. `hardState.vote` is the certificate's view. Installing a snapshot beyond the end of
+// the log discards the trailer, and `vote` then shows which certificate was lost.
 import { byteStringFromBytes, bytesFromByteString } from '../../core/base/bytes.ts'
 import { encodeConfiguration } from '../raft/configuration.ts'
 import type { Configuration, Entry, RestoredState, SnapshotMeta } from '../raft/types.ts'
@@ -25,10 +23,10 @@ import { chain, digestOf, type LogStart, type Slot, SlotLog } from './slot-log.t
 
 const trailerFormat = record({
   lastDigest: token,
-  /** Absent once it was lost, until the replica has a new one. */
+  /** Absent if the certificate was lost, until the replica has a new one. */
   prepared: optional(certificateFormat),
   suspicions: votesFormat,
-  /** It may lag: no write is made for its sake. */
+  /** It may lag, since it never causes a write by itself. */
   executed: uint,
   snapshots: attestationsFormat,
 })
@@ -40,7 +38,7 @@ export interface Recovered extends Omit<Trailer, 'lastDigest'> {
   readonly preparedView: number
 }
 
-/** `slots` end the log, whose last index is `lastIndex`. */
+/** The entries for one write: `slots`, which end the log at `lastIndex`, and then the trailer. */
 export function entriesOf(
   slots: readonly Slot[],
   lastIndex: number,
@@ -56,7 +54,7 @@ export function entriesOf(
   return entries
 }
 
-/** Throws `corrupt` where the log is not one of PBFT. */
+/** Rebuilds a replica's state from the disk. Throws `corrupt` if the log was not written by PBFT. */
 export function recover({ hardState, snapshot, snapshotDigest, entries }: RestoredState): Recovered {
   const log = new SlotLog(snapshot === undefined ? { index: 0, term: 0, digest: '' } : startOf(snapshot))
   const { start } = log
@@ -85,13 +83,13 @@ export function recover({ hardState, snapshot, snapshotDigest, entries }: Restor
   }
 }
 
-/** Of a log, or of one write. Throws `corrupt`. */
+/** Decodes the trailer of a log or of one write. Throws `corrupt`. */
 export function trailerOf(entries: readonly Entry[]): Trailer | undefined {
   const last = entries.at(-1)
   return last && decode(trailerFormat, last.data, "the last entry of PBFT's log")
 }
 
-/** The digest is empty for a snapshot that the group was founded on. */
+/** The log's start after a snapshot. The digest is empty if the group was created from that snapshot. */
 export function startOf({ index, term, configuration }: SnapshotMeta): LogStart {
   return { index, term, digest: byteStringFromBytes(Buffer.from(configuration.historyDigest ?? '', 'hex')) }
 }
@@ -106,7 +104,7 @@ export function attest({ index, term, configuration }: SnapshotMeta, contentDige
   return { index, digest: digestOf(Buffer.concat(description)) }
 }
 
-/** The newest few, oldest first. */
+/** Adds a snapshot's attestation, and keeps the newest few, oldest first. */
 export function withAttestation(snapshots: readonly Position[], added: Position): Position[] {
   return [...snapshots.filter(({ index }) => index !== added.index), added]
     .sort((a, b) => a.index - b.index)

@@ -1,8 +1,5 @@
-/**
- * What the replicas of PBFT say to each other.
- *
- * References: "OSDI" is Castro and Liskov, "Practical Byzantine Fault Tolerance", 1999; "TOCS" is their "Practical Byzantine Fault Tolerance and Proactive Recovery", 2002.
- */
+// The messages of PBFT, and their wire format. "OSDI" is Castro and Liskov, "Practical Byzantine Fault Tolerance",
+// 1999. "TOCS" is their "Practical Byzantine Fault Tolerance and Proactive Recovery", 2002.
 import type { ByteString } from '../../core/base/bytes.ts'
 import {
   bytes,
@@ -18,25 +15,25 @@ import {
   union,
 } from '../../core/contracts/binary-format.ts'
 
-/** SHA-256 over an operation and the digest before it. So it stands for the whole log up to its index. */
+/** SHA-256 of an operation and the previous digest, so it covers the whole log up to its index. */
 export type Digest = ByteString
 
-/** Bounds of the lists in a message. */
+/** Limits on the lists in a message. */
 export const maxMembers = 256
 export const maxOperations = 4_096
 export const maxAttestations = 4
 
-/** For digests and signatures: a copy, so keeping it does not keep the message. */
+/** A digest or a signature. It is decoded as a copy, so keeping it does not retain the message. */
 export const token = checked(
   byteString,
   ({ length }) => length <= 128,
   'has a digest or signature that is too long',
 )
 
-/** Who asked for an operation. Its timestamps grow within a view (OSDI section 4.1). */
+/** The client that requested an operation. Its timestamps grow within a view (OSDI section 4.1). */
 const client = record({ id: uint, timestamp: uint, signature: token })
 
-/** What a slot holds. `view` is the one in which it was first ordered. `snapshot` is its client's wish for one. */
+/** The content of a slot. `view` is the view that first ordered it. The kind `snapshot` requests a snapshot. */
 export const operationFormat = record({
   view: uint,
   kind: oneOf('command', 'null', 'snapshot'),
@@ -60,19 +57,19 @@ export type Claim = ValueOf<typeof claimFormat>
 export const certificateFormat = record({ claim: claimFormat, votes: votesFormat })
 export type Certificate = ValueOf<typeof certificateFormat>
 
-/** What a replica has prepared before any view. */
+/** The certificate of a replica that has prepared nothing yet. */
 export const nothingPrepared: Certificate = { claim: { view: 0, index: 0, digest: '' }, votes: [] }
 
-/** Each digest covers a snapshot's description and its content. */
+/** The snapshots that a replica vouches for. Each digest covers a snapshot's metadata and content. */
 export const attestationsFormat = list(position, maxAttestations)
 
-/** A kind's place here is the first byte of its messages. */
+/** The fields of each kind of message. A kind's index here is the first byte on the wire. */
 const bodies = {
   request: record({ operation: operationFormat }),
   /** The operations end at `index`, with `digest`. */
   'pre-prepare': record({ view: uint, index: uint, digest: token, operations }),
   prepare: record({ claim: claimFormat, signature: token }),
-  /** For all slots up to `index`. A view prepares only one log, so it needs no digest (TOCS section 4.3). */
+  /** Commits all slots up to `index`. A view prepares only one log, so no digest is needed (TOCS section 4.3). */
   commit: record({ view: uint, index: uint }),
   checkpoint: position,
   'view-change': record({ view: uint, prepared: certificateFormat, signature: token }),
@@ -84,22 +81,22 @@ const bodies = {
   }),
   /** The suspicions that ended the view before `view`. */
   suspicions: record({ view: uint, votes: votesFormat }),
-  /** The heartbeat, from which the others see what to send again (TOCS section 5.2). */
+  /** The heartbeat, from which the other replicas see what to resend (TOCS section 5.2). */
   status: record({
     view: uint,
-    /** Its signed wish for the next view. */
+    /** The sender's signed vote to move to the next view. */
     suspicion: optional(token),
-    /** How far it has pre-prepared and prepared in this view. */
+    /** How far the sender has pre-prepared and prepared in this view. */
     prePrepared: uint,
     prepared: uint,
     executed: uint,
     lowWatermark: uint,
-    /** It holds the operations after this index. */
+    /** The sender holds the operations after this index. */
     logStart: uint,
     snapshots: attestationsFormat,
   }),
   'fetch-digests': record({ indexes: list(uint, maxMembers) }),
-  /** Of those indexes that the sender has executed. */
+  /** The digests at those of the requested indexes that the sender has executed. */
   digests: record({ positions: list(position, maxMembers) }),
   /** Asks for the operations that end at `end`, back to `after`. */
   fetch: record({ end: position, after: uint }),
@@ -118,7 +115,7 @@ export const kinds = Object.keys(bodies) as readonly Kind[]
 
 export const messageFormat: Format<PbftMessage> = union('kind', bodies)
 
-/** Later views first, then longer logs. Negative if `a` is the lower one. */
+/** Orders claims by view, then by log length. Negative if `a` is the lower one. */
 export function compareClaims(a: Omit<Claim, 'digest'>, b: Omit<Claim, 'digest'>): number {
   return a.view - b.view || a.index - b.index
 }

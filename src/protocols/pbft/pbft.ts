@@ -25,13 +25,14 @@ import { Suspicion } from './suspicion.ts'
 import { ViewChange } from './view-change.ts'
 
 /**
- * One replica of PBFT: it keeps one log with the others while fewer than a third of them lie. The members never change.
+ * One replica of PBFT, as a pure state machine. The replicas agree on one log while fewer than a third of them are
+ * Byzantine. The members never change.
  *
  *     request -> pre-prepare -> prepare -> commit -> execute -> checkpoint      Client, Primary, Agreement, Execution
  *     suspicions -> view-change -> new-view                                     Suspicion, ViewChange
  *     status -> retransmission, fetch, snapshot                                 CatchUp, StateTransfer
  *
- * An event goes to the part that it concerns. Then each part does what has become possible.
+ * Each event goes to the part that handles it. Then `#advance` lets every part make progress.
  */
 export class Pbft implements GroupMachine {
   readonly configuration: Configuration
@@ -48,9 +49,9 @@ export class Pbft implements GroupMachine {
   #primary: Primary | undefined
   #isEligible = true
   #appliedIndex: number
-  #heartbeatMs: number
-  #told: { readonly role: Role; readonly term: number; readonly leader: NodeId }
-  /** As in the last status. */
+  #nextHeartbeatMs: number
+  #reported: { readonly role: Role; readonly term: number; readonly leader: NodeId }
+  /** The view and the suspicion that the last status message carried. */
   #announced = { view: 0, isSuspicious: false }
 
   constructor(options: PbftOptions, restored: RestoredState, random: Random, nowMs: number) {
@@ -74,12 +75,12 @@ export class Pbft implements GroupMachine {
     this.#transfer = new StateTransfer(replica)
     this.#reads = new Reads(replica, random)
     this.#appliedIndex = replica.executed
-    this.#heartbeatMs = nowMs
-    this.#told = this.#state
+    this.#nextHeartbeatMs = nowMs
+    this.#reported = this.#state
   }
 
   get nextDeadlineMs(): number {
-    return this.#heartbeatMs
+    return this.#nextHeartbeatMs
   }
 
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[] {
@@ -94,7 +95,7 @@ export class Pbft implements GroupMachine {
     const { id, log, executed, durability } = this.#replica
     return {
       id,
-      ...this.#told,
+      ...this.#reported,
       vote: 0,
       commitIndex: executed,
       appliedIndex: this.#appliedIndex,
@@ -106,18 +107,18 @@ export class Pbft implements GroupMachine {
       configurationIndex: 0,
       isEligible: this.#isEligible,
       progress: this.#primary?.progress ?? new Map(),
-      nextDeadlineMs: this.#heartbeatMs,
-      committedInTerm: this.#primary !== undefined && log.termAt(executed) === this.#told.term,
+      nextDeadlineMs: this.#nextHeartbeatMs,
+      committedInTerm: this.#primary !== undefined && log.termAt(executed) === this.#reported.term,
     }
   }
 
   standing(): Standing {
-    const { role, leader } = this.#told
-    const name = role === 'leader' ? 'primary' : role === 'follower' ? 'backup' : 'changing view'
-    return { role: name, hasQuorum: leader !== 0 && this.#hearsQuorum }
+    const { role, leader } = this.#reported
+    const backupRole = role === 'follower' ? 'backup' : 'changing view'
+    return { role: role === 'leader' ? 'primary' : backupRole, hasQuorum: leader !== 0 && this.#hearsQuorum }
   }
 
-  /** With the digest of the log at `index`, which a snapshot must keep. */
+  /** Includes the log's digest at `index`, which a snapshot must keep. */
   configurationAt(index: number): Configuration {
     const digest = this.#replica.log.digestAt(index)
     return digest === undefined ? this.configuration : withHistory(this.configuration, digest)
@@ -170,7 +171,7 @@ export class Pbft implements GroupMachine {
     return 1 + replica.countPeers((peer) => replica.isHeard(peer)) >= replica.roster.quorum
   }
 
-  /** The only member leads in any case. */
+  /** A lone member leads even if it is not eligible. */
   get #mayLead(): boolean {
     return this.#isEligible || this.#replica.peers.size === 0
   }
@@ -217,7 +218,7 @@ export class Pbft implements GroupMachine {
       case 'snapshotInstalled':
         return this.#installed(event.from, event.transferId, event.snapshot)
       case 'peerUnreachable':
-        return this.#lost(replica.peers.get(event.peer), event.isGone === true)
+        return this.#peerUnreachable(replica.peers.get(event.peer), event.isGone === true)
       case 'peerReachable':
         return replica.peers.has(event.peer) ? replica.send(event.peer, this.#status) : undefined
       case 'transferLeadership':
@@ -285,11 +286,11 @@ export class Pbft implements GroupMachine {
     }
   }
 
-  /** Messages are sent again at the pace of heartbeats, so a flood of statuses gets no answer. */
+  /** Resends messages only on heartbeats, so that a flood of statuses causes no flood of replies. */
   #tick(): void {
     const replica = this.#replica
-    if (replica.nowMs < this.#heartbeatMs) return
-    this.#heartbeatMs = replica.nowMs + replica.options.heartbeatMs
+    if (replica.nowMs < this.#nextHeartbeatMs) return
+    this.#nextHeartbeatMs = replica.nowMs + replica.options.heartbeatMs
     this.#announce()
     for (const peer of replica.peers.values()) {
       if (!replica.isHeard(peer)) continue
@@ -315,7 +316,7 @@ export class Pbft implements GroupMachine {
     this.#client.restored()
   }
 
-  #lost(peer: Peer | undefined, isGone: boolean): void {
+  #peerUnreachable(peer: Peer | undefined, isGone: boolean): void {
     if (peer !== undefined && isGone) peer.isGone = true
   }
 
@@ -323,7 +324,7 @@ export class Pbft implements GroupMachine {
     const replica = this.#replica
     this.#execution.run()
     if (!this.#primary?.isCurrent || !this.#mayLead || !this.#hearsQuorum) this.#primary = undefined
-    this.#review()
+    this.#reviewView()
     const newView = this.#viewChange.advance(this.#mayLead)
     if (newView !== undefined) this.#primary = new Primary(replica, this.#agreement, newView)
     this.#agreement.resume()
@@ -334,10 +335,10 @@ export class Pbft implements GroupMachine {
     const isSuspicious = this.#suspicion.own !== undefined
     if (this.#announced.view !== replica.view || this.#announced.isSuspicious !== isSuspicious)
       this.#announce()
-    this.#tell()
+    this.#reportStateChange()
   }
 
-  #review(): void {
+  #reviewView(): void {
     const replica = this.#replica
     const { view } = replica
     const hasResigned =
@@ -346,7 +347,7 @@ export class Pbft implements GroupMachine {
       isHopeless: hasResigned || this.#agreement.equivocatedView === view,
       requestMs: this.#requests.oldestMs,
     })
-    // The backups follow a primary that suspects itself, so it cannot take that back.
+    // The backups follow a primary that suspects itself, so it must stop leading for good.
     if (replica.view !== view || this.#suspicion.own !== undefined) this.#primary = undefined
   }
 
@@ -355,11 +356,12 @@ export class Pbft implements GroupMachine {
     this.#replica.multicast(this.#status)
   }
 
-  #tell(): void {
-    const told = this.#told
+  #reportStateChange(): void {
+    const reported = this.#reported
     const state = this.#state
-    if (told.role === state.role && told.term === state.term && told.leader === state.leader) return
-    this.#told = state
+    if (reported.role === state.role && reported.term === state.term && reported.leader === state.leader)
+      return
+    this.#reported = state
     this.#replica.emit({ type: 'stateChanged', ...state })
   }
 }

@@ -4,21 +4,24 @@ import { type MessageOf, type Operation, maxOperations, type Position } from './
 import type { Peer, Replica } from './replica.ts'
 import { chain, countFitting, sizeOf, type Slot } from './slot-log.ts'
 
-/** A backup that stands still for so many heartbeats gets the pre-prepares again. */
+/** A backup that makes no progress for this many heartbeats gets the pre-prepares again. */
 const maxIdleBeats = 2
 
-/** The primary's work in one view: it gives operations their sequence numbers, in batches. It does not outlive its process, which may have sent more than it wrote. */
+/**
+ * The PBFT primary's work in one view: it assigns sequence numbers to operations, in batches. It never resumes after
+ * a restart, since it may have sent more than it wrote to disk.
+ */
 export class Primary {
   readonly #replica: Replica
   readonly #agreement: Agreement
   readonly #newView: MessageOf<'new-view'>
-  /** Of the null request that begins the view. */
+  /** The index of the null request that begins the view. */
   readonly #openingIndex: number
   #last: Position
-  /** Their sequence numbers follow the log. */
+  /** The operations that wait for a batch. Their sequence numbers follow the log's end. */
   readonly #queue: Operation[] = []
   #queuedBytes = 0
-  /** The last indexes of the batches that are not executed. */
+  /** The last index of each batch that is not yet executed. */
   #batches: number[] = []
   readonly #ordered = new Map<NodeId, { readonly timestamp: number; readonly index: number }>()
   readonly #backups = new Map<NodeId, { index: number; idleBeats: number }>()
@@ -77,7 +80,7 @@ export class Primary {
     for (const operation of operations) this.#enqueue(operation)
   }
 
-  /** A request is ordered once, and a client has one at a time under way (OSDI section 4.1). */
+  /** Orders a client's request at most once, and only one at a time for each client (OSDI section 4.1). */
   order(request: Operation, client: NodeId, timestamp: number): void {
     const last = this.#ordered.get(client)
     if (last !== undefined && (timestamp <= last.timestamp || last.index > this.#replica.executed)) return
@@ -91,7 +94,7 @@ export class Primary {
     const { log, options, executed } = replica
     if (this.#queue.length === 0 || executed < this.#openingIndex) return
     this.#batches = this.#batches.filter((index) => index > executed)
-    // Half of what backups accept, for their checkpoints become stable at other moments.
+    // Use half the range that backups accept, since their checkpoints become stable at different times.
     const limit = replica.lowWatermark + 2 * replica.checkpointInterval
     while (
       this.#queue.length > 0 &&

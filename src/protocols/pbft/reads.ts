@@ -11,15 +11,16 @@ interface Round {
 }
 
 /**
- * Linearizable reads on any replica, without the primary. The replica asks the others how far they have prepared, and waits until it has executed as far as a quorum
- * says. Any quorum has an honest replica that prepared the last write. An inflated answer only fails to count.
+ * Linearizable reads on any PBFT replica, without the primary. The replica asks all others how far they have
+ * prepared, and waits until it has executed as far as a quorum reports. Every quorum has an honest replica that
+ * prepared the last write. An inflated answer merely fails to count.
  */
 export class Reads {
   readonly #replica: Replica
-  /** It starts at random, so that no answer from before a restart fits. */
+  /** Starts at random, so that no answer from before a restart matches. */
   #nonce: number
   #round: Round | undefined
-  /** They came after the round had begun. */
+  /** The reads that arrived after the current round had begun. */
   #waiting: number[] = []
 
   constructor(replica: Replica, random: Random) {
@@ -27,7 +28,7 @@ export class Reads {
     this.#nonce = random.integer(0, 2 ** 47)
   }
 
-  /** A quorum has answered long ago, but what it has prepared is not executed. */
+  /** Whether a quorum has answered, but what it prepared has stayed unexecuted for too long. */
   get isStalled(): boolean {
     const { nowMs, options, roster } = this.#replica
     const round = this.#round

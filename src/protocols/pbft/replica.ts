@@ -19,21 +19,21 @@ import { Roster } from './roster.ts'
 import type { Slot, SlotLog } from './slot-log.ts'
 
 export type PbftOptions = MachineOptions & {
-  /** Slots between two checkpoints (default 4096), the same on all members. The watermarks are four times this apart. */
+  /** The slots between checkpoints (default 4096), equal on all members. The watermarks are four times this apart. */
   readonly checkpointInterval?: number
 }
 
-/** Another replica. All but the times are its own claims. */
+/** What this replica knows of another. `status` is the peer's own, unverified claim. */
 export interface Peer {
   readonly id: NodeId
   status: MessageOf<'status'>
-  /** Of its last authentic message. */
+  /** When its last authenticated message arrived. */
   heardMs: number
-  /** The transport says that its process has ended. */
+  /** True if the transport reports that its process has exited. */
   isGone: boolean
 }
 
-/** `durable`: the message speaks for the replica's state, and leaves only when that state is on the disk. */
+/** When a message may be sent. A `durable` one asserts the replica's state, and waits until that is on disk. */
 export type Departure = 'now' | 'durable'
 
 const maxWrites = 1_024
@@ -50,7 +50,7 @@ const noStatus: MessageOf<'status'> = {
   snapshots: [],
 }
 
-/** The state that the parts of the protocol share, and the effects of the step under way. A step makes at most one write. */
+/** The state that all parts of a PBFT replica share, and the current step's effects. A step writes at most once. */
 export class Replica {
   readonly id: NodeId
   readonly options: RaftOptions
@@ -66,7 +66,7 @@ export class Replica {
   committed: number
   /** The last stable checkpoint. */
   lowWatermark: number
-  /** Of its own newest snapshots, oldest first. */
+  /** The attestations of this replica's newest snapshots, oldest first. */
   snapshots: readonly Position[]
   #view: number
   #suspicions: Votes
@@ -77,10 +77,10 @@ export class Replica {
   #writtenIndex: number
   #installed: SnapshotMeta | undefined
   #effects: MachineEffect[] = []
-  #held: Message[] = []
+  #durableMessages: Message[] = []
 
-  constructor(given: PbftOptions, voters: readonly NodeId[], restored: RestoredState, nowMs: number) {
-    const { id, keyring, checkpointInterval = 4_096 } = given
+  constructor(options: PbftOptions, voters: readonly NodeId[], restored: RestoredState, nowMs: number) {
+    const { id, keyring, checkpointInterval = 4_096 } = options
     assert(keyring !== undefined, 'PBFT needs a keyring')
     assert(voters.length <= maxMembers, `PBFT runs on at most ${maxMembers} members`, {
       voters: voters.length,
@@ -92,7 +92,7 @@ export class Replica {
     )
     const recovered = recover(restored)
     this.id = id
-    this.options = completeOptions(given)
+    this.options = completeOptions(options)
     this.checkpointInterval = checkpointInterval
     this.roster = new Roster(voters.includes(id) ? voters : [])
     this.keys = new Authenticator(id, this.roster.members, keyring)
@@ -115,22 +115,22 @@ export class Replica {
     return this.#view
   }
 
-  /** The proof that the view before this one has ended. Empty if the replica came here another way. */
+  /** The proof that the previous view has ended. Empty if the replica entered this view in another way. */
   get suspicions(): Votes {
     return this.#suspicions
   }
 
-  /** The certificate that it takes into a view change. Absent if a crash has lost it. */
+  /** The prepared certificate for the next view change. Absent if it was lost in a crash. */
   get prepared(): Certificate | undefined {
     return this.#prepared
   }
 
-  /** Of that certificate, lost or not. */
+  /** The view of that certificate, even if it was lost. */
   get preparedView(): number {
     return this.#preparedView
   }
 
-  /** How far it has prepared in this view; 0 for not at all. */
+  /** How far the replica has prepared in this view, or 0. */
   get preparedIndex(): number {
     return this.#prepared?.claim.view === this.#view ? this.#prepared.claim.index : 0
   }
@@ -139,17 +139,17 @@ export class Replica {
     return this.roster.primaryOf(this.#view)
   }
 
-  /** The view change is over. Each view begins with a null request of its own, so the log tells. */
+  /** Whether the view change is over. The log shows that, since each view begins with its own null request. */
   get isActive(): boolean {
     return this.log.lastTerm === this.#view
   }
 
-  /** The write after which all of the present state is durable. */
+  /** The sequence number of the write that makes the current state durable. */
   get sequence(): number {
     return this.durability.sequence + Number(this.#mustWrite)
   }
 
-  /** A quorum can go on without this replica's disk. The replica then takes no more slots until the disk has caught up. */
+  /** Whether the disk lags so far that the replica must stop taking slots. A quorum can proceed without it. */
   get isDiskBehind(): boolean {
     const { sequence, durableSequence, persistedIndex } = this.durability
     const unwrittenBytes = this.log.bytesAfter(Math.max(persistedIndex, this.log.start.index))
@@ -172,7 +172,7 @@ export class Replica {
     this.#mustWrite = true
   }
 
-  /** It outlives the snapshot's file. Another replica may have no newer snapshot, and one that lags needs f + 1 witnesses for it. */
+  /** Remembers a snapshot even after its file is gone, since a lagging replica needs f + 1 witnesses for one. */
   attest(snapshot: Position): void {
     this.snapshots = withAttestation(this.snapshots, snapshot)
     this.#mustWrite = true
@@ -184,7 +184,7 @@ export class Replica {
     this.#mustWrite = true
   }
 
-  /** The slots take the place of all from the first one's index on. */
+  /** Writes the slots, replacing the log from the first one's index on. */
   write(slots: readonly Slot[]): void {
     const first = slots[0]
     if (first === undefined) return
@@ -197,7 +197,7 @@ export class Replica {
     this.#followLog()
   }
 
-  /** The log does not lead to this snapshot, and starts anew after it. `log.start` is the snapshot already. */
+  /** Restarts the log after a snapshot that it does not lead to. `log.start` must already be that snapshot. */
   restartLog(snapshot: SnapshotMeta): void {
     this.#installed = snapshot
     this.durability.replaced(snapshot.index)
@@ -220,19 +220,19 @@ export class Replica {
     for (const to of this.peers.keys()) this.#post(to, body, departure)
   }
 
-  /** Ends the step. */
+  /** Ends the step, and returns its effects. */
   takeEffects(): MachineEffect[] {
     const effects = this.#effects
     if (this.#mustWrite) effects.unshift(this.#takeWrite())
-    // Every write has the hard state.
+    // Every write includes the hard state, so this barrier covers all of them.
     const after = this.durability.hardStateBarrier
-    for (const message of this.#held) effects.push({ type: 'send', message, after })
+    for (const message of this.#durableMessages) effects.push({ type: 'send', message, after })
     this.#effects = []
-    this.#held.length = 0
+    this.#durableMessages.length = 0
     return effects
   }
 
-  /** A committed slot of a later view proves that view. */
+  /** Enters the view of the last slot, since a committed slot of a later view proves that view. */
   #followLog(): void {
     if (this.log.lastTerm > this.#view) this.enterView(this.log.lastTerm, [])
   }
@@ -241,7 +241,7 @@ export class Replica {
     const data = this.keys.seal(to, body)
     const message: Message = { type: 'protocol', from: this.id, to, term: this.#view, data }
     if (departure === 'now') this.#effects.push({ type: 'send', message, after: 0 })
-    else this.#held.push(message)
+    else this.#durableMessages.push(message)
   }
 
   #takeWrite(): MachineEffect {

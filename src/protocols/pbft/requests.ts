@@ -10,8 +10,9 @@ interface Pending {
 }
 
 /**
- * The requests that a replica waits to see executed, one for each client (OSDI section 4.1). A backup passes them on to the primary, so a client cannot make an
- * honest primary look deaf. A request holds for one view only.
+ * The client requests that a PBFT replica expects to see executed, one per client (OSDI section 4.1). A backup
+ * forwards them to the primary, so a client cannot frame an honest primary as unresponsive. A request is valid for
+ * one view.
  */
 export class Requests {
   readonly #replica: Replica
@@ -19,7 +20,7 @@ export class Requests {
   readonly #pending = new Map<NodeId, Pending>()
   /** Each client's latest timestamp that was executed in this view. */
   readonly #served = new Map<NodeId, number>()
-  /** This replica has seen all slots after here. An earlier request may have been executed unseen. */
+  /** This replica has seen all slots after this index. An earlier request may have been executed without it. */
   #seenAfter: number
 
   constructor(replica: Replica) {
@@ -27,7 +28,7 @@ export class Requests {
     this.#seenAfter = replica.executed
   }
 
-  /** Since when the oldest has waited; infinite for none. */
+  /** When the oldest pending request arrived, or `Infinity` if there is none. */
   get oldestMs(): number {
     this.#followView()
     let oldestMs = Number.POSITIVE_INFINITY
@@ -57,7 +58,7 @@ export class Requests {
     if ((this.#pending.get(id)?.timestamp ?? 0) <= timestamp) this.#pending.delete(id)
   }
 
-  /** A snapshot has taken the place of slots. */
+  /** Called when a snapshot has replaced slots. */
   restored(): void {
     this.#seenAfter = this.#replica.executed
     this.#pending.clear()

@@ -16,7 +16,7 @@ export function digestOf(data: Uint8Array): Digest {
   return hash('sha256', data, 'binary')
 }
 
-/** The slots that these operations fill after `start`. */
+/** Turns operations into the slots that follow `start`, chaining their digests. */
 export function chain(start: Position, operations: readonly Operation[]): Slot[] {
   let { index, digest } = start
   return operations.map((operation) => {
@@ -28,12 +28,12 @@ export function chain(start: Position, operations: readonly Operation[]): Slot[]
   })
 }
 
-/** An operation's share of the bounds in bytes. An empty one is not free. */
+/** The size that an operation counts towards byte limits. Even an empty one has a cost. */
 export function sizeOf({ data }: Operation): number {
   return data.byteLength + 16
 }
 
-/** How many of the operations from `at(0)` on go into one message. The first one always does. */
+/** How many operations, from `at(0)` on, fit in one message. The first always fits. */
 export function countFitting(
   at: (i: number) => Operation | undefined,
   maxCount: number,
@@ -49,11 +49,11 @@ export function countFitting(
   return count
 }
 
-/** The slots that a replica holds in memory, without gaps. */
+/** A PBFT replica's log in memory: consecutive slots, each with a digest of the log up to it. */
 export class SlotLog {
   #start: LogStart
   #slots: Slot[] = []
-  /** The size of all slots up to each, from any origin; the first is for the start. */
+  /** Running totals of the slots' sizes, beginning with the log's start. Only their differences matter. */
   #totals = [0]
 
   constructor(start: LogStart) {
@@ -88,7 +88,7 @@ export class SlotLog {
     return this.digestAt(index) === digest
   }
 
-  /** `after` is in the log, or its start. */
+  /** The slots in (`after`, `through`]. `after` must be in the log, or be its start. */
   slice(after: number, through = this.last.index): Slot[] {
     return this.#slots.slice(after - this.#start.index, through - this.#start.index)
   }
@@ -109,7 +109,7 @@ export class SlotLog {
     this.#totals.length = this.#slots.length + 1
   }
 
-  /** Forgets the slots up to `start`. The later ones stay only if they follow it. */
+  /** Drops the slots up to `start`, and the later ones too if the log does not contain `start`. */
   startAt(start: LogStart): void {
     const count = this.has(start) ? start.index - this.#start.index : this.#slots.length
     this.#slots = this.#slots.slice(count)

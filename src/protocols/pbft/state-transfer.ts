@@ -7,40 +7,40 @@ import type { Replica } from './replica.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 
-/** The one replica whose chunks are taken now. */
+/** The one replica whose snapshot chunks are currently accepted. */
 interface Source {
   readonly id: NodeId
-  /** It has failed if it is silent until the first, or not done by the second. */
+  /** The source has failed if it sends nothing by `silentMs`, or has not finished by `lateMs`. */
   silentMs: number
   readonly lateMs: number
 }
 
-/** In election timeouts: a sender's time for a whole snapshot. It doubles when all senders have run out of it. */
+/** A source's time for a whole snapshot, in election timeouts. It doubles once f + 1 sources have exceeded it. */
 const transferTime = 30
 
-/** The shell sends a lost chunk again after two seconds. Another sender would have to begin anew. */
+/** A sender resends a lost chunk after two seconds. Wait for that, since another source would start over. */
 const maxPauseMs = 3_000
 
 /**
- * Gets a snapshot where the others' logs no longer reach back to this replica (TOCS section 6.2), and sends its own. The shell moves the bytes. It keeps a snapshot
- * only if f + 1 replicas attest it.
+ * PBFT's state transfer (TOCS section 6.2): fetches a snapshot when the others' logs no longer reach back to this
+ * replica, and serves its own. The caller moves the bytes. A snapshot is kept only if f + 1 replicas attest it.
  */
 export class StateTransfer {
   readonly #replica: Replica
   #source: Source | undefined
   #attempts = 0
   #lateAttempts = 0
-  /** Since when an attested snapshot has been ahead while the replica got no further. */
+  /** Since when this replica has made no progress, although an attested snapshot is ahead of it. */
   #stuck = { executed: -1, sinceMs: 0 }
   #vouched: Position | undefined
-  /** When each replica last got a transfer started. */
+  /** When a transfer to each replica last started. */
   readonly #startedMs = new Map<NodeId, number>()
 
   constructor(replica: Replica) {
     this.#replica = replica
   }
 
-  /** `isFetching`: slots are on their way. */
+  /** Requests a snapshot if the log cannot catch up. `isFetching` is true while slots are being fetched. */
   tick(isFetching: boolean): void {
     const replica = this.#replica
     const { executed, nowMs, options, roster } = replica
@@ -54,10 +54,10 @@ export class StateTransfer {
     const holders = replica.countPeers(
       ({ status }) => status.logStart <= executed && status.executed > executed,
     )
-    const mayDoWithout = holders >= roster.weak && nowMs - this.#stuck.sinceMs < 3 * options.electionTimeoutMs
+    const mayUseLog = holders >= roster.weak && nowMs - this.#stuck.sinceMs < 3 * options.electionTimeoutMs
     if (
       this.#source === undefined &&
-      mayDoWithout &&
+      mayUseLog &&
       (isFetching || nowMs - this.#stuck.sinceMs < options.electionTimeoutMs)
     )
       return
@@ -82,7 +82,7 @@ export class StateTransfer {
     if (!replica.keys.isStamped(message)) return
     if (message.type === 'installSnapshotReply') return replica.emit({ type: 'snapshotProgress', message })
     const { from, transferId, snapshot } = message
-    // A transfer that this replica does not want must end, or its sender would never begin one with a newer snapshot.
+    // End an unwanted transfer, or its sender would never start one with a newer snapshot.
     if (from !== this.#source?.id || snapshot.index <= replica.executed)
       return this.#end(from, transferId, snapshot.index)
     if (!this.#attested().some(({ index }) => index === snapshot.index) && message.offset === 0)
@@ -162,7 +162,7 @@ export class StateTransfer {
     const source = this.#source
     if (source !== undefined && nowMs < Math.min(source.silentMs, source.lateMs)) return source
     if (source !== undefined && nowMs >= source.lateMs) this.#lateAttempts++
-    const witnesses = [...new Set(attested.flatMap((each) => each.witnesses))].sort((a, b) => a - b)
+    const witnesses = [...new Set(attested.flatMap((position) => position.witnesses))].sort((a, b) => a - b)
     const doublings = Math.floor(this.#lateAttempts / this.#replica.roster.weak)
     this.#source = {
       id: witnesses[this.#attempts++ % witnesses.length] as NodeId,

@@ -2,7 +2,7 @@ import { BinaryWriter } from '../../core/contracts/binary.ts'
 import type { NodeId } from '../raft/types.ts'
 import { type Claim, claimFormat, type Operation, operationFormat } from './messages.ts'
 
-/** The bytes that replicas sign. Each begins with its own name, so that no signature can stand for another. */
+/** The statements that PBFT replicas sign. Each begins with its name, so no signature can be reused for another. */
 export const statements = {
   prepare: (claim: Claim) => statement('prepare', claim.view, (writer) => claimFormat.write(writer, claim)),
   suspicion: (nextView: number) => statement('suspicion', nextView),

@@ -4,35 +4,36 @@ import type { MessageOf } from './messages.ts'
 import type { Peer, Replica } from './replica.ts'
 import { statements } from './statements.ts'
 
-/** The patience doubles so many times at most. */
+/** The view's timeout doubles at most this many times. */
 const maxDoublings = 5
 
-/** What the rest of the replica has against the view. */
+/** The evidence against the current view from the replica's other parts. */
 export interface Grievances {
-  /** It is the primary and does not lead, or has seen the primary lie. */
+  /** True if this replica is the primary but cannot lead, or has caught the primary lying. */
   readonly isHopeless: boolean
-  /** Since when a client's request has waited; infinite for none. */
+  /** When the oldest pending client request arrived, or `Infinity` if there is none. */
   readonly requestMs: number
 }
 
 /**
- * Decides when a view ends (OSDI section 4.5.2).
+ * Decides when a PBFT view ends (OSDI section 4.5.2).
  *
- * In the paper a backup whose timer expires leaves the view alone, and is of no use until the others follow. Here it signs a suspicion and works on. The suspicions
- * of f + 1 replicas end the view, and prove that to anyone. So no replica is ever alone in a view.
+ * In the paper, a backup whose timer expires leaves the view on its own, and is useless until the others follow. Here
+ * it signs a suspicion and keeps working. The suspicions of f + 1 replicas end the view, and prove that to any
+ * replica. So no replica is ever alone in a view.
  */
 export class Suspicion {
   readonly #replica: Replica
   #own: ByteString | undefined
-  /** Those that were checked, for the view after this one. */
+  /** The other replicas' verified suspicions of the current view. */
   readonly #others = new Map<NodeId, ByteString>()
   #view: number
   #executed: number
-  /** Since when it has waited for the view to begin, or for a slot to be executed. */
+  /** Since when this replica has waited for the view to begin, or for a slot to be executed. */
   #waitingMs = Number.POSITIVE_INFINITY
   #doublings = 0
   #hasTimedOut = false
-  /** Views since one made progress. */
+  /** The number of views since one last made progress. */
   #failedViews = 0
 
   constructor(replica: Replica) {
@@ -41,14 +42,14 @@ export class Suspicion {
     this.#executed = replica.executed
   }
 
-  /** For the status. It is taken back when the primary recovers. */
+  /** This replica's signed suspicion, for its status message. It is withdrawn when the primary recovers. */
   get own(): ByteString | undefined {
     return this.#own
   }
 
-  /** Its own slots have waited for so long that the others should learn of it. */
+  /** Whether this replica's slots have waited so long that the others should start timing the primary too. */
   get isStalled(): boolean {
-    return this.#replica.isActive && this.#replica.nowMs - this.#waitingMs >= this.#patienceMs / 2
+    return this.#replica.isActive && this.#replica.nowMs - this.#waitingMs >= this.#timeoutMs / 2
   }
 
   receiveStatus(from: NodeId, { view, suspicion }: MessageOf<'status'>): void {
@@ -75,16 +76,16 @@ export class Suspicion {
     if (status.view < view && votes.length > 0) this.#replica.send(id, { kind: 'suspicions', view, votes })
   }
 
-  /** May enter the next view. */
+  /** Updates this replica's suspicion, and enters the next view if enough replicas suspect. */
   review({ isHopeless, requestMs }: Grievances): void {
     const replica = this.#replica
-    this.#notice()
-    const isUnderWay = replica.isActive || this.#hasQuorumInView
-    const isWaiting = isUnderWay && (!replica.isActive || replica.executed < replica.log.last.index)
+    this.#syncWithReplica()
+    const isTimed = replica.isActive || this.#hasQuorumInView
+    const isWaiting = isTimed && (!replica.isActive || replica.executed < replica.log.last.index)
     this.#waitingMs = isWaiting ? Math.min(this.#waitingMs, replica.nowMs) : Number.POSITIVE_INFINITY
-    // A request may stand in line behind others.
-    const isLate = replica.nowMs - Math.min(this.#waitingMs, requestMs + this.#patienceMs) >= this.#patienceMs
-    const isSuspect = isUnderWay && (isHopeless || isLate || this.#hasPrimaryLeft)
+    // A request gets twice the timeout, since it may be queued behind others.
+    const isLate = replica.nowMs - Math.min(this.#waitingMs, requestMs + this.#timeoutMs) >= this.#timeoutMs
+    const isSuspect = isTimed && (isHopeless || isLate || this.#hasPrimaryLeft)
     this.#hasTimedOut = isLate
     this.#own = isSuspect
       ? (this.#own ?? replica.keys.sign(statements.suspicion(replica.view + 1)))
@@ -92,11 +93,11 @@ export class Suspicion {
     this.#endView()
   }
 
-  get #patienceMs(): number {
+  get #timeoutMs(): number {
     return this.#replica.options.electionTimeoutMs * 2 ** this.#doublings
   }
 
-  /** The timer of a view change starts only now, so that a minority does not run through the views. */
+  /** A view change's timer starts only once this holds, so that a minority does not race through the views. */
   get #hasQuorumInView(): boolean {
     const replica = this.#replica
     return (
@@ -105,16 +106,16 @@ export class Suspicion {
     )
   }
 
-  /** It is silent, or has given up. Where every replica gives up in turn, the timer sets the pace. */
+  /** Whether the primary is silent, or suspects itself. Once every primary has, the timer paces the views instead. */
   get #hasPrimaryLeft(): boolean {
     const replica = this.#replica
     const primary = replica.peers.get(replica.primary)
     if (primary === undefined) return false
-    const isHurried = replica.isActive || this.#failedViews < replica.roster.members.length
-    return !replica.isHeard(primary) || (this.#others.has(primary.id) && isHurried)
+    const maySkipTimer = replica.isActive || this.#failedViews < replica.roster.members.length
+    return !replica.isHeard(primary) || (this.#others.has(primary.id) && maySkipTimer)
   }
 
-  #notice(): void {
+  #syncWithReplica(): void {
     const { view, executed, log } = this.#replica
     if (view !== this.#view) {
       if (this.#hasTimedOut) this.#doublings = Math.min(maxDoublings, this.#doublings + 1)
@@ -141,6 +142,6 @@ export class Suspicion {
     if (votes.length < blocking) return
     replica.enterView(replica.view + 1, votes.slice(0, blocking))
     replica.multicast({ kind: 'suspicions', view: replica.view, votes: replica.suspicions })
-    this.#notice()
+    this.#syncWithReplica()
   }
 }

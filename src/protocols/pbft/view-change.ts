@@ -9,22 +9,24 @@ import { statements } from './statements.ts'
 type Change = MessageOf<'view-change'>
 type NewView = MessageOf<'new-view'>
 
-/** A new-view whose log this replica is getting. */
+/** A new-view message whose log this replica is fetching. */
 interface Plan {
   readonly newView: NewView
   readonly fetch: Fetch
 }
 
 /**
- * Carries the committed log into a new view (OSDI section 4.4).
+ * PBFT's view change, which carries the committed log into a new view (OSDI section 4.4).
  *
- * A committed slot was prepared by a quorum, so one of any quorum of view-changes has a certificate for it. All higher certificates are for logs that contain it.
- * The new view therefore begins with the log of the highest certificate, and a null request after it.
+ * A committed slot was prepared by a quorum, so any quorum of view-changes has a certificate for it, and all higher
+ * certificates cover it too. The new view therefore begins with the log of the highest certificate, followed by a
+ * null request.
  */
 export class ViewChange {
   readonly #replica: Replica
-  /** The newest of each replica, this one included. */
+  /** The newest view-change of each replica, including this one. */
   readonly #changes = new Map<NodeId, Change>()
+  /** Caches each message's signature check for as long as the message is kept. */
   readonly #verdicts = new WeakMap<Change, boolean>()
   #plan: Plan | undefined
   #plansMade = 0
@@ -55,15 +57,15 @@ export class ViewChange {
   tick(): void {
     const replica = this.#replica
     if (replica.isActive) return
-    const own = this.#changes.get(replica.id)
-    if (own?.view === replica.view) replica.multicast(own, 'durable')
-    // A liar may show a certificate and keep the log to itself. The primary then tries another quorum.
+    const ownChange = this.#changes.get(replica.id)
+    if (ownChange?.view === replica.view) replica.multicast(ownChange, 'durable')
+    // A liar may show a certificate but withhold its log. The primary then tries another quorum.
     const waitedMs = replica.nowMs - (this.#plan?.fetch.progressMs ?? replica.nowMs)
     if (replica.primary === replica.id && waitedMs > replica.options.electionTimeoutMs / 4) this.#select()
     this.#plan?.fetch.ask()
   }
 
-  /** Returns the new-view when this replica has just begun the view as its primary. */
+  /** Advances the view change. Returns the new-view if this replica has just begun the view as its primary. */
   advance(mayLead: boolean): NewView | undefined {
     const replica = this.#replica
     if (replica.isActive || this.#plan?.newView.view !== replica.view) this.#plan = undefined
@@ -80,8 +82,8 @@ export class ViewChange {
     const replica = this.#replica
     const { view } = replica
     const prepared = replica.prepared ?? this.#substitute()
-    const own = this.#changes.get(replica.id)
-    if (prepared === undefined || (own?.view === view && own.prepared === prepared)) return
+    const ownChange = this.#changes.get(replica.id)
+    if (prepared === undefined || (ownChange?.view === view && ownChange.prepared === prepared)) return
     const signature = replica.keys.sign(statements.viewChange(view, prepared.claim))
     const change: Change = { kind: 'view-change', view, prepared, signature }
     this.#changes.set(replica.id, change)
@@ -89,7 +91,7 @@ export class ViewChange {
     replica.multicast(change, 'durable')
   }
 
-  /** For a certificate that was lost: the lowest of the others' that is surely as high. All that the lost one protected is in the snapshot. */
+  /** Replaces a lost certificate with the lowest peer's that is at least as high. The snapshot covers the lost one. */
   #substitute(): Certificate | undefined {
     const { preparedView, log } = this.#replica
     const floor = { view: preparedView, index: log.start.index }
@@ -97,7 +99,7 @@ export class ViewChange {
       .prepared
   }
 
-  /** For this view, the lowest claim first. */
+  /** The valid view-changes for this view, lowest claim first. */
   #validChanges(): [NodeId, Change][] {
     return [...this.#changes]
       .filter(([signer, change]) => change.view === this.#replica.view && this.#isValid(signer, change))
@@ -132,7 +134,7 @@ export class ViewChange {
     )
   }
 
-  /** Any view-change will do that is the highest of some quorum. The best is one whose log the primary has. */
+  /** Picks a view-change that is the highest of some quorum, preferring one whose log the primary already has. */
   #select(): void {
     const { roster, view, log, committed } = this.#replica
     const valid = this.#validChanges()
@@ -156,25 +158,25 @@ export class ViewChange {
 
   #follow(newView: NewView, holder: NodeId): void {
     const replica = this.#replica
-    // Every other question goes to the replica that surely has the log, unless it lies.
+    // Every second request goes to the replica that must have the log, unless it lies.
     const sources = [...replica.peers.keys()].flatMap((id) => (holder === replica.id ? [id] : [holder, id]))
     this.#plan = { newView, fetch: new Fetch(replica, this.#endOf(newView.selected), sources) }
   }
 
-  /** Where nothing was prepared, the log is as the group was founded. */
+  /** The end of a certificate's log. If nothing was prepared, that is the log with which the group was created. */
   #endOf({ claim }: Certificate): Position {
     const { start } = this.#replica.log
     return claim.view === 0 && start.digest === '' ? start : claim
   }
 
-  /** The old log stays until the new one is here in full: it may hold the last copy of a committed slot. */
+  /** Installs the new log once it is complete. The old one may hold the last copy of a committed slot until then. */
   #begin({ newView, fetch }: Plan): boolean {
     const replica = this.#replica
     const { missing } = fetch
     if (missing === undefined) return false
     const opening = { view: newView.view, kind: 'null', data: new Uint8Array(0), client: undefined } as const
     replica.write([...missing, ...chain(fetch.end, [opening])])
-    // A replica keeps the certificate of the log that it holds, so that the next primary can get that log from it.
+    // Keep the certificate that matches the log, so that the next primary can fetch that log from here.
     replica.setPrepared(newView.selected)
     this.#plan = undefined
     return true

@@ -8,7 +8,7 @@ const style: Style = {
 }
 
 /**
- * Primary-backup with an in-sync set, in Kafka's manner: the primary sends each entry to all backups at once, and commits it when all that are in sync have it on
- * their disks.
+ * Primary-backup replication with an in-sync set, as in Kafka. The primary sends each entry to all backups at once,
+ * and commits it when every in-sync replica has it on disk.
  */
 export const makePrimaryBackup: MakeMachine = (...start) => new SyncMachine(style, ...start)

@@ -4,65 +4,65 @@ import type { Body } from '../convergent/messages.ts'
 import { covers, noStamps, raised, type Stamps, stampOf } from '../convergent/stamps.ts'
 import type { NodeId } from '../raft/types.ts'
 
-/** Hash trees are compared at least every so many silences, whatever the stamps say. */
+/** Hash trees are compared at least once in this many times `silenceMs`, even if the stamps show no gap. */
 const pullEvery = 10
 
-interface Watch {
-  /** The peer's own writes that came last, one right after the other. */
+interface PeerProgress {
+  /** The latest consecutive run of the peer's own writes that has arrived here. */
   run: { readonly after: number; readonly through: number }
-  /** What the peer knew at `lookedMs`. */
+  /** The writes that the peer had at `lookedMs`. This replica should have them by the next check. */
   owed: Stamps
   lookedMs: number
   pulledMs: number
 }
 
-/** Follows which writes of the others this copy has without a gap, and starts anti-entropy where one stays open. */
+/** Tracks which of each peer's writes a quorum replica has, and starts anti-entropy when a gap stays open. */
 export class Gaps {
   readonly #core: Core
   readonly #antiEntropy: AntiEntropy
-  readonly #watches = new Map<NodeId, Watch>()
+  readonly #progress = new Map<NodeId, PeerProgress>()
 
   constructor(core: Core, antiEntropy: AntiEntropy) {
     this.#core = core
     this.#antiEntropy = antiEntropy
   }
 
-  /** Its items have been merged. */
+  /** Records a `store` message whose items have been merged. */
   took(writer: NodeId, { after, through }: Body<'store'>): void {
     if (through === 0) return
     const { state } = this.#core
-    const watch = this.#watchOf(writer)
-    const { run } = watch
-    // Kept even across a gap: when a pull has closed that, the writes that came meanwhile count.
-    if (through > run.through) watch.run = { after: after <= run.through ? run.after : after, through }
-    for (const each of [{ after, through }, watch.run])
-      if (stampOf(state.known, writer) >= each.after) state.know(raised(noStamps, writer, each.through))
+    const progress = this.#progressOf(writer)
+    const { run } = progress
+    // Keep the run even after a gap, so that it counts once a pull has closed the gap.
+    if (through > run.through) progress.run = { after: after <= run.through ? run.after : after, through }
+    for (const range of [{ after, through }, progress.run])
+      if (stampOf(state.known, writer) >= range.after) state.know(raised(noStamps, writer, range.through))
   }
 
-  look({ id, known }: Peer): void {
+  check({ id, known }: Peer): void {
     const { state, nowMs, silenceMs, isHolder } = this.#core
-    const watch = this.#watchOf(id)
-    if (known === undefined || !isHolder || nowMs - watch.lookedMs < silenceMs / 2) return
-    if (!covers(state.known, watch.owed) || nowMs - watch.pulledMs >= pullEvery * silenceMs) {
-      watch.pulledMs = nowMs
+    const progress = this.#progressOf(id)
+    if (known === undefined || !isHolder || nowMs - progress.lookedMs < silenceMs / 2) return
+    if (!covers(state.known, progress.owed) || nowMs - progress.pulledMs >= pullEvery * silenceMs) {
+      progress.pulledMs = nowMs
       this.#antiEntropy.pull(id)
     }
-    watch.owed = known
-    watch.lookedMs = nowMs
+    progress.owed = known
+    progress.lookedMs = nowMs
   }
 
   viewChanged(): void {
-    this.#watches.clear()
+    this.#progress.clear()
   }
 
-  #watchOf(id: NodeId): Watch {
-    const watch = this.#watches.get(id) ?? {
+  #progressOf(id: NodeId): PeerProgress {
+    const progress = this.#progress.get(id) ?? {
       run: { after: 0, through: 0 },
       owed: noStamps,
       lookedMs: Number.NEGATIVE_INFINITY,
       pulledMs: this.#core.nowMs,
     }
-    this.#watches.set(id, watch)
-    return watch
+    this.#progress.set(id, progress)
+    return progress
   }
 }

@@ -4,23 +4,23 @@ import type { Core } from '../convergent/core.ts'
 import { bytesOf, type Item } from '../convergent/entry.ts'
 import type { NodeId } from '../raft/types.ts'
 
-/** For each peer. Anti-entropy brings it the keys beyond these. */
+/** The most hints per peer. Anti-entropy repairs any further keys. */
 const maxHints = 10_000
 
-interface Parcel {
+interface Batch {
   readonly id: number
   readonly items: readonly Item[]
   readonly sentMs: number
 }
 
 /**
- * Hinted hand-off (Dynamo, section 4.6): the keys that a home has not confirmed are sent to it as soon as it is back. A hint is only a key, in memory: the copy that took
- * the write has the value on its disk anyway.
+ * Hinted handoff (Dynamo, section 4.6). A key's home is a replica that should store it. Keys that a home has not
+ * confirmed are resent once it is back. A hint is only a key in memory, since the value is on this replica's disk.
  */
 export class Hints {
   readonly #core: Core
   readonly #keys = new Map<NodeId, Set<ByteString>>()
-  readonly #parcels = new Map<NodeId, Parcel>()
+  readonly #batches = new Map<NodeId, Batch>()
 
   constructor(core: Core) {
     this.#core = core
@@ -36,12 +36,12 @@ export class Hints {
     for (const [key] of items) if (keys.size < maxHints) keys.add(key)
   }
 
-  /** One parcel at a time. */
+  /** Sends a home its hinted keys, one batch at a time. */
   handOff(home: NodeId): void {
     const core = this.#core
     const keys = this.#keys.get(home)
     if (keys === undefined || keys.size === 0 || !core.isHeard(home)) return
-    if (core.nowMs - (this.#parcels.get(home)?.sentMs ?? -Infinity) <= core.silenceMs) return
+    if (core.nowMs - (this.#batches.get(home)?.sentMs ?? -Infinity) <= core.silenceMs) return
     const items: Item[] = []
     let bytes = 0
     for (const key of keys) {
@@ -52,21 +52,21 @@ export class Hints {
       if (bytes >= batchBytes) break
     }
     const id = core.nextId()
-    this.#parcels.set(home, { id, items, sentMs: core.nowMs })
+    this.#batches.set(home, { id, items, sentMs: core.nowMs })
     core.send(home, { type: 'store', id, items, after: 0, through: 0 })
   }
 
   stored(home: NodeId, id: number): void {
-    const parcel = this.#parcels.get(home)
-    if (parcel?.id !== id) return
-    this.#parcels.delete(home)
-    for (const [key, entry] of parcel.items)
+    const batch = this.#batches.get(home)
+    if (batch?.id !== id) return
+    this.#batches.delete(home)
+    for (const [key, entry] of batch.items)
       if (this.#core.state.get(key) === entry) this.#keys.get(home)?.delete(key)
     this.handOff(home)
   }
 
   viewChanged(): void {
-    this.#parcels.clear()
+    this.#batches.clear()
     for (const home of this.#keys.keys()) if (!this.#core.peers.has(home)) this.#keys.delete(home)
   }
 }

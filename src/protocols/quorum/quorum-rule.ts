@@ -4,10 +4,11 @@ import { byId, isMoving } from '../convergent/view.ts'
 import type { NodeId } from '../raft/types.ts'
 
 /**
- * Which copies a call goes to, and which of them count (Dynamo, sections 4.5 and 4.6). Its homes are the first `n` copies in the order of their ids. While the group moves,
- * there are homes among the holders and among the members, and a quorum is needed of each.
+ * Decides which replicas a call goes to, and which count towards its quorum (Dynamo, sections 4.5 and 4.6). A call's
+ * homes are the first `n` replicas by ID. During a move, both the old and the new replicas must form a quorum.
  *
- * Under `onPartition: 'continue'` the quorum is sloppy: the next copies stand in for homes that are away, and a call needs no more copies than answer.
+ * With `onPartition: 'continue'`, the quorum is sloppy: the next replicas stand in for homes that are away, and a
+ * call needs only those that respond.
  */
 export class QuorumRule {
   readonly #core: Core
@@ -20,7 +21,7 @@ export class QuorumRule {
     return [...new Set(this.#sets().flatMap((set) => set.slice(0, n)))]
   }
 
-  /** Homes and stand-ins. */
+  /** The homes, and any replicas that stand in for them. */
   targets(request: Request): NodeId[] {
     const counted = this.#sets().flatMap((set) => this.#counted(set, request))
     return [...new Set([...this.homes(request), ...counted])]
@@ -44,8 +45,9 @@ export class QuorumRule {
 }
 
 /**
- * The copies that a call hears before it runs. A write reads first, so that it replaces the writes before it whatever the clocks say. Where 2W > N, N - W + 1 copies show all of them;
- * with a smaller W it asks no more copies than it needs anyway.
+ * How many replicas a call reads from before it runs. A write reads first, so that it replaces earlier writes despite
+ * clock skew. If 2W > N, then N - W + 1 replicas show them all. With a smaller W, it reads only the W that it needs
+ * anyway.
  */
 export function copiesToHear({ op, n, r, w }: Request): number {
   if (op === 'read') return r

@@ -13,22 +13,22 @@ import { Gaps } from './gaps.ts'
 import { Hints } from './hints.ts'
 import { copiesToHear, QuorumRule } from './quorum-rule.ts'
 
-/** One question of a call to the other copies: what they have, or to store what was written. */
+/** One round of requests from a call to the other replicas: to fetch their entries, or to store its writes. */
 interface Round {
   readonly id: number
   readonly call: Call
-  /** Absent: it asks what they have. */
+  /** The entries to store. Absent if the round fetches. */
   readonly written: readonly Item[] | undefined
-  /** In this view. */
+  /** The replicas that were asked in this view. */
   readonly asked: Set<NodeId>
   readonly answered: Set<NodeId>
-  /** For an answer in several parts: what its sender knew at the first. */
+  /** For replies in several parts, each sender's `known` at its first part. */
   readonly known: Map<NodeId, Stamps>
   readonly asksAll: boolean
   sentMs: number
 }
 
-/** A round whose call has been answered, while some copies have not. */
+/** A round whose call has been answered before all replicas replied. It is kept for read repair and hints. */
 interface LateRound {
   readonly round: Round
   readonly read: readonly Item[]
@@ -38,8 +38,9 @@ interface LateRound {
 const maxLateRounds = 10_000
 
 /**
- * Leaderless replication (DeCandia and others, *Dynamo*, 2007). Any holder coordinates a call: it merges what R copies have into its own, answers from that, and has a write
- * stored by W. Unlike Dynamo's, a coordinator always keeps the write itself, a home or not, for its disk must remember the stamps that it gave out.
+ * Leaderless quorum replication (DeCandia et al., *Dynamo*, 2007). Any replica coordinates a call: it merges the
+ * entries of R replicas into its own, answers from the result, and has W replicas store a write. Unlike in Dynamo,
+ * the coordinator always stores the write too, because its disk must remember the stamps that it has issued.
  */
 export class QuorumStyle implements Style {
   readonly role = 'replica'
@@ -50,9 +51,9 @@ export class QuorumStyle implements Style {
   readonly #gaps: Gaps
   readonly #rounds = new Map<number, Round>()
   readonly #roundOf = new Map<Call, Round>()
-  readonly #late = new Map<number, LateRound>()
-  /** This copy has taken no write after this stamp. */
-  #wrote: number
+  readonly #lateRounds = new Map<number, LateRound>()
+  /** This replica has accepted no write after this stamp. */
+  #lastWriteStamp: number
 
   constructor(parts: StyleParts) {
     const { core, antiEntropy } = parts
@@ -61,7 +62,7 @@ export class QuorumStyle implements Style {
     this.#rule = new QuorumRule(core)
     this.#hints = new Hints(core)
     this.#gaps = new Gaps(core, antiEntropy)
-    this.#wrote = stampOf(core.state.known, core.self)
+    this.#lastWriteStamp = stampOf(core.state.known, core.self)
   }
 
   get hints(): number {
@@ -87,10 +88,10 @@ export class QuorumStyle implements Style {
   }
 
   spread(call: Call, written: readonly Item[]): void {
-    const after = this.#wrote
+    const after = this.#lastWriteStamp
     const last = written.at(-1)
-    if (last !== undefined) this.#wrote = newest(last[1]).stamp
-    this.#ask(this.#begin(call, written, false), after, last === undefined ? 0 : this.#wrote)
+    if (last !== undefined) this.#lastWriteStamp = newest(last[1]).stamp
+    this.#ask(this.#begin(call, written, false), after, last === undefined ? 0 : this.#lastWriteStamp)
   }
 
   hasSpread(call: Call): boolean {
@@ -107,8 +108,9 @@ export class QuorumStyle implements Style {
     const isWeak = request.op === 'read' && request.r + request.w <= request.n && isOneKey(request)
     const probe = isWeak && outcome !== undefined ? this.#parts.meter.probe(this.#core, request) : undefined
     const isAwaited = [...round.asked].some((id) => !round.answered.has(id) && this.#core.isHeard(id))
-    if (isAwaited && this.#late.size < maxLateRounds) this.#late.set(round.id, { round, read, probe })
-    else this.#giveUp(round)
+    if (isAwaited && this.#lateRounds.size < maxLateRounds)
+      this.#lateRounds.set(round.id, { round, read, probe })
+    else this.#storeHints(round)
   }
 
   receive(peer: Peer, body: Body, known: Stamps): void {
@@ -126,28 +128,28 @@ export class QuorumStyle implements Style {
   beat(peer: Peer): void {
     const core = this.#core
     const through = stampOf(core.state.known, core.self)
-    // Says that this copy has written nothing since, so that the peer's `known` goes on.
+    // Report that this replica has written nothing since, so that the peer's `known` advances.
     if (core.isHolder && peer.known !== undefined && stampOf(peer.known, core.self) < through)
-      core.send(peer.id, { type: 'store', id: 0, items: [], after: this.#wrote, through })
+      core.send(peer.id, { type: 'store', id: 0, items: [], after: this.#lastWriteStamp, through })
     this.#hints.handOff(peer.id)
-    this.#gaps.look(peer)
+    this.#gaps.check(peer)
   }
 
   tick(): void {
     const { nowMs, silenceMs } = this.#core
     for (const round of this.#rounds.values())
       if (nowMs - round.sentMs >= silenceMs * 0.7) this.#ask(round, 0, 0)
-    for (const [id, { round }] of this.#late) {
+    for (const [id, { round }] of this.#lateRounds) {
       if (nowMs - round.sentMs < silenceMs) continue
-      this.#late.delete(id)
-      this.#giveUp(round)
+      this.#lateRounds.delete(id)
+      this.#storeHints(round)
     }
   }
 
-  /** What was answered in another view does not count. */
+  /** Restarts all rounds, since replies from another view do not count. */
   viewChanged(): void {
     const core = this.#core
-    this.#wrote = stampOf(core.state.known, core.self)
+    this.#lastWriteStamp = stampOf(core.state.known, core.self)
     this.#hints.viewChanged()
     this.#gaps.viewChanged()
     for (const { call, written, asksAll } of [...this.#rounds.values()])
@@ -181,17 +183,17 @@ export class QuorumStyle implements Style {
     return round
   }
 
-  /** Asks those who have not answered. */
+  /** Sends the round's request to the replicas that have not answered. */
   #ask(round: Round, after: number, through: number): void {
     const core = this.#core
     const { id, call, written, asksAll, answered } = round
-    const all = asksAll ? [...core.peers.keys()] : this.#rule.targets(call.request)
-    const to = all.filter((each) => core.peers.has(each) && !answered.has(each))
-    for (const each of to) round.asked.add(each)
+    const targets = asksAll ? [...core.peers.keys()] : this.#rule.targets(call.request)
+    const to = targets.filter((peer) => core.peers.has(peer) && !answered.has(peer))
+    for (const peer of to) round.asked.add(peer)
     round.sentMs = core.nowMs
     const { key, end } = call.request
     if (written !== undefined) core.send(to, { type: 'store', id, items: written, after, through })
-    // A write that this copy alone can prepare has no use for late answers.
+    // A write needs no fetch if this replica alone is enough to read from.
     else if (call.request.op === 'read' || asksAll || !this.hasGathered(call))
       core.send(to, { type: 'fetch', id, key, end })
   }
@@ -207,7 +209,7 @@ export class QuorumStyle implements Style {
 
   #fetched(from: NodeId, { id, items, next }: Body<'fetched'>, known: Stamps): void {
     const core = this.#core
-    const probe = this.#late.get(id)?.probe
+    const probe = this.#lateRounds.get(id)?.probe
     if (probe !== undefined) this.#parts.meter.check(probe, items)
     for (const item of items) core.state.merge(item)
     const round = this.#rounds.get(id)
@@ -225,16 +227,16 @@ export class QuorumStyle implements Style {
   }
 
   #answered(from: NodeId, id: number): void {
-    const late = this.#late.get(id)
+    const late = this.#lateRounds.get(id)
     const round = late?.round ?? this.#rounds.get(id)
     if (round === undefined) return
     round.answered.add(from)
     if (late === undefined) return this.#parts.advance(round.call)
     this.#repair(from, late.read)
-    if (round.answered.size === round.asked.size) this.#late.delete(id)
+    if (round.answered.size === round.asked.size) this.#lateRounds.delete(id)
   }
 
-  /** Read repair (section 5): a copy that has answered gets what the read found and it may lack. */
+  /** Read repair (section 5): sends a replica that has answered the entries of the read that it may lack. */
   #repair(to: NodeId, read: readonly Item[]): void {
     const known = this.#core.peers.get(to)?.known ?? noStamps
     let bytes = 0
@@ -248,7 +250,7 @@ export class QuorumStyle implements Style {
       this.#core.send(to, { type: 'store', id: 0, items: current, after: 0, through: 0 })
   }
 
-  #giveUp({ call, written, answered }: Round): void {
+  #storeHints({ call, written, answered }: Round): void {
     if (written === undefined) return
     for (const home of this.#rule.homes(call.request))
       if (this.#core.peers.has(home) && !answered.has(home)) this.#hints.add(home, written)

@@ -4,19 +4,20 @@ import type { Message } from './types.ts'
 
 type AppendEntries = Extract<Message, { type: 'appendEntries' }>
 
-/** The follower's side of log replication (paper section 5.3). The message is of this node's term. */
+/** A Raft follower's side of log replication (paper section 5.3). The message must be of the current term. */
 export function acceptEntries(core: Core, message: AppendEntries): void {
   core.heardFromLeader(message.from, message.round)
   const lastNewIndex = message.prevLogIndex + message.entries.length
   if (lastNewIndex <= core.commitIndex) {
-    // All of it is committed here, hence equal to the leader's; it may even be cut off already.
+    // These entries are all committed here, so they match the leader's. They may even be compacted already.
     acknowledge(core, message, core.commitIndex)
     return
   }
-  // What is committed needs no comparison, and its terms may be cut off already.
-  const known = Math.max(0, core.commitIndex - message.prevLogIndex)
-  const prevLogIndex = message.prevLogIndex + known
-  const prevLogTerm = known === 0 ? message.prevLogTerm : (message.entries[known - 1]?.term ?? 0)
+  // Skip the committed entries. They need no comparison, and their terms may be compacted.
+  const committedCount = Math.max(0, core.commitIndex - message.prevLogIndex)
+  const prevLogIndex = message.prevLogIndex + committedCount
+  const prevLogTerm =
+    committedCount === 0 ? message.prevLogTerm : (message.entries[committedCount - 1]?.term ?? 0)
   if (core.log.term(prevLogIndex) !== prevLogTerm) {
     assert(prevLogIndex > core.commitIndex, 'committed entries agree (paper section 5.4.3)', {
       prevLogIndex,
@@ -26,16 +27,16 @@ export function acceptEntries(core: Core, message: AppendEntries): void {
     refuse(core, message)
     return
   }
-  let fresh = known
-  while (fresh < message.entries.length && isHeld(core, message, fresh)) fresh++
-  if (fresh < message.entries.length) {
-    core.overwrite(fresh === 0 ? message.entries : message.entries.slice(fresh))
+  let firstNew = committedCount
+  while (firstNew < message.entries.length && isHeld(core, message, firstNew)) firstNew++
+  if (firstNew < message.entries.length) {
+    core.overwrite(firstNew === 0 ? message.entries : message.entries.slice(firstNew))
   }
   acknowledge(core, message, lastNewIndex)
   core.commitTo(Math.min(message.leaderCommit, lastNewIndex))
 }
 
-/** Answers a leader of an earlier term: it learns that its time is over. */
+/** Refuses entries from the leader of an earlier term, which then learns that it is deposed. */
 export function refuseStaleEntries(core: Core, message: AppendEntries): void {
   core.send(message.from, {
     type: 'appendEntriesReply',
@@ -54,10 +55,10 @@ function isHeld(core: Core, message: AppendEntries, position: number): boolean {
 }
 
 function acknowledge(core: Core, message: AppendEntries, matchIndex: number): void {
-  // A heartbeat is answered at once, with what is durable by now: the proof that the leader leads must not wait for this disk.
+  // Answer a heartbeat at once with what is durable, so that confirming the leader never waits for this disk.
   const claimed =
     message.entries.length === 0 ? Math.min(matchIndex, core.durability.persistedIndex) : matchIndex
-  // The announcement of a commit needs no answer. If the last answer was lost, the next round makes up for it.
+  // A commit announcement needs no reply. If the last reply was lost, the next round repeats it.
   const isRepeat = core.repeatsAnswer(message.round, claimed)
   if (isRepeat && message.entries.length === 0 && message.leaderCommit > core.commitIndex) return
   core.send(
@@ -75,7 +76,7 @@ function acknowledge(core: Core, message: AppendEntries, matchIndex: number): vo
   )
 }
 
-/** Says where the logs may agree, so that the leader skips a whole term at a time (paper section 5.3, end). */
+/** Refuses with a hint of where the logs may agree, so that the leader skips a term at a time (paper section 5.3). */
 function refuse(core: Core, message: AppendEntries): void {
   const log = core.log
   const conflictTerm = log.term(message.prevLogIndex) ?? 0

@@ -3,15 +3,15 @@ import { decodeConfiguration, isVoterOf } from './configuration.ts'
 import type { Configuration, Entry, NodeId, RestoredState } from './types.ts'
 
 interface Version {
-  /** Of the entry that holds it; 0 for the first of all, and the snapshot's own index for one that came with a snapshot. */
+  /** The index of the entry or snapshot that holds it, or 0 for the initial configuration. */
   readonly index: number
   readonly configuration: Configuration
 }
 
 /**
- * The configurations that a log holds, from the newest that is surely applied on: the newest of all is in use, committed or not (thesis
- * section 4.1), and the ones before it are needed when its entry is overwritten, and for snapshots of earlier states. Bounded by the
- * changes that are not applied yet, which is one, plus what a follower has not caught up with.
+ * The membership configurations in a Raft log, from the last applied one onwards. The newest is in effect, even if
+ * uncommitted (thesis section 4.1). Earlier ones are needed if its entry is overwritten, and for snapshots. The list
+ * is short: one pending change, plus any that a follower has yet to apply.
  */
 export class ConfigurationHistory {
   #versions: Version[]
@@ -20,7 +20,7 @@ export class ConfigurationHistory {
     this.#versions = [version]
   }
 
-  /** The snapshot's, or the first of all, and those of the entries after it. */
+  /** Starts from the snapshot's configuration or the initial one, and adds those in the later entries. */
   static restore({ snapshot, entries, initialConfiguration }: RestoredState): ConfigurationHistory {
     const history = new ConfigurationHistory(
       snapshot === undefined ? { index: 0, configuration: initialConfiguration } : snapshot,
@@ -30,21 +30,21 @@ export class ConfigurationHistory {
     return history
   }
 
-  /** The one in use. */
+  /** The configuration in effect. */
   get newest(): Version {
     return this.#versions.at(-1) as Version
   }
 
-  /** The one that the state at `index` stands under. `index` is not before the last that was pruned. */
+  /** The configuration in effect at `index`, which must not have been pruned. */
   at(index: number): Configuration {
-    const version = this.#versions.findLast((each) => each.index <= index)
+    const version = this.#versions.findLast((candidate) => candidate.index <= index)
     assert(version !== undefined, 'a configuration is kept until a newer one is applied', { index })
     return version.configuration
   }
 
   /**
-   * Whether `id` votes in the newest configuration or, while it is not known to be committed, in one that may yet turn out to be in force: such a member may
-   * still be needed to commit the one that is without it (thesis section 4.2.2).
+   * Whether `id` votes in the newest configuration, or in an earlier one while the newest is uncommitted. Such a
+   * member may still be needed to commit its own removal (thesis section 4.2.2).
    */
   mayStillVote(id: NodeId, commitIndex: number): boolean {
     const versions = this.#versions
@@ -56,7 +56,7 @@ export class ConfigurationHistory {
     return false
   }
 
-  /** Returns whether there was a configuration among the entries. */
+  /** Records the configurations among new entries. Returns whether there were any. */
   appended(entries: readonly Entry[]): boolean {
     let hasOne = false
     for (const entry of entries) {
@@ -67,7 +67,7 @@ export class ConfigurationHistory {
     return hasOne
   }
 
-  /** The entries from `index` on are gone. Returns whether there was a configuration among them. */
+  /** Drops the configurations from `index` on, after a truncation. Returns whether there were any. */
   truncatedFrom(index: number): boolean {
     if (this.newest.index < index) return false
     this.#versions = this.#versions.filter((version) => version.index < index)
@@ -75,12 +75,12 @@ export class ConfigurationHistory {
     return true
   }
 
-  /** The log was replaced by a snapshot. */
+  /** Starts over after a snapshot has replaced the log. */
   reset(version: Version): void {
     this.#versions = [version]
   }
 
-  /** Everything up to `index` is applied: only the newest of what lies there is of use. */
+  /** Drops the configurations that were superseded at or before the applied `index`. */
   prune(index: number): void {
     if (this.#versions.length === 1) return
     const first = this.#versions.findLastIndex((version) => version.index <= index)

@@ -1,8 +1,9 @@
+// Encodes, validates and compares the configurations (voters and learners) of a replicated group.
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Configuration, NodeId } from './types.ts'
 
-/** The data of an entry of kind `configuration`: JSON, in UTF-8. Fields that a later version adds are passed over. */
+/** Encodes the data of a `configuration` entry as UTF-8 JSON. Readers ignore fields that they do not know. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return bytesFromText(JSON.stringify(trimmed(configuration)))
 }
@@ -21,7 +22,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   return trimmed(value as Configuration)
 }
 
-/** What is wrong with `value` as a configuration; `undefined` when nothing is. */
+/** Describes why `value` is not a valid configuration, or returns `undefined` if it is. */
 export function configurationProblem(value: unknown): string | undefined {
   if (typeof value !== 'object' || value === null) return 'it is not an object'
   const { voters, outgoingVoters = [], learners = [], addresses = {} } = value as Configuration
@@ -36,7 +37,7 @@ export function configurationProblem(value: unknown): string | undefined {
   return addressesProblem(addresses)
 }
 
-/** A change goes to a configuration that can decide by itself; the way there is the machine's business. */
+/** Validates the target of a membership change, which must have voters and must not be joint. */
 export function targetProblem(target: Configuration): string | undefined {
   const problem = configurationProblem(target)
   if (problem !== undefined) return problem
@@ -48,12 +49,12 @@ export function isJoint(configuration: Configuration): boolean {
   return (configuration.outgoingVoters?.length ?? 0) > 0
 }
 
-/** Everyone who receives the log: voters of both sets and learners, each once, in ascending order. */
+/** All nodes that receive the log, in ascending order: the voters of both sets, and the learners. */
 export function membersOf({ voters, outgoingVoters = [], learners = [] }: Configuration): NodeId[] {
   return [...new Set([...voters, ...outgoingVoters, ...learners])].sort((a, b) => a - b)
 }
 
-/** Everyone who votes, in either set, each once. */
+/** The voters of both sets, without duplicates. */
 export function votersOf({ voters, outgoingVoters = [] }: Configuration): NodeId[] {
   return [...new Set([...voters, ...outgoingVoters])]
 }
@@ -67,8 +68,9 @@ export function sameVoters(a: Configuration, b: Configuration): boolean {
 }
 
 /**
- * The first step from `current`, which is not joint, to `target`. Where at most one voter comes or goes any two majorities meet, so it is `target` itself (thesis
- * section 4.1); otherwise it is the joint configuration (section 4.3). A voter that becomes a learner votes in the outgoing set until the end.
+ * The first configuration on the way from `current`, which is not joint, to `target`. If at most one voter changes,
+ * any two majorities overlap, so it is `target` itself (thesis section 4.1). Otherwise it is joint (section 4.3). A
+ * voter that becomes a learner keeps voting in the outgoing set.
  */
 export function stepTowards(current: Configuration, target: Configuration): Configuration {
   if (votersChanged(current, target) <= 1) return trimmed(target)
@@ -84,7 +86,7 @@ export function jointOf(current: Configuration, target: Configuration): Configur
   })
 }
 
-/** What follows a joint configuration. */
+/** The configuration that follows a joint one. */
 export function leaveJoint(joint: Configuration): Configuration {
   const { voters, learners = [], addresses } = joint
   const final: Configuration = { voters, learners }
@@ -94,14 +96,14 @@ export function leaveJoint(joint: Configuration): Configuration {
   return trimmed({ ...final, addresses: Object.fromEntries(kept) })
 }
 
-/** How many are voters of one and not of the other. */
+/** Counts the nodes that vote in exactly one of the two configurations. */
 function votersChanged(a: Configuration, b: Configuration): number {
-  const left = a.voters.filter((voter) => !b.voters.includes(voter))
-  const come = b.voters.filter((voter) => !a.voters.includes(voter))
-  return left.length + come.length
+  const removed = a.voters.filter((voter) => !b.voters.includes(voter))
+  const added = b.voters.filter((voter) => !a.voters.includes(voter))
+  return removed.length + added.length
 }
 
-/** Without empty parts, and without what a configuration does not have. */
+/** Drops empty lists and unknown fields. */
 function trimmed(configuration: Configuration): Configuration {
   const { voters, outgoingVoters, learners, addresses, historyDigest } = configuration
   return {

@@ -16,13 +16,13 @@ import type {
 import { MemberCore } from './member-core.ts'
 
 /**
- * What every role has: term, vote, log, commit index, the time, and the effects gathered in this step. It keeps the rules that hold in
- * every role: terms only grow, the vote of a term never changes, what is committed is never given up, and nothing is sent before the term
- * and vote that it speaks for are durable.
+ * The state that a Raft node has in every role: term, vote, log, commit index and election timer. It enforces the
+ * invariants: terms only grow, a term's vote never changes, committed entries are never lost, and no message leaves
+ * before its term and vote are durable.
  */
 export class Core extends MemberCore {
   readonly log: RaftLog
-  /** Of the configuration in use: the newest in the log. */
+  /** The quorum of the configuration in effect, which is the newest in the log. */
   quorum: Quorum
   readonly #random: Random
   #term: number
@@ -31,11 +31,11 @@ export class Core extends MemberCore {
   #isVoter = false
   #mayStillVote = false
   #leaderContactMs: number
-  /** The newest round of this term's leader that was heard of; 0 for none. */
+  /** The latest heartbeat round from this term's leader, or 0. */
   #heardRound = 0
-  /** The leader's process is known to have ended, and no candidate has been heard of since. */
+  /** True if the leader's process has exited, and no election has begun since. */
   #hasLeaderGone = false
-  #answered = { term: 0, round: 0, matchIndex: 0 }
+  #lastAck = { term: 0, round: 0, matchIndex: 0 }
   #electionTimeoutMs = 0
   #electionDeadlineMs: number
 
@@ -48,15 +48,15 @@ export class Core extends MemberCore {
     super(options, restored, { term, lastIndex: log.lastIndex, configurations, nowMs })
     this.#random = random
     this.#term = term
-    // A received snapshot may reach the disk before the term in which it came. Nothing was said in that term, and no vote given.
+    // A received snapshot may reach the disk before its term does. This node then sent nothing in that term.
     this.isHardStateDirty = term > hardState.term
     this.#vote = this.isHardStateDirty ? 0 : hardState.vote
     this.log = log
     this.quorum = new Quorum(this.configuration)
     this.#commitIndex = snapshot?.index ?? 0
     this.#electionDeadlineMs = nowMs
-    this.#noteOwnPart()
-    // Where leases are in use a leader may count on what this node answered just before it stopped.
+    this.#updateVoterStatus()
+    // With lease reads, a leader may still rely on what this node answered just before it restarted.
     const usesLeases = options.leaseDriftMax > 0
     this.#leaderContactMs = usesLeases ? nowMs : Number.NEGATIVE_INFINITY
     // A lone voter has nobody to wait for.
@@ -64,21 +64,23 @@ export class Core extends MemberCore {
     if (RaftLog.isReplaced(restored)) this.persist([], restored.snapshot)
   }
 
-  /** Of the configuration in use. */
+  /** Whether this node votes in the configuration in effect. */
   get isVoter(): boolean {
     return this.#isVoter
   }
 
   /**
-   * Also one that the newest configuration leaves out campaigns while that is not known to be committed: it may have entries without which nobody else can be
-   * elected (thesis section 4.2.2). One that should not lead does so only where nobody else ever could. One whose log has not reached its voting floor does not:
-   * the part that it has may hold an old configuration, by which it would win without what has been committed since.
+   * Whether this node may run for leader:
+   * - A removed node still may while its removal is uncommitted, as it may be the only electable one (thesis 4.2.2).
+   * - An ineligible node may only if it is the sole voter.
+   * - A node whose log is short of its voting floor may not. It could win under an old configuration, and lose
+   *   commits.
    */
   get mayCampaign(): boolean {
     return this.#mayStillVote && (this.isEligible || this.isOnlyVoter) && this.#hasReachedFloor
   }
 
-  /** Whether a log that ends at `position` is at least as up-to-date as this node's own, and as the one that it gave up (paper section 5.4.1). */
+  /** Whether a log that ends at `position` is as up-to-date as this node's, and its discarded one (paper 5.4.1). */
   isUpToDate(position: LogPosition): boolean {
     const { lastIndex, lastTerm } = this.log
     return (
@@ -112,8 +114,8 @@ export class Core extends MemberCore {
   }
 
   /**
-   * A leader lives, as far as this node knows: then it disturbs nobody with votes (thesis section 4.2.3). Where leases are in use it is a promise to the
-   * leader that was heard, which neither a later term nor a restart ends (section 6.4.1).
+   * Whether a leader seems alive, so that this node ignores vote requests (thesis section 4.2.3). With lease reads,
+   * this is a promise to that leader, which outlasts a new term and a restart (section 6.4.1).
    */
   get isInTouchWithLeader(): boolean {
     if (this.role === 'leader') return true
@@ -121,7 +123,7 @@ export class Core extends MemberCore {
     return this.nowMs - this.#leaderContactMs < this.options.electionTimeoutMs
   }
 
-  /** Starts a write of `entries` (and of term and vote, if they changed). Returns its sequence. */
+  /** Starts a write of `entries`, and of the term and vote if they changed. Returns its sequence number. */
   persist(entries: readonly Entry[], snapshot?: SnapshotMeta): number {
     const sequence = this.durability.begin(this.log.lastIndex, this.isHardStateDirty)
     this.emit({
@@ -139,12 +141,12 @@ export class Core extends MemberCore {
     return { term: this.#term, vote: this.#vote }
   }
 
-  /** For a protocol that keeps a hard state of its own: the next write has it, and no message leaves before. */
+  /** For a subclass with its own hard state: the next write includes it, and no message leaves before that. */
   protected hardStateChanged(): void {
     this.isHardStateDirty = true
   }
 
-  /** Follows `leader` (0: unknown) in `term`, which is this node's or a later one. */
+  /** Follows `leader` (0 if unknown) in `term`, which is the current term or a later one. */
   becomeFollower(term: number, leader: NodeId): void {
     assert(term >= this.#term, 'the term only grows', { term, before: this.#term })
     if (term > this.#term) {
@@ -182,7 +184,7 @@ export class Core extends MemberCore {
     this.setRole('leader', this.options.id)
   }
 
-  /** For protocols in which another group says who leads. Its vote for itself is on its disk before it says anything. */
+  /** Leads without an election, for protocols in which another group appoints the leader. It still votes for itself. */
   becomeAppointedLeader(): void {
     this.voteFor(this.options.id)
     this.setRole('leader', this.options.id)
@@ -200,7 +202,7 @@ export class Core extends MemberCore {
     return this.#heardRound
   }
 
-  /** A message of this term's leader came, sent in its `round`. */
+  /** Records a message from this term's leader, sent in its heartbeat `round`. */
   heardFromLeader(leader: NodeId, round: number): void {
     assert(this.role !== 'leader', 'one leader a term (paper section 5.2)', { term: this.#term, leader })
     assert(this.leader === 0 || this.leader === leader, 'one leader a term (paper section 5.2)', {
@@ -218,16 +220,16 @@ export class Core extends MemberCore {
     this.#electionDeadlineMs = this.nowMs + this.#electionTimeoutMs
   }
 
-  /** Notes an acknowledgement, and returns whether the leader was sent the same just before. */
+  /** Records an acknowledgement, and returns whether it equals the previous one. */
   repeatsAnswer(round: number, matchIndex: number): boolean {
-    const last = this.#answered
-    this.#answered = { term: this.#term, round, matchIndex }
+    const last = this.#lastAck
+    this.#lastAck = { term: this.#term, round, matchIndex }
     return last.term === this.#term && last.round === round && last.matchIndex === matchIndex
   }
 
   /**
-   * The process of `peer` has ended. If it led, its followers are free to choose another at once. Where leases are in use they keep their promise to it: what
-   * answers for its machine may be mistaken.
+   * Called when a peer's process has exited. If it was the leader, an election may start at once. With lease reads,
+   * followers still wait out their promise, since the report may be wrong.
    */
   leaderGone(peer: NodeId): void {
     if (this.role !== 'follower' || this.leader !== peer || this.options.leaseDriftMax > 0) return
@@ -237,9 +239,9 @@ export class Core extends MemberCore {
   }
 
   /**
-   * Who knows of no leader need not wait out the election timeout once another member is there to be asked. Two heartbeats are time for a leader that lives to speak
-   * first, and pre-vote keeps this node from disturbing one that it cannot hear (thesis section 9.6). Not where leases are on: a vote of its own, too, would break
-   * the promise to a leader that was heard before a restart. Nor during an election.
+   * Called when a peer becomes reachable. Without a leader, this node then campaigns early. Two to four heartbeats
+   * give a live leader time to speak first, and pre-vote protects one that it cannot hear (thesis section 9.6). It
+   * does not apply during an election, or with lease reads, where a vote would break a promise made before a restart.
    */
   peerReachable(): void {
     const { heartbeatMs, leaseDriftMax } = this.options
@@ -248,51 +250,51 @@ export class Core extends MemberCore {
     this.#electionDeadlineMs = Math.min(this.#electionDeadlineMs, soonMs)
   }
 
-  /** Another may campaign, and is given two heartbeats for it: a question of this node that crossed its campaign would split the votes. */
+  /** Delays this node's own campaign by two heartbeats after granting a pre-vote, to avoid a split vote. */
   letCampaign(): void {
     this.#electionDeadlineMs = Math.max(this.#electionDeadlineMs, this.nowMs + 2 * this.options.heartbeatMs)
   }
 
-  /** The leader's process has ended, and the first to ask cannot win: its log is behind. Waiting longer gains nothing. */
+  /** Campaigns sooner, because the leader has exited and the first candidate's log is too far behind to win. */
   campaignInstead(): void {
     if (!this.#hasLeaderGone || this.role !== 'follower') return
-    // In a larger group several may think so, and must not campaign at the same moment.
+    // In a larger group, several nodes may do this, and must not all campaign at once.
     const isOnlyChoice = this.configuration.voters.length <= 3
     this.#electionDeadlineMs = isOnlyChoice ? this.nowMs : (this.nowMs + this.#electionDeadlineMs) / 2
   }
 
-  /** Draws a new timeout, so that candidates that collided once do not go on to collide (paper section 5.2). */
+  /** Draws a new random timeout, so that candidates do not keep colliding (paper section 5.2). */
   restartElectionTimer(): void {
     this.#electionTimeoutMs = this.#drawElectionTimeout()
     this.#electionDeadlineMs = this.nowMs + this.#electionTimeoutMs
   }
 
-  /** Shorter after the leader's process has ended: long enough for the others to have noticed it too, and for one to be the first to ask. */
+  /** After the leader has exited, the timeout is just long enough for the others to notice, and for one to go first. */
   #drawElectionTimeout(): number {
     const { electionTimeoutMs, heartbeatMs } = this.options
     if (this.#hasLeaderGone) return heartbeatMs * (0.5 + 1.5 * this.#random.float())
     return electionTimeoutMs * (1 + this.#random.float() / 2)
   }
 
-  /** Hands the entries up to `index` to the model. */
+  /** Commits the entries up to `index`, and emits them to be applied. */
   commitTo(index: number): void {
     if (index <= this.#commitIndex) return
     assert(index <= this.log.lastIndex, 'commits what it has', { index, lastIndex: this.log.lastIndex })
     const entries = this.log.entries(this.#commitIndex + 1, index, Number.POSITIVE_INFINITY)
     const before = this.#commitIndex
     this.#commitIndex = index
-    if (before < this.configurationIndex) this.#noteOwnPart()
+    if (before < this.configurationIndex) this.#updateVoterStatus()
     this.emit({ type: 'apply', entries })
   }
 
-  /** A leader's own entries, at the end of its log. */
+  /** Appends a leader's own entries. */
   append(entries: readonly Entry[]): void {
     this.log.append(entries)
     if (this.configurations.appended(entries)) this.#configurationChanged()
     this.persist(entries)
   }
 
-  /** Takes entries of a leader, after the one at which the logs agree; removes those of its own that differ (paper section 5.3). */
+  /** Appends a leader's entries after the last matching one, removing any that conflict (paper section 5.3). */
   overwrite(entries: readonly Entry[]): void {
     const first = entries[0] as Entry
     assert(first.index > this.#commitIndex, 'committed entries are never overwritten (paper section 5.4)', {
@@ -311,8 +313,8 @@ export class Core extends MemberCore {
   }
 
   /**
-   * The model stands at `snapshot`, which is durable. Where the log already has the snapshot's last entry it is kept, for what follows may
-   * have been acknowledged; otherwise nothing in it is of worth, and it starts anew (paper section 7).
+   * Continues from a durable snapshot that has replaced the applied state. A log that has the snapshot's last entry
+   * is kept, since its later entries may have been acknowledged. Any other log is discarded (paper section 7).
    */
   installSnapshot(snapshot: SnapshotMeta): void {
     assert(snapshot.index > this.#commitIndex, 'a snapshot never goes back', {
@@ -322,7 +324,7 @@ export class Core extends MemberCore {
     this.#commitIndex = snapshot.index
     this.applied(snapshot.index)
     if (this.log.term(snapshot.index) === snapshot.term) {
-      this.#noteOwnPart()
+      this.#updateVoterStatus()
       return
     }
     this.log.reset(snapshot.index, snapshot.term)
@@ -334,7 +336,7 @@ export class Core extends MemberCore {
 
   override setEligible(isEligible: boolean): void {
     super.setEligible(isEligible)
-    // Its election time may be long over: it does not storm in.
+    // Its election deadline may have passed long ago, and it should not campaign at once.
     if (isEligible) this.restartElectionTimer()
     this.#dropCandidacy()
   }
@@ -342,12 +344,12 @@ export class Core extends MemberCore {
   #configurationChanged(): void {
     const { configuration, index } = this.configurations.newest
     this.quorum = new Quorum(configuration)
-    this.#noteOwnPart()
+    this.#updateVoterStatus()
     this.emit({ type: 'configurationChanged', configuration, index })
     this.#dropCandidacy()
   }
 
-  #noteOwnPart(): void {
+  #updateVoterStatus(): void {
     this.#isVoter = this.quorum.has(this.options.id)
     this.#mayStillVote = this.configurations.mayStillVote(this.options.id, this.#commitIndex)
   }

@@ -2,15 +2,15 @@ import { assert } from '../../core/base/assert.ts'
 
 interface PendingWrite {
   readonly sequence: number
-  /** Up to here the log of today is in this write or an earlier one; lowered when entries are overwritten while the write is under way. */
+  /** The last index of the current log that this write makes durable. A truncation during the write lowers it. */
   lastIndex: number
 }
 
 /**
- * Which writes are under way, and how much of the log **of today** is on this node's disk.
+ * Tracks a Raft node's disk writes in flight, and how much of its current log is durable.
  *
- * The disk may lag: a write that ends can hold entries that were overwritten meanwhile, even overwritten twice, back to entries of the same
- * index. So a write counts only up to the first index overwritten after it was begun.
+ * The disk may lag, so a finished write can hold entries that have since been overwritten, even several times. A
+ * write therefore counts only up to the first index that was overwritten after it began.
  */
 export class Durability {
   #sequence = 0
@@ -27,7 +27,7 @@ export class Durability {
     return this.#persistedIndex
   }
 
-  /** The newest write, durable or not; 0 for none. */
+  /** The sequence number of the newest write, durable or not, or 0. */
   get sequence(): number {
     return this.#sequence
   }
@@ -36,15 +36,15 @@ export class Durability {
     return this.#durableSequence
   }
 
-  /** The write that a message waits for so that the sender's term and vote are durable before it leaves; 0: none. */
+  /** The write that a message must wait for until the term and vote are durable, or 0 if they already are. */
   get hardStateBarrier(): number {
     return this.#hardStateSequence > this.#durableSequence ? this.#hardStateSequence : 0
   }
 
-  /** The write that a claim to hold the log up to `index` waits for; 0: none. */
+  /** The write that an acknowledgement of the log up to `index` must wait for, or 0 if that is already durable. */
   entriesBarrier(index: number): number {
     if (index <= this.#persistedIndex) return 0
-    // Nearly always it is the newest write, so the search starts there.
+    // It is nearly always the newest write, so search backwards.
     let at = this.#pending.length
     while (at > 0 && (this.#pending[at - 1] as PendingWrite).lastIndex >= index) at--
     const write = this.#pending[at]
@@ -55,7 +55,7 @@ export class Durability {
     return write.sequence
   }
 
-  /** A write begins that brings the log on disk up to `lastIndex`. Returns its sequence. */
+  /** Records the start of a write of the log up to `lastIndex`. Returns its sequence number. */
   begin(lastIndex: number, hasHardState: boolean): number {
     this.#sequence++
     if (hasHardState) this.#hardStateSequence = this.#sequence
@@ -63,19 +63,19 @@ export class Durability {
     return this.#sequence
   }
 
-  /** The entries from `index` on are no longer those of the log: no write begun before now may count for them. */
+  /** Records that the entries from `index` on were removed, so that no earlier write counts for them. */
   truncated(index: number): void {
     this.#persistedIndex = Math.min(this.#persistedIndex, index - 1)
     for (const write of this.#pending) write.lastIndex = Math.min(write.lastIndex, index - 1)
   }
 
-  /** The log was replaced by a durable snapshot at `index`. */
+  /** Records that a durable snapshot at `index` has replaced the log. */
   replaced(index: number): void {
     for (const write of this.#pending) write.lastIndex = 0
     this.#persistedIndex = index
   }
 
-  /** All writes up to and with `sequence` are durable. */
+  /** Records that all writes up to and including `sequence` are durable. */
   complete(sequence: number): void {
     assert(sequence <= this.#sequence, 'completes a write that was begun', {
       sequence,

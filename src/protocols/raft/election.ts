@@ -6,41 +6,41 @@ type RequestVote = Extract<Message, { type: 'requestVote' }>
 type RequestVoteReply = Extract<Message, { type: 'requestVoteReply' }>
 
 /**
- * Pre-vote and vote, both sides (paper sections 5.2 and 5.4.1, thesis sections 3.10, 4.2.3 and 9.6). When an election is won the core's
- * role becomes `leader`; the machine then opens the reign.
+ * Raft's pre-vote and vote, as candidate and as voter (paper sections 5.2 and 5.4.1; thesis sections 3.10, 4.2.3 and
+ * 9.6). Winning sets the core's role to `leader`, and `Raft` then starts the leadership.
  */
 export class Election {
   readonly #core: Core
   readonly #votes = new Map<NodeId, boolean>()
-  /** When it last asked the others whether it may campaign. */
-  #askedMs = Number.NEGATIVE_INFINITY
-  /** The write that makes this candidate's own vote durable. */
+  /** When this node last started a pre-vote. */
+  #preVoteStartedMs = Number.NEGATIVE_INFINITY
+  /** The sequence number of the write that makes this candidate's own vote durable. */
   #ownVoteSequence = 0
 
   constructor(core: Core) {
     this.#core = core
   }
 
-  /** Campaigns when nothing was heard of a leader for too long. */
+  /** Starts a pre-vote once the election timeout has passed. */
   tick(): void {
     const core = this.#core
     if (core.role === 'leader' || !core.mayCampaign || core.nowMs < core.electionDeadlineMs) return
-    this.#askFirst()
+    this.#startPreVote()
   }
 
-  /** The leader hands over: campaigns at once, without asking first. */
+  /** Campaigns at once, without a pre-vote, because the leader is handing over. */
   handleTimeoutNow(): void {
     const core = this.#core
     if (core.role === 'follower' && core.isVoter && core.mayCampaign) this.#campaign(true)
   }
 
-  /** Of this node's term, or, for a pre-vote, of any later one. */
+  /** Handles a vote request of the current term, or a pre-vote request of any later one. */
   handleRequest(message: RequestVote): void {
     const core = this.#core
     const isUpToDate = core.isUpToDate({ index: message.lastLogIndex, term: message.lastLogTerm })
     const granted = this.#mayVoteFor(message) && isUpToDate
     if (message.preVote) {
-      // The question changes neither term nor vote here.
+      // A pre-vote changes neither the term nor the vote.
       if (granted) core.letCampaign()
       else if (!isUpToDate) core.campaignInstead()
       const term = granted ? message.term : core.term
@@ -58,25 +58,25 @@ export class Election {
     const core = this.#core
     if (core.role !== (message.preVote ? 'pre-candidate' : 'candidate')) return
     const term = message.preVote && message.granted ? core.term + 1 : core.term
-    // A refused pre-vote may come from a voter of an earlier term: it says no all the same.
+    // A refused pre-vote may carry an earlier term, but still counts as a refusal.
     const isRefusal = message.preVote && !message.granted
     if (message.term !== term && !isRefusal) return
-    this.#count(message.from, message.granted)
+    this.#countVote(message.from, message.granted)
   }
 
-  /** The candidate's own vote counts once it is on disk: after a crash it could vote again in this term. */
+  /** Counts the candidate's own vote once it is on disk. Before that, a crash could let it vote twice in this term. */
   persisted(): void {
     const core = this.#core
     if (core.role !== 'candidate' || this.#votes.has(core.id)) return
-    if (core.durability.durableSequence >= this.#ownVoteSequence) this.#count(core.id, true)
+    if (core.durability.durableSequence >= this.#ownVoteSequence) this.#countVote(core.id, true)
   }
 
-  #askFirst(): void {
+  #startPreVote(): void {
     this.#core.becomePreCandidate()
-    this.#askedMs = this.#core.nowMs
+    this.#preVoteStartedMs = this.#core.nowMs
     this.#votes.clear()
     this.#requestVotes(true, false)
-    this.#count(this.#core.id, true)
+    this.#countVote(this.#core.id, true)
   }
 
   #campaign(isTransfer: boolean): void {
@@ -100,7 +100,7 @@ export class Election {
       if (voter !== core.id) core.sendInTerm(term, voter, body)
   }
 
-  #count(voter: NodeId, granted: boolean): void {
+  #countVote(voter: NodeId, granted: boolean): void {
     const core = this.#core
     this.#votes.set(voter, granted)
     const outcome = core.quorum.voteOutcome(this.#votes)
@@ -110,14 +110,12 @@ export class Election {
     else core.becomeLeader()
   }
 
-  /**
-   * Of two that ask in the same moment with equal logs, the one with the lower id goes on: if both campaigned, and no third was there to decide, neither would win. One that
-   * asked longer ago does not stand in the way, for it may never win.
-   */
+  // Breaks the tie between simultaneous pre-candidates with equal logs, which could otherwise split the vote: the
+  // lower ID wins. A pre-candidate that started earlier does not block others, since it may never win.
   #goesFirst({ from, lastLogIndex, lastLogTerm }: RequestVote): boolean {
     const { id, role, log, nowMs, options } = this.#core
-    const isAsking = role === 'pre-candidate' && nowMs - this.#askedMs < options.heartbeatMs
-    return isAsking && id < from && lastLogIndex === log.lastIndex && lastLogTerm === log.lastTerm
+    const isPreVoting = role === 'pre-candidate' && nowMs - this.#preVoteStartedMs < options.heartbeatMs
+    return isPreVoting && id < from && lastLogIndex === log.lastIndex && lastLogTerm === log.lastTerm
   }
 
   #mayVoteFor(message: RequestVote): boolean {

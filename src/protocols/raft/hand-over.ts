@@ -2,23 +2,23 @@ import type { MemberCore } from './member-core.ts'
 import type { Peers } from './peers.ts'
 import type { NodeId } from './types.ts'
 
-/** What differs between the protocols. */
+/** The steps of a leadership transfer that depend on the protocol. */
 export interface Succession {
-  /** A hand-over to this voter has begun. */
+  /** Called when a transfer to this voter begins. */
   begun?(heir: NodeId): void
-  /** Whether the voter holds all that it needs to win. */
+  /** Whether the voter has caught up enough to win. */
   isReady(heir: NodeId): boolean
   /** Tells the voter to take over at once. */
   tell(heir: NodeId): void
 }
 
-/** A leader's orderly end: it names a successor, and tells it once that has caught up (thesis section 3.10). */
+/** Leadership transfer (Raft thesis, section 3.10): the leader picks an heir, and tells it once it has caught up. */
 export class HandOver {
   readonly #core: MemberCore
   readonly #peers: Peers
   readonly #succession: Succession
   #heir: { readonly id: NodeId; readonly deadlineMs: number; isTold: boolean } | undefined
-  /** When a leader that should not lead goes, with or without an heir. */
+  /** When an ineligible leader steps down, with or without an heir. */
   #resignationMs = Number.POSITIVE_INFINITY
   #hasResigned = false
 
@@ -28,8 +28,8 @@ export class HandOver {
     this.#succession = succession
   }
 
-  /** The log must not grow meanwhile: the heir would fall behind. */
-  get isUnderWay(): boolean {
+  /** While true, the log must not grow, or the heir would fall behind. */
+  get isInProgress(): boolean {
     return this.#heir !== undefined || this.#hasResigned
   }
 
@@ -49,7 +49,7 @@ export class HandOver {
     if (!isEligible && !isOnlyVoter) this.#hasResigned = true
   }
 
-  /** Only to a voter: nobody else could win. Gives up after an election timeout. */
+  /** Starts a transfer to a voter, since no other node could win. It is abandoned after an election timeout. */
   transferTo(to: NodeId): void {
     const { id, configuration, nowMs, options } = this.#core
     if (to === id || this.#heir?.id === to || !configuration.voters.includes(to)) return
@@ -58,7 +58,7 @@ export class HandOver {
     this.proceed()
   }
 
-  /** This member should not lead. It goes within an election timeout, whether or not another takes over. */
+  /** Makes an ineligible leader step down within an election timeout, whether or not another takes over. */
   giveWay(): void {
     const { isOnlyVoter, nowMs, options } = this.#core
     if (isOnlyVoter) return
@@ -67,13 +67,13 @@ export class HandOver {
     if (heir !== undefined && this.#heir === undefined) this.transferTo(heir.id)
   }
 
-  /** The configuration without this leader is committed. Returns the voter that should take over. */
+  /** Steps down after this leader's removal has committed. Returns the voter that should take over. */
   resign(): NodeId | undefined {
     this.#hasResigned = true
     return this.#peers.mostAdvancedVoter()?.id
   }
 
-  /** Tells the heir as soon as it is ready. */
+  /** Tells the heir to take over, if it is ready. */
   proceed(): void {
     const heir = this.#heir
     if (heir === undefined || heir.isTold || !this.#succession.isReady(heir.id)) return

@@ -1,6 +1,6 @@
 import { assert } from '../../core/base/assert.ts'
 
-/** The messages with entries under way to one follower: a ring of their last indexes and sizes, bounded by count and by bytes. */
+/** A Raft leader's window of unacknowledged appends to one follower: a ring buffer, bounded by count and bytes. */
 export class Inflights {
   readonly #maxBytes: number
   readonly #lastIndexes: Float64Array
@@ -19,12 +19,12 @@ export class Inflights {
     return this.#count
   }
 
-  /** The byte bound may be passed by the one message that reaches it. */
+  /** The last message may exceed the byte limit. */
   get isFull(): boolean {
     return this.#count === this.#sizes.length || this.#bytes >= this.#maxBytes
   }
 
-  /** A message whose last entry is `lastIndex` has been sent. */
+  /** Records a sent message whose last entry is `lastIndex`. */
   add(lastIndex: number, bytes: number): void {
     assert(!this.isFull, 'sends only into an open window', { count: this.#count, bytes: this.#bytes })
     const slot = (this.#start + this.#count) % this.#sizes.length
@@ -34,7 +34,7 @@ export class Inflights {
     this.#bytes += bytes
   }
 
-  /** The follower has everything up to `index`. */
+  /** Frees the messages that an acknowledgement up to `index` covers. */
   freeThrough(index: number): void {
     while (this.#count > 0 && (this.#lastIndexes[this.#start] as number) <= index) {
       this.#bytes -= this.#sizes[this.#start] as number

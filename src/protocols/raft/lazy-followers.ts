@@ -1,21 +1,21 @@
 import type { Core } from './core.ts'
 import type { Progress } from './progress.ts'
 
-/** A group is busy after this many proposals over this time, with no longer pause between two. */
+/** A group is busy after this many proposals over at least `forMs`, with no gap longer than `pauseMs`. */
 const busy = { proposals: 16, forMs: 1_000, pauseMs: 1_000 }
 /** The most that is withheld from a follower. */
 const lagMax = { ms: 100, entries: 128, bytes: 256 * 1024 }
 /** When a commit or a read takes this many times as long as a usual commit, the spare followers are asked too. */
 const hedge = { factor: 4, minMs: 10, maxMs: 40 }
-/** All followers race this often, so that the quorum stays the fastest one. */
+/** How often all followers get an entry at once (a race), to find the fastest quorum again. */
 const raceEveryMs = 1_000
 
 /**
- * Decides which messages a busy leader postpones until its next heartbeat. A follower that serves no reader
- * ({@link Progress.mayLag}) gets no message just to announce a commit. If the quorum is faster without it, it is
+ * Saves a busy Raft leader messages, by postponing some until its next heartbeat. A follower that serves no reader
+ * ({@link Progress.mayLag}) gets no message just to announce a commit. If the quorum is faster without it, it becomes
  * a spare: it gets its entries in batches, and confirms no reads.
  *
- * To Raft this is only a slow network, so safety does not depend on anything here.
+ * To Raft this looks like a slow network, so safety does not depend on anything here.
  */
 export class LazyFollowers {
   readonly #core: Core
@@ -26,7 +26,7 @@ export class LazyFollowers {
   /** An entry that was sent to all followers at once. Those that lack it at its commit become spares. */
   #raceIndex = Infinity
   #raceDueMs = 0
-  /** A moving average, sampled one proposal at a time. */
+  /** A moving average of the commit latency, sampled one proposal at a time. */
   #commitMs = 0
   #sample: { readonly index: number; readonly atMs: number } | undefined
   #lagDueMs = Infinity
@@ -37,7 +37,7 @@ export class LazyFollowers {
     this.#core = core
   }
 
-  /** When all followers must be sent a round. */
+  /** When all followers must next be sent a heartbeat round. */
   dueMs(isConfirmingReads: boolean): number {
     return Math.min(this.#lagDueMs, this.#hedgeDueMs(isConfirmingReads))
   }
@@ -97,14 +97,14 @@ export class LazyFollowers {
     return true
   }
 
-  /** A round goes to all followers, with everything that was postponed. */
+  /** Called when a round goes to all followers, with everything that was postponed. */
   flushed(isConfirmingReads: boolean): void {
     const { nowMs } = this.#core
     if (nowMs >= this.#hedgeDueMs(isConfirmingReads)) this.endSpares()
     this.#lagDueMs = this.#commitHedgeMs = this.#readHedgeMs = Infinity
   }
 
-  /** The quorum may need other followers from now on. */
+  /** Treats all followers equally again, because the quorum may need different ones. */
   endSpares(): void {
     this.#spares.clear()
     this.#raceIndex = Infinity

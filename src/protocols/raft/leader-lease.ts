@@ -3,13 +3,13 @@ interface SentRound {
   readonly sentMs: number
 }
 
-/** Rounds under way that may begin a lease. More are not noted: an answer to a later one then counts for the one before it. */
+/** The most unconfirmed rounds to track. A reply to an untracked round counts for the last tracked one. */
 const maxRounds = 16
 
 /**
- * Until when a leader may serve reads without asking (thesis section 6.4.1). A follower that has answered a round votes for nobody, unless this leader asks for
- * it, until an election timeout after it heard the round; it cannot have heard it before it was sent. So, where clocks keep to the same rate within `maxDrift`, nobody
- * else leads for an election timeout, less that share, from the **sending** of the newest round that a quorum has answered.
+ * Tracks until when a Raft leader may serve reads without a quorum (thesis section 6.4.1). A follower that answers a
+ * round votes for no other node for an election timeout, unless this leader asks it to. So the lease lasts an
+ * election timeout, less the clock drift, from the sending of the newest round that a quorum answered.
  */
 export class LeaderLease {
   readonly #lengthMs: number
@@ -33,20 +33,20 @@ export class LeaderLease {
     if (this.#rounds.length < maxRounds) this.#rounds.push({ round, sentMs: nowMs })
   }
 
-  /** A quorum has answered `round`. */
+  /** Extends the lease after a quorum has answered `round`. */
   roundConfirmed(round: number): void {
     while (this.#rounds.length > 0 && (this.#rounds[0] as SentRound).round <= round) {
       this.#endMs = (this.#rounds.shift() as SentRound).sentMs + this.#lengthMs
     }
   }
 
-  /** Another configuration is in use: its quorums have promised nothing yet. */
+  /** Drops the lease after a configuration change, since the new quorums have promised nothing yet. */
   renounce(): void {
     this.#rounds = []
     this.#endMs = Number.NEGATIVE_INFINITY
   }
 
-  /** Voters may be asked to overlook this leader, and the message that says so may come at any time: no lease in this term any more. */
+  /** Drops the lease for the rest of the term, since a transfer's `timeoutNow` may arrive at any time. */
   forfeit(): void {
     this.renounce()
     this.#isForfeited = true

@@ -13,7 +13,7 @@ type AppendEntriesReply = Extract<Message, { type: 'appendEntriesReply' }>
 type Propose = { readonly id: number; readonly data: readonly Uint8Array[] }
 type ChangeConfiguration = { readonly id: number; readonly target: Configuration }
 
-/** One reign: all that a node keeps only while it leads one term. Dropped as a whole when the reign ends. */
+/** The state and duties of a Raft leader for one term: replication, commits, reads and membership changes. */
 export class Leadership extends RoundLeader {
   readonly handOver: HandOver
   readonly term: number
@@ -21,8 +21,8 @@ export class Leadership extends RoundLeader {
   readonly #replicator: Replicator
   readonly #lazy: LazyFollowers
   #committedInTerm = false
-  readonly #tail: Uncommitted
-  /** Of the configuration that something has to follow upon once it is committed; 0 when the one in use is committed and not joint. */
+  readonly #uncommitted: Uncommitted
+  /** The index of the configuration whose commit needs a follow-up, or 0 if no membership change is in progress. */
   #openChangeIndex: number
 
   constructor(core: Core) {
@@ -31,7 +31,7 @@ export class Leadership extends RoundLeader {
     this.term = core.term
     this.#replicator = new Replicator(core)
     this.#lazy = new LazyFollowers(core)
-    this.#tail = new Uncommitted(core)
+    this.#uncommitted = new Uncommitted(core)
     this.handOver = new HandOver(core, this.peers, {
       begun: (heir) => {
         this.#lazy.endSpares()
@@ -45,7 +45,7 @@ export class Leadership extends RoundLeader {
     this.#openChangeIndex = isChanging ? core.configurationIndex : 0
   }
 
-  /** The leader steps down by itself, when all of the step is done. */
+  /** Whether the leader should step down at the end of this step. */
   get isOver(): boolean {
     return this.handOver.hasResigned
   }
@@ -58,9 +58,9 @@ export class Leadership extends RoundLeader {
     return this.#replicator.round
   }
 
-  /** Announces itself with an empty entry: only by committing one of its own term does it learn what is committed (paper section 8). */
+  /** Appends an empty entry. A leader learns what is committed only by committing in its own term (paper section 8). */
   begin(): void {
-    this.#tail.append('empty', [new Uint8Array(0)])
+    this.#uncommitted.append('empty', [new Uint8Array(0)])
     this.beginRound()
   }
 
@@ -82,25 +82,25 @@ export class Leadership extends RoundLeader {
   override tick(): void {
     super.tick()
     if (this.#core.nowMs >= this.#lazy.dueMs(this.reads.isConfirming)) this.beginRound()
-    // A transfer that has failed may have held up the end of a change.
+    // A failed transfer may have delayed the end of a membership change.
     this.#followUpChange()
   }
 
   propose({ id, data }: Propose): void {
-    if (!admitProposal(this.#core, this.#tail, id, data, this.handOver.isUnderWay)) return
-    this.#tail.append('command', data)
+    if (!admitProposal(this.#core, this.#uncommitted, id, data, this.handOver.isInProgress)) return
+    this.#uncommitted.append('command', data)
     this.#lazy.proposed()
     this.endQuiet()
     for (const peer of this.peers.values()) this.#replicate(peer)
   }
 
-  /** One change at a time, and only under a leader that knows what is committed (thesis section 4.1 and its erratum of 2015). */
+  /** Starts a membership change: one at a time, and only after a commit in this term (thesis 4.1, and its erratum). */
   changeConfiguration({ id, target }: ChangeConfiguration): void {
-    if (!admitChange(this.#core, this.#tail, id, target, this.#changeRefusal())) return
-    this.#enter(stepTowards(this.#core.configuration, target))
+    if (!admitChange(this.#core, this.#uncommitted, id, target, this.#changeRefusal())) return
+    this.#appendConfiguration(stepTowards(this.#core.configuration, target))
   }
 
-  /** This node's own disk went on. */
+  /** Called when a write to this node's own disk has finished. */
   persisted(): void {
     this.#advanceCommit()
   }
@@ -121,7 +121,7 @@ export class Leadership extends RoundLeader {
   }
 
   snapshotInstalled(): void {
-    this.#tail.recount()
+    this.#uncommitted.recount()
   }
 
   protected installed(peer: Progress, index: number): void {
@@ -166,28 +166,28 @@ export class Leadership extends RoundLeader {
     if (this.#needsAnnouncement(peer)) this.#replicator.announce(peer)
   }
 
-  /** Paper section 5.4.2: only an entry of its own term is committed by counting; the earlier ones follow with it. */
+  /** Only an entry of the current term commits by counting replicas. Earlier ones commit with it (paper 5.4.2). */
   #advanceCommit(): void {
     const { log, quorum, commitIndex } = this.#core
     const index = quorum.acknowledged(this.peers.matchIndexOf)
     if (index <= commitIndex || log.term(index) !== this.term) return
-    this.#tail.commitTo(index)
+    this.#uncommitted.commitTo(index)
     this.#committedInTerm = true
     this.#lazy.committed(this.peers.values())
     this.#followUpChange()
     this.beginReadRound()
-    // While entries are on their way they will carry the commit index; when all is committed, nothing else would before the next heartbeat.
+    // Entries in flight carry the commit index. Without any, announce it, or followers wait for a heartbeat.
     if (index < log.lastIndex) return
     for (const peer of this.peers.values()) if (this.#needsAnnouncement(peer)) this.armAnnouncement()
   }
 
-  /** What has to follow upon a configuration that is committed. */
+  /** Continues a membership change after its configuration has committed. */
   #followUpChange(): void {
     const { configuration, commitIndex, isVoter, isEligible } = this.#core
     if (this.#openChangeIndex === 0 || commitIndex < this.#openChangeIndex || !this.#committedInTerm) return
     if (isJoint(configuration)) {
-      // A transfer's target leaves it when it leads; one more entry could make it lose.
-      if (!this.handOver.isUnderWay) this.#enter(leaveJoint(configuration))
+      // During a transfer, leave this to the heir. One more entry could make it lose the election.
+      if (!this.handOver.isInProgress) this.#appendConfiguration(leaveJoint(configuration))
       return
     }
     this.#openChangeIndex = 0
@@ -197,14 +197,14 @@ export class Leadership extends RoundLeader {
   }
 
   #changeRefusal(): ChangeRefusal | undefined {
-    if (this.handOver.isUnderWay) return 'transferring'
+    if (this.handOver.isInProgress) return 'transferring'
     if (!this.#committedInTerm) return 'not-ready'
     return this.#openChangeIndex === 0 ? undefined : 'in-progress'
   }
 
-  /** Puts `configuration` into the log, and decides by it from now on (thesis section 4.1). */
-  #enter(configuration: Configuration): void {
-    this.#tail.append('configuration', [encodeConfiguration(configuration)])
+  /** Appends `configuration`, which takes effect at once (thesis section 4.1). */
+  #appendConfiguration(configuration: Configuration): void {
+    this.#uncommitted.append('configuration', [encodeConfiguration(configuration)])
     this.#openChangeIndex = this.#core.configurationIndex
     const hasNewcomers = this.peers.configurationChanged(this.round + 1)
     this.lease?.renounce()
@@ -214,7 +214,7 @@ export class Leadership extends RoundLeader {
     else for (const peer of this.peers.values()) this.#replicator.replicate(peer)
   }
 
-  /** The configuration without this leader is committed (thesis section 4.2.2). Its successor need not wait for an election timeout (section 3.10). */
+  /** Steps down after this leader's removal has committed (thesis 4.2.2), and tells an heir to campaign at once. */
   #resign(): void {
     this.lease?.forfeit()
     for (const peer of this.peers.values()) this.#replicator.announce(peer)

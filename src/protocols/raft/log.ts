@@ -2,7 +2,7 @@ import { firstWhere } from '../../core/base/first-where.ts'
 import { assert } from '../../core/base/assert.ts'
 import type { Entry, RestoredState } from './types.ts'
 
-/** What one entry weighs besides its data, in memory and on the wire: a rough figure that keeps a flood of empty entries bounded. */
+/** An estimate of an entry's size beyond its data, so that a flood of empty entries is bounded too. */
 export const entryOverheadBytes = 32
 
 export function entryBytes(entry: Entry): number {
@@ -13,17 +13,17 @@ const released: Entry = { index: 0, term: 0, kind: 'empty', data: new Uint8Array
 const noEntries: readonly Entry[] = []
 
 /**
- * The part of the log that is in memory: the entries after `baseIndex`, of which only the term is known
- * (`baseIndex` 0: nothing was ever cut off). Entries hold `index = position + baseIndex + 1`, terms never fall.
+ * The in-memory part of a Raft log: the entries after `#baseIndex`. Earlier entries are compacted, and only the last
+ * one's term is known. Indexes have no gaps, and terms never decrease.
  */
 export class RaftLog {
   #baseIndex: number
   #baseTerm: number
-  /** Entries `#dead..` are live; those before were cut off and are removed when they outnumber the live ones. */
+  /** The entries. The first `#dead` are compacted, and are removed once they outnumber the live ones. */
   readonly #slots: Entry[]
   #dead = 0
-  /** The newest slice handed out: the same entries go to several followers, and one array for all lets them be encoded once. */
-  #memo: readonly Entry[] = noEntries
+  /** The last slice returned. Followers that get the same entries share one array, so it is encoded only once. */
+  #lastSlice: readonly Entry[] = noEntries
 
   constructor(baseIndex: number, baseTerm: number, entries: readonly Entry[] = noEntries) {
     this.#baseIndex = baseIndex
@@ -33,8 +33,8 @@ export class RaftLog {
   }
 
   /**
-   * The log that a node finds after a start. Entries that do not reach the snapshot, or differ at its index, are dropped: they are
-   * what the snapshot has replaced (the node stopped before it could say so on disk: {@link isReplaced}).
+   * Builds the log from the disk at startup. Entries that end before the snapshot, or conflict with it, are dropped:
+   * the node stopped after installing the snapshot but before discarding them. See {@link isReplaced}.
    */
   static restore(state: RestoredState): RaftLog {
     const { snapshot, entries } = state
@@ -47,20 +47,20 @@ export class RaftLog {
     assert(first.index <= snapshot.index + 1, 'no gap between snapshot and log', { first, snapshot })
     if (first.index === snapshot.index + 1) return new RaftLog(snapshot.index, snapshot.term, entries)
     if (RaftLog.isReplaced(state)) return new RaftLog(snapshot.index, snapshot.term)
-    // The term before a kept tail was not stored: its first entry serves as the base instead.
+    // The term before the retained entries was not stored, so the first of them serves as the base.
     return first.index === 1
       ? new RaftLog(0, 0, entries)
       : new RaftLog(first.index, first.term, entries.slice(1))
   }
 
-  /** Whether the snapshot that was found stands in place of all entries that were found. */
+  /** Whether the restored snapshot supersedes all restored entries. */
   static isReplaced({ snapshot, entries }: RestoredState): boolean {
     const first = entries[0]
     if (snapshot === undefined || first === undefined || first.index > snapshot.index) return false
     return entries[snapshot.index - first.index]?.term !== snapshot.term
   }
 
-  /** The first entry held; one more than `lastIndex` when none is. */
+  /** The index of the first entry, or `lastIndex + 1` if the log is empty. */
   get firstIndex(): number {
     return this.#baseIndex + 1
   }
@@ -73,14 +73,13 @@ export class RaftLog {
     return this.#slots.length > this.#dead ? this.#slot(this.lastIndex).term : this.#baseTerm
   }
 
-  /** `undefined` when the index is past the end, or cut off (the term right before the first entry is known). */
+  /** The term at `index`, or `undefined` outside the log. The term just before the first entry is known. */
   term(index: number): number | undefined {
     if (index === this.#baseIndex) return this.#baseTerm
     if (index < this.#baseIndex || index > this.lastIndex) return undefined
     return this.#slot(index).term
   }
 
-  /** Appends entries that continue the log. */
   append(entries: readonly Entry[]): void {
     let index = this.lastIndex
     let term = this.lastTerm
@@ -90,31 +89,28 @@ export class RaftLog {
       term = entry.term
       this.#slots.push(entry)
     }
-    if (entries.length > 0) this.#memo = entries
+    if (entries.length > 0) this.#lastSlice = entries
   }
 
-  /** Removes the entries from `index` on. */
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.lastIndex, 'truncates what is held', { index })
     this.#slots.length = this.#dead + index - this.#baseIndex - 1
-    this.#memo = noEntries
+    this.#lastSlice = noEntries
   }
 
-  /**
-   * Entries `from..through`, both included, as many as fit into `maxBytes` but at least one. The array is shared and never changes.
-   */
+  /** The entries from `from` to `through` that fit in `maxBytes`, but at least one. The array is shared. */
   entries(from: number, through: number, maxBytes: number): readonly Entry[] {
     assert(from > this.#baseIndex && through <= this.lastIndex, 'reads what is held', { from, through })
     if (from > through) return noEntries
     const count = this.#countWithin(from, through, maxBytes)
-    const memo = this.#memo
-    if (memo.length === count && memo[0]?.index === from) return memo
+    const lastSlice = this.#lastSlice
+    if (lastSlice.length === count && lastSlice[0]?.index === from) return lastSlice
     const start = this.#dead + from - this.#baseIndex - 1
-    this.#memo = this.#slots.slice(start, start + count)
-    return this.#memo
+    this.#lastSlice = this.#slots.slice(start, start + count)
+    return this.#lastSlice
   }
 
-  /** None if the log begins later. */
+  /** The entries after `index`, or none if some of them are compacted. */
   entriesAfter(index: number): readonly Entry[] {
     return index < this.#baseIndex
       ? noEntries
@@ -128,13 +124,13 @@ export class RaftLog {
     return bytes
   }
 
-  /** The smallest index held whose term is `term` or more; one more than `lastIndex` when there is none. */
+  /** The first index whose term is at least `term`, or `lastIndex + 1` if there is none. */
   firstIndexOfTerm(term: number): number {
     const first = this.firstIndex
     return first + firstWhere(this.lastIndex + 1 - first, (at) => this.#slot(first + at).term >= term)
   }
 
-  /** Forgets the entries up to and with `index`. */
+  /** Drops the entries up to and including `index`. */
   compact(index: number): void {
     if (index <= this.#baseIndex) return
     assert(index <= this.lastIndex, 'compacts what is held', { index, lastIndex: this.lastIndex })
@@ -143,20 +139,20 @@ export class RaftLog {
     this.#slots.fill(released, this.#dead, this.#dead + dropped)
     this.#dead += dropped
     this.#baseIndex = index
-    this.#memo = noEntries
+    this.#lastSlice = noEntries
     if (this.#dead > this.#slots.length / 2) {
       this.#slots.splice(0, this.#dead)
       this.#dead = 0
     }
   }
 
-  /** Forgets everything: the log goes on after `index`. */
+  /** Drops all entries. The log continues after `index`. */
   reset(index: number, term: number): void {
     this.#baseIndex = index
     this.#baseTerm = term
     this.#slots.length = 0
     this.#dead = 0
-    this.#memo = noEntries
+    this.#lastSlice = noEntries
   }
 
   #countWithin(from: number, through: number, maxBytes: number): number {
@@ -173,7 +169,7 @@ export class RaftLog {
   }
 }
 
-/** One proposal is let in however large it is when nothing else waits: otherwise it never could be. */
+/** Whether a proposal fits the limit on uncommitted bytes. Any size fits if nothing waits, or it never would. */
 export function hasRoomFor(
   options: { readonly uncommittedBytesMax: number },
   uncommittedBytes: number,

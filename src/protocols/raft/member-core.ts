@@ -17,21 +17,24 @@ import type {
   SnapshotMeta,
 } from './types.ts'
 
-/** A message without what every message has alike. */
+/** A message without its sender, receiver and term. */
 export type MessageBody = Message extends infer M
   ? M extends Message
     ? Omit<M, 'from' | 'to' | 'term'>
     : never
   : never
 
-interface Beginning {
+interface InitialState {
   readonly term: number
   readonly lastIndex: number
   readonly configurations: ConfigurationHistory
   readonly nowMs: number
 }
 
-/** What a member keeps under any protocol with a leader: its role, what is durable and applied, the time, and the effects of this step. */
+/**
+ * The state that a member keeps in Raft, Paxos and the other leader-based protocols: its role, what is durable and
+ * applied, the time, and the current step's effects.
+ */
 export abstract class MemberCore {
   readonly options: RaftOptions
   readonly durability: Durability
@@ -43,7 +46,7 @@ export abstract class MemberCore {
   protected abstract readonly lastTerm: number
   protected readonly configurations: ConfigurationHistory
   protected readonly votingFloor: LogPosition
-  /** The hard state has changed in a way that messages must wait for. */
+  /** True if the hard state has a change that must be durable before any message leaves. */
   protected isHardStateDirty = false
   #role: Role = 'follower'
   #leader: NodeId = 0
@@ -53,14 +56,14 @@ export abstract class MemberCore {
   #effects: RaftEffect[] = []
   #announced: { role: Role; term: number; leader: NodeId }
 
-  constructor(options: RaftOptions, restored: RestoredState, beginning: Beginning) {
+  constructor(options: RaftOptions, restored: RestoredState, initial: InitialState) {
     this.options = options
-    this.durability = new Durability(beginning.lastIndex)
-    this.configurations = beginning.configurations
+    this.durability = new Durability(initial.lastIndex)
+    this.configurations = initial.configurations
     this.votingFloor = restored.votingFloor ?? { index: 0, term: 0 }
     this.#appliedIndex = restored.snapshot?.index ?? 0
-    this.#nowMs = beginning.nowMs
-    this.#announced = { role: 'follower', term: beginning.term, leader: 0 }
+    this.#nowMs = initial.nowMs
+    this.#announced = { role: 'follower', term: initial.term, leader: 0 }
   }
 
   /** Starts a write of `entries`, and of the hard state if that has changed. */
@@ -86,7 +89,7 @@ export abstract class MemberCore {
     return this.configurations.newest.index
   }
 
-  /** The configuration of the state at `index`, which is not before the applied index. */
+  /** The configuration in effect at `index`, which must not be before the applied index. */
   configurationAt(index: number): Configuration {
     return this.configurations.at(index)
   }
@@ -128,7 +131,7 @@ export abstract class MemberCore {
     }
   }
 
-  /** The effects of the step, with the news of role, term and leader at the end. */
+  /** Returns the step's effects. Any change of role, term or leader comes last. */
   endStep(): RaftEffect[] {
     this.flush()
     this.announce()
@@ -142,7 +145,6 @@ export abstract class MemberCore {
     if (this.isHardStateDirty) this.persist([])
   }
 
-  /** Whether this member may lead from now on. */
   setEligible(isEligible: boolean): void {
     this.#isEligible = isEligible
   }
@@ -156,15 +158,12 @@ export abstract class MemberCore {
     this.#effects.push(effect)
   }
 
-  /**
-   * Sends `body` in this node's term. It leaves once term and vote are durable and, where it claims that this node holds the log up to
-   * `claimedIndex`, once that is true on disk.
-   */
+  /** Sends `body` in the current term, once the term, the vote and the log up to `claimedIndex` are durable. */
   send(to: NodeId, body: MessageBody, claimedIndex = 0): void {
     this.sendInTerm(this.term, to, body, claimedIndex)
   }
 
-  /** As {@link send}, for pre-votes, which speak of a term that this node has not entered. */
+  /** Like {@link send}, for pre-votes, which carry a term that this node has not entered. */
   sendInTerm(term: number, to: NodeId, body: MessageBody, claimedIndex = 0): void {
     this.flush()
     const after = Math.max(this.durability.hardStateBarrier, this.durability.entriesBarrier(claimedIndex))
@@ -178,7 +177,7 @@ export abstract class MemberCore {
     this.configurations.prune(this.#appliedIndex)
   }
 
-  /** The log may be cut: the state at `snapshot.index` is durable. Keeps `keepEntries` before it. */
+  /** Compacts the log after a durable snapshot, but keeps `keepEntries` entries before it. */
   compact(snapshot: SnapshotMeta, keepEntries: number): void {
     assert(snapshot.index <= this.commitIndex && keepEntries >= 0, 'a snapshot is of what is committed', {
       snapshot,

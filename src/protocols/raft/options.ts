@@ -2,7 +2,7 @@ import { assert } from '../../core/base/assert.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { type RaftOptions, raftDefaults } from './types.ts'
 
-/** With the defaults, and checked. */
+/** Fills in Raft's default options, and asserts that the result is valid. */
 export function completeOptions(given: Partial<RaftOptions> & Pick<RaftOptions, 'id'>): RaftOptions {
   const options = withDefaults(raftDefaults, given)
   const { id, electionTimeoutMs, heartbeatMs, leaseDriftMax, announceDelayMs } = options

@@ -4,7 +4,7 @@ import type { Core } from './core.ts'
 import { Progress } from './progress.ts'
 import type { NodeId } from './types.ts'
 
-/** What the list of peers needs of a leader. Other protocols with a leader offer it too. */
+/** The parts of a leader that `Peers` needs. Paxos and Zab provide them too. */
 export type LeadingMember = Pick<
   Core,
   'id' | 'options' | 'configuration' | 'durability' | 'nowMs' | 'emit'
@@ -13,15 +13,15 @@ export type LeadingMember = Pick<
 }
 
 /**
- * Everyone that a leader replicates to: the voters and learners of the configuration in use, and for a while those who just left it, so that they learn that
- * they have, instead of campaigning.
+ * The replication progress of each node that a leader sends to: the current voters and learners, and briefly also
+ * removed members, so that they learn of their removal instead of campaigning.
  */
 export class Peers {
   readonly #core: LeadingMember
   readonly #progress = new Map<NodeId, Progress>()
-  /** Of the configuration in use. */
+  /** The members of the configuration in effect. */
   #members: readonly NodeId[] = []
-  /** When those who left are forgotten; `Infinity` while the configuration without them is not committed. */
+  /** When removed members are dropped, or `Infinity` while their removal is uncommitted. */
   #departureMs = Number.POSITIVE_INFINITY
 
   constructor(core: LeadingMember) {
@@ -42,15 +42,15 @@ export class Peers {
   }
 
   /**
-   * The configuration in use has changed: its entry is the last of the log. Newcomers are asked first whether they can take just that, in `round`, which is about to
-   * begin. Returns whether there are any.
+   * Adds the newcomers of the configuration at the end of the log, and returns whether there are any. They are first
+   * probed with just that entry, in the upcoming heartbeat `round`.
    */
   configurationChanged(round: number): boolean {
     this.#departureMs = Number.POSITIVE_INFINITY
     return this.#add(this.#core.log.lastIndex, round)
   }
 
-  /** The configuration in use is committed: those who left are told so for an election timeout, and no longer. */
+  /** Called when the configuration has committed. Removed members get messages for one more election timeout. */
   configurationCommitted(): void {
     this.#departureMs = this.#core.nowMs + this.#core.options.electionTimeoutMs
   }
@@ -61,7 +61,7 @@ export class Peers {
     for (const id of [...this.#progress.keys()]) if (!this.#members.includes(id)) this.#forget(id)
   }
 
-  /** The voter that would have the least to catch up with, of those that answer; `undefined` when none does. */
+  /** The responsive voter with the longest matching log, or `undefined` if no voter responds. */
   mostAdvancedVoter(): Progress | undefined {
     const { configuration, nowMs, options } = this.#core
     let best: Progress | undefined
@@ -73,7 +73,7 @@ export class Peers {
     return best
   }
 
-  // The leader counts itself too, where it is a voter: what is on its own disk, and that it speaks now.
+  // These feed `Quorum.acknowledged`. A voting leader counts itself: with its own disk, and as responding now.
   readonly matchIndexOf = (id: NodeId): number =>
     id === this.#core.id ? this.#core.durability.persistedIndex : this.#voter(id).matchIndex
 
@@ -83,7 +83,7 @@ export class Peers {
   readonly ackedRoundOf = (id: NodeId): number =>
     id === this.#core.id ? Number.POSITIVE_INFINITY : this.#voter(id).ackedRound
 
-  /** Nothing is known of newcomers, even of one that has just left: it may have given up its log. */
+  /** Gives each newcomer a fresh progress, even one that has just left, since it may have discarded its log. */
   #add(nextIndex: number, round: number): boolean {
     const { configuration, id: self, nowMs, options } = this.#core
     const before = this.#members

@@ -3,7 +3,7 @@ import { Inflights } from './inflights.ts'
 import type { NodeId, ProgressStatus, RaftOptions } from './types.ts'
 
 /**
- * What a leader knows of one follower. Always `0 <= matchIndex < nextIndex`.
+ * A Raft leader's view of one follower. Always `0 <= matchIndex < nextIndex`.
  *
  *     probe ── accepted ──> replicate        probe: one message at a time, to find where the logs agree
  *       ^  <── refused ───     │             replicate: messages are sent ahead of their replies
@@ -12,10 +12,7 @@ import type { NodeId, ProgressStatus, RaftOptions } from './types.ts'
  */
 export class Progress implements ProgressStatus {
   readonly id: NodeId
-  /**
-   * The first round of this leader that the follower could hear. An answer to an earlier one is from before it left, and may speak of a log that it has given up
-   * since.
-   */
+  /** The first round that the follower could hear. Replies to earlier ones may describe a log it has discarded. */
   readonly firstRound: number
   #state: ProgressStatus['state'] = 'probe'
   #matchIndex = 0
@@ -23,14 +20,14 @@ export class Progress implements ProgressStatus {
   #isProbing = false
   #toldCommitIndex = 0
   readonly #inflights: Inflights
-  /** When the last reply of this leader's term came. */
+  /** When the follower last replied in this term. */
   lastReplyMs: number
   /** The newest round that the follower has echoed. */
   ackedRound = 0
-  /** The newest round when the match index last went on: a refusal of what matches, in answer to a later one, comes after it. */
+  /** The round in which `matchIndex` last advanced. A refusal of matched entries in a later round means data loss. */
   matchedRound = 0
   hasLostData = false
-  /** The follower has said that it serves no reader. See `LazyFollowers`. */
+  /** True if the follower has reported that it serves no reader. See `LazyFollowers`. */
   mayLag = false
 
   constructor(id: NodeId, nextIndex: number, firstRound: number, nowMs: number, options: RaftOptions) {
@@ -53,7 +50,7 @@ export class Progress implements ProgressStatus {
     return this.#nextIndex
   }
 
-  /** The newest commit index in a message that has left, as far as its entries went. Whether it has arrived is not known. */
+  /** The highest commit index sent to the follower, capped at that message's entries. It may not have arrived. */
   get toldCommitIndex(): number {
     return this.#toldCommitIndex
   }
@@ -62,13 +59,13 @@ export class Progress implements ProgressStatus {
     return this.#inflights.count
   }
 
-  /** Entries may be sent now. */
+  /** Whether entries may be sent now. */
   get isOpen(): boolean {
     if (this.#state === 'probe') return !this.#isProbing
     return this.#state === 'replicate' && !this.#inflights.isFull
   }
 
-  /** Entries up to and with `lastIndex` have been sent from `nextIndex` on. */
+  /** Records that the entries from `nextIndex` to `lastIndex` were sent. */
   sent(lastIndex: number, bytes: number): void {
     assert(this.isOpen && lastIndex >= this.#nextIndex, 'sends in order', {
       lastIndex,
@@ -86,9 +83,9 @@ export class Progress implements ProgressStatus {
     this.#toldCommitIndex = Math.max(this.#toldCommitIndex, index)
   }
 
-  /** The follower's durable log equals the leader's up to `index`. Returns whether that was news. */
+  /** Records that the follower's durable log matches up to `index`. Returns whether `matchIndex` advanced. */
   matched(index: number): boolean {
-    // A late reply, from before the probe went elsewhere, does not settle the probe.
+    // A late reply to an earlier probe does not end the probing.
     if (this.#state === 'probe' && index >= this.#nextIndex - 1) this.#becomeReplicate(index)
     if (index <= this.#matchIndex) return false
     this.#matchIndex = index
@@ -97,13 +94,13 @@ export class Progress implements ProgressStatus {
     return true
   }
 
-  /** Whether a refusal of entries after `rejectedIndex` still says something. */
+  /** Whether a refusal of the entries after `rejectedIndex` is current, rather than a reply to an old message. */
   isCurrentRefusal(rejectedIndex: number): boolean {
     if (this.#state === 'probe') return rejectedIndex === this.#nextIndex - 1
     return this.#state === 'replicate' && rejectedIndex > this.#matchIndex
   }
 
-  /** Finds out anew where the logs agree, starting at `nextIndex` (raised to what is known to match). */
+  /** Probes again for where the logs agree, starting at `nextIndex`, but never within the matched part. */
   becomeProbe(nextIndex: number = this.#matchIndex + 1): void {
     this.#state = 'probe'
     this.#toldCommitIndex = 0
@@ -117,7 +114,7 @@ export class Progress implements ProgressStatus {
     this.#inflights.clear()
   }
 
-  /** The snapshot at `index`, or the entries up to it, are durable there. */
+  /** Resumes replication once the follower has everything up to `index` on disk. */
   leaveSnapshot(index: number): void {
     this.becomeProbe(index + 1)
     this.matched(index)

@@ -1,3 +1,4 @@
+// How a leader admits proposals and membership changes, and bounds the bytes that it has not committed yet.
 import { assert } from '../../core/base/assert.ts'
 import { targetProblem } from './configuration.ts'
 import type { Core } from './core.ts'
@@ -7,7 +8,7 @@ import type { Configuration, Entry, EntryKind, RaftEffect } from './types.ts'
 
 export type ChangeRefusal = Extract<RaftEffect, { type: 'configurationRefused' }>['reason']
 
-/** The end of a leader's log, and the size of what is not committed yet. */
+/** The end of a leader's log, and the size of its uncommitted entries. */
 interface Tail {
   readonly lastIndex: number
   readonly bytes: number
@@ -36,7 +37,7 @@ export function admitProposal(
   return true
 }
 
-/** As {@link admitProposal}, for a change of members. */
+/** Like {@link admitProposal}, for a membership change. */
 export function admitChange(
   core: MemberCore,
   tail: Tail,
@@ -51,7 +52,7 @@ export function admitChange(
   return reason === undefined
 }
 
-/** A leader appends and commits through this, which counts the bytes in between. */
+/** Appends and commits a leader's entries, and counts the bytes that are still uncommitted. */
 export class Uncommitted implements Tail {
   bytes = 0
   readonly #core: Core
@@ -65,7 +66,7 @@ export class Uncommitted implements Tail {
     return this.#core.log.lastIndex
   }
 
-  /** A snapshot that came before this reign has moved the commit index: those entries wait for nothing any more. */
+  /** Recounts the bytes, after a snapshot received before this term has moved the commit index. */
   recount(): void {
     this.bytes = this.#core.log.bytesAfter(this.#core.commitIndex)
   }

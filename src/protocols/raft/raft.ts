@@ -25,17 +25,17 @@ type RaftMessage = Exclude<Message, { type: 'protocol' }>
 const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
 
 /**
- * One member of a raft group, as a pure machine: events in, effects out; no I/O, no clock, no promise. The same events with the same times
- * and the same random numbers give the same effects.
+ * One member of a Raft group, as a pure state machine: events in, effects out, with no I/O, clock or promise. The
+ * same events, times and random numbers give the same effects.
  *
  *     event ──> step ──┬─ Election      votes, both sides
  *                      ├─ append.ts     a follower's log
  *                      ├─ snapshot.ts   a follower's snapshot
- *                      ├─ Leadership    one reign: progress of followers, commit index, reads, transfer, changes of members
+ *                      ├─ Leadership    one term as leader: replication, commit index, reads, transfer, membership
  *                      └─ Core          term, vote, log, what is durable ──> effects
  *
- * It throws an `AssertionError` when an invariant of raft is broken (a bug, or a disk that lost what it had called durable); the node must then
- * stop, for nothing it says can be trusted.
+ * It throws an `AssertionError` if an invariant breaks, through a bug or a disk that lost durable data. The node must
+ * then stop, since its state cannot be trusted.
  */
 export class Raft extends LeaderMachine implements GroupMachine {
   protected readonly core: Core
@@ -44,8 +44,8 @@ export class Raft extends LeaderMachine implements GroupMachine {
   #leadership: Leadership | undefined
 
   /**
-   * `random` is used for the election timeouts, and for a number that tells this start of the node from its earlier ones.
-   * `nowMs` is the monotonic time. Step a `tick` right away: a group with one voter has something to do.
+   * `random` supplies election timeouts and read IDs. `nowMs` is monotonic time. Send a `tick` right away, so that a
+   * lone voter elects itself.
    */
   constructor(
     options: Partial<RaftOptions> & { readonly id: NodeId },
@@ -59,10 +59,10 @@ export class Raft extends LeaderMachine implements GroupMachine {
     this.forwardedReads = new ForwardedReads(this.core, random)
   }
 
-  /** Handles one event. `nowMs` never goes back. The effects are the caller's to perform, in order: see {@link RaftEffect}. */
+  /** Handles one event. `nowMs` never decreases. Perform the effects in order: see {@link RaftEffect}. */
   step(event: MachineEvent, nowMs: number): RaftEffect[] {
     this.core.beginStep(nowMs)
-    // Before anything else: after a stall this node may have been deposed without having heard of it.
+    // Check this first: after a stall, this node may have been deposed without knowing it.
     if (this.#leadership?.hasQuorumContact() === false) {
       this.core.becomeFollower(this.core.term, 0)
       this.#settle()
@@ -72,7 +72,7 @@ export class Raft extends LeaderMachine implements GroupMachine {
     return this.core.endStep()
   }
 
-  /** A fresh object; `progress` in it is a live view. */
+  /** Returns a new object, but its `progress` is a live view. */
   status(): RaftStatus {
     return {
       ...this.core.status(),
@@ -84,18 +84,18 @@ export class Raft extends LeaderMachine implements GroupMachine {
 
   standing(): Standing {
     const { role, isVoter, leader, isInTouchWithLeader } = this.core
-    const follows = isVoter ? 'follower' : 'catching up'
-    return { role: role === 'leader' ? role : follows, hasQuorum: leader !== 0 && isInTouchWithLeader }
+    const followerRole = isVoter ? 'follower' : 'catching up'
+    return { role: role === 'leader' ? role : followerRole, hasQuorum: leader !== 0 && isInTouchWithLeader }
   }
 
-  /** When `tick` has something to do next; `Infinity` for never. Allocates nothing. */
+  /** When the next `tick` is due, or `Infinity` for never. It allocates nothing. */
   get nextDeadlineMs(): number {
     if (this.#leadership !== undefined) return this.#leadership.nextDeadlineMs
     const electionMs = this.core.mayCampaign ? this.core.electionDeadlineMs : Number.POSITIVE_INFINITY
     return Math.min(electionMs, this.forwardedReads.deadlineMs)
   }
 
-  /** Entries `from..through`, both included and held, as many as fit into `maxBytes` but at least one. The array is never changed. */
+  /** The entries from `from` to `through` that fit in `maxBytes`, but at least one. The array is shared. */
   entries(from: number, through: number, maxBytes: number): readonly Entry[] {
     return this.core.log.entries(from, through, maxBytes)
   }
@@ -172,13 +172,13 @@ export class Raft extends LeaderMachine implements GroupMachine {
     else this.#handleCurrent(message)
   }
 
-  /** Takes on a later term (paper section 5.1). Returns whether the message is to be handled. */
+  /** Moves to a message's later term (paper section 5.1). Returns whether the message should be handled. */
   #entersTerm(message: Message): boolean {
     const core = this.core
-    // Neither a question about a term nor its answer makes anyone enter it (thesis section 9.6).
+    // Neither a pre-vote request nor its grant changes the term (thesis section 9.6).
     if (message.type === 'requestVote' && message.preVote) return true
     if (message.type === 'requestVoteReply' && message.preVote && message.granted) return true
-    // A server that this node's leader cannot reach any more must not depose it (thesis section 4.2.3).
+    // A node that has lost contact with a live leader must not depose it (thesis section 4.2.3).
     if (message.type === 'requestVote' && !message.transfer && core.isInTouchWithLeader) return false
     const isFromLeader = message.type === 'appendEntries' || message.type === 'installSnapshot'
     core.becomeFollower(message.term, isFromLeader ? message.from : 0)
@@ -186,7 +186,7 @@ export class Raft extends LeaderMachine implements GroupMachine {
     return true
   }
 
-  /** Of an earlier term: those who ask are told the present one, the rest is void. */
+  /** Handles a message of an earlier term. Requests are refused with the current term, and replies are ignored. */
   #handleStale(message: RaftMessage): void {
     const core = this.core
     switch (message.type) {
@@ -238,7 +238,7 @@ export class Raft extends LeaderMachine implements GroupMachine {
     }
   }
 
-  /** Opens and ends reigns as the role says, and gives up on what was asked of a leader that is none any more. */
+  /** Starts or ends the leadership to match the role, and drops reads that were forwarded to a former leader. */
   #settle(): void {
     const core = this.core
     if (this.#leadership?.isOver === true && core.role === 'leader') core.becomeFollower(core.term, 0)

@@ -1,14 +1,15 @@
+// Linearizable reads by ReadIndex (Raft thesis, section 6.4), at the leader and at its followers.
 import type { Random } from '../../core/contracts/world.ts'
 import type { Core } from './core.ts'
 import type { NodeId } from './types.ts'
 
-/** What reads need of a member. Other protocols with a leader offer it too. */
+/** The parts of a member that reads need. Paxos and Zab provide them too. */
 export type ReadingMember = Pick<
   Core,
   'id' | 'options' | 'term' | 'leader' | 'commitIndex' | 'nowMs' | 'emit' | 'send'
 >
 
-/** Someone who waits for a read index: this node itself (`from` is its own id) or a follower on behalf of its readers. */
+/** A request for a read index, from this node itself or from a follower. */
 interface Reader {
   readonly from: NodeId
   readonly id: number
@@ -16,15 +17,14 @@ interface Reader {
 
 interface ReadRound {
   readonly round: number
-  /** The commit index when the round began: all that was acknowledged before the readers came is in it. */
+  /** The commit index when the round began. It covers every write acknowledged before the readers arrived. */
   readonly index: number
   readonly readers: readonly Reader[]
 }
 
 /**
- * Readers at a leader (thesis section 6.4): the leader notes its commit index and then proves, by a round of heartbeats that began later
- * than the readers came, that no other had been elected. Readers that come while a round is under way share the next one.
- * Bounded by `pendingReadsMax`: more are dropped.
+ * The reads waiting at a leader. It notes its commit index, and then proves with a fresh heartbeat round that it
+ * still leads. Reads that arrive during a round share the next one. Reads beyond the limit are dropped.
  */
 export class LeaderReads {
   readonly #core: ReadingMember
@@ -36,7 +36,7 @@ export class LeaderReads {
     this.#core = core
   }
 
-  /** Readers wait, and no round that would serve them or come before theirs is under way. */
+  /** Whether reads are waiting, and no round is in flight. */
   get needsRound(): boolean {
     return this.#waiting.length > 0 && this.#confirming.length === 0
   }
@@ -54,19 +54,19 @@ export class LeaderReads {
     this.#waiting.push({ from, id })
   }
 
-  /** This leader needs to ask nobody. */
+  /** Answers without a round, under a lease. */
   answerNow(from: NodeId, id: number): void {
     this.#answer({ from, id }, this.#core.commitIndex)
   }
 
-  /** A round begins: it is later than the arrival of all who wait. */
+  /** Assigns all waiting reads to a round that is beginning. */
   roundBegun(round: number): void {
     if (this.#waiting.length === 0) return
     this.#confirming.push({ round, index: this.#core.commitIndex, readers: this.#waiting })
     this.#waiting = []
   }
 
-  /** A quorum has echoed `round`. */
+  /** Answers the reads of all rounds up to `round`, which a quorum has echoed. */
   roundConfirmed(round: number): void {
     for (
       let first = this.#confirming[0];
@@ -79,7 +79,7 @@ export class LeaderReads {
     }
   }
 
-  /** The rounds under way prove nothing any more. Their readers wait for the next. */
+  /** Voids the rounds in flight. Their reads wait for the next one. */
   startOver(): void {
     this.#waiting = [...this.#confirming.flatMap(({ readers }) => readers), ...this.#waiting]
     this.#confirming.length = 0
@@ -104,16 +104,16 @@ export class LeaderReads {
   }
 }
 
-/** Tells a follower that its question finds no leader here. */
+/** Tells a follower that this node cannot give it a read index. */
 export function refuseReadIndex(core: ReadingMember, to: NodeId, id: number): void {
   core.send(to, { type: 'readIndexReply', id, index: 0 })
 }
 
-/** Questions of one start of a node on the wire: more than it can ask before its next start. */
+/** Each run of a node gets its own range of request numbers, which is larger than it can use up. */
 const questionsPerStart = 2 ** 32
 
 interface Forwarded {
-  /** Number of the question on the wire. */
+  /** The request's number on the wire. */
   readonly question: number
   readonly leader: NodeId
   readonly term: number
@@ -122,70 +122,67 @@ interface Forwarded {
 }
 
 /**
- * Readers at a follower. One question to the leader is under way at a time, for all readers that had come by then; the others share the next.
- * Readers are dropped when the leader changes, refuses, or does not answer within an election timeout, and beyond `pendingReadsMax`.
+ * The reads waiting at a follower. One request to the leader is in flight at a time, and later reads share the next.
+ * Reads are dropped beyond the limit, or if the leader changes, refuses, or is silent for an election timeout.
  */
 export class ForwardedReads {
   readonly #core: ReadingMember
-  #asked: Forwarded | undefined
+  #inFlight: Forwarded | undefined
   #waiting: number[] = []
   #nextQuestion: number
 
-  /**
-   * The first question differs from one start of this node to the next: the answer to a question asked before a crash is too old for a reader who came
-   * after it.
-   */
+  /** Request numbers start at random, since a reply to a request from before a crash would be stale. */
   constructor(core: ReadingMember, random: Random) {
     this.#core = core
     this.#nextQuestion = random.integer(1, 2 ** 20) * questionsPerStart
   }
 
   get deadlineMs(): number {
-    return this.#asked?.deadlineMs ?? Number.POSITIVE_INFINITY
+    return this.#inFlight?.deadlineMs ?? Number.POSITIVE_INFINITY
   }
 
   add(id: number): void {
     const { leader, options } = this.#core
-    const size = this.#waiting.length + (this.#asked?.ids.length ?? 0)
+    const size = this.#waiting.length + (this.#inFlight?.ids.length ?? 0)
     if (leader === 0 || size >= options.pendingReadsMax) {
       this.#core.emit({ type: 'readDropped', id })
       return
     }
     this.#waiting.push(id)
-    if (this.#asked === undefined) this.#ask()
+    if (this.#inFlight === undefined) this.#askLeader()
   }
 
-  /** `index` 0: refused. */
+  /** Handles the leader's reply. An `index` of 0 is a refusal. */
   answered(question: number, index: number): void {
-    const asked = this.#asked
-    if (asked?.question !== question) return
-    this.#asked = undefined
-    for (const id of asked.ids) {
+    const inFlight = this.#inFlight
+    if (inFlight?.question !== question) return
+    this.#inFlight = undefined
+    for (const id of inFlight.ids) {
       this.#core.emit(index === 0 ? { type: 'readDropped', id } : { type: 'readReady', id, index })
     }
-    if (this.#waiting.length > 0) this.#ask()
+    if (this.#waiting.length > 0) this.#askLeader()
   }
 
-  /** Drops all readers when the leader they asked leads no more or is silent. */
+  /** Drops all reads if the leader that was asked has changed or timed out. */
   check(): void {
-    const asked = this.#asked
-    if (asked === undefined) return
+    const inFlight = this.#inFlight
+    if (inFlight === undefined) return
     const { leader, term, nowMs } = this.#core
-    if (leader !== asked.leader || term !== asked.term || nowMs >= asked.deadlineMs) this.dropAll()
+    if (leader !== inFlight.leader || term !== inFlight.term || nowMs >= inFlight.deadlineMs) this.dropAll()
   }
 
   dropAll(): void {
-    const ids = [...(this.#asked?.ids ?? []), ...this.#waiting]
-    this.#asked = undefined
+    const ids = [...(this.#inFlight?.ids ?? []), ...this.#waiting]
+    this.#inFlight = undefined
     this.#waiting = []
     for (const id of ids) this.#core.emit({ type: 'readDropped', id })
   }
 
-  #ask(): void {
+  #askLeader(): void {
     const { leader, term, nowMs, options } = this.#core
     const question = this.#nextQuestion++
     const deadlineMs = nowMs + options.electionTimeoutMs
-    this.#asked = { question, leader, term, deadlineMs, ids: this.#waiting }
+    this.#inFlight = { question, leader, term, deadlineMs, ids: this.#waiting }
     this.#waiting = []
     this.#core.send(leader, { type: 'readIndex', id: question })
   }

@@ -8,7 +8,7 @@ type AppendEntriesReply = Extract<Message, { type: 'appendEntriesReply' }>
 
 const noEntries: readonly Entry[] = []
 
-/** The leader's side of log replication: what to send to a follower next (paper section 5.3, thesis section 10.2). */
+/** A Raft leader's side of log replication: decides what to send to each follower (paper 5.3, thesis 10.2). */
 export class Replicator {
   readonly #core: Core
   #round = 0
@@ -21,13 +21,13 @@ export class Replicator {
     return this.#round
   }
 
-  /** A copy that passes on another's entries names that one's round. */
+  /** Begins a heartbeat round. A relay in a chain passes the leader's round number. */
   beginRound(round: number = this.#round + 1): number {
     this.#round = round
     return round
   }
 
-  /** Sends what the follower lacks, as much as its window takes. */
+  /** Sends the entries that the follower lacks, as far as its window allows. */
   replicate(peer: Progress): void {
     while (peer.isOpen && peer.nextIndex <= this.#core.log.lastIndex) {
       const prevLogTerm = this.#core.log.term(peer.nextIndex - 1)
@@ -44,7 +44,7 @@ export class Replicator {
     }
   }
 
-  /** Without entries, so that the answer waits for no disk; a probe that is about to leave is heartbeat enough. */
+  /** Sends a heartbeat without entries, so that its reply waits for no disk. A due probe replaces it. */
   heartbeat(peer: Progress): void {
     const prevLogIndex = peer.nextIndex - 1
     const prevLogTerm = peer.state === 'snapshot' ? undefined : this.#core.log.term(prevLogIndex)
@@ -54,13 +54,13 @@ export class Replicator {
       this.replicate(peer)
       return
     }
-    // Where the log does not reach back to, the place before its beginning, on which all agree, stands in.
+    // The follower's position is compacted. Use index 0, on which all logs agree.
     this.#send(peer, 0, 0, noEntries)
-    // However full its window: what the log has lost was either lost on the way too, or is not enough to go on from.
+    // Send a snapshot even if the window is full. The entries in flight were lost, or do not reach the log.
     if (peer.state !== 'snapshot') this.#startSnapshot(peer)
   }
 
-  /** Tells a follower that has everything, or will have it soon, of a new commit index. */
+  /** Sends the new commit index to a follower that has all entries, or soon will. */
   announce(peer: Progress): void {
     if (peer.state !== 'replicate') return
     const prevLogIndex = peer.nextIndex - 1
@@ -68,23 +68,23 @@ export class Replicator {
     if (prevLogTerm !== undefined) this.#send(peer, prevLogIndex, prevLogTerm, noEntries)
   }
 
-  /** The follower's durable log equals this one up to `index`. Returns whether that was news. */
+  /** Records that the follower's durable log matches up to `index`. Returns whether that is progress. */
   matched(peer: Progress, index: number): boolean {
     assert(index <= this.#core.log.lastIndex, 'a follower has nothing that its leader has not', {
       follower: peer.id,
       matchIndex: index,
       lastIndex: this.#core.log.lastIndex,
     })
-    const isNews = peer.matched(index)
-    if (isNews) peer.matchedRound = this.#round
+    const hasAdvanced = peer.matched(index)
+    if (hasAdvanced) peer.matchedRound = this.#round
     if (peer.state === 'snapshot' && this.#core.log.term(peer.matchIndex) !== undefined) {
       peer.leaveSnapshot(peer.matchIndex)
       this.#core.emit({ type: 'cancelSnapshot', to: peer.id })
     }
-    return isNews
+    return hasAdvanced
   }
 
-  /** Goes back, past a whole term at a time (paper section 5.3, end). */
+  /** Probes further back after a refusal, a whole term at a time (paper section 5.3). */
   refused(peer: Progress, message: AppendEntriesReply): void {
     this.#noticeLostData(peer, message)
     if (!peer.isCurrentRefusal(message.rejectedIndex)) return
@@ -92,7 +92,7 @@ export class Replicator {
     this.replicate(peer)
   }
 
-  /** What a follower had called durable is not in its log any more: it can never be brought up to date under its number. */
+  /** Reports a follower that has lost entries it had acknowledged. It can only rejoin under a new ID. */
   #noticeLostData(peer: Progress, { rejectedIndex, round }: AppendEntriesReply): void {
     if (peer.hasLostData || rejectedIndex > peer.matchIndex || round <= peer.matchedRound) return
     peer.hasLostData = true
@@ -101,14 +101,14 @@ export class Replicator {
 
   #resumeIndex({ conflictTerm, conflictIndex, rejectedIndex }: AppendEntriesReply): number {
     if (conflictTerm === 0) return conflictIndex
-    // After the last entry of that term, if this log has the term before the place refused; else before the follower's first of it.
+    // Resume after this log's last entry of the conflicting term, or else at the follower's first entry of it.
     const log = this.#core.log
     const afterTerm = log.firstIndexOfTerm(conflictTerm + 1)
     const hasTerm = afterTerm <= rejectedIndex && log.term(afterTerm - 1) === conflictTerm
     return hasTerm ? Math.max(afterTerm, conflictIndex) : conflictIndex
   }
 
-  /** Only to a follower that answers: the others would make the transfers fail one after the other. */
+  /** Sends a snapshot only to a responsive follower. Transfers to the others would fail again and again. */
   #startSnapshot(peer: Progress): void {
     const { nowMs, options } = this.#core
     if (nowMs - peer.lastReplyMs >= options.electionTimeoutMs) return

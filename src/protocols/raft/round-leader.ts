@@ -6,20 +6,20 @@ import type { Progress } from './progress.ts'
 import { LeaderReads } from './read-index.ts'
 import type { Message, NodeId } from './types.ts'
 
-/** What the leaders of raft and Paxos share: rounds of heartbeats, the reads that they confirm, and the transfer of snapshots. */
+/** The base class of Raft's and Paxos's leaders: heartbeat rounds, the reads that they confirm, and snapshots. */
 export abstract class RoundLeader {
   abstract readonly handOver: HandOver
   /** The newest round that has begun. */
   abstract readonly round: number
-  /** It has committed an entry of its own term, so it knows what is committed. */
+  /** Whether the leader has committed an entry of its own term, and so knows all earlier commits. */
   abstract readonly isReady: boolean
   protected readonly peers: Peers
   protected readonly reads: LeaderReads
-  /** Absent where reads are always confirmed by a quorum. */
+  /** Absent unless lease reads are enabled. */
   protected readonly lease: LeaderLease | undefined
   readonly #core: MemberCore
   #heartbeatDueMs = 0
-  /** When the followers that have not heard of the newest commit are told. */
+  /** When to announce the newest commit to the followers that have not heard of it. */
   #announceDueMs = Number.POSITIVE_INFINITY
   #quorumDeadlineMs: number
 
@@ -35,7 +35,7 @@ export abstract class RoundLeader {
   /** Begins the next round, and sends its heartbeats. */
   protected abstract sendRound(isForReads: boolean): void
   protected abstract announceCommit(): void
-  /** The peer has installed the snapshot at `index`. */
+  /** Called when the peer has installed the snapshot at `index`. */
   protected abstract installed(peer: Progress, index: number): void
 
   get nextDeadlineMs(): number {
@@ -65,7 +65,7 @@ export abstract class RoundLeader {
     return this.peers.all
   }
 
-  /** Tells everyone who waits on this leader that it leads no more. */
+  /** Drops the waiting reads and cancels snapshot transfers, when the leadership ends. */
   end(): void {
     this.reads.dropAll()
     for (const peer of this.peers.values()) {
@@ -73,10 +73,7 @@ export abstract class RoundLeader {
     }
   }
 
-  /**
-   * Whether a quorum was heard from within the last election timeout (thesis section 6.2). The deadline is worked out anew only when the
-   * last one has passed.
-   */
+  /** Whether a quorum has replied within the last election timeout (check-quorum, thesis section 6.2). */
   hasQuorumContact(): boolean {
     const { nowMs } = this.#core
     if (nowMs >= this.#quorumDeadlineMs) this.renewQuorumDeadline()
@@ -95,7 +92,7 @@ export abstract class RoundLeader {
   snapshotSent(to: NodeId, index: number, ok: boolean): void {
     const peer = this.peers.get(to)
     if (peer?.state !== 'snapshot') return
-    // Not taken as a match: only the follower's own word is. The next heartbeat finds out, or asks for the next transfer.
+    // Only the follower's own reply counts as a match. The next heartbeat gets it, or starts another transfer.
     if (ok) peer.becomeProbe(index + 1)
     else peer.becomeProbe()
   }
@@ -140,7 +137,7 @@ export abstract class RoundLeader {
     this.#confirmReads()
   }
 
-  /** At multiples of the interval, so that all the groups of a node beat in one turn of its loop. */
+  /** Aligns heartbeats to multiples of the interval, so that all groups of a node beat in one event loop turn. */
   protected armHeartbeat(): void {
     this.#heartbeatDueMs = this.#nextMultipleOf(this.heartbeatIntervalMs())
   }
@@ -149,7 +146,7 @@ export abstract class RoundLeader {
     return this.#core.options.heartbeatMs
   }
 
-  /** Returns to the usual interval, so that a lost message is repeated as soon as ever. */
+  /** Ends the slower heartbeats of an idle group, so that a lost message is resent promptly. */
   protected endQuiet(): void {
     this.#heartbeatDueMs = Math.min(
       this.#heartbeatDueMs,
@@ -161,7 +158,7 @@ export abstract class RoundLeader {
     return (Math.floor(this.#core.nowMs / intervalMs) + 1) * intervalMs
   }
 
-  /** A quorum that answers a round had followed no later leader when the round began. */
+  /** A quorum that answers a round proves that no newer leader existed when the round began. */
   #confirmReads(): void {
     if (!this.reads.isConfirming && this.lease === undefined) return
     const round = Math.min(this.#core.quorum.acknowledged(this.peers.ackedRoundOf), this.round)

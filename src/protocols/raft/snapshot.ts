@@ -3,11 +3,11 @@ import type { Message, NodeId, SnapshotMeta } from './types.ts'
 
 type InstallSnapshot = Extract<Message, { type: 'installSnapshot' }>
 
-/** A follower takes a chunk only of a snapshot that it cannot do without (paper section 7). The message is of this node's term. */
+/** Handles a snapshot chunk of the current term. A Raft follower takes it only if its log falls short (paper 7). */
 export function acceptChunk(core: Core, message: InstallSnapshot): void {
   const { index, term } = message.snapshot
   core.heardFromLeader(message.from, message.round)
-  // What a snapshot stands for is committed: a log that has its last entry has all of it.
+  // A snapshot covers only committed entries, and a log that has its last entry has them all.
   if (core.log.term(index) === term) core.commitTo(index)
   if (index > core.commitIndex) core.emit({ type: 'acceptSnapshot', message })
   else replyInstalled(core, message.from, message.transferId, index, message.round)
@@ -24,10 +24,10 @@ export function refuseStaleChunk(core: Core, message: InstallSnapshot): void {
   })
 }
 
-/** The snapshot is durable here. The log may have overtaken it meanwhile; the leader goes on from there in either case. */
+/** Finishes installing a durable snapshot, unless the log has overtaken it. The leader continues after it. */
 export function completeInstall(core: Core, from: NodeId, transferId: number, snapshot: SnapshotMeta): void {
   if (snapshot.index > core.commitIndex) core.installSnapshot(snapshot)
-  // The sender may lead no more; its successor finds out by probing.
+  // The sender may no longer lead. Its successor finds this log's end by probing.
   if (core.leader === from && core.role === 'follower')
     replyInstalled(core, from, transferId, snapshot.index, core.heardRound)
 }

@@ -1,9 +1,6 @@
-/**
- * The vocabulary of the raft machine: what goes in (events), what comes out (effects), what travels (messages).
- *
- * References: "paper" is Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)", 2014;
- * "thesis" is Ongaro, "Consensus: Bridging Theory and Practice", 2014.
- */
+// The events, effects and messages of the Raft state machine. In this folder, "paper" is Ongaro and Ousterhout, "In
+// Search of an Understandable Consensus Algorithm (Extended Version)", 2014. "Thesis" is Ongaro, "Consensus: Bridging
+// Theory and Practice", 2014.
 
 /** A member's ID, a positive integer that is never reused. A member that loses its disk needs a new one. */
 export type NodeId = number
@@ -31,29 +28,22 @@ export interface Configuration {
    * both these and `voters`. The leader ends this phase once it is committed.
    */
   readonly outgoingVoters?: readonly NodeId[]
-  /**
-   * Non-voting members that receive the log. One that is also in `outgoingVoters` votes until joint consensus
-   * ends.
-   */
+  /** Non-voting members that receive the log. One that is also in `outgoingVoters` votes until joint consensus ends. */
   readonly learners?: readonly NodeId[]
-  /**
-   * Each member's `host:port`. Only the cluster's metadata group sets it, and the protocol does not read it.
-   */
+  /** Each member's `host:port`. Only the cluster's metadata group sets it, and the protocol does not read it. */
   readonly addresses?: Readonly<Record<NodeId, string>>
   /** In the snapshots of Byzantine protocols, the hex digest of the log up to the snapshot. */
   readonly historyDigest?: string
 }
 
-/**
- * The Raft state that must survive a crash besides the log: the current term and vote (Raft paper, figure 2).
- */
+/** The Raft state that must survive a crash besides the log: the current term and vote (Raft paper, figure 2). */
 export interface HardState {
   readonly term: number
   /** The candidate voted for in `term`; 0 for none. */
   readonly vote: NodeId
 }
 
-/** Where a log ends: its last entry, or the end of the snapshot before it. Of two logs the one with the later term, then the greater index, is more up-to-date (paper section 5.4.1). */
+/** Where a log ends. The later term, then the greater index, is more up-to-date (paper section 5.4.1). */
 export interface LogPosition {
   readonly index: number
   readonly term: number
@@ -68,10 +58,7 @@ export interface SnapshotMeta {
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-/**
- * The fields of every Raft message: its sender, its receiver and the sender's election term, which is never
- * 0.
- */
+/** The fields of every Raft message: its sender, its receiver and the sender's term, which is never 0. */
 interface MessageHead {
   readonly from: NodeId
   readonly to: NodeId
@@ -81,25 +68,16 @@ interface MessageHead {
 export type Message = MessageHead &
   (
     | {
-        /**
-         * Asks for a vote. In a pre-vote, `term` is the term that the candidate would enter (thesis section
-         * 9.6).
-         */
+        /** Asks for a vote. In a pre-vote, `term` is the term that the candidate would enter (thesis section 9.6). */
         readonly type: 'requestVote'
         readonly preVote: boolean
         readonly lastLogIndex: number
         readonly lastLogTerm: number
-        /**
-         * Whether this election is a leadership transfer, so that voters ignore their current leader (thesis
-         * section 3.10).
-         */
+        /** Whether this is a leadership transfer, so that voters ignore their leader (thesis section 3.10). */
         readonly transfer: boolean
       }
     | {
-        /**
-         * Replies to a vote request. A granted pre-vote carries the requested term, and a denied one the
-         * voter's.
-         */
+        /** Replies to a vote request. A granted pre-vote carries the requested term, and a denied one the voter's. */
         readonly type: 'requestVoteReply'
         readonly preVote: boolean
         readonly granted: boolean
@@ -111,10 +89,7 @@ export type Message = MessageHead &
         readonly prevLogTerm: number
         readonly entries: readonly Entry[]
         readonly leaderCommit: number
-        /**
-         * Counts the leader's broadcasts in this term. Followers echo it to confirm leadership for reads
-         * (ReadIndex).
-         */
+        /** Counts the leader's broadcasts in this term. Followers echo it to confirm reads (ReadIndex). */
         readonly round: number
       }
     | {
@@ -176,7 +151,7 @@ export type RaftEvent =
   | { readonly type: 'propose'; readonly id: number; readonly data: readonly Uint8Array[] }
   /** All `persist` effects up to and including `sequence` are durable. */
   | { readonly type: 'persisted'; readonly sequence: number }
-  /** The model has applied the log up to `index`. */
+  /** The state machine has applied the log up to `index`. */
   | { readonly type: 'applied'; readonly index: number }
   /** Ask for a read index (thesis section 6.4). Answered by `readReady` or `readDropped` with the same id. */
   | { readonly type: 'read'; readonly id: number }
@@ -247,16 +222,12 @@ export type RaftEvent =
 export type RaftEffect =
   | {
       readonly type: 'persist'
-      /**
-       * The sequence number of this disk write. The `persisted` event reports it once the write is durable.
-       */
+      /** The sequence number of this disk write. The `persisted` event reports it once the write is durable. */
       readonly sequence: number
       readonly hardState?: HardState
       /** The entries to write. They replace the log from the first entry's index onwards. */
       readonly entries: readonly Entry[]
-      /**
-       * Discards the log and restarts it after this snapshot, which is already durable. `entries` follow it.
-       */
+      /** Discards the log and restarts it after this snapshot, which is already durable. `entries` follow it. */
       readonly snapshot?: SnapshotMeta
     }
   | { readonly type: 'send'; readonly message: Message; readonly after: number }
@@ -270,29 +241,20 @@ export type RaftEffect =
       readonly term: number
       readonly count: number
     }
-  /**
-   * The proposals were rejected: the node is not the leader, has too much uncommitted data, or is
-   * transferring leadership.
-   */
+  /** The proposals were rejected: the node is not the leader, is handing over, or has too much uncommitted data. */
   | {
       readonly type: 'proposalsDropped'
       readonly id: number
       readonly reason: 'not-leader' | 'overloaded' | 'transferring'
     }
-  /**
-   * Membership change `id` was appended at `index`. It is complete once its final, non-joint configuration is
-   * committed.
-   */
+  /** Membership change `id` was appended at `index`. It completes when its non-joint configuration commits. */
   | {
       readonly type: 'configurationAppended'
       readonly id: number
       readonly index: number
       readonly term: number
     }
-  /**
-   * The membership change was rejected. `not-ready` means that the leader has not yet committed an entry in
-   * its term.
-   */
+  /** The membership change was rejected. `not-ready` means that the leader has not committed in its term yet. */
   | {
       readonly type: 'configurationRefused'
       readonly id: number
@@ -314,17 +276,11 @@ export type RaftEffect =
   | { readonly type: 'readDropped'; readonly id: number }
   /** The role, term or leader has changed. `leader` is 0 if it is unknown. */
   | { readonly type: 'stateChanged'; readonly role: Role; readonly term: number; readonly leader: NodeId }
-  /**
-   * The entries that `to` needs are compacted. Send it the latest snapshot, using
-   * {@link Raft.snapshotMessage}.
-   */
+  /** The entries that `to` needs are compacted. Send it the latest snapshot, using {@link Raft.snapshotMessage}. */
   | { readonly type: 'sendSnapshot'; readonly to: NodeId }
   /** Stop sending the snapshot: `to` no longer needs it, or this node is no longer the leader. */
   | { readonly type: 'cancelSnapshot'; readonly to: NodeId }
-  /**
-   * Store this snapshot chunk, and reply with {@link Raft.snapshotReply}. After the last, send a
-   * `snapshotInstalled` event.
-   */
+  /** Store this chunk, and reply with {@link Raft.snapshotReply}. After the last, send `snapshotInstalled`. */
   | { readonly type: 'acceptSnapshot'; readonly message: Extract<Message, { type: 'installSnapshot' }> }
   /** A follower's reply to a snapshot chunk from this leader. */
   | {

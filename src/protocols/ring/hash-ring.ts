@@ -14,24 +14,22 @@ export interface HashRingOptions {
 /** The default virtual node count and load factor of hash rings. */
 export const hashRingDefaults = { virtualNodes: 2_000, loadFactor: 1.25 } as const
 
-/** 2^20: a point packs its hash (32 bits) and its member's index (20 bits) into one double's 52 exact bits. */
+/** A point packs its 32-bit hash and its member's 20-bit index into the 52 exact bits of a double. */
 const maxRingMembers = 2 ** 20
 
-/**
- * The ring is looked at from 2^18 places, so a table of their owners answers a lookup: small enough for a processor's cache. The same for every ring: a number that
- * grew with the members would move keys when they come.
- */
+// Keys are rounded to 2^18 places on the ring, so that a table that fits the processor's cache answers lookups. The
+// number is fixed, since growing it with the members would move keys.
 const placeBits = 18
 const placeShift = 32 - placeBits
 
 interface Ring {
-  /** Members by name, so that the ring does not depend on the order in which they came. */
+  /** Sorted by name, so that the ring does not depend on the order in which members were added. */
   readonly members: readonly string[]
   /** The hashes of the points, ascending. */
   readonly hashes: Uint32Array
-  /** Index into `members` of the owner of the point at the same place of `hashes`. */
+  /** For each point in `hashes`, its owner's index in `members`. */
   readonly owners: Uint32Array
-  /** Index into `members` of the owner of each place. */
+  /** For each place, its owner's index in `members`. */
   readonly placeOwners: Uint16Array | Uint32Array
 }
 

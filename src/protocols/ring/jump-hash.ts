@@ -34,7 +34,7 @@ export function jumpHash(key: number | bigint, buckets: number): number {
   return bucket
 }
 
-/** The upper 32 bits of the product of two numbers of 32 bits. */
+/** The upper 32 bits of the product of two 32-bit numbers. */
 function highOfProduct(a: number, b: number): number {
   const aHigh = a >>> 16
   const aLow = a & 0xffff

@@ -4,19 +4,17 @@ import { lateModule } from '../../core/base/late-module.ts'
 /** Hashes a string to an unsigned 32-bit integer, identically in every process and version. */
 export type KeyHash = (text: string) => number
 
-// As signed 32-bit integers, which are what the multiplications work on.
+// XXH32's primes, as the signed 32-bit integers that `Math.imul` works on.
 const prime1 = 0x9e3779b1 | 0
 const prime2 = 0x85ebca77 | 0
 const prime3 = 0xc2b2ae3d | 0
 const prime4 = 0x27d4eb2f | 0
 const prime5 = 0x165667b1 | 0
 
-/** Longer texts are hashed faster in WebAssembly, in spite of the way there. */
+/** Longer texts hash faster in WebAssembly, despite the cost of the call. */
 const maxShortChars = 96
 
-/**
- * Loads the WebAssembly hash function for rings: XXH32 with seed 0, over UTF-8. The function is synchronous.
- */
+/** Loads the WebAssembly hash function for rings: XXH32 with seed 0, over UTF-8. The function is synchronous. */
 export async function createKeyHash(): Promise<KeyHash> {
   const { h32 } = await lateModule(async () => (await import('xxhash-wasm')).default())
   return (key) => {
@@ -27,11 +25,11 @@ export async function createKeyHash(): Promise<KeyHash> {
   }
 }
 
-/** XXH32 of an ASCII text; -1 for another, whose UTF-8 is not its characters. In one piece: calls in its loops cost half of its time. */
+/** XXH32 of an ASCII text, or -1 for any other. It is inlined by hand, since calls would double its time. */
 function shortHash(text: string): number {
   const { length } = text
   let at = 0
-  let seen = 0
+  let allBits = 0
   let hash = prime5
   if (length >= 16) {
     if (!isAscii(text)) return -1
@@ -44,23 +42,23 @@ function shortHash(text: string): number {
     const b = text.charCodeAt(at + 1)
     const c = text.charCodeAt(at + 2)
     const d = text.charCodeAt(at + 3)
-    seen |= a | b | c | d
+    allBits |= a | b | c | d
     hash = (hash + Math.imul(a | (b << 8) | (c << 16) | (d << 24), prime3)) | 0
     hash = Math.imul((hash << 17) | (hash >>> 15), prime4)
   }
   for (; at < length; at++) {
     const a = text.charCodeAt(at)
-    seen |= a
+    allBits |= a
     hash = (hash + Math.imul(a, prime5)) | 0
     hash = Math.imul((hash << 11) | (hash >>> 21), prime1)
   }
-  if (seen > 127) return -1
+  if (allBits > 127) return -1
   hash = Math.imul(hash ^ (hash >>> 15), prime2)
   hash = Math.imul(hash ^ (hash >>> 13), prime3)
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-/** What the whole blocks of 16 bytes come to. */
+/** XXH32's accumulated state after all whole 16-byte blocks. */
 function stripes(text: string): number {
   let a = (prime1 + prime2) | 0
   let b = prime2
@@ -76,9 +74,9 @@ function stripes(text: string): number {
 }
 
 function isAscii(text: string): boolean {
-  let seen = 0
-  for (let i = 0; i < text.length; i++) seen |= text.charCodeAt(i)
-  return seen <= 127
+  let allBits = 0
+  for (let i = 0; i < text.length; i++) allBits |= text.charCodeAt(i)
+  return allBits <= 127
 }
 
 function word(text: string, at: number): number {

@@ -16,7 +16,7 @@ interface Member {
  */
 export class Rendezvous {
   readonly #hash: KeyHash
-  /** By name, so that it does not matter who came first, and equal scores fall to the first name. */
+  /** Sorted by name, so that the order of adding does not matter, and the first name wins a tie. */
   #members: readonly Member[] = []
   #isWeighted = false
 
@@ -42,14 +42,14 @@ export class Rendezvous {
   add(member: string, weight = 1): void {
     if (!(weight >= 0.01 && weight <= 100)) throw invalidArgument('weight', weight, 'a number in 0.01..100')
     const others = this.#members.filter(({ name }) => name !== member)
-    this.#keep([...others, { name: member, weight, hash: this.#hash(member) }])
+    this.#setMembers([...others, { name: member, weight, hash: this.#hash(member) }])
   }
 
   /** Removes a member. Returns `false` if it was not present. */
   remove(member: string): boolean {
     const others = this.#members.filter(({ name }) => name !== member)
     const wasThere = others.length < this.size
-    this.#keep(others)
+    this.#setMembers(others)
     return wasThere
   }
 
@@ -77,19 +77,19 @@ export class Rendezvous {
       .map(({ name }) => name)
   }
 
-  #keep(members: Member[]): void {
+  #setMembers(members: Member[]): void {
     this.#members = members.sort((a, b) => (a.name < b.name ? -1 : 1))
     this.#isWeighted = members.some(({ weight }) => weight !== members[0]?.weight)
   }
 
-  /** With equal weights the logarithm changes nothing in the order, and is left out. */
+  /** A member's score for a key. With equal weights, the logarithm would not change the order, so it is skipped. */
   #score(keyHash: number, { hash, weight }: Member): number {
     const uniform = mixed(keyHash, hash)
     return this.#isWeighted ? -weight / Math.log((uniform + 0.5) / 2 ** 52) : uniform
   }
 }
 
-/** 52 bits of two hashes: MurmurHash3's finalizer over both of their combinations. */
+/** Mixes two hashes into 52 uniform bits with MurmurHash3's finalizer. */
 function mixed(key: number, member: number): number {
   const high = mixBits(key ^ mixBits(member + 0x9e3779b9))
   const low = mixBits(high ^ Math.imul(key, 0x85ebca6b) ^ member)

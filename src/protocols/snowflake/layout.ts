@@ -44,7 +44,7 @@ export interface SnowflakeParts {
 export const snowflakeMax = 2n ** 63n - 1n
 const textChars = 19
 
-/** `layout` with the defaults for what it leaves out. Throws `invalid-argument` where the widths make no sense, or exceed 63 together. */
+/** Fills in the default layout. Throws `invalid-argument` if a width is out of range, or they total over 63 bits. */
 export function layoutOf(layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
   const given = Object.entries(layout).filter(([, value]) => value !== undefined)
   const full = { ...defaultLayout, ...(Object.fromEntries(given) as Partial<SnowflakeLayout>) }
@@ -63,7 +63,7 @@ export function layoutBits({ timeBits, datacentreBits, workerBits, sequenceBits 
   return timeBits + datacentreBits + workerBits + sequenceBits
 }
 
-/** The parts must be within their widths. */
+/** Builds an ID from its fields, which must fit their widths. */
 export function composeSnowflake(layout: SnowflakeLayout, parts: SnowflakeParts): bigint {
   const node = parts.datacentre * 2 ** layout.workerBits + parts.worker
   const time = BigInt(parts.time) << BigInt(layoutBits(layout) - layout.timeBits)
@@ -87,7 +87,7 @@ export function parseSnowflake(id: bigint | string, layout: SnowflakeLayout = de
   }
 }
 
-/** An id from either of its forms. Throws `invalid-argument` for a number, too: past 2^53 it would already be another id. */
+/** Parses an ID from a bigint or a string. A number throws `invalid-argument`, since it may have lost precision. */
 export function snowflakeOf(id: bigint | string): bigint {
   const isText = typeof id === 'string' && /^\d{1,19}$/.test(id)
   const value = isText ? BigInt(id) : id

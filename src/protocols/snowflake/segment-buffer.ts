@@ -1,4 +1,4 @@
-/** Ids `first <= id < end`, claimed for one process. */
+/** The IDs `first <= id < end`, claimed for one process. */
 export interface Segment {
   readonly first: bigint
   readonly end: bigint
@@ -9,16 +9,16 @@ export interface SegmentSteps {
   readonly max: number
 }
 
-/** A segment that lasted less than this was too small, more than {@link longMs} too large (Leaf). */
+/** A segment that lasts less than this was too small. One that lasts more than {@link longMs} was too large. */
 export const shortMs = 15 * 60_000
 export const longMs = 30 * 60_000
 
-/** The next segment is asked for when this share of the present one has been used (Leaf: when less than 90 % is left). */
+/** The next segment is fetched once this share of the current one is used, as in Leaf. */
 const prefetchShare = 0.1
 
 /**
- * Two segments of ids, one in use and one to follow, as a pure machine (Meituan-Dianping Leaf, segment mode, 2017). The size of the next one
- * doubles when the last lasted for less than 15 minutes, and halves when for more than 30, within bounds.
+ * Hands out IDs from a claimed range, with a second range prefetched (Meituan-Dianping Leaf, segment mode, 2017). The
+ * next range doubles if the last one lasted under 15 minutes, and halves if it lasted over 30, within bounds.
  */
 export class SegmentBuffer {
   readonly #steps: SegmentSteps
@@ -34,12 +34,12 @@ export class SegmentBuffer {
     this.#step = steps.min
   }
 
-  /** How large the next segment is to be. */
+  /** The size of the next segment to fetch. */
   get step(): number {
     return this.#step
   }
 
-  /** Ids that can be given without another segment. */
+  /** The number of IDs available without another fetch. */
   get left(): number {
     return this.#left + (this.#spare === undefined ? 0 : Number(this.#spare.end - this.#spare.first))
   }
@@ -49,26 +49,26 @@ export class SegmentBuffer {
     return this.#spare === undefined && this.#left <= this.#prefetchAt
   }
 
-  /** `undefined` when both segments are used up. */
+  /** Returns the next ID, or `undefined` if both segments are used up. */
   next(): bigint | undefined {
-    if (this.#left === 0 && !this.#turnOver()) return undefined
+    if (this.#left === 0 && !this.#switchToSpare()) return undefined
     this.#left--
     const id = this.#next
     this.#next = id + 1n
     return id
   }
 
-  /** A segment came at `nowMs`, by a monotonic clock. Only when there is no spare one. */
+  /** Adds a fetched segment at monotonic time `nowMs`. Call it only while there is no spare one. */
   add(segment: Segment, nowMs: number): void {
     const lastedMs = nowMs - (this.#fetchedMs ?? nowMs - shortMs)
     if (lastedMs < shortMs) this.#step = Math.min(this.#step * 2, this.#steps.max)
     else if (lastedMs > longMs) this.#step = Math.max(Math.floor(this.#step / 2), this.#steps.min)
     this.#fetchedMs = nowMs
     this.#spare = segment
-    if (this.#left === 0) this.#turnOver()
+    if (this.#left === 0) this.#switchToSpare()
   }
 
-  #turnOver(): boolean {
+  #switchToSpare(): boolean {
     const segment = this.#spare
     if (segment === undefined) return false
     this.#spare = undefined

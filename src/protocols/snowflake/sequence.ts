@@ -3,50 +3,50 @@ import { composeSnowflake, type SnowflakeLayout } from './layout.ts'
 /** What an ID generator does when the system clock moves backwards. */
 export type OnClockBack = 'wait' | 'borrow' | 'throw'
 
-/** Why there is no id now. Times are in milliseconds. */
+/** Why no ID can be issued now. Times are in milliseconds. */
 export type Refusal =
-  /** So many ids were given that their time is `maxAheadMs` ahead of the clock. */
+  /** A burst has pushed the IDs' time `maxAheadMs` ahead of the clock. */
   | { readonly kind: 'ahead'; readonly waitMs: number }
   /** The clock stepped back by `backMs`. */
   | { readonly kind: 'clock-back'; readonly backMs: number }
-  /** The id time asked for is not below the high-water mark. */
+  /** The ID's time would be beyond the window that this worker has reserved. */
   | { readonly kind: 'window'; readonly time: number }
-  /** The clock shows a time before the layout's epoch, or after its last. */
+  /** The clock is before the layout's epoch, or after its last timestamp. */
   | { readonly kind: 'out-of-range'; readonly time: number }
 
 export interface SequenceOptions {
   readonly layout: SnowflakeLayout
   readonly onClockBack: OnClockBack
-  /** How far ids may run ahead of the clock: in a burst, and with `borrow` after a step back too. */
+  /** How far the IDs' time may run ahead of the clock: in a burst, and with `borrow` after the clock steps back. */
   readonly maxAheadMs: number
 }
 
-/** Id times that belong to one worker id alone: `from <= time < until`, in milliseconds since the epoch of the layout. */
+/** The times `from <= time < until` that one process has reserved for a worker ID, in ms since the layout's epoch. */
 export interface IdWindow {
   readonly from: number
   readonly until: number
 }
 
 /**
- * The ids of one worker id, in order, as a pure machine: the time comes in with each call.
+ * Generates one worker's Snowflake IDs in order, as a pure state machine. Each call passes the time.
  *
- * Invariants: ids only grow, over all windows; the time of each lies within the window it was given in. Two machines whose windows (of one
- * worker id) do not overlap can therefore never give the same id, whatever their clocks show.
+ * IDs only grow, and each one's time is inside the current window. So two generators whose windows for a worker ID do
+ * not overlap never issue the same ID, whatever their clocks show.
  *
- * A sequence that is used up goes on with the next millisecond, ahead of the clock by at most `maxAheadMs`. So a loop that is stopped for
- * a moment makes up for it, and the mean rate is 2^sequenceBits each millisecond.
+ * When a millisecond's sequence runs out, it borrows the next one, up to `maxAheadMs` ahead of the clock. So a loop
+ * makes up for a short pause, and averages 2^sequenceBits IDs per millisecond.
  */
 export class SnowflakeSequence {
   readonly #options: SequenceOptions
   readonly #node: { readonly datacentre: number; worker: number }
   readonly #maxSequence: number
   readonly #timeEnd: number
-  /** Time and sequence of the last id given; `#sequence` is at its maximum where none was given in `#time`. */
+  /** The time and sequence of the last ID. `#sequence` is at its maximum if no ID was issued at `#time`. */
   #time = -1
   #sequence: number
   #id = -1n
   #until = 0
-  /** The greatest time the clock has shown. */
+  /** The latest time that the clock has shown. */
   #maxClock = Number.NEGATIVE_INFINITY
   #refusal: Refusal = { kind: 'window', time: 0 }
 
@@ -58,7 +58,7 @@ export class SnowflakeSequence {
     this.#sequence = this.#maxSequence
   }
 
-  /** Id time of the last id; -1 before the first. */
+  /** The time of the last ID, or -1 before the first. */
   get time(): number {
     return this.#time
   }
@@ -67,12 +67,12 @@ export class SnowflakeSequence {
     return this.#until
   }
 
-  /** Why the last call of {@link next} gave nothing. */
+  /** Why the last call of {@link next} returned no ID. */
   get refusal(): Refusal {
     return this.#refusal
   }
 
-  /** Goes on with another worker id, or another tenure of the same: with times of `window` that are greater than any so far. */
+  /** Switches to a newly claimed worker ID. It uses only those times of `window` that are later than any so far. */
   enter(worker: number, window: IdWindow): void {
     this.#node.worker = worker
     this.#time = Math.max(this.#time, window.from - 1)
@@ -80,17 +80,17 @@ export class SnowflakeSequence {
     this.#until = window.until
   }
 
-  /** The window reaches as far as `until` now. */
+  /** Extends the window to `until`. */
   extend(until: number): void {
     if (until > this.#until) this.#until = until
   }
 
-  /** Nothing is given before the next {@link enter}. */
+  /** Stops issuing IDs until the next {@link enter}. */
   leave(): void {
     this.#until = 0
   }
 
-  /** The next id, or `undefined`: {@link refusal} says why. `now` is what the clock shows, in milliseconds since the epoch. */
+  /** Returns the next ID, or `undefined` (see {@link refusal}). `now` is in milliseconds since the layout's epoch. */
   next(now: number): bigint | undefined {
     if (now > this.#time) return this.#enterTime(now, now)
     if (now < this.#maxClock && !this.#mayBorrowOver(now)) return undefined
@@ -101,7 +101,7 @@ export class SnowflakeSequence {
     return this.#enterTime(this.#time + 1, now)
   }
 
-  /** Another id of the millisecond of the last one, while there are any: for a caller that knows the time to be the same. */
+  /** Returns another ID in the last one's millisecond, if any is left. Use it when the time has not changed. */
   nextInTime(): bigint | undefined {
     if (this.#sequence >= this.#maxSequence || this.#time >= this.#until) return undefined
     this.#sequence++

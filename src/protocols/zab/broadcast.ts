@@ -7,23 +7,24 @@ import type { ZabCore } from './zab-core.ts'
 import { admitChange, admitProposal, Uncommitted } from '../raft/proposals.ts'
 
 /**
- * Phases 2 and 3 at the leader: it proposes its history, and then new entries. The history ends with an empty entry of the new epoch, which stands for NEWLEADER in
- * the log. The leader is established when a quorum has accepted that entry, and it takes no proposal before (primary integrity, paper section III).
+ * Zab's phases 2 and 3 at the leader: it proposes its history, and then new entries. The history ends with an empty
+ * entry of the new epoch, which represents NEWLEADER in the log. The leader takes no proposal until a quorum has
+ * accepted that entry (primary integrity, paper section III).
  */
 export class Broadcast {
   readonly handOver: HandOver
   readonly #core: ZabCore
   readonly #learners: Learners
   readonly #newLeaderIndex: number
-  readonly #tail: Uncommitted
+  readonly #uncommitted: Uncommitted
   #announceAtMs = Number.POSITIVE_INFINITY
-  /** A configuration is not committed yet, or something has to follow it. */
+  /** True while a configuration is uncommitted, or still needs its follow-up. */
   #isChanging: boolean
 
   constructor(core: ZabCore, learners: Learners) {
     this.#core = core
     this.#learners = learners
-    // As ZooKeeper's leader does when a reconfiguration removes it. The heir skips the election, and nothing else.
+    // As in ZooKeeper when a reconfiguration removes the leader, the heir skips only the election.
     this.handOver = new HandOver(core, learners, {
       isReady: (id) => {
         const heir = learners.handler(id)
@@ -33,7 +34,7 @@ export class Broadcast {
     })
     this.#isChanging = core.configurationIndex > core.commitIndex || isJoint(core.configuration)
     this.#newLeaderIndex = core.log.lastIndex + 1
-    this.#tail = new Uncommitted(core)
+    this.#uncommitted = new Uncommitted(core)
     // The epoch and the end of its history reach the disk in one write.
     core.enterEpoch()
     this.#append('empty', [new Uint8Array(0)])
@@ -50,23 +51,24 @@ export class Broadcast {
     if (this.#core.nowMs >= this.#announceAtMs) this.#announce()
   }
 
-  /** The commit index has moved by other means. */
+  /** Recounts the uncommitted bytes after a snapshot has moved the commit index. */
   recount(): void {
-    this.#tail.recount()
+    this.#uncommitted.recount()
   }
 
-  /** Step l.3.1. */
+  /** Proposes commands (step l.3.1). */
   propose(id: number, data: readonly Uint8Array[]): void {
-    if (admitProposal(this.#core, this.#tail, id, data, this.handOver.isUnderWay))
+    if (admitProposal(this.#core, this.#uncommitted, id, data, this.handOver.isInProgress))
       this.#append('command', data)
   }
 
-  /** One change at a time. Every member uses the newest configuration in its history. */
+  /** Starts a membership change, one at a time. Every member uses the newest configuration in its history. */
   changeConfiguration(id: number, target: Configuration): void {
     const core = this.#core
-    const reason = this.handOver.isUnderWay ? 'transferring' : this.#isChanging ? 'in-progress' : undefined
-    if (admitChange(core, this.#tail, id, target, reason))
-      this.#enter(stepTowards(core.configuration, target))
+    const changeRefusal = this.#isChanging ? 'in-progress' : undefined
+    const reason = this.handOver.isInProgress ? 'transferring' : changeRefusal
+    if (admitChange(core, this.#uncommitted, id, target, reason))
+      this.#appendConfiguration(stepTowards(core.configuration, target))
   }
 
   acknowledged(learner: LearnerHandler, kind: 'ACK' | 'ACK-LD', index: number): void {
@@ -77,12 +79,12 @@ export class Broadcast {
     this.handOver.proceed()
   }
 
-  /** Steps l.2.2 and l.3.2. */
+  /** Commits what a quorum has accepted (steps l.2.2 and l.3.2). */
   commit(): void {
     const core = this.#core
     const index = core.quorum.acknowledged(this.#learners.acceptedIndexOf)
     if (index <= core.commitIndex || index < this.#newLeaderIndex) return
-    this.#tail.commitTo(index)
+    this.#uncommitted.commitTo(index)
     if (core.role !== 'leader') {
       core.becomeLeader()
       for (const learner of this.#learners.handlers()) learner.commitLeader()
@@ -98,12 +100,12 @@ export class Broadcast {
   }
 
   #append(kind: EntryKind, data: readonly Uint8Array[]): void {
-    this.#tail.append(kind, data)
+    this.#uncommitted.append(kind, data)
     if (kind === 'configuration') this.#learners.configurationChanged(0)
     for (const learner of this.#learners.handlers()) learner.propose()
   }
 
-  #enter(configuration: Configuration): void {
+  #appendConfiguration(configuration: Configuration): void {
     this.#isChanging = true
     this.#append('configuration', [encodeConfiguration(configuration)])
   }
@@ -112,7 +114,7 @@ export class Broadcast {
     const { role, configuration, configurationIndex, commitIndex, isVoter, isEligible } = this.#core
     if (!this.#isChanging || role !== 'leader' || commitIndex < configurationIndex) return
     if (isJoint(configuration)) {
-      if (!this.handOver.isUnderWay) this.#enter(leaveJoint(configuration))
+      if (!this.handOver.isInProgress) this.#appendConfiguration(leaveJoint(configuration))
       return
     }
     this.#isChanging = false

@@ -1,3 +1,4 @@
+// The wire format of Zab's frames, whose types are in `packets.ts`.
 import * as form from '../../core/contracts/binary-format.ts'
 import type { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -42,7 +43,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
   return form.encode(frameFormat, frame, bytes)
 }
 
-/** `undefined` for malformed bytes. The data of entries are views into `bytes`. */
+/** Returns `undefined` for malformed bytes. The data of entries are views into `bytes`. */
 export function decodeFrame(bytes: Uint8Array): Frame | undefined {
   try {
     return form.decode(frameFormat, bytes, 'a frame of Zab')

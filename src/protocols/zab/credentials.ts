@@ -1,7 +1,7 @@
 import { isBehind } from '../raft/log-position.ts'
 import type { LogPosition } from '../raft/types.ts'
 
-/** How recent a member's history is (paper, step l.1.2). A zxid is the epoch of a proposal and its index in the log. */
+/** How recent a Zab member's history is (paper, step l.1.2). A zxid is a proposal's epoch and log index. */
 export interface Credentials {
   /** The epoch of the last NEWLEADER that the member accepted: `f.a` in the paper. */
   readonly currentEpoch: number

@@ -4,8 +4,9 @@ import type { AckEpoch } from './packets.ts'
 import type { ZabCore } from './zab-core.ts'
 
 /**
- * Phase 1 at the prospective leader: choose an epoch, and get a quorum's promise for it. The paper then fetches the best history of that quorum. Like ZooKeeper, this
- * leader keeps its own, so it counts only followers whose history is no better.
+ * Zab's phase 1 at the prospective leader: it chooses an epoch, and gets a quorum's promise for it. In the paper, it
+ * then fetches that quorum's best history. Like ZooKeeper, it keeps its own, and counts only followers that are no
+ * newer.
  */
 export class Discovery {
   readonly #core: ZabCore
@@ -25,14 +26,14 @@ export class Discovery {
     return this.#hasEpoch
   }
 
-  /** Step l.1.2. The leader's own promise counts once it is durable. */
+  /** Whether a quorum has promised (step l.1.2). The leader's own promise counts once it is durable. */
   get isComplete(): boolean {
     const core = this.#core
     if (!this.#hasEpoch || !core.areEpochsDurable) return false
     return core.isQuorum((voter) => voter === core.id || this.#promised.has(voter))
   }
 
-  /** Step l.1.1. */
+  /** Records a follower's CEPOCH. With a quorum of them, it proposes the new epoch (step l.1.1). */
   connected(from: NodeId, acceptedEpoch: number): void {
     if (this.#hasEpoch) return
     this.#connected.add(from)
@@ -43,7 +44,7 @@ export class Discovery {
     this.#core.persist([])
   }
 
-  /** Two prospective leaders may choose the same epoch. Each follower gives its promise to one. */
+  /** Counts an ACKEPOCH. Two prospective leaders may choose the same epoch, but a follower promises only one. */
   acknowledged(from: NodeId, ackEpoch: AckEpoch): void {
     if (ackEpoch.isPromise && !isOlder(this.#core.credentials, ackEpoch)) this.#promised.add(from)
   }

@@ -11,15 +11,16 @@ interface Ballot extends Candidate {
   readonly heardMs: number
 }
 
-/** Members whose ballots are kept. More are ignored until some have expired. */
+/** The most members whose ballots are kept. Others are ignored until some ballots expire. */
 const maxBallots = 1024
 
 /**
- * Phase 0, after ZooKeeper's fast leader election: members without a leader tell each other their votes, and move them to the best candidate by epoch, zxid and id.
- * The result is only a hint. Discovery keeps the group safe whoever wins, so nothing here is written to disk.
+ * Zab's phase 0, after ZooKeeper's fast leader election. Members without a leader exchange votes, and move them to
+ * the best candidate by epoch, zxid and ID. The result is only a hint, since discovery is safe whoever wins, so
+ * nothing here is written to disk.
  *
- * Ballots expire instead of carrying a round, and nobody votes for a candidate that it cannot hear. A candidate must hear a quorum, and it rests if it does not win.
- * So a member with the best history and a bad link cannot block the others.
+ * Ballots expire instead of carrying a round, and nobody votes for a candidate that it cannot hear. A candidate must
+ * hear a quorum, and backs off if it does not win. So the best member cannot block the others with a bad link.
  */
 export class Election {
   readonly #core: ZabCore
@@ -27,10 +28,10 @@ export class Election {
   readonly #ballots = new Map<NodeId, Ballot>()
   #vote: NodeId = 0
   #notifyAtMs: number
-  /** While it stands: when it gives up. */
+  /** While this member is a candidate, when it withdraws. */
   #withdrawAtMs = Number.POSITIVE_INFINITY
-  #restsUntilMs = Number.NEGATIVE_INFINITY
-  /** While a quorum votes for it: when it stops waiting for a better candidate. */
+  #backOffUntilMs = Number.NEGATIVE_INFINITY
+  /** While a quorum votes for this member, when it stops waiting for a better candidate. */
   #winsAtMs = Number.POSITIVE_INFINITY
 
   constructor(core: ZabCore, random: Random) {
@@ -51,11 +52,11 @@ export class Election {
     const { nowMs, options } = this.#core
     if (!this.#isLooking) return
     if (nowMs >= this.#withdrawAtMs)
-      this.#restsUntilMs = nowMs + options.electionTimeoutMs * (0.5 + this.#random.float() / 2)
+      this.#backOffUntilMs = nowMs + options.electionTimeoutMs * (0.5 + this.#random.float() / 2)
     if (this.#reconsider() || nowMs >= this.#notifyAtMs) this.#notifyAll()
   }
 
-  /** Of a member that has no leader either. */
+  /** Records the vote of another member that has no leader. */
   receive(from: NodeId, { state, vote, currentEpoch, lastZxid }: Notification): void {
     this.#expire()
     const before = this.#ballots.get(from)
@@ -76,22 +77,22 @@ export class Election {
     this.tick()
   }
 
-  /** Other members only answer: they may be voters in a configuration that they have not seen yet. */
+  /** Whether this member starts exchanges. Others only reply, since they may be voters without knowing it yet. */
   get #isLooking(): boolean {
     return this.#core.isVoter || this.#core.mayCampaign
   }
 
-  /** Returns whether the vote has changed. */
+  /** Recomputes this member's vote, and returns whether it changed. */
   #reconsider(): boolean {
     const { id, nowMs, options, configuration } = this.#core
     this.#expire()
     const before = this.#vote
     this.#vote = this.#bestCandidate()
     const never = Number.POSITIVE_INFINITY
-    const stands = this.#vote === id
-    this.#withdrawAtMs = stands ? Math.min(this.#withdrawAtMs, nowMs + options.electionTimeoutMs) : never
+    const isCandidate = this.#vote === id
+    this.#withdrawAtMs = isCandidate ? Math.min(this.#withdrawAtMs, nowMs + options.electionTimeoutMs) : never
     const supports = (voter: NodeId): boolean => voter === id || this.#ballots.get(voter)?.vote === id
-    if (stands && this.#core.isQuorum(supports)) {
+    if (isCandidate && this.#core.isQuorum(supports)) {
       const waitMs = votersOf(configuration).every(supports) ? 0 : options.heartbeatMs / 2
       this.#winsAtMs = Math.min(this.#winsAtMs, nowMs + waitMs)
     } else this.#winsAtMs = never
@@ -100,14 +101,14 @@ export class Election {
 
   #bestCandidate(): NodeId {
     const core = this.#core
-    const own = core.asCandidate
-    const mayStand =
+    const self = core.asCandidate
+    const mayRun =
       core.mayCampaign &&
-      core.nowMs >= this.#restsUntilMs &&
+      core.nowMs >= this.#backOffUntilMs &&
       core.isQuorum((voter) => voter === core.id || this.#ballots.has(voter))
-    let best = mayStand ? own : undefined
+    let best = mayRun ? self : undefined
     for (const ballot of this.#ballots.values()) {
-      if (ballot.vote !== ballot.id || isOlder(ballot, own)) continue
+      if (ballot.vote !== ballot.id || isOlder(ballot, self)) continue
       if (best === undefined || outranks(ballot, best)) best = ballot
     }
     return best?.id ?? 0

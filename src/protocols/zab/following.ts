@@ -6,27 +6,27 @@ import type { Packet, Propose, Sequenced } from './packets.ts'
 import { Session } from './session.ts'
 import type { ZabCore } from './zab-core.ts'
 
-/** What a follower knows only within one session. */
+/** A follower's state within one session with its leader. */
 interface Link {
   readonly session: Session
-  /** `adopting`: NEWLEADER has come, and the disk is not done with it. */
+  /** `adopting` lasts from NEWLEADER until its write is durable. */
   phase: 'discovery' | 'synchronisation' | 'adopting' | 'adopted' | 'broadcast'
-  /** The log equals the leader's before this index. After TRUNC it may go on: the next write cuts the rest off. */
+  /** The log matches the leader's before this index. After TRUNC, the next write removes any later entries. */
   nextIndex: number
   ackedIndex: number
-  /** The last proposal before NEWLEADER. */
+  /** The index of the last proposal before NEWLEADER. */
   historyEnd: number
 }
 
-/** A follower's or observer's side of all three phases, with one leader. A session that breaks is replaced by a new one, which starts with discovery again. */
+/** A Zab follower's or observer's side of all three phases, with one leader. A broken session restarts at discovery. */
 export class Following {
   readonly leader: NodeId
   readonly #core: ZabCore
   readonly #random: Random
   #link: Link | undefined
-  /** Of the CEPOCH that waits for its answer; 0 before it is sent. */
+  /** The nonce of the CEPOCH that awaits a reply, or 0 before it is sent. */
   #nonce = 0
-  /** The epoch that this leader was the first to propose here. */
+  /** The epoch that this member has promised to this leader, and to no other. */
   #promisedEpoch = 0
   #heardMs: number
   #isHeir = false
@@ -38,7 +38,7 @@ export class Following {
     this.#heardMs = core.nowMs
   }
 
-  /** The leader has asked this member to succeed it. */
+  /** Whether the leader has asked this member to succeed it. */
   get isHeir(): boolean {
     return this.#isHeir
   }
@@ -62,7 +62,7 @@ export class Following {
     this.#sendEpoch()
   }
 
-  /** The leader lacks a working session with this member, or did when it spoke. If it does not know ours, it answers the PONG with CLOSE. */
+  /** Handles an invitation: the leader sees no working session. If it does not know ours, the PONG gets a CLOSE. */
   invited(): void {
     if (this.#link === undefined) this.#sendEpoch()
     else this.#link.session.send({ kind: 'PONG', round: 0 })
@@ -77,7 +77,7 @@ export class Following {
     else if (this.#nonce === 0) this.#sendEpoch()
   }
 
-  /** Step f.1.2. */
+  /** Handles NEWEPOCH, and opens a session (step f.1.2). */
   newEpoch(epoch: number, nonce: number, sessionId: number): void {
     const core = this.#core
     if (this.#link !== undefined || nonce !== this.#nonce || epoch < core.term) return
@@ -98,7 +98,7 @@ export class Following {
     if (this.#link?.session.is(epoch, sessionId) === true) this.connect()
   }
 
-  /** Returns whether the packet belongs to the session. */
+  /** Handles a packet, and returns whether it belongs to the current session. */
   receive(epoch: number, packet: Sequenced): boolean {
     const link = this.#link
     if (link === undefined || !link.session.is(epoch, packet.session)) return false
@@ -113,7 +113,7 @@ export class Following {
     return this.#heardMs + this.#core.options.electionTimeoutMs
   }
 
-  /** Step f.1.1. It waits for the disk, so that the leader can rely on the history that ACKEPOCH will describe. */
+  /** Sends CEPOCH (step f.1.1) once the log is durable, so that the leader can rely on the following ACKEPOCH. */
   #sendEpoch(): void {
     const core = this.#core
     if (core.durability.persistedIndex < core.log.lastIndex) return
@@ -148,12 +148,12 @@ export class Following {
         this.#isHeir = this.#core.isVoter && this.#core.mayCampaign
         return
       default:
-        // After SNAP the snapshot comes outside the session. A new session follows it.
+        // After SNAP, the snapshot arrives outside the session, and a new session follows.
         return
     }
   }
 
-  /** Step f.3.1. A proposal that the history has brought already is dropped. */
+  /** Accepts proposals (step f.3.1), skipping any that came with the history. */
   #accept(link: Link, { entries, committed }: Propose): void {
     const fresh = entries.filter(({ index }) => index >= link.nextIndex)
     const first = fresh[0]
@@ -169,7 +169,7 @@ export class Following {
     if (committed > 0) this.#deliver(link, committed)
   }
 
-  /** Steps f.2.2 and f.3.2. */
+  /** Commits up to `index` (steps f.2.2 and f.3.2). */
   #deliver({ phase, nextIndex }: Link, index: number): void {
     assert(phase === 'broadcast' && index < nextIndex, 'a commit follows its proposal', {
       phase,
@@ -179,7 +179,7 @@ export class Following {
     this.#core.commitTo(index)
   }
 
-  /** Says only what is on disk. */
+  /** Acknowledges the proposals that are on disk. */
   #acknowledge(link: Link): void {
     const index = Math.min(this.#core.durability.persistedIndex, link.nextIndex - 1)
     if (link.phase === 'adopting' && this.#core.areEpochsDurable && index >= link.historyEnd) {

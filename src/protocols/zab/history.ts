@@ -1,3 +1,4 @@
+// How a Zab leader finds where a follower's history diverges from its own. A zxid is an epoch and a log index.
 import type { RaftLog } from '../raft/log.ts'
 import type { LogPosition } from '../raft/types.ts'
 
@@ -14,8 +15,8 @@ export function epochEnds(log: RaftLog, commitIndex: number): LogPosition[] {
 }
 
 /**
- * The last index at which a follower's history equals `log`; `undefined` where the log no longer reaches back that far. One leader makes all proposals of an epoch,
- * so two histories that both have a part of an epoch agree up to the end of the shorter part.
+ * The last index at which a follower's history matches `log`, or `undefined` if that is compacted. An epoch has one
+ * leader, so two histories that share an epoch agree up to the end of the shorter part.
  */
 export function lastCommonIndex(log: RaftLog, ends: readonly LogPosition[]): number | undefined {
   for (const { term, index } of ends) {

@@ -7,7 +7,7 @@ import type { Packet, PeerState, Sequenced } from './packets.ts'
 import { Pings } from './pings.ts'
 import type { ZabCore } from './zab-core.ts'
 
-/** One attempt to lead one epoch, from the election to its end. It keeps the sessions, and passes their packets to the phase that they belong to. */
+/** One attempt to lead a Zab epoch. It holds the followers' sessions, and routes their packets to the right phase. */
 export class Leading {
   readonly learners: Learners
   readonly pings: Pings
@@ -16,12 +16,12 @@ export class Leading {
   readonly #isHeir: boolean
   readonly #discoveryDeadlineMs: number
   #broadcast: Broadcast | undefined
-  #sessions = 0
+  #lastSessionId = 0
   #heartbeatAtMs: number
   #quorumDeadlineMs: number
   #laterEpoch = 0
 
-  /** Its epoch will be later than `epochSeen`. */
+  /** The new epoch will be later than `epochSeen`. */
   constructor(core: ZabCore, isHeir: boolean, epochSeen: number) {
     const { nowMs, options } = core
     this.#core = core
@@ -48,7 +48,7 @@ export class Leading {
     return this.#discovery.hasEpoch
   }
 
-  /** A member has accepted this later epoch, so it can never follow the present one; 0 for none. */
+  /** A later epoch that some member has accepted, so that it can never follow this one, or 0. */
   get laterEpoch(): number {
     return this.#laterEpoch
   }
@@ -58,7 +58,7 @@ export class Leading {
     return Math.min(this.#heartbeatAtMs, this.#quorumDeadlineMs, phaseMs)
   }
 
-  /** Synchronisation has no time limit: a large snapshot may take long, and pings go on meanwhile. */
+  /** Whether this attempt has ended. Synchronization has no time limit, since a large snapshot may take long. */
   isOver(): boolean {
     const { nowMs, role, mayCampaign, quorum, options } = this.#core
     if (role !== 'leader' && !mayCampaign) return true
@@ -68,7 +68,7 @@ export class Leading {
     return nowMs >= this.#quorumDeadlineMs
   }
 
-  /** Releases all who wait for this leader. */
+  /** Drops the waiting reads, cancels snapshot transfers, and tells the followers that this leader has stopped. */
   end(): void {
     this.pings.dropReads()
     for (const { id, state } of this.learners.values()) {
@@ -79,7 +79,7 @@ export class Leading {
 
   tick(): void {
     this.learners.dropDeparted()
-    if (this.#core.nowMs >= this.#heartbeatAtMs) this.#beat()
+    if (this.#core.nowMs >= this.#heartbeatAtMs) this.#heartbeat()
     this.#broadcast?.tick()
   }
 
@@ -92,7 +92,7 @@ export class Leading {
     if (this.learners.get(peer) !== undefined) this.#core.notify(peer, this.state, this.#core.id)
   }
 
-  /** CEPOCH has come. */
+  /** Handles a follower's CEPOCH. */
   connected(from: NodeId, acceptedEpoch: number, nonce: number): void {
     const learner = this.learners.handler(from)
     if (learner === undefined) return
@@ -102,9 +102,9 @@ export class Leading {
       return
     }
     learner.connect(nonce)
-    if (this.hasEpoch) return learner.offerEpoch(++this.#sessions)
+    if (this.hasEpoch) return learner.offerEpoch(++this.#lastSessionId)
     this.#discovery.connected(from, acceptedEpoch)
-    if (this.hasEpoch) for (const each of this.learners.handlers()) each.offerEpoch(++this.#sessions)
+    if (this.hasEpoch) for (const other of this.learners.handlers()) other.offerEpoch(++this.#lastSessionId)
   }
 
   closed(from: NodeId, epoch: number, sessionId: number): void {
@@ -112,7 +112,7 @@ export class Leading {
     if (learner?.session?.is(epoch, sessionId) === true) learner.close()
   }
 
-  /** Returns whether the packet belongs to a session. */
+  /** Handles a packet, and returns whether it belongs to a session. */
   receive(from: NodeId, epoch: number, packet: Sequenced): boolean {
     const learner = this.learners.handler(from)
     const session = learner?.session
@@ -144,9 +144,9 @@ export class Leading {
     if (this.#discovery.isComplete) this.#broadcast = new Broadcast(this.#core, this.learners)
   }
 
-  #beat(): void {
+  #heartbeat(): void {
     const { nowMs, options } = this.#core
-    // Multiples of the interval, so that all the groups of a node beat in one turn of its loop.
+    // Align to multiples of the interval, so that all groups of a node beat in one turn of the event loop.
     this.#heartbeatAtMs = (Math.floor(nowMs / options.heartbeatMs) + 1) * options.heartbeatMs
     for (const learner of this.learners.handlers()) {
       const isSilent = nowMs - learner.progress.lastReplyMs >= options.electionTimeoutMs

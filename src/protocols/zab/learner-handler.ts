@@ -6,10 +6,10 @@ import type { AckEpoch } from './packets.ts'
 import { Session } from './session.ts'
 import type { ZabCore } from './zab-core.ts'
 
-/**
- *     closed ─CEPOCH─> connected ─NEWEPOCH─> offered ─ACKEPOCH─> discovered ─┬─DIFF, TRUNC─> history ─NEWLEADER─> proposed ─ACK-LD─> adopted ─COMMIT-LD─> broadcast
- *                                                                            └─SNAP─> snapshot ─> closed
- */
+// A session's phases, with the packets that advance them:
+// closed -CEPOCH-> connected -NEWEPOCH-> offered -ACKEPOCH-> discovered -DIFF or TRUNC-> history -NEWLEADER->
+// proposed -ACK-LD-> adopted -COMMIT-LD-> broadcast. A follower that is too far behind goes discovered -SNAP->
+// snapshot -> closed.
 type Phase =
   | 'closed'
   | 'connected'
@@ -21,7 +21,7 @@ type Phase =
   | 'adopted'
   | 'broadcast'
 
-/** The leader's side of one follower or observer, for one epoch. Its progress outlasts the sessions. */
+/** A Zab leader's side of one follower or observer, for one epoch. Its progress outlasts the sessions. */
 export class LearnerHandler {
   readonly progress: Progress
   readonly #core: ZabCore
@@ -29,7 +29,7 @@ export class LearnerHandler {
   #session: Session | undefined
   #nonce = 0
   #ackEpoch: AckEpoch | undefined
-  /** NEWLEADER follows the proposal of this index. */
+  /** NEWLEADER follows the proposal at this index. */
   #historyEnd = 0
   #hasAdopted = false
 
@@ -46,17 +46,17 @@ export class LearnerHandler {
     return this.#session
   }
 
-  /** ACKEPOCH has come in this session. */
+  /** Whether ACKEPOCH has arrived in this session. */
   get isDiscovered(): boolean {
     return this.#ackEpoch !== undefined
   }
 
-  /** Before ACK-LD the follower's current epoch is an old one. It could still help to elect a leader that lacks what it holds. */
+  /** 0 before ACK-LD, since until then the follower could help to elect a leader that lacks its entries. */
   get acceptedIndex(): number {
     return this.#hasAdopted ? this.progress.matchIndex : 0
   }
 
-  /** CEPOCH has come. */
+  /** Handles CEPOCH. A new nonce starts a new session. */
   connect(nonce: number): void {
     if (this.#phase !== 'closed' && nonce === this.#nonce) return
     this.#reset()
@@ -64,7 +64,7 @@ export class LearnerHandler {
     this.#phase = 'connected'
   }
 
-  /** Step l.1.1. `sessionId` is used unless the offer is a repeated one. */
+  /** Sends NEWEPOCH (step l.1.1). A repeated offer keeps its first `sessionId`. */
   offerEpoch(sessionId: number): void {
     if (this.#phase !== 'connected' && this.#phase !== 'offered') return
     this.#phase = 'offered'
@@ -77,7 +77,7 @@ export class LearnerHandler {
     this.#ackEpoch = ackEpoch
   }
 
-  /** Step l.2.1: brings the follower's history to the leader's. */
+  /** Brings the follower's history in line with the leader's (step l.2.1). */
   synchronise(): void {
     if (this.#phase !== 'discovered') return
     const { progress } = this
@@ -129,20 +129,20 @@ export class LearnerHandler {
     this.progress.matched(index)
   }
 
-  /** Step l.2.2, once the leader is established. It names what is committed now: the follower got no COMMIT while it synchronised. */
+  /** Sends COMMIT-LD (step l.2.2) with the current commit index, since the follower got no COMMIT so far. */
   commitLeader(): void {
     if (this.#phase !== 'adopted') return
     this.#phase = 'broadcast'
     this.#session?.send({ kind: 'COMMIT-LD', index: this.#tellCommitted() })
   }
 
-  /** Step l.3.2, unless a PROPOSE has said as much. */
+  /** Sends COMMIT (step l.3.2), unless a PROPOSE has already carried the index. */
   commit(): void {
     if (this.#phase === 'broadcast' && this.#committed > this.progress.toldCommitIndex)
       this.#session?.send({ kind: 'COMMIT', index: this.#tellCommitted() })
   }
 
-  /** Whether it worked or not, the next session finds out what the follower has. */
+  /** Closes the session after a snapshot. The next session finds out whether the transfer worked. */
   snapshotEnded(): void {
     if (this.progress.state === 'snapshot') this.progress.becomeProbe()
     if (this.#phase === 'snapshot') this.close()
@@ -154,7 +154,7 @@ export class LearnerHandler {
     this.#reset()
   }
 
-  /** A snapshot that is under way goes on. */
+  /** Forgets the session. A snapshot transfer in flight continues. */
   #reset(): void {
     this.#phase = 'closed'
     this.#session = undefined
@@ -162,7 +162,7 @@ export class LearnerHandler {
     if (this.progress.state === 'replicate') this.progress.becomeProbe()
   }
 
-  /** As far as this follower has been sent the proposals. */
+  /** The commit index, capped at the proposals sent to this follower. */
   get #committed(): number {
     return Math.min(this.#core.commitIndex, this.progress.nextIndex - 1)
   }

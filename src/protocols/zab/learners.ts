@@ -4,9 +4,10 @@ import type { NodeId } from '../raft/types.ts'
 import { LearnerHandler } from './learner-handler.ts'
 import type { ZabCore } from './zab-core.ts'
 
-/** Everyone that a leader serves. As in ZooKeeper, followers and observers are both learners. A member that leaves and comes back gets a new handler. */
+/** A Zab leader's followers and observers, which ZooKeeper calls learners, each with its handler. */
 export class Learners extends Peers {
   readonly #core: ZabCore
+  /** Keyed by `Progress`, so that a member that leaves and returns gets a new handler. */
   readonly #handlers = new WeakMap<Progress, LearnerHandler>()
 
   constructor(core: ZabCore) {
@@ -23,7 +24,7 @@ export class Learners extends Peers {
     for (const progress of this.values()) yield this.#handlerOf(progress)
   }
 
-  /** The leader counts with what its own disk has. */
+  /** The leader counts with what is on its own disk. */
   readonly acceptedIndexOf = (id: NodeId): number =>
     id === this.#core.id ? this.#core.durability.persistedIndex : (this.handler(id)?.acceptedIndex ?? 0)
 

@@ -8,24 +8,24 @@ import { Leading } from './leading.ts'
 import type { Notification } from './packets.ts'
 import type { ZabCore } from './zab-core.ts'
 
-/** A member looks for a leader, follows one, or leads. This class decides which, and gives each frame to that part. */
+/** A Zab member's role: it looks for a leader, follows one, or leads. This class switches roles, and routes frames. */
 export class Member {
   readonly #core: ZabCore
   readonly #random: Random
-  #part: Election | Following | Leading
+  #activity: Election | Following | Leading
 
   constructor(core: ZabCore, random: Random) {
     this.#core = core
     this.#random = random
-    this.#part = new Election(core, random)
+    this.#activity = new Election(core, random)
   }
 
   get following(): Following | undefined {
-    return this.#part instanceof Following ? this.#part : undefined
+    return this.#activity instanceof Following ? this.#activity : undefined
   }
 
   get leading(): Leading | undefined {
-    return this.#part instanceof Leading ? this.#part : undefined
+    return this.#activity instanceof Leading ? this.#activity : undefined
   }
 
   get established(): Leading | undefined {
@@ -33,38 +33,39 @@ export class Member {
   }
 
   get role(): string {
-    const part = this.#part
-    if (part instanceof Election) return 'looking'
-    if (part instanceof Leading) return this.#core.role === 'leader' ? 'leader' : 'prospective leader'
-    if (!part.isUpToDate) return 'synchronising'
+    const activity = this.#activity
+    if (activity instanceof Election) return 'looking'
+    if (activity instanceof Leading) return this.#core.role === 'leader' ? 'leader' : 'prospective leader'
+    if (!activity.isUpToDate) return 'synchronising'
     return this.#core.isVoter ? 'follower' : 'observer'
   }
 
   get nextDeadlineMs(): number {
-    return this.#part.nextDeadlineMs
+    return this.#activity.nextDeadlineMs
   }
 
   tick(): void {
-    this.#part.tick()
+    this.#activity.tick()
   }
 
-  /** Moves on where the present part has come to its end. */
+  /** Switches roles if the current one has ended. */
   settle(): void {
-    const part = this.#part
-    if (part instanceof Following) {
-      if (part.isHeir) this.#lead(true)
-      else if (part.isOver) this.look()
-    } else if (part instanceof Leading) {
-      if (part.isOver()) this.look()
-      else if (part.laterEpoch > 0) this.#renew(part)
+    const activity = this.#activity
+    if (activity instanceof Following) {
+      if (activity.isHeir) this.#lead(true)
+      else if (activity.isOver) this.look()
+    } else if (activity instanceof Leading) {
+      if (activity.isOver()) this.look()
+      else if (activity.laterEpoch > 0) this.#renew(activity)
     }
     if (this.#election?.isWon === true) this.#lead(false)
   }
 
+  /** Starts looking for a leader. */
   look(): void {
     this.#leave()
-    this.#part = new Election(this.#core, this.#random)
-    this.#part.tick()
+    this.#activity = new Election(this.#core, this.#random)
+    this.#activity.tick()
   }
 
   peerUnreachable(peer: NodeId, isGone: boolean): void {
@@ -79,7 +80,7 @@ export class Member {
     this.leading?.invite(peer)
   }
 
-  /** `epoch` is the sender's accepted epoch. Malformed bytes are dropped. */
+  /** Handles a frame. `epoch` is the sender's accepted epoch. Malformed bytes are dropped. */
   receive(from: NodeId, epoch: number, data: Uint8Array): void {
     const frame = decodeFrame(data)
     if (frame === undefined) return
@@ -103,14 +104,14 @@ export class Member {
   }
 
   get #election(): Election | undefined {
-    return this.#part instanceof Election ? this.#part : undefined
+    return this.#activity instanceof Election ? this.#activity : undefined
   }
 
   #notified(from: NodeId, epoch: number, notification: Notification): void {
     const { state } = notification
     const isOwnLeader = this.following?.leader === from
     if (state === 'looking' || state === 'observing') {
-      // Followers of a working leader take no part in elections, so a member that comes back deposes nobody.
+      // Followers of a working leader take no part in elections, so a returning member cannot depose it.
       if (isOwnLeader && epoch >= this.#core.term) this.look()
       this.#election?.receive(from, notification)
       if (state === 'looking') this.leading?.invite(from)
@@ -133,17 +134,17 @@ export class Member {
   #follow(leader: NodeId): void {
     this.#leave()
     const following = new Following(this.#core, this.#random, leader)
-    this.#part = following
+    this.#activity = following
     following.connect()
   }
 
   #lead(isHeir: boolean, epochSeen = 0): void {
     this.#leave()
-    this.#part = new Leading(this.#core, isHeir, epochSeen)
-    this.#part.tick()
+    this.#activity = new Leading(this.#core, isHeir, epochSeen)
+    this.#activity.tick()
   }
 
-  /** The leader succeeds itself in an epoch that every member can accept. */
+  /** Leads again in a later epoch, which every member can accept. */
   #renew({ state, laterEpoch }: Leading): void {
     if (this.#core.mayCampaign) this.#lead(state !== 'elected', laterEpoch)
     else this.look()

@@ -2,38 +2,39 @@ import type { LogPosition, Entry, NodeId } from '../raft/types.ts'
 import type { Credentials } from './credentials.ts'
 
 /**
- * - `looking`: a voter without a leader. `observing`: the same for a member that does not vote; it only answers.
- * - `elected`: a prospective leader. `heir`: one that a leader has named, so members follow it although they have a leader.
+ * The states that Zab members announce to each other.
+ * - `looking`: a voter without a leader. `observing`: a non-voter without a leader, which only replies.
+ * - `elected`: a prospective leader. `heir`: one named by a leader, which members follow even if they have a leader.
  * - `leading`: a quorum has acknowledged its epoch.
  */
 export const peerStates = ['looking', 'observing', 'elected', 'heir', 'leading'] as const
 export type PeerState = (typeof peerStates)[number]
 
-/** From a leader it is an invitation to open a session. */
+/** A member's state and vote. From a leader, it is an invitation to open a session. */
 export interface Notification extends Credentials {
   readonly kind: 'NOTIFICATION'
   readonly state: PeerState
-  /** 0: for nobody. */
+  /** 0 if the member votes for nobody. */
   readonly vote: NodeId
 }
 
 export interface AckEpoch extends Credentials {
   readonly kind: 'ACKEPOCH'
-  /** The follower accepted this epoch from this leader, and from no other before. */
+  /** True if the follower has promised this epoch to this leader, and to no other. */
   readonly isPromise: boolean
-  /** The last zxid of each epoch in its log, newest first, back to what it knows to be committed. Never empty. */
+  /** The last zxid of each epoch in the follower's log, newest first, back to its commit index. Never empty. */
   readonly epochEnds: readonly LogPosition[]
 }
 
 export interface Propose {
   readonly kind: 'PROPOSE'
-  /** Saves a COMMIT. 0 before COMMIT-LD. */
+  /** The commit index, which saves a COMMIT. It is 0 before COMMIT-LD. */
   readonly committed: number
-  /** Never empty; the indexes follow each other. */
+  /** One or more entries with consecutive indexes. */
   readonly entries: readonly Entry[]
 }
 
-/** These travel in a session: in order, and once. */
+/** The messages that travel within a session, which delivers them once and in order. */
 export type Packet =
   | AckEpoch
   | Propose
@@ -44,10 +45,10 @@ export type Packet =
 
 export type Sequenced = Packet & { readonly session: number; readonly sequence: number }
 
-/** All that members send each other. The `term` of the message around it is the sender's accepted epoch, which is all that CEPOCH and NEWEPOCH have to say. */
+/** Any Zab message. The envelope's `term` is the sender's accepted epoch, so CEPOCH and NEWEPOCH omit it. */
 export type Frame =
   | Notification
-  /** `nonce` tells this attempt to connect from all others. */
+  /** `nonce` identifies this connection attempt. */
   | { readonly kind: 'CEPOCH'; readonly nonce: number }
   | { readonly kind: 'NEWEPOCH'; readonly nonce: number; readonly session: number }
   | { readonly kind: 'CLOSE'; readonly session: number }

@@ -5,8 +5,9 @@ import type { Learners } from './learners.ts'
 import type { ZabCore } from './zab-core.ts'
 
 /**
- * Rounds of PING, and the reads that wait for them. A follower answers only while its accepted epoch is this leader's. So a quorum of answers proves that no later
- * epoch was established when the round began. ZooKeeper's `sync` does without that proof.
+ * A Zab leader's rounds of PING, and the reads that wait for them. A follower answers only while its accepted epoch
+ * is this leader's, so a quorum of answers proves that no later epoch was established. ZooKeeper's `sync` lacks that
+ * proof.
  */
 export class Pings {
   readonly #core: ZabCore
@@ -20,7 +21,7 @@ export class Pings {
     this.#reads = new LeaderReads(core)
   }
 
-  /** Only at an established leader: it knows what is committed. */
+  /** Starts a read. Call it only on an established leader, which knows what is committed. */
   read(from: NodeId, id: number): void {
     this.#reads.add(from, id)
     if (this.#reads.needsRound) this.beginRound()

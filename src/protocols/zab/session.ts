@@ -2,14 +2,14 @@ import type { NodeId } from '../raft/types.ts'
 import type { Packet, Sequenced } from './packets.ts'
 import type { ZabCore } from './zab-core.ts'
 
-/** Packets that may wait for an earlier one. The sender's window bounds their bytes. */
+/** The most packets that may wait for an earlier one. The sender's window bounds their bytes. */
 const maxEarlyPackets = 256
 
 /**
- * One end of the channel between a leader and a follower. The paper assumes such channels (section II): the receiver gets a prefix of what was sent, and nothing after a
- * close. Packets carry sequence numbers. Early ones wait for a heartbeat; a gap that lasts longer breaks the session. Nothing is ever sent again.
+ * One end of the FIFO channel between a Zab leader and a follower (paper section II): the receiver gets a prefix of
+ * what was sent. Packets are numbered, and never resent. A gap that lasts longer than a heartbeat breaks the session.
  *
- * The leader numbers its sessions, and it leads an epoch only once. So no packet can pass for one of another session.
+ * A leader numbers its sessions, and leads an epoch only once, so packets of different sessions never mix.
  */
 export class Session {
   readonly id: number
@@ -18,7 +18,7 @@ export class Session {
   readonly #epoch: number
   readonly #early = new Map<number, Packet>()
   #sent = 0
-  #taken = 0
+  #delivered = 0
   #breaksAtMs = Number.POSITIVE_INFINITY
 
   constructor(core: ZabCore, peer: NodeId, id: number) {
@@ -28,7 +28,7 @@ export class Session {
     this.#epoch = core.term
   }
 
-  /** `Infinity` while there is no gap. */
+  /** When an open gap breaks the session, or `Infinity` if there is none. */
   get breaksAtMs(): number {
     return this.#breaksAtMs
   }
@@ -45,15 +45,19 @@ export class Session {
     this.#core.post(this.#peer, { ...packet, session: this.id, sequence: this.#sent++ })
   }
 
-  /** The packets that are now in order. */
+  /** Takes a packet, and returns those that can now be delivered in order. */
   receive(packet: Sequenced): Packet[] {
-    if (packet.sequence < this.#taken) return []
+    if (packet.sequence < this.#delivered) return []
     const ready: Packet[] = []
-    if (packet.sequence > this.#taken) this.#early.set(packet.sequence, packet)
+    if (packet.sequence > this.#delivered) this.#early.set(packet.sequence, packet)
     else {
-      for (let next: Packet | undefined = packet; next !== undefined; next = this.#early.get(this.#taken)) {
+      for (
+        let next: Packet | undefined = packet;
+        next !== undefined;
+        next = this.#early.get(this.#delivered)
+      ) {
         ready.push(next)
-        this.#early.delete(this.#taken++)
+        this.#early.delete(this.#delivered++)
       }
       this.#breaksAtMs = Number.POSITIVE_INFINITY
     }

@@ -7,8 +7,8 @@ import type { Candidate, Credentials } from './credentials.ts'
 import type { Frame, PeerState } from './packets.ts'
 
 /**
- * The history and the two epochs of a member. `term` is the accepted epoch (`f.p` in the paper); the place of the vote holds the current epoch (`f.a`).
- * No message leaves before both are durable.
+ * A Zab member's history and two epochs, on top of Raft's core. `term` holds the accepted epoch (`f.p` in the paper),
+ * and `vote` the current epoch (`f.a`). No message leaves before both are durable.
  */
 export class ZabCore extends Core {
   readonly #floor: LogPosition
@@ -16,7 +16,7 @@ export class ZabCore extends Core {
 
   constructor(options: RaftOptions, restored: RestoredState, random: Random, nowMs: number) {
     const { hardState, snapshot, votingFloor } = restored
-    // The base class would write a term that it raises, and `hardState` cannot be read before this constructor has run.
+    // Raise the term here. The base class would persist it, and `hardState` is not readable until this returns.
     const term = Math.max(hardState.term, snapshot?.term ?? 0)
     super(options, { ...restored, hardState: { term, vote: 0 } }, random, nowMs)
     this.#floor = votingFloor ?? { index: 0, term: 0 }
@@ -32,7 +32,7 @@ export class ZabCore extends Core {
     return { term: this.term, vote: this.#currentEpoch }
   }
 
-  /** A member that gave up a log still speaks for it. */
+  /** A member that has discarded its log still reports where that log ended. */
   get credentials(): Credentials {
     const { lastIndex: index, lastTerm: term } = this.log
     const lastZxid = isBehind(index, term, this.#floor) ? this.#floor : { index, term }
@@ -51,24 +51,24 @@ export class ZabCore extends Core {
     return this.quorum.acknowledged((voter) => Number(belongs(voter))) === 1
   }
 
-  /** Promises to take nothing more from leaders of earlier epochs (step f.1.2). */
+  /** Promises to accept nothing more from leaders of earlier epochs (step f.1.2). */
   acceptEpoch(epoch: number): void {
     this.becomeFollower(epoch, 0)
   }
 
-  /** The same promise by the prospective leader itself. */
+  /** Makes the same promise as the prospective leader itself. */
   proposeEpoch(epoch: number): void {
     this.becomeFollower(epoch - 1, 0)
     this.becomeCandidate()
   }
 
-  /** The accepted epoch becomes the current one with the next write. */
+  /** Makes the accepted epoch the current one, with the next write. */
   enterEpoch(): void {
     this.#currentEpoch = this.term
     this.hardStateChanged()
   }
 
-  /** The log now holds the initial history of the accepted epoch (step f.2.1). Writes keep their order, so the disk never has the epoch without the history. */
+  /** Enters the epoch once the log has its initial history (step f.2.1), which ordered writes make durable first. */
   adoptHistory(): void {
     if (this.#currentEpoch === this.term) return
     this.enterEpoch()

@@ -13,8 +13,8 @@ import { ZabCore } from './zab-core.ts'
 export const makeZab: MakeMachine = (...start) => new Zab(...start)
 
 /**
- * Atomic broadcast in ZooKeeper's manner, as a pure machine. "The paper" is Junqueira, Reed and Serafini, "Zab: High-performance broadcast for primary-backup
- * systems", DSN 2011; steps such as f.1.2 are those of its section IV.
+ * ZooKeeper's atomic broadcast, as a pure state machine. "The paper" is Junqueira, Reed and Serafini, "Zab:
+ * High-performance broadcast for primary-backup systems", DSN 2011. Steps such as f.1.2 are from its section IV.
  *
  *     event ──> Member ──┬─ Election     phase 0
  *                        ├─ Following    phases 1 to 3 at a follower or observer ── Session
@@ -23,7 +23,8 @@ export const makeZab: MakeMachine = (...start) => new Zab(...start)
  *                                     ├─ Pings             reads
  *                                     └─ LearnerHandler    one for each other member ── Session
  *
- * `status().term` is the accepted epoch, and `status().vote` the current epoch. A prospective leader is a `candidate` from NEWEPOCH until it is established.
+ * `status().term` is the accepted epoch, and `status().vote` the current epoch. A prospective leader is a `candidate`
+ * from NEWEPOCH until it is established.
  */
 export class Zab extends LeaderMachine implements GroupMachine {
   protected readonly core: ZabCore
@@ -39,7 +40,7 @@ export class Zab extends LeaderMachine implements GroupMachine {
 
   step(event: MachineEvent, nowMs: number): RaftEffect[] {
     this.core.beginStep(nowMs)
-    // After a stall this member may have been deposed without having heard of it.
+    // After a stall, this member may have been deposed without knowing it.
     if (this.#member.leading?.isOver() === true) this.#member.look()
     this.#handle(event)
     this.#member.settle()
@@ -136,7 +137,7 @@ export class Zab extends LeaderMachine implements GroupMachine {
     }
   }
 
-  /** A snapshot may come late, in any role. If it replaces the history, all that was said about the old one is void. */
+  /** A snapshot may arrive late, in any role. If it replaces the history, sessions based on the old one must end. */
   #snapshotInstalled(from: NodeId, transferId: number, snapshot: SnapshotMeta): void {
     const core = this.core
     const member = this.#member
