@@ -80,8 +80,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'quorum-one-short',
     file: 'protocols/raft/quorum.ts',
-    find: 'values[values.length - this.#size]',
-    replace: 'values[values.length - this.#size + 1]',
+    find: 'values[values.length - this.#neededVotes]',
+    replace: 'values[values.length - this.#neededVotes + 1]',
     source: 'off by one in the counting of a majority',
     expected: ['committed-is-durable', 'read-index'],
   },
@@ -182,7 +182,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'watch-skips-what-a-snapshot-brought',
     file: 'cluster/store/watch-hub.ts',
-    find: 'const next = this.#published + 1\n',
+    find: 'const next = this.#publishedRevision + 1\n',
     replace: 'const next = this.#reader.revision + 1\n',
     source: 'etcd issue 15271',
     expected: ['watch-delivery', 'replicas-converge'],
@@ -191,7 +191,7 @@ export const storeMutations: readonly Mutation[] = [
     name: 'watch-set-aside-loses-events',
     file: 'cluster/store/watch-hub.ts',
     find: 'watcher.isPaused = false\n',
-    replace: 'watcher.isPaused = false\n    watcher.nextRevision = this.#published + 1\n',
+    replace: 'watcher.isPaused = false\n    watcher.nextRevision = this.#publishedRevision + 1\n',
     source: 'etcd issue 17529',
     expected: ['watch-delivery'],
   },
@@ -207,7 +207,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'unknown-outcome-called-none',
     file: 'cluster/client/call.ts',
-    find: "return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'",
+    find: "return this.#mayBeApplied || this.#isInFlight ? 'unknown' : 'none'",
     replace: "return 'none'",
     source: 'none and unknown are never confused',
     expected: ['acknowledged-writes', 'linearizable'],
@@ -284,9 +284,9 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'members-in-use-only-when-committed',
     file: 'protocols/raft/core.ts',
-    find: 'this.quorum = new Quorum(configuration)\n    this.#noteOwnPart()',
+    find: 'this.quorum = new Quorum(configuration)\n    this.#updateVoterStatus()',
     replace:
-      'if (index <= this.#commitIndex) this.quorum = new Quorum(configuration)\n    this.#noteOwnPart()',
+      'if (index <= this.#commitIndex) this.quorum = new Quorum(configuration)\n    this.#updateVoterStatus()',
     source: 'thesis section 4.1',
     expected: ['committed-is-durable', 'votes-are-durable', 'assertion'],
   },
@@ -301,7 +301,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'members-with-another-folder-let-in',
     file: 'cluster/members/admission.ts',
-    find: 'if (known !== undefined && known !== storageId) throw otherStorage(from, protocol)',
+    find: 'if (knownStorageId !== undefined && knownStorageId !== storageId) throw otherStorage(from, protocol)',
     replace: '',
     source: 'etcd issue 13196 and its data-corruption postmortem: a member with a lost disk votes',
     test: 'cluster/members/membership.test.ts',
@@ -309,7 +309,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'removed-member-stays-connected',
     file: 'cluster/members/admission.ts',
-    find: "if (state !== 'removed' && !isOther) continue",
+    find: "if (state !== 'removed' && !hasOtherFolder) continue",
     replace: 'continue',
     source: 'thesis section 4.2.3: a removed member that nobody has told',
     expected: ['removed-stays-out', 'watch-delivery'],
@@ -317,7 +317,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'id-given-twice',
     file: 'cluster/members/member-calls.ts',
-    find: 'if (given.includes(wanted) || wanted < counter) {',
+    find: 'if (usedIds.includes(wanted) || wanted < counter) {',
     replace: 'if (false) {',
     source: 'thesis section 4.1: an id stands for one log and one vote',
     test: 'cluster/members/membership.test.ts',
@@ -333,8 +333,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'leaves-though-the-rest-cannot-decide',
     file: 'cluster/members/membership.ts',
-    find: 'if (next === undefined || canDecide(next.voters, able)) return next',
-    replace: 'if (next === undefined || able.size > 0) return next',
+    find: 'if (next === undefined || canDecide(next.voters, followers)) return next',
+    replace: 'if (next === undefined || followers.size > 0) return next',
     source: 'thesis section 4.1: a new configuration decides once it is in the log',
     test: 'cluster/members/membership.test.ts',
   },

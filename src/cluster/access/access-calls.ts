@@ -17,13 +17,13 @@ import {
 } from './records.ts'
 import { createToken } from './token.ts'
 
-/** The system keys of the default store, at the node that leads it. */
+/** The system keys of the default store, as seen on the node that leads it. */
 export interface AccessStore {
   get<T>(key: string): { readonly value: T; readonly modRevision: number } | undefined
   list<T>(
     prefix: string,
   ): readonly { readonly key: string; readonly value: T; readonly modRevision: number }[]
-  /** All or nothing; false when one has been changed meanwhile. `value` undefined deletes. */
+  /** Applies all changes or none. Resolves with false if a `modRevision` is outdated. An undefined `value` deletes. */
   change(
     changes: readonly { readonly key: string; readonly value: unknown; readonly modRevision?: number }[],
   ): Promise<boolean>
@@ -33,7 +33,7 @@ export interface AccessCallsOptions {
   readonly store: AccessStore
   readonly clock: Clock
   readonly random: Random
-  /** Absent: no passwords can be set. */
+  /** If absent, no passwords can be set. */
   readonly passwords?: Passwords
 }
 
@@ -49,13 +49,13 @@ type Plan = (settings: AccessSettings | undefined) => readonly Change[]
 
 const maxRecords = 100_000
 const maxAttempts = 8
-/** Records in one transaction, which has 128 operations at most. */
+/** The most records in one transaction, which is limited to 128 operations. */
 const maxWritten = 100
 const rootUser = 'root'
 
 /**
- * The operator's calls for access control, by name. Each changes the records in one transaction that also renews the settings' revision, so that no
- * two of them run side by side: what one has checked still holds when it writes.
+ * The admin operations that manage users, roles and tokens (`althing access ...`). Each writes in a transaction that
+ * also rewrites the settings key. That serializes them, so what one has checked still holds when it writes.
  */
 export class AccessCalls {
   readonly #store: AccessStore
@@ -70,7 +70,7 @@ export class AccessCalls {
     this.#passwords = options.passwords
   }
 
-  /** For registration. */
+  /** Returns the operations by name, to register with the node. */
   byName() {
     return {
       'access.status': this.#call(() => this.#status()),
@@ -112,7 +112,7 @@ export class AccessCalls {
     }
   }
 
-  /** Answers with a token of the user `root`, made now: nobody can lock himself out. It is shown this once. */
+  /** Enables access control, and returns a new token of the user `root`, so that the caller is not locked out. */
   async #enable(): Promise<{ user: string; token: string }> {
     const token = createToken(this.#random)
     await this.#change((settings) => {
@@ -132,7 +132,7 @@ export class AccessCalls {
     return { user: rootUser, token: token.text }
   }
 
-  /** Switches access control on with the users that there are, and makes no token. One of them must be able to switch it off again. */
+  /** Enables access control for the existing users, without a new token. One of them must be able to disable it. */
   async #enableForUsers(): Promise<{ isEnabled: boolean }> {
     await this.#change((settings) => {
       this.#assertSomebodyIsRoot([], true)
@@ -157,8 +157,8 @@ export class AccessCalls {
     const roles = rolesFrom(fields['roles'])
     await this.#change(() => {
       if (this.#user(name) !== undefined) throw conflict(`user ${name} already exists`)
-      this.#needRoom(usersPrefix)
-      this.#needRoles(roles)
+      this.#requireRoom(usersPrefix)
+      this.#requireRoles(roles)
       const user: UserRecord = {
         ...this.#newUser(roles),
         ...(hash === undefined ? {} : { password: hash }),
@@ -169,12 +169,12 @@ export class AccessCalls {
     return { name }
   }
 
-  /** Its tokens go with it. */
+  /** Removes a user and its tokens. */
   async #removeUser({ name }: Fields): Promise<{ name: string; tokens: number }> {
     validateName('name', name)
     let count = 0
     await this.#change(() => {
-      this.#needUser(name)
+      this.#requireUser(name)
       const tokens = this.#store
         .list<TokenRecord>(tokensPrefix)
         .filter(({ value }) => value.user === name)
@@ -185,12 +185,12 @@ export class AccessCalls {
     return { name, tokens: count }
   }
 
-  /** Whoever has signed in with the old one is signed out. */
+  /** Sets a password, and signs out every caller that used the old one. */
   async #setPassword({ name, password }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     const hash = await this.#hash(password)
     await this.#change(() => {
-      const user: UserRecord = { ...this.#needUser(name), password: hash, epoch: this.#epoch() }
+      const user: UserRecord = { ...this.#requireUser(name), password: hash, epoch: this.#newEpoch() }
       return [{ key: usersPrefix + name, value: user }]
     })
     return { name }
@@ -201,20 +201,20 @@ export class AccessCalls {
     validateName('name', name)
     const roles = rolesFrom(fields['roles'])
     await this.#change(() => {
-      this.#needRoles(roles)
-      return [{ key: usersPrefix + name, value: { ...this.#needUser(name), roles } }]
+      this.#requireRoles(roles)
+      return [{ key: usersPrefix + name, value: { ...this.#requireUser(name), roles } }]
     })
     return { name, roles }
   }
 
-  /** Leaves the user's other roles as they are, whoever changes them meanwhile. */
+  /** Adds one role, without overwriting concurrent changes to the user's other roles. */
   async #grantRole({ name, role }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     validateName('role', role)
     await this.#change(() => {
-      const user = this.#needUser(name)
-      this.#needRoles([role])
-      const roles = rolesFrom([...user.roles.filter((each) => each !== role), role])
+      const user = this.#requireUser(name)
+      this.#requireRoles([role])
+      const roles = rolesFrom([...user.roles.filter((other) => other !== role), role])
       return [{ key: usersPrefix + name, value: { ...user, roles } }]
     })
     return { name }
@@ -224,10 +224,10 @@ export class AccessCalls {
     validateName('name', name)
     validateName('role', role)
     await this.#change(() => {
-      const user = this.#needUser(name)
+      const user = this.#requireUser(name)
       if (!user.roles.includes(role))
-        throw new AlthingError('not-found', `the user ${name} does not have the role ${role}`, none)
-      const roles = user.roles.filter((each) => each !== role)
+        throw new AlthingError('not-found', `the user ${name} does not have the role ${role}`, notApplied)
+      const roles = user.roles.filter((other) => other !== role)
       return [{ key: usersPrefix + name, value: { ...user, roles } }]
     })
     return { name }
@@ -247,7 +247,7 @@ export class AccessCalls {
     validateName('name', name)
     await this.#change(() => {
       if (name === rootRole || this.#role(name) !== undefined) throw conflict(`role ${name} already exists`)
-      this.#needRoom(rolesPrefix)
+      this.#requireRoom(rolesPrefix)
       return [{ key: rolesPrefix + name, value: { version: 1, grants: [] } satisfies RoleRecord }]
     })
     return { name }
@@ -258,36 +258,40 @@ export class AccessCalls {
     validateGrant(grant)
     await this.#change(() => {
       const grants = [
-        ...this.#needRole(name).grants.filter((each) => !isSameRange(each, grant)),
+        ...this.#requireRole(name).grants.filter((other) => !isSameRange(other, grant)),
         plainGrant(grant),
       ]
       if (grants.length > 1_000)
-        throw new AlthingError('too-large', `role ${name} has reached the limit of 1000 grants`, none)
+        throw new AlthingError('too-large', `role ${name} has reached the limit of 1000 grants`, notApplied)
       return [{ key: rolesPrefix + name, value: { version: 1, grants } }]
     })
     return { name }
   }
 
-  /** Takes the grant of exactly this range away. */
+  /** Removes the grant on exactly this range. */
   async #revoke({ name, grant }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     const range = { rights: ['read'], ...(grant as object) }
     validateGrant(range)
     await this.#change(() => {
-      const { grants } = this.#needRole(name)
-      const kept = grants.filter((each) => !isSameRange(each, range))
+      const { grants } = this.#requireRole(name)
+      const kept = grants.filter((other) => !isSameRange(other, range))
       if (kept.length === grants.length)
-        throw new AlthingError('not-found', `role ${name} has no grant on exactly this key or prefix`, none)
+        throw new AlthingError(
+          'not-found',
+          `role ${name} has no grant on exactly this key or prefix`,
+          notApplied,
+        )
       return [{ key: rolesPrefix + name, value: { version: 1, grants: kept } }]
     })
     return { name }
   }
 
-  /** Taken from all its users, too. */
+  /** Removes a role, also from all users that have it. */
   async #removeRole({ name }: Fields): Promise<{ name: string }> {
     validateName('name', name)
     await this.#change(() => {
-      this.#needRole(name)
+      this.#requireRole(name)
       const holders = this.#store
         .list<UserRecord>(usersPrefix)
         .filter(({ value }) => value.roles.includes(name))
@@ -307,7 +311,7 @@ export class AccessCalls {
     }))
   }
 
-  /** The text is in this answer and nowhere else. */
+  /** Creates a token. Its text is returned only here, and is not stored. */
   async #createToken(fields: Fields): Promise<{ id: string; token: string; expiresAtMs?: number }> {
     const { user, label = '', ttlMs } = fields
     validateName('user', user)
@@ -318,8 +322,8 @@ export class AccessCalls {
     const token = createToken(this.#random)
     const expiry = ttlMs === undefined ? {} : { expiresAtMs: Math.ceil(this.#clock.wallMs() + ttlMs) }
     await this.#change(() => {
-      this.#needUser(user)
-      this.#needRoom(tokensPrefix)
+      this.#requireUser(user)
+      this.#requireRoom(tokensPrefix)
       const record = { ...this.#tokenRecord(user, token.hash, label), ...expiry }
       return [{ key: tokensPrefix + token.id, value: record }]
     })
@@ -330,7 +334,7 @@ export class AccessCalls {
     validateName('id', id)
     await this.#change(() => {
       if (this.#store.get(tokensPrefix + id) === undefined)
-        throw new AlthingError('not-found', `there is no token ${id}`, none)
+        throw new AlthingError('not-found', `there is no token ${id}`, notApplied)
       return [{ key: tokensPrefix + id, value: undefined }]
     })
     return { id }
@@ -346,10 +350,8 @@ export class AccessCalls {
     }))
   }
 
-  /**
-   * `plan` is asked again when another change came in between. A plan that is too large for one transaction is written from its end, and made anew after each
-   * part: so a user or a role goes last, after all that names it.
-   */
+  // Writes the changes that `plan` returns, and plans again after a conflict. A plan too large for one transaction is
+  // written from its end, part by part. So a user or a role is deleted last, after all records that refer to it.
   async #change(plan: Plan): Promise<void> {
     let hasWritten = false
     try {
@@ -359,16 +361,16 @@ export class AccessCalls {
     }
   }
 
-  /** Resolves with the number of changes that are left. */
+  /** Writes the last part of a plan. Resolves with the number of changes that remain. */
   async #writePart(plan: Plan): Promise<number> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const settings = this.#store.get<AccessSettings>(settingsKey)
       const changes = plan(settings?.value)
       this.#assertSomebodyIsRoot(changes, settings?.value.isEnabled === true)
-      const own = changes.find(({ key }) => key === settingsKey)
+      const settingsChange = changes.find(({ key }) => key === settingsKey)
       const guard = {
         key: settingsKey,
-        value: own?.value ?? this.#settingsOr(settings?.value),
+        value: settingsChange?.value ?? this.#settingsOr(settings?.value),
         modRevision: settings?.modRevision ?? 0,
       }
       const others = changes.filter(({ key }) => key !== settingsKey)
@@ -378,14 +380,14 @@ export class AccessCalls {
     throw new AlthingError(
       'conflict',
       'the update kept conflicting with concurrent changes to users and roles; try again',
-      none,
+      notApplied,
     )
   }
 
-  /** With access control on, somebody must be left who can change it. */
+  /** Throws if the changes would leave access control on without any root user that can sign in. */
   #assertSomebodyIsRoot(changes: readonly Change[], isEnabled: boolean): void {
     if (!isEnabled) return
-    const after = <T>(prefix: string): Map<string, T> => {
+    const recordsAfter = <T>(prefix: string): Map<string, T> => {
       const records = new Map(this.#store.list<T>(prefix).map(({ key, value }) => [key, value]))
       for (const { key, value } of changes) {
         if (!key.startsWith(prefix)) continue
@@ -396,7 +398,7 @@ export class AccessCalls {
     }
     const nowMs = this.#clock.wallMs()
     const signsInByToken = new Set(
-      [...after<TokenRecord>(tokensPrefix).values()]
+      [...recordsAfter<TokenRecord>(tokensPrefix).values()]
         .filter(({ expiresAtMs }) => expiresAtMs === undefined || expiresAtMs > nowMs)
         .map(({ user }) => user),
     )
@@ -405,8 +407,8 @@ export class AccessCalls {
       (user.password !== undefined ||
         user.allowsCertificate === true ||
         signsInByToken.has(key.slice(usersPrefix.length)))
-    if ([...after<UserRecord>(usersPrefix)].some(isRoot)) return
-    // Switching access control off is always possible for who can still do it.
+    if ([...recordsAfter<UserRecord>(usersPrefix)].some(isRoot)) return
+    // Disabling access control is always allowed.
     if (changes.some(({ key, value }) => key === settingsKey && !(value as AccessSettings).isEnabled)) return
     throw conflict(
       'this change would leave no user with the role root who can sign in: give it to another user first',
@@ -416,7 +418,11 @@ export class AccessCalls {
   async #hash(password: unknown) {
     if (typeof password !== 'string') throw invalidArgument('password', typeof password, 'a string')
     if (this.#passwords === undefined)
-      throw new AlthingError('permission-denied', 'this node does not support passwords: use tokens', none)
+      throw new AlthingError(
+        'permission-denied',
+        'this node does not support passwords: use tokens',
+        notApplied,
+      )
     return this.#passwords.hash(password)
   }
 
@@ -427,14 +433,14 @@ export class AccessCalls {
   }
 
   #newUser(roles: readonly string[]): UserRecord {
-    return { version: 1, roles, epoch: this.#epoch(), createdAtMs: this.#clock.wallMs() }
+    return { version: 1, roles, epoch: this.#newEpoch(), createdAtMs: this.#clock.wallMs() }
   }
 
   #tokenRecord(user: string, hash: string, label: string): TokenRecord {
     return { version: 1, user, hash, label, createdAtMs: this.#clock.wallMs() }
   }
 
-  #epoch(): string {
+  #newEpoch(): string {
     return Buffer.from(this.#random.bytes(8)).toString('hex')
   }
 
@@ -446,37 +452,37 @@ export class AccessCalls {
     return this.#store.get<RoleRecord>(rolesPrefix + name)?.value
   }
 
-  #needUser(name: string): UserRecord {
+  #requireUser(name: string): UserRecord {
     const user = this.#user(name)
-    if (user === undefined) throw new AlthingError('not-found', `there is no user ${name}`, none)
+    if (user === undefined) throw new AlthingError('not-found', `there is no user ${name}`, notApplied)
     return user
   }
 
-  #needRole(name: string): RoleRecord {
+  #requireRole(name: string): RoleRecord {
     if (name === rootRole) throw conflict('the role root is built in and cannot be changed')
     const role = this.#role(name)
-    if (role === undefined) throw new AlthingError('not-found', `there is no role ${name}`, none)
+    if (role === undefined) throw new AlthingError('not-found', `there is no role ${name}`, notApplied)
     return role
   }
 
-  #needRoles(names: readonly string[]): void {
-    for (const name of names) if (name !== rootRole) this.#needRole(name)
+  #requireRoles(names: readonly string[]): void {
+    for (const name of names) if (name !== rootRole) this.#requireRole(name)
   }
 
-  #needRoom(prefix: string): void {
+  #requireRoom(prefix: string): void {
     if (this.#store.list(prefix).length >= maxRecords)
       throw new AlthingError(
         'too-large',
         `the limit of ${maxRecords} users, roles or tokens is reached: remove unused ones`,
-        none,
+        notApplied,
       )
   }
 }
 
-const none = { outcome: 'none' } as const
+const notApplied = { outcome: 'none' } as const
 
 function conflict(message: string): AlthingError {
-  return new AlthingError('conflict', message, none)
+  return new AlthingError('conflict', message, notApplied)
 }
 
 function rolesFrom(value: unknown): readonly string[] {
@@ -487,7 +493,7 @@ function rolesFrom(value: unknown): readonly string[] {
   return [...new Set(value as string[])]
 }
 
-/** Without what else the caller may have put in. */
+/** Copies a grant without any unknown fields. */
 function plainGrant({ rights, key, end, group }: Grant): Grant {
   return { rights: [...new Set(rights)], key, ...(end === undefined ? {} : { end }), group }
 }

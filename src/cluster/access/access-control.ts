@@ -31,17 +31,17 @@ export interface AccessControlOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
   /** The default store, as applied on this node. */
   readonly applied: AppliedKeys
-  /** Absent: this node checks no passwords. */
+  /** If absent, this node accepts no passwords. */
   readonly passwords?: Passwords
   readonly audit?: AuditLog
-  /** Default: none. */
+  /** Default: no limits. */
   readonly limits?: RateLimits
-  /** Calls back once this copy holds all that was acknowledged before, or with the reason why that cannot be known. */
+  /** Calls back once this replica has applied all acknowledged writes, or with an error if it cannot confirm that. */
   barrier(done: (error?: AlthingError) => void): void
 }
 
-/** The longest sleep of the timer that looks for tokens which have ended: the wall clock may be set. */
-const expiryLookMs = 60_000
+/** The token expiry timer fires at least this often, because the wall clock may be adjusted. */
+const maxExpiryDelayMs = 60_000
 
 /**
  * Authenticates and authorizes callers on one node, using the users, roles and tokens in the default store.
@@ -55,7 +55,7 @@ export class AccessControl {
   readonly #state = new AccessState()
   readonly #guard: LoginGuard
   readonly #listeners = new Set<() => void>()
-  /** Passwords that are being checked. A caller that gave up and asks again joins the check, and does not wait behind it. */
+  /** The password checks in flight. A caller that retries joins its earlier check instead of queuing behind it. */
   readonly #checks = new Map<string, Promise<PrincipalRef | undefined>>()
   #expiry: Timer | undefined
 
@@ -106,10 +106,7 @@ export class AccessControl {
     this.#listeners.clear()
   }
 
-  /**
-   * Returns the caller's current permissions. Throws `unauthenticated` if its credentials are missing or no
-   * longer valid.
-   */
+  /** Returns the caller's current permissions. Throws `unauthenticated` if it lacks valid credentials. */
   principal(ref: PrincipalRef): Principal {
     const principal = this.#state.resolve(ref, this.#options.world.clock.wallMs())
     if (principal !== undefined) return principal
@@ -154,35 +151,32 @@ export class AccessControl {
     }
   }
 
-  /**
-   * Authenticates a caller synchronously, or returns `undefined` if {@link authenticate} is needed. Throws
-   * `unauthenticated`.
-   */
+  /** Authenticates at once, or returns `undefined` if {@link authenticate} is needed. Throws `unauthenticated`. */
   recognise(credentials: Credentials, origin: CallerOrigin): PrincipalRef | undefined {
     if (this.isNode(credentials, origin)) return node
     const { token, user, password } = credentials
     const known = token === undefined ? undefined : this.#tokenRef(token)
     if (known !== undefined) return known
-    const isNamed = token !== undefined || (user !== undefined && password !== undefined)
-    return isNamed ? undefined : this.#bare(origin)
+    const hasCredentials = token !== undefined || (user !== undefined && password !== undefined)
+    return hasCredentials ? undefined : this.#withoutCredentials(origin)
   }
 
   async #authenticate(credentials: Credentials, origin: CallerOrigin): Promise<PrincipalRef> {
     const known = this.recognise(credentials, origin)
     if (known !== undefined) return known
     if (!this.isEnabled) {
-      // What is shown means nothing while access control is off. It may be on already, which this copy has not heard of: as nobody, the caller would be turned away by others.
+      // Credentials are ignored while access control is off. But it may already be on, without this replica knowing.
       await this.caughtUp()
-      if (!this.isEnabled) return this.#bare(origin)
+      if (!this.isEnabled) return this.#withoutCredentials(origin)
     }
     const { token, user = '', password = '' } = credentials
     return token === undefined ? this.#byPassword(user, password, origin) : this.#byToken(token, origin)
   }
 
-  #bare({ identity }: CallerOrigin): PrincipalRef {
+  #withoutCredentials({ identity }: CallerOrigin): PrincipalRef {
     if (identity?.kind === 'certificate' && this.#state.user(identity.name)?.allowsCertificate === true)
       return ['certificate', identity.name]
-    // Without access control the certificate is all that keeps strangers out.
+    // Without access control, the certificate is all that keeps strangers out.
     if (identity?.kind === 'anonymous' && !this.isEnabled) {
       throw refusal(
         'unauthenticated',
@@ -199,7 +193,7 @@ export class AccessControl {
     const found = this.#tokenRef(text)
     if (found !== undefined) return found
     this.#guard.failed(remoteAddress)
-    throw refused('the token is not valid: it is unknown, revoked or expired')
+    throw unauthenticated('the token is not valid: it is unknown, revoked or expired')
   }
 
   #tokenRef(text: string): PrincipalRef | undefined {
@@ -218,29 +212,29 @@ export class AccessControl {
     let ref = await this.#passwordRef(user, password)
     if (ref === undefined) {
       await this.caughtUp()
-      // Only a password that was changed meanwhile is worth the cost of a second look.
+      // Hashing is expensive, so check again only if the password has changed meanwhile.
       if (this.#state.user(user)?.epoch !== before) ref = await this.#passwordRef(user, password)
     }
     if (ref === undefined) {
       this.#guard.failed(remoteAddress, user)
-      throw refused('the user name or password is incorrect')
+      throw unauthenticated('the user name or password is incorrect')
     }
     this.#guard.succeeded(remoteAddress, user)
     return ref
   }
 
   #passwordRef(name: string, password: string): Promise<PrincipalRef | undefined> {
-    const question = JSON.stringify([name, this.#state.user(name)?.epoch, password])
-    const answer =
-      this.#checks.get(question) ??
-      this.#checkPassword(name, password).finally(() => this.#checks.delete(question))
-    this.#checks.set(question, answer)
-    return answer
+    const checkKey = JSON.stringify([name, this.#state.user(name)?.epoch, password])
+    const check =
+      this.#checks.get(checkKey) ??
+      this.#checkPassword(name, password).finally(() => this.#checks.delete(checkKey))
+    this.#checks.set(checkKey, check)
+    return check
   }
 
   async #checkPassword(name: string, password: string): Promise<PrincipalRef | undefined> {
     const { passwords } = this.#options
-    if (passwords === undefined) throw refused('this node does not support passwords: use a token')
+    if (passwords === undefined) throw unauthenticated('this node does not support passwords: use a token')
     const user = this.#state.user(name)
     const matches = await passwords.matches(password, user?.password)
     return matches && user !== undefined ? ['user', name, user.epoch] : undefined
@@ -259,10 +253,7 @@ export class AccessControl {
             new AlthingError(
               'unavailable',
               'this node cannot verify credentials, because it cannot confirm that its users and tokens are current; retry later',
-              {
-                outcome: 'none',
-                cause: error,
-              },
+              { outcome: 'none', cause: error },
             ),
           )
         }
@@ -282,10 +273,10 @@ export class AccessControl {
     const nowMs = clock.wallMs()
     const nextMs = this.isEnabled ? this.#state.nextExpiryMs(nowMs) : undefined
     if (nextMs === undefined) return
-    this.#expiry = timers.after(Math.min(expiryLookMs, nextMs - nowMs), () => this.#changed())
+    this.#expiry = timers.after(Math.min(maxExpiryDelayMs, nextMs - nowMs), () => this.#changed())
   }
 }
 
-function refused(message: string): AlthingError {
+function unauthenticated(message: string): AlthingError {
   return refusal('unauthenticated', message)
 }

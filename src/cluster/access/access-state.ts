@@ -32,7 +32,7 @@ export class AccessState {
   readonly #users = new Map<string, UserRecord>()
   readonly #roles = new Map<string, RoleRecord>()
   readonly #tokens = new Map<string, TokenRecord>()
-  /** By user; emptied with each change. */
+  /** A cache of each user's compiled permissions, cleared on every change. */
   readonly #principals = new Map<string, Principal>()
 
   /** Whether access control is enabled. */
@@ -82,16 +82,16 @@ export class AccessState {
 
   /** Applies store events. Returns false if none of them concerned access control. */
   apply(events: readonly WatchEvent[]): boolean {
-    let isOurs = false
+    let hasChanged = false
     for (const event of events) {
       const key = event.type === 'put' ? event.kv.key : event.key
       if (!key.startsWith(accessPrefix)) continue
-      isOurs = true
+      hasChanged = true
       if (event.type === 'put') this.#put(event.kv)
       else this.#delete(key)
     }
-    if (isOurs) this.#principals.clear()
-    return isOurs
+    if (hasChanged) this.#principals.clear()
+    return hasChanged
   }
 
   /** Returns the caller's current permissions, or `undefined` if it has no valid credentials. */

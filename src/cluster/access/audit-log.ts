@@ -27,21 +27,21 @@ export interface AuditLine extends AuditEntry {
 
 export interface AuditLogOptions {
   readonly world: Pick<World, 'clock' | 'disk' | 'logger'>
-  /** Path in the world's disk; older files stand beside it as `PATH.1`, `PATH.2` ... */
+  /** The file's path on the world's disk. Rotated files are named `PATH.1`, `PATH.2` and so on. */
   readonly path: string
-  /** Written into each line. */
+  /** The node's ID, written into each line. */
   readonly node: number
-  /** Default 16 MiB. */
+  /** The size at which the file is rotated. Default: 16 MiB. */
   readonly fileBytesMax?: number
-  /** Files kept beside the one written (default 8). */
+  /** The number of rotated files to keep. Default: 8. */
   readonly filesMax?: number
 }
 
-/** Lines waiting for the disk, past which no more are taken. */
+/** The most entries that may wait for the disk. Further ones are rejected. */
 const maxWaiting = 1_000
-/** Lines of refused access a second, past which they are counted only: who is refused must not be able to fill the disk. */
+/** The most denials to log per second. The rest are only counted, so that a denied caller cannot fill the disk. */
 const denialsPerSecond = 10
-/** Of each file so much is looked at by {@link AuditLog.tail}. */
+/** {@link AuditLog.tail} reads at most this much of each file. */
 const maxTailBytes = 1024 * 1024
 
 /**
@@ -56,7 +56,7 @@ export class AuditLog {
   readonly #maxFiles: number
   #file: DiskFile | undefined
   #size = 0
-  #tail: Promise<void> = Promise.resolve()
+  #lastWrite: Promise<void> = Promise.resolve()
   #waiting = 0
   #failure: AlthingError | undefined
   #denialsFromMs = Number.NEGATIVE_INFINITY
@@ -90,8 +90,8 @@ export class AuditLog {
       `${JSON.stringify({ atMs: this.#world.clock.wallMs(), node: this.#node, ...entry })}\n`,
     )
     this.#waiting++
-    const written = this.#tail.then(() => this.#append(line))
-    this.#tail = written.then(
+    const written = this.#lastWrite.then(() => this.#append(line))
+    this.#lastWrite = written.then(
       () => this.#settled(undefined),
       (error: unknown) => this.#settled(unwritable(error)),
     )
@@ -105,10 +105,7 @@ export class AuditLog {
     this.record(entry).catch(() => {})
   }
 
-  /**
-   * Logs a denied request. Denials beyond {@link denialsPerSecond} are only counted, and the next entry has
-   * the count.
-   */
+  /** Logs a denial. Those beyond {@link denialsPerSecond} are only counted, and the next entry has the count. */
   denied(entry: Omit<AuditEntry, 'outcome'>): void {
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs - this.#denialsFromMs >= 1_000) {
@@ -124,7 +121,7 @@ export class AuditLog {
     this.#suppressed = 0
     this.note({
       ...entry,
-      // The caller chooses both.
+      // The caller controls both texts, so limit their length.
       who: shortened(entry.who),
       what: shortened(entry.what),
       outcome: 'denied',
@@ -132,24 +129,21 @@ export class AuditLog {
     })
   }
 
-  /**
-   * Returns the latest entries, oldest first, from the current and the last rotated file. Rejects with
-   * `disk-failed`.
-   */
+  /** Returns the latest entries of the current and last rotated file, oldest first. Rejects with `disk-failed`. */
   async tail(maxLines: number): Promise<readonly AuditLine[]> {
-    await this.#tail
-    const kept = new Set(await this.#world.disk.list(folderOf(this.#path)))
-    const found: AuditLine[] = []
+    await this.#lastWrite
+    const fileNames = new Set(await this.#world.disk.list(folderOf(this.#path)))
+    const lines: AuditLine[] = []
     for (const path of [this.#path, `${this.#path}.1`]) {
-      if (found.length >= maxLines || !kept.has(nameOf(path))) continue
-      found.unshift(...(await this.#linesAtEnd(path)))
+      if (lines.length >= maxLines || !fileNames.has(nameOf(path))) continue
+      lines.unshift(...(await this.#linesAtEnd(path)))
     }
-    return found.slice(-maxLines)
+    return lines.slice(-maxLines)
   }
 
   /** Waits for pending entries to be written, and closes the log. */
   async close(): Promise<void> {
-    await this.#tail
+    await this.#lastWrite
     await this.#file?.close()
     this.#file = undefined
   }
@@ -160,10 +154,7 @@ export class AuditLog {
       this.#world.logger.log(
         'error',
         'the audit log cannot be written: operator actions are refused; check the disk',
-        {
-          path: this.#path,
-          reason: failure.message,
-        },
+        { path: this.#path, reason: failure.message },
       )
     }
     this.#failure = failure
@@ -171,11 +162,11 @@ export class AuditLog {
 
   async #append(line: Uint8Array): Promise<void> {
     try {
-      const file = await this.#writable(line.byteLength)
+      const file = await this.#openForAppend(line.byteLength)
       await file.writeDurably(this.#size, [line])
       this.#size += line.byteLength
     } catch (error) {
-      // What the file holds now is not known: it is opened anew, and its end looked at.
+      // The file's content is now unknown. The next append reopens it, and checks its end.
       const file = this.#file
       this.#file = undefined
       await file?.close().catch(() => {})
@@ -189,16 +180,16 @@ export class AuditLog {
       const size = await file.size()
       const from = Math.max(0, size - maxTailBytes)
       const text = Buffer.from(await file.read(from, size - from)).toString('utf8')
-      // The first may be the end of a line, and a crash may have cut any.
-      return text.split('\n').flatMap((line, i) => (i === 0 && from > 0 ? [] : lineIn(line)))
+      // Skip the first line, which may be partial. Any other may have been torn by a crash.
+      return text.split('\n').flatMap((line, i) => (i === 0 && from > 0 ? [] : parseLine(line)))
     } finally {
       await file.close()
     }
   }
 
-  async #writable(bytes: number): Promise<DiskFile> {
+  async #openForAppend(bytes: number): Promise<DiskFile> {
     if (this.#file !== undefined && this.#size + bytes > this.#maxFileBytes && this.#size > 0)
-      await this.#putAside()
+      await this.#rotate()
     if (this.#file !== undefined) return this.#file
     const file = await this.#world.disk.open(this.#path, { create: true })
     this.#file = file
@@ -208,7 +199,7 @@ export class AuditLog {
     return file
   }
 
-  /** A line that a crash has cut stays as it is: the next begins on a line of its own. */
+  /** Terminates a line that a crash has torn, so that the next entry starts on its own line. */
   async #endTornLine(file: DiskFile): Promise<void> {
     if (this.#size === 0) return
     const last = await file.read(this.#size - 1, 1)
@@ -217,14 +208,14 @@ export class AuditLog {
     this.#size += 1
   }
 
-  async #putAside(): Promise<void> {
+  async #rotate(): Promise<void> {
     const { disk } = this.#world
     await this.#file?.close()
     this.#file = undefined
     await disk.remove(`${this.#path}.${this.#maxFiles}`)
-    const kept = new Set(await disk.list(folderOf(this.#path)))
+    const fileNames = new Set(await disk.list(folderOf(this.#path)))
     for (let i = this.#maxFiles - 1; i >= 1; i--) {
-      if (kept.has(`${nameOf(this.#path)}.${i}`))
+      if (fileNames.has(`${nameOf(this.#path)}.${i}`))
         await disk.rename(`${this.#path}.${i}`, `${this.#path}.${i + 1}`)
     }
     await disk.rename(this.#path, `${this.#path}.1`)
@@ -232,11 +223,11 @@ export class AuditLog {
 }
 
 const newline = 10
-/** Not the keys of the store: which ones an action concerned is what the log is for. */
+/** Field names that may hold secrets. Plain `key` is not among them, since the log must show affected keys. */
 const secretField = /password|secret|token|credential|(node|private|shared)key$/i
 const maxText = 256
 
-/** An argument as the audit log may show it: without what could be a secret, and not long. */
+/** Returns an argument as the audit log may show it: shortened, and with possible secrets hidden. */
 export function withoutSecrets(value: unknown, depth = 0): unknown {
   if (typeof value === 'string') return shortened(maskedText(value))
   if (value instanceof Uint8Array) return `${value.byteLength} bytes`
@@ -257,7 +248,7 @@ function shortened(text: string): string {
   return text.length > maxText ? `${text.slice(0, maxText)}...` : text
 }
 
-function lineIn(text: string): AuditLine[] {
+function parseLine(text: string): AuditLine[] {
   try {
     return [JSON.parse(text) as AuditLine]
   } catch {

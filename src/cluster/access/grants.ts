@@ -12,24 +12,24 @@ export type Right = 'read' | 'write' | 'lease' | 'admin'
 
 export const rights: readonly Right[] = ['read', 'write', 'lease', 'admin']
 
-/** Rights on the keys of one range. `lease` and `admin` do not depend on the keys: any range carries them. */
+/** Permissions on one key range. `lease` and `admin` do not depend on keys, so any range grants them. */
 export interface Grant extends KeyRange {
   readonly rights: readonly Right[]
-  /** The group whose keys are meant: absent, the default store; `'*'`, every group; else its name. */
+  /** The name of the group whose keys these are, or `'*'` for every group. If absent, the default store. */
   readonly group?: string
 }
 
-/** Everything, everywhere: what the built-in role `root` grants. */
+/** The built-in role `root`'s grant: all permissions on all keys. */
 export const rootGrant: Grant = { rights, key: '', end: null, group: '*' }
 
-/** A role holds one grant for each range. */
+/** Whether two grants have the same range. A role holds at most one grant for each. */
 export function isSameRange(a: Grant, b: Omit<Grant, 'rights'>): boolean {
   return a.key === b.key && a.end === b.end && a.group === b.group
 }
 
 interface Interval {
   readonly from: ByteString
-  /** Not included; `null`: to the end of the key space. */
+  /** Exclusive. `null` means the end of the key space. */
   readonly end: ByteString | null
 }
 
@@ -39,10 +39,15 @@ export class RightSet {
 
   /** `group` is absent for the default store. */
   constructor(grants: readonly Grant[], group?: string) {
-    const own = grants.filter((grant) => grant.group === '*' || grant.group === group)
-    const of = (right: Right): readonly Interval[] =>
-      joined(own.filter((grant) => grant.rights.includes(right)).map(intervalOf))
-    this.#intervals = { read: of('read'), write: of('write'), lease: of('lease'), admin: of('admin') }
+    const groupGrants = grants.filter((grant) => grant.group === '*' || grant.group === group)
+    const intervalsFor = (right: Right): readonly Interval[] =>
+      mergeIntervals(groupGrants.filter((grant) => grant.rights.includes(right)).map(intervalOf))
+    this.#intervals = {
+      read: intervalsFor('read'),
+      write: intervalsFor('write'),
+      lease: intervalsFor('lease'),
+      admin: intervalsFor('admin'),
+    }
   }
 
   /** Whether the permission is granted on any key. */
@@ -72,21 +77,21 @@ function intervalOf({ key, end }: KeyRange): Interval {
   return { from: key, end: end === undefined ? `${key}\u0000` : end }
 }
 
-/** In order, none empty, none touching another. */
-function joined(intervals: readonly Interval[]): readonly Interval[] {
+/** Sorts the intervals, drops empty ones, and merges those that overlap or touch. */
+function mergeIntervals(intervals: readonly Interval[]): readonly Interval[] {
   const sorted = intervals
     .filter(({ from, end }) => end === null || from < end)
-    .sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0))
+    .sort((a, b) => Number(a.from > b.from) - Number(a.from < b.from))
   const result: Interval[] = []
   for (const next of sorted) {
     const last = result[result.length - 1]
     if (last === undefined || (last.end !== null && last.end < next.from)) result.push(next)
-    else result[result.length - 1] = { from: last.from, end: later(last.end, next.end) }
+    else result[result.length - 1] = { from: last.from, end: laterEnd(last.end, next.end) }
   }
   return result
 }
 
-function later(a: ByteString | null, b: ByteString | null): ByteString | null {
+function laterEnd(a: ByteString | null, b: ByteString | null): ByteString | null {
   if (a === null || b === null) return null
   return a > b ? a : b
 }

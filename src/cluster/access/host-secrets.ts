@@ -1,5 +1,5 @@
-// The record of an actor host has the secret that lets a process call, and so change, its actors. A caller that may only
-// read the record gets it with an empty secret.
+// Redacts secrets from replies. An actor host's record has a secret that lets a process call, and so change, its
+// actors. A caller that may only read the record gets it with an empty secret.
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { hasSecret } from '../../core/block/actor-placement.ts'
@@ -15,13 +15,15 @@ export function shownKeys<Reply extends { readonly kvs: readonly KeyValue[] }>(
   return { ...reply, kvs: reply.kvs.map((kv) => shownKey(kv, mayWrite)) }
 }
 
-/** A put or delete returns only keys that its caller may write. */
+/** Only reads need redacting, since a put or delete returns only keys that its caller may write. */
 export function shownTxn(reply: TxnReply, mayWrite: MayWrite): TxnReply {
-  const replies = reply.replies.map((each) => (each.op === 'range' ? shownKeys(each, mayWrite) : each))
+  const replies = reply.replies.map((result) =>
+    result.op === 'range' ? shownKeys(result, mayWrite) : result,
+  )
   return { ...reply, replies }
 }
 
-/** A batch without secrets keeps its identity, by which watchers share its encoding. */
+/** A batch without secrets is returned as the same object, so that watchers can share its encoding. */
 export function shownBatch(batch: WatchBatch, mayWrite: MayWrite): WatchBatch {
   if (batch.kind === 'resync') return shownKeys(batch, mayWrite)
   if (batch.kind !== 'events') return batch

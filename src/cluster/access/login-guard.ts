@@ -7,22 +7,22 @@ interface Failures {
   count: number
   untilMs: number
   lastMs: number
-  /** The user that the newest failures named, and how many they are. */
+  /** The user that the latest failures named, and how many of them did. */
   user: string | undefined
   ofUser: number
 }
 
-/** Failures that cost nothing: a wrong configuration is tried a few times before anybody looks. */
+/** The failures allowed without a delay, since a misconfigured client tries a few times before anyone notices. */
 const freeFailures = 5
 const delays = { minMs: 500, maxMs: 60_000 }
-/** Addresses remembered; past it the one that failed longest ago is forgotten. */
+/** The most addresses to remember. The one that failed longest ago is evicted. */
 const maxAddresses = 10_000
-/** No user has a longer name, so a longer one is not kept. */
+/** No user has a longer name, so longer ones are not remembered. */
 const maxNameChars = 64
-/** A quiet time after which an address begins anew. */
+/** An address's failures are forgotten after this long without another. */
 const forgetMs = 15 * 60_000
 
-/** Slows down who guesses tokens or passwords: after a few failures an address has to wait, twice as long after each. */
+/** Throttles sign-ins against guessing. After a few failures, an address must wait, twice as long after each. */
 export class LoginGuard {
   readonly #clock: Clock
   readonly #failures = new Map<string, Failures>()
@@ -31,28 +31,28 @@ export class LoginGuard {
     this.#clock = clock
   }
 
-  /** Throws `overloaded` with `details.retryAfterMs` while the address has to wait. `remoteAddress` is `host:port`. */
+  /** Throws `overloaded` with `details.retryAfterMs` while the host of `remoteAddress` (`host:port`) must wait. */
   admit(remoteAddress: string): void {
-    const found = this.#failures.get(hostOf(remoteAddress))
-    if (found === undefined) return
-    const retryAfterMs = Math.ceil(found.untilMs - this.#clock.monotonicMs())
+    const failures = this.#failures.get(hostOf(remoteAddress))
+    if (failures === undefined) return
+    const retryAfterMs = Math.ceil(failures.untilMs - this.#clock.monotonicMs())
     if (retryAfterMs <= 0) return
     throw refusal('overloaded', 'too many failed sign-ins from this address: wait before you retry', {
       retryAfterMs,
     })
   }
 
-  /** `user`: the name that was given with a password. */
+  /** Records a failed sign-in. `user` is the name that came with a password. */
   failed(remoteAddress: string, user?: string): void {
     const host = hostOf(remoteAddress)
     const nowMs = this.#clock.monotonicMs()
-    const found = this.#failures.get(host)
-    const before = found !== undefined && nowMs - found.lastMs <= forgetMs ? found : undefined
-    const count = (before?.count ?? 0) + 1
+    const failures = this.#failures.get(host)
+    const recent = failures !== undefined && nowMs - failures.lastMs <= forgetMs ? failures : undefined
+    const count = (recent?.count ?? 0) + 1
     const name = user !== undefined && user.length <= maxNameChars ? user : undefined
-    const ofUser = (before !== undefined && before.user === name ? before.ofUser : 0) + 1
-    const over = count - freeFailures
-    const delayMs = over <= 0 ? 0 : doubledMs(delays, over - 1)
+    const ofUser = (recent !== undefined && recent.user === name ? recent.ofUser : 0) + 1
+    const excess = count - freeFailures
+    const delayMs = excess <= 0 ? 0 : doubledMs(delays, excess - 1)
     this.#failures.delete(host)
     this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs, user: name, ofUser })
     if (this.#failures.size <= maxAddresses) return
@@ -62,12 +62,12 @@ export class LoginGuard {
     }
   }
 
-  /** Forgives only the user's own mistakes. Otherwise one who knows any password could guess all others without a wait. */
+  /** Forgives only this user's failures. Otherwise one known password would allow guessing all others freely. */
   succeeded(remoteAddress: string, user: string): void {
-    const found = this.#failures.get(hostOf(remoteAddress))
-    if (found?.user !== user) return
-    found.count -= found.ofUser
-    found.ofUser = 0
-    if (found.count <= freeFailures) found.untilMs = 0
+    const failures = this.#failures.get(hostOf(remoteAddress))
+    if (failures?.user !== user) return
+    failures.count -= failures.ofUser
+    failures.ofUser = 0
+    if (failures.count <= freeFailures) failures.untilMs = 0
   }
 }

@@ -13,15 +13,15 @@ export interface KeyDerivation {
   ): Promise<Uint8Array>
 }
 
-/** About 60 ms and 32 MiB for each, on a machine of 2024. */
+/** The scrypt parameters. One hash takes about 60 ms and 32 MiB on a machine of 2024. */
 const parameters = { cost: 2 ** 15, blockSize: 8, parallelization: 1 } as const
-/** Derivations at a time: each takes memory and a thread of the pool that disks are served by. */
+/** The most hashes at a time. Each takes memory, and a thread of the pool that also serves disk I/O. */
 const maxConcurrency = 2
 const maxWaiting = 64
 const minPasswordBytes = 8
 const maxPasswordBytes = 1_024
 
-/** Makes and checks password hashes, a bounded number at a time. */
+/** Hashes and verifies passwords, with bounded concurrency. */
 export class Passwords {
   readonly #derivation: KeyDerivation
   readonly #random: Random
@@ -33,7 +33,7 @@ export class Passwords {
     this.#random = random
   }
 
-  /** Rejects with `invalid-argument` (too short or too long) or `overloaded`. */
+  /** Rejects with `invalid-argument` if the password is too short or too long, or with `overloaded`. */
   async hash(password: string): Promise<PasswordHash> {
     const bytes = Buffer.byteLength(password)
     if (bytes < minPasswordBytes || bytes > maxPasswordBytes) {
@@ -53,7 +53,7 @@ export class Passwords {
     }
   }
 
-  /** Takes as long without a hash (there is no such user) as with one. Rejects with `overloaded`. */
+  /** Takes equally long for an unknown user, who has no hash. Rejects with `overloaded`. */
   async matches(password: string, expected: PasswordHash | undefined): Promise<boolean> {
     if (Buffer.byteLength(password) > maxPasswordBytes) return false
     const salt = expected === undefined ? new Uint8Array(16) : Buffer.from(expected.salt, 'base64url')
@@ -66,26 +66,24 @@ export class Passwords {
     salt: Uint8Array,
     { cost, blockSize, parallelization }: Pick<PasswordHash, 'cost' | 'blockSize' | 'parallelization'>,
   ): Promise<Uint8Array> {
-    if (this.#running >= maxConcurrency) await this.#turn()
+    if (this.#running >= maxConcurrency) await this.#waitForSlot()
     else this.#running++
     try {
       return await this.#derivation.scrypt(password, salt, { cost, blockSize, parallelization })
     } finally {
       const next = this.#waiting.shift()
-      // The place is handed on as it is.
+      // Pass the slot straight to the next waiter, so the count stays the same.
       if (next === undefined) this.#running--
       else next()
     }
   }
 
-  #turn(): Promise<void> {
+  #waitForSlot(): Promise<void> {
     if (this.#waiting.length >= maxWaiting) {
       throw refusal(
         'overloaded',
         `${maxWaiting} sign-ins are already waiting for a password check; retry later`,
-        {
-          retryAfterMs: 1_000,
-        },
+        { retryAfterMs: 1_000 },
       )
     }
     return new Promise((resolve) => this.#waiting.push(resolve))

@@ -17,7 +17,7 @@ export type PrincipalRef =
 export const anonymous: PrincipalRef = ['anonymous']
 export const node: PrincipalRef = ['node']
 
-/** Throws `corrupt`. */
+/** Validates a caller identity from a forwarded request. Throws `corrupt`. */
 export function principalRefFrom(wire: unknown): PrincipalRef {
   if (Array.isArray(wire) && wire.every((part) => typeof part === 'string')) {
     const [kind, name, epoch] = wire as string[]
@@ -37,7 +37,7 @@ export interface Principal {
   rightsIn(group: string | undefined): RightSet
 }
 
-/** Compiled once for each group asked for. */
+/** A principal made from grants. It compiles them once for each group that is asked for. */
 export class GrantedPrincipal implements Principal {
   readonly name: string
   readonly isNode: boolean
@@ -60,7 +60,7 @@ export class GrantedPrincipal implements Principal {
   }
 }
 
-/** A node of the cluster itself. */
+/** The principal of a cluster node. */
 export const nodePrincipal: Principal = new GrantedPrincipal('node', [rootGrant], true)
-/** Any caller while access control is off. */
+/** The principal of every caller while access control is off. */
 export const openPrincipal: Principal = new GrantedPrincipal('', [rootGrant])

@@ -15,7 +15,7 @@ interface Buckets {
   readonly bytes: TokenBucket
 }
 
-/** Callers remembered; past it the one that was heard longest ago is forgotten, and begins with a full bucket. */
+/** The most callers to remember. The least recent is evicted, and starts again with a full bucket. */
 const maxCallers = 10_000
 
 /** One token bucket per caller, keyed by name, or by address for anonymous callers. */
@@ -26,7 +26,7 @@ export class RateLimits {
   readonly #buckets = new Map<string, Buckets>()
   #refusedTotal = 0
 
-  /** Throws `invalid-argument`. */
+  /** Throws `invalid-argument` unless the limits are positive. */
   constructor(clock: Clock, options: RateLimitOptions = {}) {
     const { requestsPerSecond = Number.POSITIVE_INFINITY, bytesPerSecond = Number.POSITIVE_INFINITY } =
       options
@@ -60,7 +60,7 @@ export class RateLimits {
     const buckets = this.#bucketsOf(caller)
     const nowMs = this.#clock.monotonicMs()
     const forBytesMs = buckets.bytes.waitMs(nowMs, Math.min(bytes, this.#bytesPerSecond))
-    // Less than a nanosecond is rounding.
+    // Ignore a rounding error of less than a nanosecond.
     const waitMs = Math.ceil(Math.max(buckets.requests.waitMs(nowMs, 1), forBytesMs) - 1e-6)
     if (waitMs > 0) {
       this.#refusedTotal++
@@ -75,7 +75,7 @@ export class RateLimits {
       requests: bucketOf(this.#requestsPerSecond, Math.max(1, this.#requestsPerSecond)),
       bytes: bucketOf(this.#bytesPerSecond, this.#bytesPerSecond),
     }
-    // Last in the order of the map: the first is the one heard longest ago.
+    // Reinsert, so that the map stays ordered from least to most recently used.
     this.#buckets.delete(caller)
     this.#buckets.set(caller, buckets)
     if (this.#buckets.size > maxCallers) {

@@ -1,3 +1,4 @@
+// The stored records of access control: its settings, users, roles and tokens, with their keys and validation.
 import type { Grant, Right } from './grants.ts'
 import { rights } from './grants.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -9,10 +10,7 @@ export interface AccessSettings {
   readonly version: 1
   /** Whether access control is enabled. */
   readonly isEnabled: boolean
-  /**
-   * The key with which nodes authenticate to each other if TLS does not identify them: 256 bits, in
-   * base64url.
-   */
+  /** The key with which nodes authenticate to each other if TLS does not identify them: 256 bits, in base64url. */
   readonly nodeKey: string
 }
 
@@ -47,7 +45,7 @@ export interface RoleRecord {
 export interface TokenRecord {
   readonly version: 1
   readonly user: string
-  /** SHA-256 of the token's secret, base64url. The secret has 256 random bits: nothing slower is needed. */
+  /** The SHA-256 of the token's secret, in base64url. The secret has 256 random bits, so a fast hash suffices. */
   readonly hash: string
   readonly label: string
   readonly createdAtMs: number
@@ -60,12 +58,12 @@ export const usersPrefix = `${accessPrefix}users/`
 export const rolesPrefix = `${accessPrefix}roles/`
 export const tokensPrefix = `${accessPrefix}tokens/`
 
-/** Built in; it cannot be changed or removed. */
+/** The built-in role with all permissions. It cannot be changed or removed. */
 export const rootRole = 'root'
 
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/
 
-/** Throws `invalid-argument`. */
+/** Validates the name of a user, role or group. Throws `invalid-argument`. */
 export function validateName(field: string, name: unknown): asserts name is string {
   if (typeof name === 'string' && namePattern.test(name)) return
   throw invalidArgument(field, name, '1 to 64 letters, digits, dots, dashes, underscores or @')
@@ -73,7 +71,7 @@ export function validateName(field: string, name: unknown): asserts name is stri
 
 const maxKeyBytes = 4 * 1024
 
-/** Throws `invalid-argument`. */
+/** Validates a grant from a caller. Throws `invalid-argument`. */
 export function validateGrant(value: unknown): asserts value is Grant {
   const grant = (value ?? {}) as Partial<Record<keyof Grant, unknown>>
   if (!isByteString(grant.key))
@@ -84,8 +82,9 @@ export function validateGrant(value: unknown): asserts value is Grant {
       grant.end,
       'the end of a range (not included), or null for all that follows',
     )
-  const known = Array.isArray(grant.rights) && grant.rights.length > 0 && grant.rights.every(isRight)
-  if (!known) throw invalidArgument('grant.rights', grant.rights, `one or more of ${rights.join(', ')}`)
+  const hasValidRights = Array.isArray(grant.rights) && grant.rights.length > 0 && grant.rights.every(isRight)
+  if (!hasValidRights)
+    throw invalidArgument('grant.rights', grant.rights, `one or more of ${rights.join(', ')}`)
   if (grant.group !== undefined && grant.group !== '*') validateName('grant.group', grant.group)
 }
 

@@ -1,3 +1,4 @@
+// The permissions that each store request needs. Every check throws `permission-denied` if one is missing.
 import type { ByteString } from '../../core/base/bytes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyRange, LeaseStatus, Operation } from '../../core/contracts/store.ts'
@@ -9,12 +10,12 @@ import type { Right, RightSet } from './grants.ts'
 import { hasSecret } from '../../core/block/actor-placement.ts'
 import { raiseKey } from '../../core/contracts/seals.ts'
 
-/** The keys of a lease, as applied; undefined: there is no such lease. */
+/** Returns the keys attached to a lease, or `undefined` if there is no such lease. */
 export type KeysOfLease = (lease: number) => readonly ByteString[] | undefined
 
 /**
- * Whether a caller may have a command carried out. A transaction needs its rights for both branches, whichever will be taken, and `read` on what it
- * compares: else its answer would tell of keys that the caller may not read. Throws `permission-denied` with outcome none.
+ * Checks a command. A transaction needs permissions for both branches, and `read` on the keys that it compares, since
+ * its result would otherwise reveal them.
  */
 export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOfLease: KeysOfLease): void {
   switch (command.type) {
@@ -32,14 +33,14 @@ export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOf
       return needAny(rights, 'lease')
     case 'revokeLease':
       needAny(rights, 'lease')
-      // It deletes them (etcd's rule).
+      // Revoking deletes the lease's keys, so it needs `write` on them, as in etcd.
       for (const key of keysOfLease(command.lease) ?? []) {
         assertClientKey(key)
         needRange(rights, 'write', { key })
       }
       return
     case 'compact':
-      // A role that may migrate into the store needs nothing more.
+      // A migration skips revisions this way, and its role should not need `admin` for that.
       if (command.isSkip === true) return needRange(rights, 'write', { key: raiseKey })
       return needAny(rights, 'admin')
     case 'openSession':
@@ -50,17 +51,17 @@ export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOf
   }
 }
 
-/** A read, or a watch. Throws `permission-denied`. */
+/** Checks a read or a watch. */
 export function authorizeRead(rights: RightSet, range: KeyRange): void {
   needRange(rights, 'read', range)
 }
 
-/** Throws `permission-denied`. */
+/** Checks that the permission is granted on at least one key. */
 export function needAny(rights: RightSet, right: Right): void {
   if (!rights.has(right)) throw denied(`it needs the permission '${right}'`)
 }
 
-/** The leases that a caller may list, each with the keys that it may read. Throws `permission-denied`. */
+/** Checks a listing of leases, and hides the attached keys that the caller may not read. */
 export function readableLeases(rights: RightSet, leases: readonly LeaseStatus[]): readonly LeaseStatus[] {
   needAny(rights, 'lease')
   const isReadable = (key: ByteString): boolean => rights.covers('read', { key })
@@ -69,7 +70,7 @@ export function readableLeases(rights: RightSet, leases: readonly LeaseStatus[])
   )
 }
 
-/** The caller needs its rights whatever number it draws. */
+/** The keys depend on a number that the transaction draws, so check every key that it could produce. */
 function authorizeNumbering(rights: RightSet, txn: TxnMutation, { put, compare, then }: Numbering): void {
   needRange(rights, 'read', { key: txn.then[put]?.key ?? '' })
   for (const index of compare) needRange(rights, 'read', numberedRange(txn.compare[index]?.key ?? ''))
@@ -87,7 +88,7 @@ function authorizeOperation(rights: RightSet, operation: Operation): void {
   if (operation.previous === true) needRange(rights, 'read', range)
 }
 
-/** Throws `permission-denied`. */
+/** Checks that the permission is granted on the whole range. */
 export function needRange(rights: RightSet, right: Right, range: KeyRange): void {
   if (rights.covers(right, range)) return
   const hint = range.key.startsWith('/althing/')

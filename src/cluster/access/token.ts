@@ -1,16 +1,16 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Random } from '../../core/contracts/world.ts'
 
-/** A token as its owner holds it: `alt_ID_SECRET`. The id is no secret: it is listed, and revoked by. */
+/** A new API token, whose text is `alt_ID_SECRET`. The ID is not secret: tokens are listed and revoked by it. */
 export interface NewToken {
   readonly id: string
-  /** Shown once. */
+  /** The full token, which is shown only once. */
   readonly text: string
-  /** What is kept of it. */
+  /** The hash of the secret, which is all that is stored. */
   readonly hash: string
 }
 
-const form = /^alt_([0-9a-f]{16})_([A-Za-z0-9_-]{43})$/
+const tokenPattern = /^alt_([0-9a-f]{16})_([A-Za-z0-9_-]{43})$/
 
 export function createToken(random: Random): NewToken {
   const id = Buffer.from(random.bytes(8)).toString('hex')
@@ -19,17 +19,17 @@ export function createToken(random: Random): NewToken {
 }
 
 export function parseToken(text: string): { readonly id: string; readonly secret: string } | undefined {
-  const match = form.exec(text)
+  const match = tokenPattern.exec(text)
   if (match === null) return undefined
   return { id: match[1] as string, secret: match[2] as string }
 }
 
-/** Takes the same time wherever the two differ. */
+/** Compares in constant time. */
 export function tokenMatches(secret: string, hash: string): boolean {
   return equalSecrets(hashOf(secret), hash)
 }
 
-/** Takes the same time wherever two texts of equal length differ. */
+/** Compares two secrets in constant time. */
 export function equalSecrets(a: string, b: string): boolean {
   const left = createHash('sha256').update(a).digest()
   const right = createHash('sha256').update(b).digest()

@@ -41,11 +41,11 @@ export interface BackupCallsOptions {
   readonly closed: Promise<unknown>
 }
 
-/** Backups open at a time: each holds on to a state that would otherwise be let go. */
+/** The most backups open at a time. Each pins a frozen state in memory. */
 const maxBackupsOpen = 4
-/** Groups that must be frozen together, and are read later, have a limit of their own. */
+/** A separate limit for joint backups, whose groups must be frozen together and are read later. */
 const maxJointBackups = 1_000
-/** One that nobody reads from for so long is closed. */
+/** A backup that nobody reads for this long is closed. */
 const backupIdleMs = 60_000
 
 interface OpenBackup {
@@ -53,7 +53,7 @@ interface OpenBackup {
   readonly release: (() => void) | undefined
   readonly held: readonly HeldData[]
   readonly isJoint: boolean
-  /** Where the next chunk begins. */
+  /** The offset at which the next chunk begins. */
   offset: number
   /** The last chunk, kept so that a client can retry after a lost reply. */
   last: { readonly offset: number; readonly chunk: Promise<Chunk> } | undefined
@@ -61,9 +61,9 @@ interface OpenBackup {
 }
 
 /**
- * The calls with which a backup is read from a node. Each {@link BackupSource} adds its own.
+ * Registers the admin operations through which a client reads a backup from a node. Each block adds its own.
  *
- *     backup.list                                       -> [{ group, name }] of which the node has a copy
+ *     backup.list                                       -> [{ group, name }] of this node's replicas
  *     backup.list   { logs: [group] }                   -> [{ group, lastTerm, lastIndex }]: where these logs end
  *     backup.begin  { group, withoutAccess, serializable, joint } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases, groups, elsewhere }
  *     backup.touch  { id }                              keeps it open
@@ -71,8 +71,9 @@ interface OpenBackup {
  *     backup.end    { id }
  *     backup.record { revision, bytes, lacks, isIncomplete } on the leader: a backup has been taken now
  *
- * `begin` makes sure that the copy has all that was acknowledged before the call, and freezes it: in constant time, since the trees of the store are copied on
- * write. `read` writes out one chunk (256 KiB at most; 1 MiB of a block) a call, so the node serves on, and holds one chunk in memory, not the backup.
+ * `begin` waits until the replica has all acknowledged writes, and freezes it in constant time, since the store's
+ * trees are copy-on-write. Each `read` returns one chunk of at most 256 KiB, or 1 MiB of a block's data. So the node
+ * keeps serving, and holds only one chunk in memory.
  */
 export function registerBackupCalls(operators: OperatorCalls, options: BackupCallsOptions): void {
   const backups = new OpenBackups(options)
@@ -99,6 +100,7 @@ function list(options: BackupCallsOptions, argument: Plain): Plain {
   })
 }
 
+/** The backups that clients are reading from this node, each with its frozen state and read position. */
 export class OpenBackups {
   readonly options: BackupCallsOptions
   readonly #open = new Map<number, OpenBackup>()
@@ -113,20 +115,22 @@ export class OpenBackups {
 
   async begin(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['group', 'withoutAccess', 'serializable', 'joint'])
-    const found = this.#find(fields['group'] ?? 1)
+    const hosted = this.#find(fields['group'] ?? 1)
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
-    const form = { withoutAccess, isJoint: optionalFlag(fields, 'joint') ?? false }
-    await this.admit(found.host, fields)
-    const mayLack = optionalFlag(fields, 'serializable') === true
-    const salvaged = mayLack ? (await salvageStore(this.options.world, found.host)).freeze() : undefined
-    const state = salvaged ?? found.host.model.freeze()
-    const held = found.group === 1 ? this.options.sources.flatMap((each) => each.toHold?.(state) ?? []) : []
-    if (held.length === 0) return this.#freeze(found, salvaged, form, held)
+    const settings = { withoutAccess, isJoint: optionalFlag(fields, 'joint') ?? false }
+    await this.admit(hosted.host, fields)
+    const isSerializable = optionalFlag(fields, 'serializable') === true
+    const salvaged = isSerializable
+      ? (await salvageStore(this.options.world, hosted.host)).freeze()
+      : undefined
+    const state = salvaged ?? hosted.host.model.freeze()
+    const held = hosted.group === 1 ? this.options.sources.flatMap((each) => each.toHold?.(state) ?? []) : []
+    if (held.length === 0) return this.#freeze(hosted, salvaged, settings, held)
     try {
-      // Without a quorum nothing can be held, and no node deletes anything.
-      if (!mayLack) for (const each of held) await each.hold()
-      await this.admit(found.host, fields)
-      return this.#freeze(found, salvaged, form, held)
+      // Without a quorum nothing can be pinned, but no node deletes anything either.
+      if (!isSerializable) for (const each of held) await each.hold()
+      await this.admit(hosted.host, fields)
+      return this.#freeze(hosted, salvaged, settings, held)
     } catch (error) {
       for (const each of held) each.release()
       throw error
@@ -174,6 +178,7 @@ export class OpenBackups {
     return null
   }
 
+  /** Waits until the replica is current. A `serializable` backup needs only a healthy one and current permissions. */
   async admit(copy: GroupCopy, fields: ReturnType<typeof fieldsOf>): Promise<void> {
     if (optionalFlag(fields, 'serializable') !== true) await caughtUp(copy.group)
     else if (copy.group.failure !== undefined) throw copy.group.failure
@@ -206,12 +211,12 @@ export class OpenBackups {
 
   #find(group: unknown): HostedGroup {
     const groups = this.options.groups()
-    const found = groups.find((each) => each.group === group || each.name === group)
-    if (found !== undefined) return found
-    const have = groups.map((each) => each.name).join(', ')
+    const hosted = groups.find((each) => each.group === group || each.name === group)
+    if (hosted !== undefined) return hosted
+    const names = groups.map((each) => each.name).join(', ')
     throw refusal(
       'not-found',
-      `node ${this.options.nodeId} has no replica of group ${String(group)}; it has ${have}`,
+      `node ${this.options.nodeId} has no replica of group ${String(group)}; it has ${names}`,
     )
   }
 
@@ -223,8 +228,9 @@ export class OpenBackups {
   ): Plain {
     const { nodeId, clusterId, version, sources } = this.options
     const state = backupState(salvaged ?? host.model.freeze(), withoutAccess)
-    // Without a quorum, this node's model of group 1 may be too old to compare with.
-    const own = group === 1 ? state : salvaged === undefined ? this.#find(1).host.model.freeze() : undefined
+    // Without a quorum, this node's default store may be too old to compare with.
+    let defaultState = group === 1 ? state : undefined
+    if (salvaged === undefined) defaultState ??= this.#find(1).host.model.freeze()
     const listed: Record<string, Plain> = {}
     for (const each of sources) Object.assign(listed, each.list(state))
     for (const each of held) Object.assign(listed, each.freeze(state, salvaged !== undefined))
@@ -241,7 +247,7 @@ export class OpenBackups {
       ...size,
       ...listed,
       groups: groupsIn(state, sources).map((each) => ({ ...each })),
-      elsewhere: own === undefined ? [] : partsElsewhere(state, own, sources),
+      elsewhere: defaultState === undefined ? [] : partsElsewhere(state, defaultState, sources),
     }
   }
 

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 
 /**
- * A backup: a stream of bytes, in a file or not, that states what it holds and can be checked by itself.
+ * The format of a backup: a self-describing, self-checking stream of bytes.
  *
  *     0   8 bytes  "ALTHBKUP"
  *     8   u32      format version: the oldest that has all its kinds of sections
@@ -10,27 +10,27 @@ import { crc32 } from 'node:zlib'
  *     block   u32 length of the data | u8 kind | u32 CRC-32 of number, length, kind and data, seeded with that of the block before | data
  *     blocks  manifest | (group | data ... | groupEnd) ... | (section | data ... | frames ... | groupEnd) ... | end
  *
- * Numbers are little endian. Only `data` and `frames` blocks are not JSON. The `data` blocks of a group are its snapshot, cut anywhere. Other sections are
- * declared as a {@link SectionKind}. All but `manifest` and `end` may be absent. As each
- * checksum begins with the one before, a block that is missing, doubled or of another backup fails. `groupEnd` and `end` carry SHA-256 digests besides: of the
- * group's data, and of every byte of the backup before the `end` block.
+ * Numbers are little-endian. All blocks but `data` and `frames` are JSON. A group's `data` blocks are its snapshot,
+ * split anywhere. Other sections are declared as a {@link SectionKind}. Only `manifest` and `end` are required.
+ * Checksums are chained, so a missing, repeated or foreign block fails. `groupEnd` also has the SHA-256 of the
+ * group's data, and `end` that of all earlier bytes.
  */
 export const oldestFormat = 1
 export const backupHeadBytes = 12
 export const blockHeadBytes = 9
-/** Past it a block is damaged for certain. Data blocks have 256 KiB, or 1 MiB of a blob. */
+/** A larger block must be damaged. Data blocks have 256 KiB, or 1 MiB of a blob. */
 export const maxBlockBytes = 4 * 1024 * 1024
 
 export const blockKinds = { manifest: 1, data: 3, groupEnd: 4, end: 5, frames: 7 } as const
 
-/** The JSON at the start of each type of section. Blocks add theirs. */
+/** The JSON at the start of each type of section. Building blocks, such as topics, add their own types. */
 export interface SectionHeads {
   readonly group: BackupGroup
 }
 
 export interface SectionKind<Type extends keyof SectionHeads = keyof SectionHeads> {
   readonly type: Type
-  /** The kind of its first block. It is stored, so it never changes. */
+  /** The kind of the section's first block. It is stored, so it must never change. */
   readonly code: number
   /** The format version that introduced it. */
   readonly format: number
@@ -41,24 +41,24 @@ export const groupSection: SectionKind<'group'> = { type: 'group', code: 2, form
 
 export const backupMagic = 'ALTHBKUP'
 
-/** Where a backup comes from. */
+/** Describes where and how a backup was taken. */
 export interface BackupManifest {
   readonly clusterId: string
-  /** The member whose copy was read. */
+  /** The member whose replica was read. */
   readonly node: number
-  /** Of the program that wrote it. */
+  /** The Althing version that wrote the backup. */
   readonly version: string
-  /** Milliseconds since 1970, by the clock of whoever asked for it. */
+  /** In Unix milliseconds, by the clock of the client that took the backup. */
   readonly takenAtMs: number
-  /** Users, roles and tokens were left out. */
+  /** Whether users, roles and tokens were left out. */
   readonly withoutAccess: boolean
-  /** Read without asking the leader: it may lack the last acknowledged writes. */
+  /** Whether it was read without asking the leader, and so may lack the last acknowledged writes. */
   readonly serializable: boolean
-  /** Topics have their settings and offsets, but no messages. */
+  /** Whether topics have only their settings and offsets, but no messages. */
   readonly withoutMessages?: boolean
-  /** The cluster had blobs, and they were left out. */
+  /** Whether the cluster had blobs that were left out. */
   readonly withoutBlobs?: boolean
-  /** Absent: nothing. It is known only at the end, so the file has it in its last block. */
+  /** The missing parts, if any. They are known only at the end, so the file stores them in its last block. */
   readonly lacks?: readonly BackupGap[]
 }
 
@@ -66,14 +66,14 @@ export interface BackupManifest {
 export interface BackupGap {
   /** Such as `group orders`. */
   readonly part: string
-  /** `asked`: the caller left it out. `unreadable`: no replica answered. `elsewhere`: another server has it, such as Kafka or S3. */
+  /** `asked`: the caller excluded it. `unreadable`: no replica answered. `elsewhere`: it is on Kafka, S3 or such. */
   readonly reason: 'asked' | 'unreadable' | 'elsewhere'
 }
 
-/** One group's part: its store at one moment. */
+/** Describes one group's section: its store at one moment. */
 export interface BackupGroup {
   readonly group: number
-  /** `default` for the cluster's own. */
+  /** The default store is named `default`. */
   readonly name: string
   readonly revision: number
   readonly compactRevision: number
@@ -84,17 +84,17 @@ export interface BackupGroup {
 }
 
 export interface BackupGroupEnd {
-  /** Of the group's data. */
+  /** The size of the group's data. */
   readonly bytes: number
   readonly sha256: string
 }
 
 export interface BackupEnd {
-  /** A stored backup may lack it. */
+  /** The missing parts. Older backups do not have this field. */
   readonly lacks?: readonly BackupGap[] | undefined
   readonly groups: number
   readonly bytes: number
-  /** Of everything before the block that holds this. */
+  /** The hash of everything before the `end` block. */
   readonly sha256: string
 }
 
@@ -106,11 +106,11 @@ export function backupHead(format = oldestFormat): Uint8Array {
 }
 
 export function blockChecksum(number: number, kind: number, data: Uint8Array, before: number): number {
-  const place = Buffer.allocUnsafe(9)
-  place.writeUInt32LE(number >>> 0, 0)
-  place.writeUInt32LE(data.byteLength, 4)
-  place.writeUInt8(kind, 8)
-  return crc32(data, crc32(place, before))
+  const header = Buffer.allocUnsafe(9)
+  header.writeUInt32LE(number >>> 0, 0)
+  header.writeUInt32LE(data.byteLength, 4)
+  header.writeUInt8(kind, 8)
+  return crc32(data, crc32(header, before))
 }
 
 export function blockHead(kind: number, data: Uint8Array, checksum: number): Uint8Array {

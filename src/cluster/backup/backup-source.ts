@@ -8,10 +8,7 @@ import { descriptorsIn } from './backup-state.ts'
 export interface BackupListing {
   /** The position of this source's sections in the backup file. Lower numbers come first. */
   readonly order: number
-  /**
-   * The data models of the groups that this block backs up. Groups of undeclared models are reported as
-   * missing.
-   */
+  /** The data models of the groups that this block backs up. Groups of undeclared models are reported as missing. */
   readonly models?: readonly string[]
   /**
    * Lists the data that the store state `state` refers to, but that is kept on other servers and so is not in
@@ -48,11 +45,11 @@ export type Chunk = { readonly data: Uint8Array; readonly frames?: boolean; read
 export interface ListedGroup {
   readonly group: number
   readonly name: string
-  /** No backup can hold a model of the user's own. */
+  /** False for a user's own data model, which a backup cannot hold. */
   readonly isStore: boolean
 }
 
-/** The groups that the cluster's own group lists, except those that a block saves. */
+/** The groups that the default store `own` lists, except those that a block backs up itself. */
 export function groupsIn(own: StoreState, listings: readonly BackupListing[]): ListedGroup[] {
   return descriptorsIn(own)
     .filter(({ model = storeModel }) => !listings.some(({ models }) => models?.includes(model)))
@@ -64,5 +61,7 @@ export function partsElsewhere(
   own: StoreState,
   listings: readonly BackupListing[],
 ): string[] {
-  return listings.toSorted((a, b) => a.order - b.order).flatMap((each) => each.elsewhere?.(state, own) ?? [])
+  return listings
+    .toSorted((a, b) => a.order - b.order)
+    .flatMap((listing) => listing.elsewhere?.(state, own) ?? [])
 }

@@ -8,8 +8,8 @@ import type { VersionMap } from '../../core/model/version-map.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 
 /**
- * What of a frozen state goes into a backup: the keys and leases as they are, without the history that older reads and watches go by, and without the sessions of clients,
- * which mean nothing to another cluster. `withoutAccess` leaves out users, roles and tokens too.
+ * The part of a frozen store that goes into a backup: its current keys and leases. It omits the history, and the
+ * client sessions, which mean nothing to another cluster. `withoutAccess` also omits users, roles and tokens.
  */
 export function backupState(state: StoreState, withoutAccess: boolean): StoreState {
   const { keys, sessions } = state
@@ -21,7 +21,7 @@ export function backupState(state: StoreState, withoutAccess: boolean): StoreSta
   }
 }
 
-/** The same keys with nothing known of the time before `revision`, which is that of the state or a later one. */
+/** The same keys, compacted up to `revision`, which is the state's revision or a later one. */
 export function withoutHistory(keys: StoreState['keys'], revision: number): StoreState['keys'] {
   return { ...keys, revision, compactRevision: revision, history: new History().after(revision) }
 }
@@ -47,7 +47,7 @@ export function keysWithPrefix(tree: VersionMap, prefix: string): string[] {
   return keys
 }
 
-/** The groups that the cluster's own group tells of. */
+/** The descriptors of all groups, from the state of the default store. */
 export function descriptorsIn(state: StoreState): GroupDescriptor[] {
   const { current } = state.keys
   return keysWithPrefix(current, groupKeys.prefix).map((key) => descriptorAt(current, key))

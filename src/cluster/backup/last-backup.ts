@@ -1,3 +1,4 @@
+// Records the last backup in the default store, so that the cluster can report its age.
 import { refusal } from '../../core/contracts/errors.ts'
 import { settingsPrefix } from '../../core/model/system-keys.ts'
 import type { Plain } from '../operating/operator-calls.ts'
@@ -6,9 +7,9 @@ import type { StoreHost } from '../store/store-host.ts'
 import type { BackupCallsOptions } from './backup-calls.ts'
 import { fieldsOf, optionalFlag, requiredText, requiredWhole } from '../operating/call-fields.ts'
 
-/** The cluster's own key that tells of the last successful backup of its store. */
+/** The system key that describes the last successful backup. */
 export const lastBackupKey = `${settingsPrefix}last-backup`
-/** Set while the newest backup is incomplete. That one does not reset the age of the last backup. */
+/** Set while the newest backup is incomplete. Such a backup does not reset the age of the last one. */
 export const incompleteBackupKey = `${settingsPrefix}incomplete-backup`
 
 export interface LastBackup {
@@ -30,7 +31,7 @@ export function readIncompleteBackup(host: StoreHost): IncompleteBackup | undefi
   return new SystemStore(host).get<IncompleteBackup>(incompleteBackupKey)?.value
 }
 
-/** `undefined`: none was ever taken. `host` is that of group 1. */
+/** Returns `undefined` if no backup was ever taken. `host` must be the default store's. */
 export function readLastBackup(host: StoreHost): LastBackup | undefined {
   return new SystemStore(host).get<LastBackup>(lastBackupKey)?.value
 }
@@ -39,7 +40,7 @@ export function fullBackupAtMs(last: LastBackup | undefined): number | undefined
   return last?.isPartial === true ? last.fullAtMs : last?.atMs
 }
 
-/** Through the log of the cluster's own group, which this node must lead. */
+/** Handles `backup.record`. This node must lead the default store. */
 export async function recordBackup(
   { world, groups }: Pick<BackupCallsOptions, 'world' | 'groups'>,
   argument: Plain,

@@ -1,5 +1,5 @@
-// A node applies nothing after a restart until it hears of a quorum, so its model is as old as its snapshot. A backup without a quorum
-// therefore replays the rest of the log on a scratch model. That may include the last writes that were never acknowledged.
+// Rebuilds a store's latest state without a quorum, for a backup. A restarted node applies nothing until it hears
+// from a quorum, so this replays the rest of its log on a copy. That may include writes that were never acknowledged.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
@@ -11,15 +11,15 @@ import type { GroupCopy } from '../store/group-copy.ts'
 import type { StoreHost } from '../store/store-host.ts'
 
 export async function salvageStore(world: World, host: StoreHost): Promise<StoreModel> {
-  const rest = commandsOf(host)
-  if (rest.length === 0) return host.model
+  const unapplied = commandsOf(host)
+  if (unapplied.length === 0) return host.model
   const model = host.model.fork()
   function* replay(): Generator<void> {
-    for (const data of rest) {
+    for (const data of unapplied) {
       try {
         model.apply(host.mayHaveLiars ? decodeClientCommand(data) : decodeLoggedCommand(data))
       } catch (error) {
-        // A lying member may have ordered bytes that are no command. Replicas skip them too.
+        // A Byzantine member may have ordered bytes that are no valid command. Replicas skip them too.
         if (!isAlthingError(error) || error.code === 'internal' || error instanceof UnreadableKeys)
           throw error
       }

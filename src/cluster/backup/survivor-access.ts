@@ -6,11 +6,12 @@ import { accessPrefix } from '../../core/model/system-keys.ts'
 import type { StoreHost } from '../store/store-host.ts'
 import { commandsOf, salvageStore } from './salvage.ts'
 
-const lookEveryMs = 1_000
+const checkEveryMs = 1_000
 
 /**
- * A node that restarts without a quorum knows only the users and tokens of its snapshot. This gives it those of its whole log until it
- * applies an entry. So the operator can sign in to save that log, and a caller with outdated permissions cannot.
+ * Keeps sign-in correct on a node that restarts without a quorum, which knows only its snapshot's users and tokens.
+ * Until it applies an entry, this loads those of its whole log. So an operator can sign in to back that log up, and a
+ * caller with revoked permissions cannot.
  */
 export class SurvivorAccess {
   readonly #world: World
@@ -47,24 +48,22 @@ export class SurvivorAccess {
   }
 
   get #isOutdated(): boolean {
-    const namesAccess = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
+    const mentionsAccessKey = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
       Buffer.from(buffer, byteOffset, byteLength).includes(accessPrefix)
-    return this.#state === 'waiting' && this.#isStalled && commandsOf(this.#host).some(namesAccess)
+    return this.#state === 'waiting' && this.#isStalled && commandsOf(this.#host).some(mentionsAccessKey)
   }
 
   #arm(): void {
-    const failed = (error: unknown) =>
+    const logFailure = (error: unknown) =>
       this.#world.logger.log(
         'error',
         'could not recover users and tokens from the replication log; signing in to this node may fail until the cluster has a quorum',
-        {
-          reason: errorText(error),
-        },
+        { reason: errorText(error) },
       )
-    this.#timer = this.#world.timers.after(lookEveryMs, () => void this.#look().catch(failed))
+    this.#timer = this.#world.timers.after(checkEveryMs, () => void this.#check().catch(logFailure))
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const model = this.#isOutdated ? await salvageStore(this.#world, this.#host) : undefined
     if (model !== undefined && this.#isStalled) {
       this.#state = 'adopted'

@@ -13,16 +13,13 @@ import type { StoreMutation } from '../../core/model/types.ts'
 import { type Settle, withDeadline } from '../store/deadline.ts'
 import { busyMs } from './rpc-connection.ts'
 
-/** A session keeps 4,096 replies, and refuses commands beyond them. */
+/** A client session remembers 4,096 replies, and refuses commands beyond that. */
 const maxWindow = 4_000
 const minWindow = 4
 
-/**
- * Limits a client's calls in flight, including retries. The limit shrinks when a node is busy, and grows with
- * each reply.
- */
+/** Limits a client's calls and retries in flight. The limit shrinks when a node is busy, and grows with replies. */
 export class CallWindow {
-  /** Of the calls in flight and those that wait. */
+  /** Tracks the calls in flight and those that wait, so that a burst can extend their deadlines. */
   readonly bursts: BurstTracker
   readonly #world: World
   readonly #queue: AdmissionQueue
@@ -78,9 +75,9 @@ export class CallWindow {
     if (ticket === undefined) throw refused
     const abandoned = (): void => void queue.cancel(ticket)
     const bursts = { begin: () => (pending = this.bursts.begin(options, true)) }
-    const bound = { timeoutMs, bursts, outcome: () => 'none' as const, abandoned }
-    const entered = withDeadline<number>(this.#world, options, bound, (given) => (settle = given))
-    // The signal had fired already, or the timeout is invalid.
+    const limits = { timeoutMs, bursts, outcome: () => 'none' as const, abandoned }
+    const entered = withDeadline<number>(this.#world, options, limits, (given) => (settle = given))
+    // The call never started: its signal had already fired, or its timeout is invalid.
     if (settle === undefined) abandoned()
     return entered
   }
@@ -115,7 +112,7 @@ export class CallWindow {
   }
 }
 
-/** Each block is a caller of its own, so a flood of puts starves no election in the same process. */
+/** The block that a call belongs to. Blocks are queued fairly, so a flood of puts cannot starve an election. */
 function blockOf(subject: StoreMutation | string): string | undefined {
   if (typeof subject === 'string') return isBlockKey(subject) ? subject.split('/', 3)[2] : undefined
   return subject.type === 'txn' ? blockOf(subject.then[0]?.key ?? '') : 'leases'

@@ -13,38 +13,38 @@ import type { RpcConnection } from './rpc-connection.ts'
 export interface CallRequest<T> {
   readonly method: Method
   readonly body: unknown
-  /** A mutating call's errors carry an outcome. Repeating it must be harmless: it carries a session stamp. */
+  /** Whether the call changes data. Its errors then carry an outcome, and a session stamp makes retries harmless. */
   readonly isMutation: boolean
-  /** For a mutation without a stamp: it is not sent again once it may have been applied. */
+  /** Marks a mutation without a session stamp. It is not resent once it may have been applied. */
   readonly isOnce?: boolean
-  /** The address of the node to ask now, where that is not the leader of the pool's group. */
+  /** Returns the address of the node to ask, if that is not the leader of the pool's group. */
   at?(): string | undefined
-  /** Any node can answer from its own copy: the one that will probably be the first is asked, not the leader. */
+  /** Whether any node can answer from its own replica. The nearest node is then asked, not the leader. */
   readonly isLocal?: boolean
-  /** Asked when a node sheds the call. New work then fails at once, since a retry would add to the load. */
+  /** Called when a node sheds the call. New work then fails at once, since a retry would add to the load. */
   readonly isNewWork?: (() => boolean) | undefined
   /** See {@link finishingFlag}. */
   readonly isFinishing?: boolean | undefined
-  /** Reads the reply. May throw what the store refused. */
+  /** Decodes the reply. It may throw the store's refusal. */
   decode(body: unknown): T
   readonly options: CallOptions
   readonly timeoutMs: number
   readonly bursts?: BurstTracker
   /** The node may hold the request this long before it answers. Meanwhile, the connection's pings detect a dead node. */
   readonly holdMs?: number | undefined
-  /** Hears of each failure after which the call is made again. */
+  /** Called with each failure that leads to a retry. */
   noticed?(error: AlthingError): void
 }
 
-/** An attempt without an answer for this long is made again, elsewhere. */
+/** An attempt without an answer for this long is retried on another node. */
 const attemptTimeoutMs = 2_000
-/** A shorter silence says nothing of the node. */
+/** A silence shorter than this says nothing about the node's health. */
 const minSilenceMs = 100
 const backoff = { minMs: 10, maxMs: 500 }
-/** A node is not believed when it asks to be left alone for longer. */
+/** The longest `retryAfterMs` from a node that is honoured. */
 const maxRetryAfterMs = 30_000
 
-/** Failures that say something of the node, not of the call: another node, or the same one later, may serve it. */
+/** Errors caused by the node, not by the call. Another node, or the same one later, may serve it. */
 const nodeProblems: ReadonlySet<ErrorCode> = new Set([
   'node-failed',
   'not-member',
@@ -53,28 +53,29 @@ const nodeProblems: ReadonlySet<ErrorCode> = new Set([
   'overloaded',
   'timeout',
 ])
-/** Of these, those after which the node serves nothing any more. */
-const lastWords: ReadonlySet<ErrorCode> = new Set(['node-failed', 'not-member', 'closed'])
+/** The node errors after which that node serves nothing any more. */
+const fatalNodeErrors: ReadonlySet<ErrorCode> = new Set(['node-failed', 'not-member', 'closed'])
 
 /**
- * Makes a call at whatever node can serve it, again and again until it succeeds, is refused, or its time is over. That is safe: reads and renewals
- * may be repeated, and a command is applied once however often it arrives (thesis section 6.3).
+ * Sends a call to a node that can serve it, and retries until it succeeds, is refused, or times out. Retries are
+ * safe: reads and renewals are idempotent, and sessions apply a command only once (Raft thesis, section 6.3).
  */
 export function callCluster<T>(world: World, pool: EndpointPool, request: CallRequest<T>): Promise<T> {
   const call = new Call(world, pool, request)
-  const bound = {
+  const limits = {
     timeoutMs: request.timeoutMs,
     bursts: request.bursts,
-    // A node answers from its own copy without a quorum, and a held request is silent on purpose.
+    // Neither says whether the store is healthy: a local read needs no quorum, and a held request waits on purpose.
     health: request.isLocal === true || request.holdMs ? undefined : pool.healthSlot?.health,
     isWrite: request.isMutation,
     outcome: () => call.outcome,
     abandoned: () => call.abandon(),
     lastError: () => call.lastError,
   }
-  return withDeadline<T>(world, request.options, bound, (settle, pending) => call.start(settle, pending))
+  return withDeadline<T>(world, request.options, limits, (settle, pending) => call.start(settle, pending))
 }
 
+/** One call, across all its attempts. */
 class Call<T> {
   readonly #world: World
   readonly #pool: EndpointPool
@@ -84,19 +85,19 @@ class Call<T> {
   #settle: Settle<T> | undefined
   #attempts = 0
   #ended = false
-  #isUnderWay = false
-  /** If it is sent again all the same, it finishes work. */
+  #isInFlight = false
+  /** True once a node has shed the call. Its retries are marked as finishing work, so they are not shed again. */
   #wasShed = false
-  /** Of the listener at the pool; 0: none. */
+  /** The ID of this call's close listener at the pool, or 0. */
   #closeListener = 0
-  /** Some attempt may have reached the store without its answer reaching us. */
+  /** True if an earlier attempt may have reached the store without its reply reaching this client. */
   #mayBeApplied = false
   #timer: Timer | undefined
-  /** When the first attempt that failed began, and who led then. */
+  /** When the first failed attempt began, and which node led then. */
   #failure: { readonly sinceMs: number; readonly leader: number } | undefined
-  /** Some node said that it knows no leader. */
+  /** True if some node replied that it knows no leader. */
   #isLeaderless = false
-  /** That asked for the call. */
+  /** The traced operation that made the call. */
   readonly #operation = currentOperation()
   lastError: AlthingError | undefined
 
@@ -109,7 +110,7 @@ class Call<T> {
 
   get outcome(): 'none' | 'unknown' | undefined {
     if (!this.#request.isMutation) return undefined
-    return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'
+    return this.#mayBeApplied || this.#isInFlight ? 'unknown' : 'none'
   }
 
   get #deadlineMs(): number {
@@ -124,14 +125,14 @@ class Call<T> {
   }
 
   abandon(): void {
-    if (!this.#ended) this.#tellLeaderless()
+    if (!this.#ended) this.#traceMissingLeader()
     this.#ended = true
     this.#timer?.cancel()
     this.#pool.offClose(this.#closeListener)
   }
 
-  /** For traces: a leader that was silent until there was another is missing too. */
-  #tellLeaderless(): void {
+  /** Adds the time spent without a leader to the trace. A leader that was silent until replaced counts too. */
+  #traceMissingLeader(): void {
     if (this.#failure === undefined || this.#operation === undefined) return
     const { sinceMs, leader } = this.#failure
     const { leader: next } = this.#pool
@@ -178,28 +179,28 @@ class Call<T> {
     const { leader } = this.#pool
     const remainingMs = Math.max(1, this.#deadlineMs - sentMs)
     let id = 0
-    let isAnswered = false
-    this.#isUnderWay = true
+    let isSettled = false
+    this.#isInFlight = true
     const { framesReceived } = connection
-    // One caller's short deadline must not cost all others their connection.
-    const isHasty = (): boolean =>
+    // One caller's short deadline must not cost all other callers their connection.
+    const hasShortDeadline = (): boolean =>
       remainingMs < (connection.framesReceived > framesReceived ? attemptTimeoutMs : minSilenceMs)
     const waitMs = Math.min(Math.max(attemptTimeoutMs, holdMs + attemptTimeoutMs / 2), remainingMs)
     let isFirstWait = true
-    const unanswered = (): void => {
-      // After a pause of this process, timers fire before the answer is read.
+    const checkSilence = (): void => {
+      // After this process has stalled, timers fire before a waiting reply is read.
       const wasPaused = isFirstWait && this.#world.clock.monotonicMs() - sentMs > waitMs + attemptTimeoutMs
       isFirstWait = false
-      // Reconnecting would send every call in flight to a busy node again.
-      const isBusy = connection.isBusy || isHasty() || wasPaused
+      // Keep waiting for a busy node, since reconnecting would send it every call in flight again.
+      const isBusy = connection.isBusy || hasShortDeadline() || wasPaused
       const movedMs = connection.framesReceived > framesReceived ? this.#pending?.movedMs : undefined
-      const moreMs =
+      const extraWaitMs =
         attemptTimeoutMs - (isBusy ? 0 : this.#world.clock.monotonicMs() - (movedMs ?? -Infinity))
-      if (moreMs >= 1) {
-        this.#timer = this.#world.timers.after(moreMs, unanswered)
+      if (extraWaitMs >= 1) {
+        this.#timer = this.#world.timers.after(extraWaitMs, checkSilence)
         return
       }
-      isAnswered = true
+      isSettled = true
       connection.forget(id)
       this.#failure ??= { sinceMs: sentMs, leader }
       this.#pool.distrust(connection)
@@ -207,7 +208,7 @@ class Call<T> {
         new AlthingError('timeout', `${connection.address} does not answer`, { outcome: 'unknown' }),
       )
     }
-    this.#timer = this.#world.timers.after(waitMs, unanswered)
+    this.#timer = this.#world.timers.after(waitMs, checkSilence)
     id = connection.request(
       method,
       remainingMs,
@@ -215,8 +216,8 @@ class Call<T> {
       body,
       {
         done: (error, reply) => {
-          if (isAnswered) return
-          isAnswered = true
+          if (isSettled) return
+          isSettled = true
           this.#timer?.cancel()
           if (error === undefined && isLocal === true)
             this.#pool.answered(connection, this.#world.clock.monotonicMs() - sentMs)
@@ -229,39 +230,39 @@ class Call<T> {
   }
 
   #succeeded(body: unknown): void {
-    this.#isUnderWay = false
+    this.#isInFlight = false
     if (this.#ended) return
     this.abandon()
     try {
       this.#settle?.resolve(this.#request.decode(body))
     } catch (error) {
-      this.#settle?.reject(this.#refined(error))
+      this.#settle?.reject(this.#withFinalOutcome(error))
     }
   }
 
-  /** No node could be reached: of this attempt at least nothing will ever be applied. */
+  /** Handles a failure to connect. This attempt, at least, will never be applied. */
   #notSent(error: AlthingError): void {
     if (this.#ended) return
-    if (error.code === 'unavailable') this.#again(error)
-    else this.#reject(this.#refined(error))
+    if (error.code === 'unavailable') this.#retry(error)
+    else this.#reject(this.#withFinalOutcome(error))
   }
 
   #failed(error: AlthingError, connection?: RpcConnection): void {
-    this.#isUnderWay = false
+    this.#isInFlight = false
     if (this.#ended) return
     if (error.outcome !== 'none') this.#mayBeApplied = true
     if (!isNodeProblem(error)) {
-      this.#reject(this.#refined(error))
+      this.#reject(this.#withFinalOutcome(error))
       return
     }
-    if (connection !== undefined && lastWords.has(error.code)) this.#pool.distrust(connection)
-    // A node that only points to another is well.
+    if (connection !== undefined && fatalNodeErrors.has(error.code)) this.#pool.distrust(connection)
+    // A node that merely redirects to another one is healthy.
     else if (connection !== undefined && error.code === 'unavailable' && error.details?.['ask'] === undefined)
       this.#pool.avoid(connection)
-    this.#again(error)
+    this.#retry(error)
   }
 
-  #again(error: AlthingError): void {
+  #retry(error: AlthingError): void {
     this.lastError = error
     this.#failure ??= { sinceMs: this.#world.clock.monotonicMs(), leader: this.#pool.leader }
     this.#isLeaderless ||= error.details?.['leader'] === 0
@@ -272,7 +273,7 @@ class Call<T> {
       return
     }
     const delayMs = this.#delayMs(error)
-    if (error.code === 'overloaded' && !this.#waitsOut(error, delayMs)) {
+    if (error.code === 'overloaded' && !this.#retriesOverload(error, delayMs)) {
       const { outcome } = this
       this.#reject(outcome === undefined ? error : withOutcome(error, outcome))
       return
@@ -280,36 +281,33 @@ class Call<T> {
     this.#timer = this.#world.timers.after(delayMs, () => this.#attempt())
   }
 
-  /** A call that may have been applied goes on while it has time, to learn its outcome. */
-  #waitsOut(overload: AlthingError, delayMs: number): boolean {
+  /** Whether to retry after `overloaded`. A call that may have been applied does, to learn its outcome. */
+  #retriesOverload(overload: AlthingError, delayMs: number): boolean {
     if (this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs) return false
     const isShed = overload.details?.['place'] !== undefined
     this.#wasShed ||= isShed
     return !isShed || this.outcome === 'unknown' || this.#request.isNewWork?.() !== true
   }
 
-  /** Back-off with jitter; a node that says how long it wants to be left alone is left alone for that long, and clients do not come back all at once. */
+  /** The delay before a retry: the node's `retryAfterMs` if it gave one, or else a backoff. Both have jitter. */
   #delayMs(error: AlthingError): number {
     const { random } = this.#world
-    const askedMs = error.code === 'overloaded' ? retryAfterMsOf(error) : 0
-    if (askedMs > 0) return Math.min(maxRetryAfterMs, askedMs) * (1 + random.float() / 4)
+    const retryAfterMs = error.code === 'overloaded' ? retryAfterMsOf(error) : 0
+    if (retryAfterMs > 0) return Math.min(maxRetryAfterMs, retryAfterMs) * (1 + random.float() / 4)
     return backoffMs(random, backoff, this.#attempts++)
   }
 
-  /**
-   * The store's refusal is its answer to this command; only a lost session leaves open what an earlier attempt did. Where there was no earlier
-   * attempt the one copy sent is the one refused.
-   */
-  #refined(error: unknown): unknown {
+  /** Sets a mutation's outcome on its final error. A refusal normally covers all attempts, so nothing was applied. */
+  #withFinalOutcome(error: unknown): unknown {
     if (!isAlthingError(error) || !this.#request.isMutation) return error
-    // Two refusals come without a look at what earlier attempts did: the session is gone, or the command was kept out of the log.
+    // These two refusals are made without checking whether an earlier attempt was applied.
     if (error.code === 'session-expired' || error.code === 'no-space')
       return withOutcome(error, this.#mayBeApplied ? 'unknown' : 'none')
     return error.outcome === undefined ? withOutcome(error, 'none') : error
   }
 }
 
-/** A full disk concerns one node, and then that node says that the call may be repeated; a full store concerns all. */
+/** Whether another node may succeed. A node with a full disk marks `no-space` retryable; a full store does not. */
 function isNodeProblem(error: AlthingError): boolean {
   return nodeProblems.has(error.code) || (error.code === 'no-space' && error.retryable)
 }

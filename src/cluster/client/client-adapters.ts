@@ -22,10 +22,7 @@ export interface ClientParts {
 
 /** Factories with which blocks add topics, jobs, blobs and shards to a cluster client. */
 export interface ClientAdapters<Link = unknown> {
-  /**
-   * Decides which writes may use the space that a full store keeps in reserve, so that work in flight can
-   * still finish.
-   */
+  /** Decides which writes may use a full store's reserved space, so that work in flight can still finish. */
   readonly reserveShare?: ReserveShare
   clusterLog?(client: ClientParts): Promise<Log>
   /** Opens the job store. `pool` holds the store's connections to its group. */

@@ -77,10 +77,7 @@ export interface ClusterStoreOptions {
   readonly region?: string
   /** The credentials to authenticate with, if access control is enabled. */
   readonly credentials?: Credentials
-  /**
-   * Replaces `credentials` when a node makes calls on behalf of a caller. Leases are then renewed on the main
-   * thread.
-   */
+  /** Replaces `credentials` when a node calls on a caller's behalf. Leases are then renewed on the main thread. */
   readonly node?: NodeSpeaker
   /** The timeout for calls that do not set their own, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number
@@ -110,7 +107,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   #openingProblem: AlthingError | undefined
   #isClosed = false
 
-  /** `renewal` says how a thread can renew this store's leases; absent in that thread itself. */
+  /** `renewal` describes how a worker thread can renew this store's leases. It is absent in that thread itself. */
   constructor(
     world: World,
     options: ClusterStoreOptions,
@@ -174,7 +171,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return options.minRevision === undefined ? super.txn(request, options) : this.#readSince(request, options)
   }
 
-  /** Asks the leader for its own copy, which is too old only if it leads no more. */
+  /** Reads at `minRevision` or later. It tries the leader's replica first, which is too old only if it was deposed. */
   async #readSince(request: TxnRequest, options: TxnOptions): Promise<TxnReply> {
     const minRevision = wholeNumber('minRevision', options.minRevision, 0)
     const { compare = [], then = [], else: otherwise = [] } = request
@@ -190,7 +187,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   }
 
   /**
-   * See `wide-txn.ts`. Rejects with `incompatible-peer` while a member could not apply it.
+   * Runs a transaction beyond the usual limits (see `wide-txn.ts`). Rejects with `incompatible-peer` while a member
+   * could not apply it.
    * @internal
    */
   async wideTxn(
@@ -232,10 +230,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     )
   }
 
-  /**
-   * Returns a lease's status, or `undefined` if it does not exist. `remainingMs` is present only if the
-   * leader answered.
-   */
+  /** Returns a lease's status, or `undefined` if it does not exist. Only the leader reports `remainingMs`. */
   async lease(lease: LeaseId, options: CallOptions = {}): Promise<LeaseStatus | undefined> {
     const { leases } = await this.#read(methods.leases, options, leasePageFrom, () => {
       validateLease(lease)
@@ -302,7 +297,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
       world: this.#world,
       timeoutMs: this.#timeoutMs,
       reserveShare: this.#adapters.reserveShare ?? withoutBlocks,
-      openPool: () => this.#anotherPool(),
+      openPool: () => this.#openExtraPool(),
       openDefaultStore: () =>
         new ClusterStore(
           this.#world,
@@ -313,8 +308,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     }
   }
 
-  /** Connections of their own, so that no lease waits behind their traffic. They are closed with the store. */
-  #anotherPool(): EndpointPool {
+  /** Opens separate connections, so that lease renewals never wait behind their traffic. They close with the store. */
+  #openExtraPool(): EndpointPool {
     if (this.#isClosed) throw closedError()
     const pool = this.#newPool(this.addresses, undefined)
     const listener = this.#pool.onClose(() => pool.close())
@@ -352,26 +347,31 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     if (this.#isClosed) throw closedError('none')
     let deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
     const entering = this.#window.tryEnter() ? undefined : this.#window.wait(mutation, deadlineMs, options)
-    // What was checked is what is sent, whatever the caller does with its buffers while the call waits.
-    const own = entering === undefined && this.#stamps !== undefined ? mutation : ownCopy(mutation)
+    // If the call must wait, copy the mutation, so that the caller cannot change its buffers after validation.
+    const stable = entering === undefined && this.#stamps !== undefined ? mutation : ownCopy(mutation)
     if (entering !== undefined) deadlineMs = await entering
     let stamps = this.#stamps
     try {
       if (this.#isClosed) throw closedError('none')
       stamps ??= await this.#sessionWithin(deadlineMs, options)
-      return await this.#mutateIn(stamps, own, deadlineMs, options)
+      return await this.#mutateInSession(stamps, stable, deadlineMs, options)
     } catch (error) {
       if (!isAlthingError(error, 'session-expired')) throw error
       if (this.#stamps === stamps) this.#stamps = undefined
       if (error.outcome !== 'none') throw error
-      // A session that was not used for long is evicted. The one copy of the command was refused, so it may go out in a new one.
-      return await this.#mutateIn(await this.#sessionWithin(deadlineMs, options), own, deadlineMs, options)
+      // The session was evicted while idle. The command was never applied, so it can be sent in a new session.
+      return await this.#mutateInSession(
+        await this.#sessionWithin(deadlineMs, options),
+        stable,
+        deadlineMs,
+        options,
+      )
     } finally {
       this.#window.leave()
     }
   }
 
-  async #mutateIn(
+  async #mutateInSession(
     stamps: CommandStamps,
     mutation: StoreMutation,
     deadlineMs: number,
@@ -379,7 +379,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   ): Promise<StoreReply> {
     const stamp = stamps.take()
     try {
-      // The stamp apart: a copy made by `ownCopy` brings that of no session along.
+      // Pass the stamp separately, since a copy made by `ownCopy` carries an empty one.
       const command = encodeMutation(mutation, stamp)
       const timeoutMs = deadlineMs - this.#world.clock.monotonicMs()
       return await this.#call(methods.mutate, command, mutation, replyFrom, options, { timeoutMs })
@@ -388,24 +388,24 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     }
   }
 
-  /** The opening is shared by all who wait for it; each waits no longer than it wants to. */
+  /** Waits until the deadline for the client's session. Concurrent callers share one registration. */
   #sessionWithin(deadlineMs: number, options: CallOptions): Promise<CommandStamps> {
     if (this.#stamps !== undefined) return Promise.resolve(this.#stamps)
-    // Its timer must come before the caller's. Otherwise the caller's next call would join an opening that is about to fail.
+    // Start it before the caller's timer. Otherwise the caller's next call could join one that is about to time out.
     const opening = (this.#opening ??= this.#registerSession().finally(() => (this.#opening = undefined)))
-    // In a known outage, nobody waits for it.
+    // During a known outage, the caller fails at once, and nothing awaits this promise.
     opening.catch(() => {})
     const timeoutMs = deadlineMs - this.#world.clock.monotonicMs()
-    const bound = { timeoutMs, outcome: () => 'none' as const, lastError: () => this.#openingProblem }
+    const limits = { timeoutMs, outcome: () => 'none' as const, lastError: () => this.#openingProblem }
     const health = this.control?.healthSlot?.health
-    return withDeadline(this.#world, options, { ...bound, health, isWrite: true }, (settle) => {
+    return withDeadline(this.#world, options, { ...limits, health, isWrite: true }, (settle) => {
       opening.then(settle.resolve, settle.reject)
     })
   }
 
-  /** A session that was registered without our hearing of it does no harm: nothing of the caller's has been sent. */
+  /** Registers a session. A failure has the outcome `none`, since no command of the caller has been sent. */
   async #registerSession(): Promise<CommandStamps> {
-    // Random, so that a repeated registration is recognised and no two clients share a session.
+    // The key is random, so that a retried registration is recognized and no two clients share a session.
     const ownerKey = Buffer.from(this.#world.random.bytes(16)).toString('hex')
     const command = encodeCommand({ type: 'openSession', ownerKey })
     this.#openingProblem = undefined
@@ -455,7 +455,7 @@ function ownCopy(mutation: StoreMutation): StoreMutation {
   return decodeClientCommand(bytes) as StoreMutation
 }
 
-/** A refusal of the store becomes the call's error here, so that the call can tell what it means for earlier attempts. */
+/** Throws the store's refusal inside the call, so that the call can set its outcome from its earlier attempts. */
 function replyFrom(body: unknown): StoreReply {
   const reply = decodeStoreReply(body)
   if (!reply.ok) throw errorFromJson(reply.error)

@@ -9,13 +9,13 @@ import { malformed, methods } from './protocol.ts'
 import type { RpcConnection } from './rpc-connection.ts'
 import { encodeWatchRequest } from './watch-request.ts'
 
-/** How often a watch in which nothing happens learns how far the store is, so that a resume does not fall behind a compaction. */
+/** How often an idle watch learns the store's revision, so that it does not resume from a compacted one. */
 const progressMs = 10_000
 /** A watch does not move to a connection with this many requests and watches. */
 const crowdedRequests = 100
 const retryRange = { minMs: 20, maxMs: 1_000 }
 
-/** Failures that would come again, wherever and whenever the watch were set. */
+/** The errors that no retry can fix, on any node. */
 export const lastingWatchFailures: ReadonlySet<string> = new Set([
   'invalid-argument',
   'permission-denied',
@@ -26,7 +26,7 @@ export const lastingWatchFailures: ReadonlySet<string> = new Set([
   'corrupt',
 ])
 
-/** One watch of a client: held at one node at a time, set again from the next revision whenever that breaks. */
+/** The client's side of one watch. It subscribes at one node, and resumes from the next revision after any break. */
 export class ClusterWatch {
   readonly stream: WatchStream
   readonly #world: World
@@ -35,11 +35,11 @@ export class ClusterWatch {
   readonly #ended: () => void
   #connection: RpcConnection | undefined
   #requestId = 0
-  /** Distinguishes replies of the present subscription from late ones of an earlier. */
+  /** Counts subscriptions, so that late replies to an earlier one are ignored. */
   #generation = 0
   #nextRevision: number | undefined
   #isCreated = false
-  /** Of a batch that comes in parts, those before the last. */
+  /** The parts received so far of a batch that arrives in several. */
   #parts: WatchBatch[] = []
   readonly #backoff: Backoff
   #retry: Timer | undefined
@@ -109,16 +109,16 @@ export class ClusterWatch {
     }
     if (batch === undefined) return
     this.#nextRevision = batch.revision + 1
-    // A consumer that is behind costs the node nothing: the watch is given up there, and set again from here.
+    // If the consumer is behind, cancel the watch at the node. It resumes from here once the consumer catches up.
     if (this.#isWanted(batch) && !this.stream.push(batch)) this.#unsubscribe()
     else if (batch.kind !== 'created' && generation === this.#generation) this.#moveToLeader()
   }
 
-  /** A watch that was set during an election is often on a follower, which then needs every commit at once. */
+  /** Moves the watch to the leader. On a follower, it would make the leader announce every commit at once. */
   #moveToLeader(): void {
     const leader = this.#pool.ready()
     if (leader === undefined || leader === this.#connection || leader !== this.#pool.leaderReady()) return
-    if (leader.isBusy || leader.requestsUnderWay >= crowdedRequests) return
+    if (leader.isBusy || leader.requestsInFlight >= crowdedRequests) return
     this.#unsubscribe()
     this.#subscribe()
   }
@@ -172,7 +172,7 @@ export class ClusterWatch {
   }
 }
 
-/** One batch of the kind and revision of `last`, the last of `parts`. */
+/** Joins the parts of one batch. `last` is the final part, and all must share its kind and revision. */
 function joinParts(parts: readonly WatchBatch[], last: WatchBatch): WatchBatch {
   if (parts.some(({ kind, revision }) => kind !== last.kind || revision !== last.revision))
     throw malformed('batch of watch events with mismatched fragments')

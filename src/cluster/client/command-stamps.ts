@@ -1,13 +1,13 @@
 import type { SessionStamp } from '../../core/model/types.ts'
 
-/** A stamp that is out, in the list of all that are, in their order. */
+/** The stamp of a command that awaits its reply. It is a node of a linked list, ordered by sequence number. */
 export interface OutstandingStamp extends SessionStamp {
   isSettled: boolean
   before: OutstandingStamp | undefined
   after: OutstandingStamp | undefined
 }
 
-/** Numbers the commands of one session, and knows up to where the client has had every reply. */
+/** Numbers one session's commands, and tracks up to which all have settled, so that nodes can forget their replies. */
 export class CommandStamps {
   readonly session: number
   #next = 1
@@ -36,7 +36,7 @@ export class CommandStamps {
     return stamp
   }
 
-  /** The reply has arrived, or nobody will ask for it again. */
+  /** Releases a stamp once its reply has arrived, or its call has given up. */
   settle(stamp: OutstandingStamp): void {
     if (stamp.isSettled) return
     stamp.isSettled = true
@@ -45,7 +45,7 @@ export class CommandStamps {
     else before.after = after
     if (after === undefined) this.#last = before
     else after.before = before
-    // It must not hold on to what is younger: an old object would keep it from the young collector.
+    // Unlink it, since an old-generation object would keep its younger neighbours from being collected.
     stamp.before = stamp.after = undefined
     this.#outstanding--
   }

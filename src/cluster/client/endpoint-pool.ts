@@ -24,13 +24,13 @@ export interface NodeSpeaker {
 
 export interface EndpointPoolOptions {
   readonly world: World
-  /** `host:port` of one or more nodes; the others are learnt from them. */
+  /** The `host:port` of one or more nodes. The others are discovered through them. */
   readonly endpoints: readonly string[]
-  /** Checked against the nodes' own; empty: any. */
+  /** The expected cluster ID, or empty to accept any. */
   readonly clusterId: string
-  /** What each node is shown besides: the group wanted, and so on. */
+  /** Further fields for the handshake, such as the group and the credentials. */
   readonly greeting?: Greeting
-  /** For a node that speaks for a caller: what it shows of itself, asked for at each dial. */
+  /** Set if a node uses the pool on behalf of a caller. Its credentials are read for each connection. */
   readonly node?: NodeSpeaker
 }
 
@@ -41,26 +41,23 @@ interface OpenEndpoint {
 }
 
 const connectTimeoutMs = 1_500
-/** A watch is set at another node when the leader's connection takes longer. */
+/** If connecting to the leader takes longer than this, a watch starts on another node. */
 const leaderWaitMs = 100
-/** Whoever speaks something else than Althing (the HTTP face of a node, for one) is not called again for so long. */
-const foreignRestMs = 5_000
+/** An address that speaks another protocol, such as a node's HTTP port, is not dialled again for this long. */
+const foreignRetryMs = 5_000
 
-/** Of the reasons why nodes cannot be reached so many are told. */
+/** The most distinct connection failures that an error message lists. */
 const maxReasons = 3
 
-/** What one node says to a caller that the others would say too: it tells more than that another could not be reached. */
-const telling: readonly ErrorCode[] = [
+/** Errors that every node would return. They are reported in preference to failures to connect. */
+const clusterWideErrors: readonly ErrorCode[] = [
   'incompatible-peer',
   'unauthenticated',
   'permission-denied',
   'not-found',
 ]
 
-/**
- * A client's connections to a cluster: at most one per node, opened on demand. The pool follows membership
- * changes.
- */
+/** A client's connections to a cluster: at most one per node, opened on demand. The pool follows membership changes. */
 export class EndpointPool {
   /** @internal */
   healthSlot: HealthSlot | undefined
@@ -75,7 +72,7 @@ export class EndpointPool {
   readonly #foreign = new Map<string, { readonly error: AlthingError; readonly atMs: number }>()
   readonly #closeListeners = new SlotTable<() => void>()
   #connecting: Promise<RpcConnection> | undefined
-  /** Some call may be served by any node: then there should be a choice. */
+  /** True once a call could be served by any node. The pool then connects to all, to have a choice. */
   #wantsAll = false
 
   constructor(options: EndpointPoolOptions) {
@@ -140,10 +137,7 @@ export class EndpointPool {
     return oldest
   }
 
-  /**
-   * Returns the open connection to the leader, if any. Long-lived requests prefer it, since the leader sees
-   * changes first.
-   */
+  /** Returns the open connection to the leader, if any. Long-lived requests prefer it, as it sees changes first. */
   leaderReady(): RpcConnection | undefined {
     const { leaderAddress } = this.#known
     return leaderAddress === undefined ? undefined : this.#open.get(leaderAddress)?.connection
@@ -156,7 +150,7 @@ export class EndpointPool {
   /** Connects to the node at `address`. Rejects like {@link connect}. */
   async connectTo(address: string): Promise<RpcConnection> {
     try {
-      return await this.#dialOrNote(address)
+      return await this.#dialAndRecordFailure(address)
     } catch (error) {
       throw failureOf(new AggregateError([error]), [address])
     }
@@ -165,7 +159,7 @@ export class EndpointPool {
   /** Connects to the leader, or to another node if that takes too long. Rejects like {@link connect}. */
   async connectToLeader(): Promise<RpcConnection> {
     const first = this.ready() ?? (await this.connect())
-    // From the first node the leader is known: now it is dialled.
+    // The first node has named the leader, so this call starts to dial it.
     this.ready()
     const opening = this.#opening.get(this.#known.leaderAddress ?? '')
     if (opening !== undefined) await settledWithin(this.#world, opening, leaderWaitMs)
@@ -178,14 +172,14 @@ export class EndpointPool {
    */
   nearest(): RpcConnection | undefined {
     const nowMs = this.#nowMs
-    const own = this.#options.node?.address
-    if (own !== undefined && !this.#known.isTroubled(own, nowMs) && this.#open.has(own))
-      return this.readyAt(own)
+    const ownAddress = this.#options.node?.address
+    if (ownAddress !== undefined && !this.#known.isTroubled(ownAddress, nowMs) && this.#open.has(ownAddress))
+      return this.readyAt(ownAddress)
     this.#wantsAll = true
     let best: RpcConnection | undefined
     let bestCost = Number.POSITIVE_INFINITY
     for (const { connection, load } of this.#open.values()) {
-      const cost = load.cost(connection.requestsUnderWay, nowMs)
+      const cost = load.cost(connection.requestsInFlight, nowMs)
       if (cost >= bestCost) continue
       best = connection
       bestCost = cost
@@ -204,7 +198,7 @@ export class EndpointPool {
       const isTroubled = open === undefined && this.#known.isTroubled(address, nowMs)
       if (open === undefined && !isTroubled && !this.isClosed) this.#dialInBackground(address)
       const cost =
-        open?.load.cost(open.connection.requestsUnderWay, nowMs) ?? Number.MAX_VALUE / (isTroubled ? 1 : 2)
+        open?.load.cost(open.connection.requestsInFlight, nowMs) ?? Number.MAX_VALUE / (isTroubled ? 1 : 2)
       if (cost >= bestCost) continue
       best = address
       bestCost = cost
@@ -232,10 +226,7 @@ export class EndpointPool {
     this.#open.get(connection.address)?.load.answered(latencyMs, this.#nowMs)
   }
 
-  /**
-   * Connects to the first node that responds, or rejects with the most informative error. Concurrent callers
-   * share one attempt.
-   */
+  /** Connects to the first node that responds, or rejects with the most useful error. Callers share one attempt. */
   connect(): Promise<RpcConnection> {
     this.#connecting ??= this.#connectAny().finally(() => {
       this.#connecting = undefined
@@ -267,7 +258,9 @@ export class EndpointPool {
     const open = addresses.map((address) => this.#open.get(address)).find((found) => found !== undefined)
     if (open !== undefined) return open.connection
     try {
-      return await dialStaggered(this.#world.timers, addresses, (address) => this.#dialOrNote(address))
+      return await dialStaggered(this.#world.timers, addresses, (address) =>
+        this.#dialAndRecordFailure(address),
+      )
     } catch (cause) {
       throw failureOf(cause as AggregateError, addresses)
     }
@@ -283,10 +276,10 @@ export class EndpointPool {
 
   #dialInBackground(address: string): void {
     if (this.#opening.has(address)) return
-    this.#dialOrNote(address).catch(() => undefined)
+    this.#dialAndRecordFailure(address).catch(() => undefined)
   }
 
-  async #dialOrNote(address: string): Promise<RpcConnection> {
+  async #dialAndRecordFailure(address: string): Promise<RpcConnection> {
     try {
       this.#assertNotForeign(address)
       return await this.#dial(address)
@@ -301,19 +294,19 @@ export class EndpointPool {
   #assertNotForeign(address: string): void {
     const found = this.#foreign.get(address)
     if (found === undefined) return
-    if (this.#nowMs - found.atMs < foreignRestMs) throw found.error
+    if (this.#nowMs - found.atMs < foreignRetryMs) throw found.error
     this.#foreign.delete(address)
   }
 
   #hello(): Hello {
     const { clusterId, greeting, node } = this.#options
-    const spoken = node === undefined ? {} : { credentials: node.credentials(), as: node.principal }
-    return { kind: 'client', clusterId, from: 0, ...greeting, ...spoken }
+    const identity = node === undefined ? {} : { credentials: node.credentials(), as: node.principal }
+    return { kind: 'client', clusterId, from: 0, ...greeting, ...identity }
   }
 
   #dial(address: string): Promise<RpcConnection> {
-    const under = this.#opening.get(address)
-    if (under !== undefined) return under
+    const inFlight = this.#opening.get(address)
+    if (inFlight !== undefined) return inFlight
     const startMs = this.#nowMs
     const opening = RpcConnection.open(
       {
@@ -346,9 +339,9 @@ export class EndpointPool {
 
   #opened(connection: RpcConnection, startMs: number): void {
     const nowMs = this.#nowMs
-    const own = this.#options.greeting?.region
+    const ownRegion = this.#options.greeting?.region
     const { region } = connection.welcome
-    const isDistant = own !== undefined && region !== undefined && own !== region
+    const isDistant = ownRegion !== undefined && region !== undefined && ownRegion !== region
     const load = new NodeLoad(nowMs - startMs, nowMs, isDistant)
     if (!connection.isClosed)
       this.#open.set(connection.address, { connection, load, greetingMs: nowMs - startMs })
@@ -369,7 +362,7 @@ export class EndpointPool {
 
 function failureOf({ errors }: AggregateError, addresses: readonly string[]): AlthingError {
   const found = (errors as unknown[]).find(
-    (error): error is AlthingError => isAlthingError(error) && telling.includes(error.code),
+    (error): error is AlthingError => isAlthingError(error) && clusterWideErrors.includes(error.code),
   )
   if (found !== undefined) return found
   const reasons = [...new Set((errors as unknown[]).map(reasonOf))]
@@ -377,13 +370,13 @@ function failureOf({ errors }: AggregateError, addresses: readonly string[]): Al
   return new AlthingError('unavailable', problem, { outcome: 'none', cause: errors.at(-1) })
 }
 
-/** Without the address, where the network tells the two apart: nodes mostly fail for the same reason. */
+/** The reason without the address, where the error has it separately. Nodes mostly fail for the same reason. */
 function reasonOf(error: unknown): string {
   const reason = isAlthingError(error) ? error.details?.['reason'] : undefined
   return typeof reason === 'string' ? reason : (error as Error).message
 }
 
-/** What answered there does not speak the protocol; see `NodeNetwork`. */
+/** Whether the address answered in another protocol. See `NodeNetwork`. */
 function isForeign(error: unknown): error is AlthingError {
   return isAlthingError(error, 'unavailable') && error.details?.['isForeign'] === true
 }

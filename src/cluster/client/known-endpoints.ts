@@ -1,31 +1,31 @@
 import type { Member } from '../transport/peer-transport.ts'
 
-/** A node that could not serve is asked last for so long, or until all others cannot either. */
+/** For this long after a node could not serve, it is troubled: it is tried only after the others. */
 export const troubleMs = 2_000
 
 /**
- * The addresses a client knows: those it was given, and the members that the nodes tell of, where the newest word counts. Pure: says what to try in which
- * order, and opens nothing.
+ * The addresses that a client knows: those it was configured with, and the newest member list from any node. It
+ * decides the order in which to try them, and opens no connections itself.
  */
 export class KnownEndpoints {
-  readonly #given: readonly string[]
+  readonly #configured: readonly string[]
   #members: readonly Member[] = []
   #version = -1
-  /** Given addresses that were a member's and are no more. */
+  /** Configured addresses that belonged to a member that has since left. */
   readonly #retired = new Set<string>()
   readonly #troubledAtMs = new Map<string, number>()
   #leader = 0
 
-  constructor(given: readonly string[]) {
-    this.#given = [...new Set(given)]
+  constructor(configured: readonly string[]) {
+    this.#configured = [...new Set(configured)]
   }
 
-  /** 0: none known. */
+  /** The leader's member ID, or 0 if it is unknown. */
   get leader(): number {
     return this.#leader
   }
 
-  /** The cluster has one member. */
+  /** Whether the cluster has only one member. */
   get isAlone(): boolean {
     return this.#members.length === 1
   }
@@ -38,17 +38,17 @@ export class KnownEndpoints {
     return this.#members.find((member) => member.id === id)?.address
   }
 
-  /** Whether a connection to `address` may serve: it is a member's, or one that was given by another name than the members have. */
+  /** Whether `address` is worth a connection: a member has it, or it was configured and may be a member's alias. */
   isWanted(address: string): boolean {
     if (this.#members.some((member) => member.address === address)) return true
-    return this.#given.includes(address) && !this.#retired.has(address)
+    return this.#configured.includes(address) && !this.#retired.has(address)
   }
 
-  /** All, in the order in which they are to be tried: members without trouble, members with, then addresses that were only given. */
+  /** All addresses in the order to try: healthy members, troubled members, then the other configured ones. */
   inOrder(nowMs: number): string[] {
     const members = this.#members.map((member) => member.address)
-    const given = this.#given.filter((address) => !members.includes(address))
-    // A stable sort: among those without trouble the leader comes first, and then the order in which they were told.
+    const configured = this.#configured.filter((address) => !members.includes(address))
+    // The sort is stable, so healthy members keep their order. A healthy leader moves to the front.
     const first = this.leaderAddress
     const byTrouble = (a: string, b: string): number =>
       this.troubleAtMs(a, nowMs) - this.troubleAtMs(b, nowMs)
@@ -57,24 +57,22 @@ export class KnownEndpoints {
       ordered.splice(ordered.indexOf(first), 1)
       ordered.unshift(first)
     }
-    return [...ordered, ...given.toSorted(byTrouble)]
+    return [...ordered, ...configured.toSorted(byTrouble)]
   }
 
-  /**
-   * A node tells who the members are; `version` is the index of the log entry that says so (0 from a node that does not tell). Older word than what is
-   * known is passed over. Returns whether it was news.
-   */
+  /** Adopts a member list unless it is outdated, and returns whether it changed. `version` is its log index, or 0. */
   learn(members: readonly Member[], version: number): boolean {
     if (members.length === 0 || version < this.#version) return false
     this.#version = version
     if (sameMembers(members, this.#members)) return false
-    for (const { address } of this.#members) if (this.#given.includes(address)) this.#retired.add(address)
+    for (const { address } of this.#members)
+      if (this.#configured.includes(address)) this.#retired.add(address)
     for (const { address } of members) this.#retired.delete(address)
     this.#members = [...members]
     return true
   }
 
-  /** Told by the node at `address`. That it knows none (0) is news only of itself: it leads no more. */
+  /** Records the leader that the node at `address` names. A 0 counts only if that node was the leader. */
   leaderIs(leader: number, address: string): void {
     if (leader === 0 && this.leaderAddress !== address) return
     this.#leader = leader
@@ -89,7 +87,7 @@ export class KnownEndpoints {
     return this.troubleAtMs(address, nowMs) > Number.NEGATIVE_INFINITY
   }
 
-  /** When the address was last found unable to serve, if that is not long ago; else minus infinity. */
+  /** When the address last failed to serve, or `-Infinity` if that was not recent. */
   troubleAtMs(address: string, nowMs: number): number {
     const atMs = this.#troubledAtMs.get(address)
     if (atMs === undefined) return Number.NEGATIVE_INFINITY

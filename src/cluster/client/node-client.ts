@@ -18,9 +18,7 @@ export interface NodeClientOptions {
   readonly as?: 'client' | 'node'
 }
 
-/**
- * A connection to a single node, for its status and admin operations. It never fails over to another node.
- */
+/** A connection to a single node, for its status and admin operations. It never fails over to another node. */
 export class NodeClient {
   readonly #connection: RpcConnection
   readonly #world: World

@@ -1,20 +1,20 @@
-/** After so long without an answer half of what was known of a node's latency is forgotten, so that a slow node is tried again. */
+/** A node's latency estimate halves in this time without a reply, so that a slow node is eventually tried again. */
 const halfLifeMs = 5_000
 const weightOfNewest = 0.2
-/** No node is taken for faster than this: below it the number of calls under way decides. */
+/** The lowest latency assumed for any node. Below it, the number of calls in flight decides. */
 const latencyMsMin = 0.05
 
 /**
- * How long a node takes to answer, as one client sees it. With the calls under way it tells which of several nodes will probably answer first: the near
- * one while it is idle, another when it is busy.
+ * A client's estimate of one node's latency. Together with the calls in flight, it predicts which node will answer
+ * first: the nearest while it is idle, and another when it is busy.
  */
 export class NodeLoad {
   #latencyMs: number
   #atMs: number
-  /** Of a node in another region, its quickest answer: distance does not pass with time. Otherwise 0. */
+  /** For a node in another region, its fastest reply, since distance does not decay. Otherwise 0. */
   #distanceMs: number
 
-  /** `latencyMs`: what the greeting took. */
+  /** `latencyMs` is the duration of the handshake. */
   constructor(latencyMs: number, nowMs: number, isDistant = false) {
     this.#distanceMs = isDistant ? latencyMs : 0
     this.#latencyMs = latencyMs
@@ -23,15 +23,16 @@ export class NodeLoad {
 
   answered(latencyMs: number, nowMs: number): void {
     this.#distanceMs = Math.min(this.#distanceMs, latencyMs)
-    const known = this.#decayed(nowMs)
-    // A slow answer counts at once, a fast one little by little: the costly mistake is to believe a node too fast.
-    this.#latencyMs = latencyMs > known ? latencyMs : known + (latencyMs - known) * weightOfNewest
+    const estimateMs = this.#decayed(nowMs)
+    // A slow reply counts fully, a fast one gradually, since overrating a node is the costly mistake.
+    this.#latencyMs =
+      latencyMs > estimateMs ? latencyMs : estimateMs + (latencyMs - estimateMs) * weightOfNewest
     this.#atMs = nowMs
   }
 
-  /** Lower is better. */
-  cost(callsUnderWay: number, nowMs: number): number {
-    return (callsUnderWay + 1) * Math.max(latencyMsMin, this.#distanceMs, this.#decayed(nowMs))
+  /** The expected wait for one more call. Lower is better. */
+  cost(callsInFlight: number, nowMs: number): number {
+    return (callsInFlight + 1) * Math.max(latencyMsMin, this.#distanceMs, this.#decayed(nowMs))
   }
 
   #decayed(nowMs: number): number {

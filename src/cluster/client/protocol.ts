@@ -7,9 +7,9 @@ import type { LeaseGrant } from '../../core/contracts/store.ts'
 import type { Member } from '../transport/peer-transport.ts'
 
 /**
- * The protocol between a client and a node, and between two nodes when one forwards a call. A connection starts with one {@link Hello} from the
- * side that dialled, answered by a {@link Welcome} (to a client) or by nothing (to a peer: raft messages follow). Then the client sends requests,
- * and the node sends replies, in any order; a watch is a request with many replies.
+ * The wire protocol between a client and a node, also used when a node forwards a call. The dialling side sends a
+ * {@link Hello}. A client gets a {@link Welcome}; a peer gets none, and Raft messages follow. The client then sends
+ * requests, and the node replies in any order. A watch is a request with many replies.
  *
  *     request   [id, method, timeoutMs, flags, body]
  *     reply     [id, status, body]
@@ -41,43 +41,43 @@ export const methods = {
   block: 9,
   /** body: nothing; reply: nothing. Shows that the node still answers. */
   ping: 10,
-  /** body: [name, argument]; reply: what the call of that name answers ({@link OperatorCall}). For operators: rare, and checked by name. */
+  /** body: [name, argument]; reply: the result of the admin operation of that name ({@link OperatorCall}) */
   operate: 11,
   /** body: [an encoded StoreCommand, consistency]: a transaction that only reads; reply: a StoreReply */
   readTxn: 12,
-  /** body: [name of a group, one of `groupVerbs`, bytes], whatever the group holds; reply: bytes, and before them, of `follow`, others with status `more` */
+  /** body: [group name, one of `groupVerbs`, bytes]; reply: bytes, after any number with status `more` for `follow` */
   groupCall: 13,
 } as const
 
-/** What a group of any model can be asked: see `GroupCopy`. */
+/** The calls that a group with any data model serves. See `GroupCopy`. */
 export const groupVerbs = { command: 1, read: 2, follow: 3 } as const
 
 /** A method number of the client protocol: one of {@link methods}, or a higher one that a block serves. */
 export type Method = number
 
 export const replyStatus = {
-  /** The last reply of the request. */
+  /** The request's final reply. */
   ok: 0,
-  /** The last reply: an error. */
+  /** The request's final reply, which is an error. */
   error: 1,
-  /** A reply that others follow. */
+  /** A reply that more replies follow. */
   more: 2,
-  /** Sent with id 0, unasked: the leader changed. body: member id, 0 for none. */
+  /** A notification (id 0) that the leader changed. body: member id, or 0 for none. */
   leader: 3,
-  /** Sent with id 0, unasked: the members changed. body: as in the welcome, [version, members]. */
+  /** A notification (id 0) that the members changed. body: [version, members]. */
   members: 4,
-  /** Sent with id 0, unasked: requests of this connection wait. body: how many fewer it should have in flight. */
+  /** A notification (id 0) that this connection's requests are queuing. body: how many fewer to have in flight. */
   busy: 5,
 } as const
 
-/** A caller that waits for ever waits for 49 days. */
+/** An unlimited timeout is sent as 49 days. */
 const maxTimeoutMs = 2 ** 32 - 1
 
 /** Set when a node forwards a request: the receiver must not forward it again. */
 export const forwardedFlag = 1
-/** Set by a node that speaks for a caller: the body is `[PrincipalRef, body]`. */
+/** Set by a node that acts on behalf of a caller. The body is then `[PrincipalRef, body]`. */
 export const speaksForFlag = 2
-/** The request finishes work: it overtakes others and is never shed. */
+/** Marks a request that finishes work, such as a job. It overtakes other requests, and is never shed. */
 export const finishingFlag = 4
 
 export interface Request {
@@ -105,10 +105,7 @@ export interface Hello extends NodeLocation {
   readonly address?: string
   /** The consensus protocol of a peer's default store. Default: raft. */
   readonly protocol?: string
-  /**
-   * Identifies the initial state of a peer's logs, such as a restored backup. Absent from
-   * invited nodes that know of no backup.
-   */
+  /** Identifies the origin of a peer's logs, such as a restored backup. Absent from invited nodes that know none. */
   readonly origin?: string | undefined
   /**
    * Sent by a node that was restored from a backup: the data folder id (`storageId`) recorded for each
@@ -140,14 +137,14 @@ export interface Welcome {
 
 export function encodeHello(hello: Hello): Uint8Array {
   const { kind, clusterId, from, ...rest } = hello
-  // Without what is undefined.
-  const more = withDefaults({}, rest)
-  return packr.pack(['althing', protocolVersion, kind === 'peer' ? 1 : 0, clusterId, from, more])
+  // Drop the undefined fields.
+  const extraFields = withDefaults({}, rest)
+  return packr.pack(['althing', protocolVersion, kind === 'peer' ? 1 : 0, clusterId, from, extraFields])
 }
 
-/** Throws `incompatible-peer` or `corrupt`. Whether what the caller shows is true is for access control to say. */
+/** Throws `incompatible-peer` or `corrupt`. The credentials are not verified here. */
 export function decodeHello(frame: Uint8Array): Hello {
-  const [name, version, kind, clusterId, from, more] = decodeArray(frame)
+  const [name, version, kind, clusterId, from, extraFields] = decodeArray(frame)
   if (name !== 'althing')
     throw new AlthingError('incompatible-peer', 'the caller does not speak the Althing protocol')
   if (version !== protocolVersion) {
@@ -157,13 +154,13 @@ export function decodeHello(frame: Uint8Array): Hello {
     )
   }
   if ((kind !== 0 && kind !== 1) || typeof clusterId !== 'string' || !isWhole(from)) throw malformed('hello')
-  return { kind: kind === 1 ? 'peer' : 'client', clusterId, from, ...decodeGreeting(more) }
+  return { kind: kind === 1 ? 'peer' : 'client', clusterId, from, ...decodeGreeting(extraFields) }
 }
 
-/** Members of a later version are passed over. */
-function decodeGreeting(more: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from'> {
-  if (typeof more !== 'object' || more === null) return {}
-  const fields = more as Readonly<Record<string, unknown>>
+/** Decodes the optional fields of a hello, and ignores any that a later version adds. */
+function decodeGreeting(extraFields: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from'> {
+  if (typeof extraFields !== 'object' || extraFields === null) return {}
+  const fields = extraFields as Readonly<Record<string, unknown>>
   const { peerVersion, credentials, as, region, zone, origin, founders } = fields
   return {
     ...(isWhole(peerVersion) ? { peerVersion } : {}),
@@ -182,8 +179,8 @@ function decodeGreeting(more: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from
 export function encodeWelcome(welcome: Welcome): Uint8Array {
   const members = welcome.members.map((member) => [member.id, member.address])
   const { clusterId, nodeId, leader, membersVersion = 0, region } = welcome
-  const more = region === undefined ? [] : [region]
-  return packr.pack([protocolVersion, clusterId, nodeId, members, leader, membersVersion, ...more])
+  const extraFields = region === undefined ? [] : [region]
+  return packr.pack([protocolVersion, clusterId, nodeId, members, leader, membersVersion, ...extraFields])
 }
 
 /** The body of a reply with status `members`. */
@@ -191,7 +188,7 @@ export function encodeMembers(members: readonly Member[], version: number): unkn
   return [version, members.map((member) => [member.id, member.address])]
 }
 
-/** Throws `corrupt`. */
+/** The inverse of {@link encodeMembers}. Throws `corrupt`. */
 export function decodeMembers(body: unknown): {
   readonly members: readonly Member[]
   readonly version: number
@@ -200,12 +197,12 @@ export function decodeMembers(body: unknown): {
   return { version: body[0], members: (body[1] as unknown[]).map(decodeMember) }
 }
 
-/** What a caller is told in place of a {@link Welcome} that has shown a token or password which is not valid. */
+/** The frame that replaces a {@link Welcome} if the caller's token or password is invalid. */
 export function encodeRefusal(error: AlthingError): Uint8Array {
   return encodeReply(0, replyStatus.error, encodeError(error))
 }
 
-/** Throws what the node refuses the caller for, or `incompatible-peer`, or `corrupt`. */
+/** Throws the node's refusal, or `incompatible-peer`, or `corrupt`. */
 export function decodeWelcome(frame: Uint8Array): Welcome {
   const [version, clusterId, nodeId, members, leader, membersVersion, region] = decodeArray(frame)
   if (version === 0 && clusterId === replyStatus.error) throw decodeError(nodeId)
@@ -242,7 +239,7 @@ export function encodeRequest(
   return packr.pack([id, method, Math.min(Math.ceil(timeoutMs), maxTimeoutMs), flags, body])
 }
 
-/** Throws `corrupt`: the connection it came on is then closed. */
+/** Throws `corrupt`, after which the node closes the connection. */
 export function decodeRequest(frame: Uint8Array): Request {
   const [id, method, timeoutMs, flags, body] = decodeArray(frame)
   if (!isWhole(id) || id === 0 || !isWhole(method) || !isWhole(timeoutMs) || !isWhole(flags))
@@ -254,9 +251,9 @@ export function encodeReply(id: number, status: number, body: unknown): Uint8Arr
   return packr.pack([id, status, body])
 }
 
-/** A reply whose body was encoded before ({@link encodeBody}), and may go to others too. */
+/** Encodes a reply around a body from {@link encodeBody}, so that several replies can share one encoding. */
 export function encodeReplyAround(id: number, status: number, body: Uint8Array): Uint8Array {
-  // MessagePack: an array of 3 elements is a byte and then the three.
+  // Encode the array with a null body, and replace that last byte by the real one.
   const head = packr.pack([id, status, null])
   const frame = Buffer.allocUnsafe(head.byteLength - 1 + body.byteLength)
   head.copy(frame, 0, 0, head.byteLength - 1)
@@ -264,17 +261,17 @@ export function encodeReplyAround(id: number, status: number, body: Uint8Array):
   return frame
 }
 
-/** The body of a reply by itself. */
+/** Encodes a reply's body on its own. */
 export function encodeBody(body: unknown): Uint8Array {
   return packr.pack(body)
 }
 
-/** What became of one lease of a list to renew. */
+/** Encodes the result of renewing one lease of a list. */
 export function encodeRenewal(result: LeaseGrant | AlthingError): unknown {
   return result instanceof AlthingError ? encodeError(result) : [result.lease, result.ttlMs]
 }
 
-/** Throws `corrupt`. */
+/** Decodes a list of renewal results. Throws `corrupt`. */
 export function decodeRenewals(wire: unknown): readonly (LeaseGrant | AlthingError)[] {
   if (!Array.isArray(wire)) throw malformed('list of lease grants')
   return wire.map(decodeRenewal)
@@ -299,10 +296,10 @@ export function encodeError(error: AlthingError): unknown {
 export function decodeError(body: unknown): AlthingError {
   try {
     const json: unknown = JSON.parse(String(body))
-    const hasForm = typeof json === 'object' && json !== null && 'code' in json && 'message' in json
-    if (hasForm) return errorFromJson(json as ErrorJson)
+    const isErrorJson = typeof json === 'object' && json !== null && 'code' in json && 'message' in json
+    if (isErrorJson) return errorFromJson(json as ErrorJson)
   } catch {
-    // Reported below: whatever it was, it is not an error of this protocol.
+    // The body is not JSON. It is reported as malformed below.
   }
   return malformed('error')
 }
@@ -329,7 +326,7 @@ export function isWhole(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }
 
-/** Those of the named fields that are strings. */
+/** Picks those of the named fields that are strings. */
 function textsIn<Name extends string>(wire: object, names: readonly Name[]): Partial<Record<Name, string>> {
   const texts = names
     .map((name) => [name, Reflect.get(wire, name)])

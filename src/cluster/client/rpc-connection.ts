@@ -40,13 +40,13 @@ export interface RpcConnectionOptions {
   onClosed?(connection: RpcConnection, error: Error | undefined): void
 }
 
-/** How long a node counts as busy after it has said so. */
+/** How long a node counts as busy after it has reported that. */
 export const busyMs = 1_000
-/** Requests under way past which more are refused. */
+/** The most requests in flight on one connection. Further ones are refused. */
 const maxRequests = 20_000
-/** While replies are awaited and nothing comes, the node is asked this often whether it still answers ... */
+/** While replies are awaited and nothing arrives, the node is pinged this often. */
 const pingMs = 1_000
-/** ... and taken for lost after so many questions without an answer: a stopped process keeps its connections open. */
+/** The node counts as lost after this many unanswered pings. A frozen process keeps its connections open. */
 const maxUnansweredPings = 3
 
 /** The client side of an RPC connection to one node. */
@@ -65,10 +65,7 @@ export class RpcConnection {
   #isClosed = false
   #busyAtMs = -Infinity
 
-  /**
-   * Connects and performs the handshake. Rejects with `unavailable`, `timeout`, `aborted` or
-   * `incompatible-peer`.
-   */
+  /** Connects and performs the handshake. Rejects with `unavailable`, `timeout`, `aborted` or `incompatible-peer`. */
   static async open(
     options: RpcConnectionOptions,
     signal: AbortSignal,
@@ -101,7 +98,7 @@ export class RpcConnection {
             return
           }
           finish()
-          // Made here and not after an await: the next frame may be in the same turn.
+          // Construct it here, not after an await, since the next frame may arrive in the same turn.
           resolve(new RpcConnection(options, connection, welcome))
         },
         closed: (cause) =>
@@ -138,7 +135,7 @@ export class RpcConnection {
     return this.#options.world.clock.monotonicMs() - this.#busyAtMs < busyMs
   }
 
-  get requestsUnderWay(): number {
+  get requestsInFlight(): number {
     return this.#handlers.size
   }
 
@@ -188,7 +185,7 @@ export class RpcConnection {
     })
   }
 
-  /** Counts its own questions and not the time: after a stall of this process the answers may just not have been read yet. */
+  /** Counts pings rather than time, since after a local stall the replies may simply be unread. */
   #ping(): void {
     const isAlive = this.#hasReceived || this.#handlers.size === 0
     this.#hasReceived = false
@@ -200,7 +197,7 @@ export class RpcConnection {
     }
     if (this.#handlers.size === 0) return
     if (!isAlive) this.#connection.send(encodeRequest(this.#handlers.skip(), methods.ping, 0, 0, null))
-    // Only the wait for an answer must have its full length.
+    // A coarse shared timer will do, unless a ping awaits its reply.
     this.#armPing(isAlive ? onTicks(this.#options.world) : undefined)
   }
 
@@ -211,7 +208,7 @@ export class RpcConnection {
     try {
       reply = decodeReply(frame)
       if (reply[0] === 0) {
-        this.#hear(reply[1], reply[2])
+        this.#handleNotification(reply[1], reply[2])
         return
       }
     } catch (error) {
@@ -234,8 +231,8 @@ export class RpcConnection {
     else handler.done(decodeError(body), undefined)
   }
 
-  /** What the node says unasked. Kinds of news that a later version brings are passed over. */
-  #hear(status: number, body: unknown): void {
+  /** Handles a notification from the node. Unknown kinds, from a later version, are ignored. */
+  #handleNotification(status: number, body: unknown): void {
     if (status === replyStatus.leader) this.#options.onLeader?.(Number(body))
     else if (status === replyStatus.members) {
       const { members, version } = decodeMembers(body)

@@ -1,14 +1,14 @@
 import type { Timer, Timers } from '../../core/contracts/world.ts'
 
-/** An attempt that has not succeeded after so long is joined by the next; one that fails is followed by the next at once. */
+/** The next attempt starts this long after the previous one, or at once if that fails. */
 export const staggerMs = 100
-/** Attempts under way at once; the next begins when one of them ends. */
+/** The most attempts in flight at once. */
 const maxAtOnce = 8
 
 /**
- * Tries `candidates` in their order, each a little after the one before, until one succeeds: a dead address costs a tenth of a second and not its whole
- * time limit (the "happy eyeballs" of RFC 8305, section 5). Attempts that succeed later are left to whoever made them. Rejects with all failures when
- * every one has failed.
+ * Dials `candidates` in order, each shortly after the last, until one succeeds ("happy eyeballs", RFC 8305, section
+ * 5). A dead address thus costs 100 ms, not a whole timeout. `dial` owns any connections that succeed later. Rejects
+ * with all errors if every attempt fails.
  */
 export function dialStaggered<T>(
   timers: Timers,
@@ -18,19 +18,19 @@ export function dialStaggered<T>(
   return new Promise((resolve, reject) => {
     const failures: unknown[] = []
     let next = 0
-    let underWay = 0
+    let inFlight = 0
     let isDone = false
     let timer: Timer | undefined
 
-    const begin = (): void => {
+    const dialNext = (): void => {
       timer?.cancel()
       timer = undefined
       const candidate = candidates[next]
-      if (isDone || candidate === undefined || underWay >= maxAtOnce) return
+      if (isDone || candidate === undefined || inFlight >= maxAtOnce) return
       next++
-      underWay++
+      inFlight++
       dial(candidate).then(succeed, fail)
-      if (next < candidates.length) timer = timers.after(staggerMs, begin)
+      if (next < candidates.length) timer = timers.after(staggerMs, dialNext)
     }
     const succeed = (value: T): void => {
       isDone = true
@@ -38,14 +38,14 @@ export function dialStaggered<T>(
       resolve(value)
     }
     const fail = (error: unknown): void => {
-      underWay--
+      inFlight--
       failures.push(error)
       if (isDone) return
       if (failures.length === candidates.length)
         reject(new AggregateError(failures, 'could not connect to any of the addresses'))
-      else begin()
+      else dialNext()
     }
     if (candidates.length === 0) reject(new AggregateError([], 'there is no address to connect to'))
-    else begin()
+    else dialNext()
   })
 }

@@ -2,24 +2,27 @@ import { byteStringFromBytes, bytesFromByteString } from '../../core/base/bytes.
 import type { WatchRequest } from '../../core/contracts/store.ts'
 import { isWhole, malformed } from './protocol.ts'
 
-/** `[key, end, fromRevision, previous, progressMs]`: keys as bytes; `end` true for "to the end of the key space", null for a single key; 0 for what is absent. */
+/**
+ * Encodes a watch request as `[key, end, fromRevision, previous, progressMs]`. Keys are bytes, and absent numbers 0.
+ * `end` is `null` for a single key, and `true` for the end of the key space.
+ */
 export function encodeWatchRequest(request: WatchRequest): unknown {
   const { key, end, fromRevision = 0, previous = false, progressMs = 0 } = request
-  const endWire = end === undefined ? null : end === null ? true : bytesFromByteString(end)
+  const endWire = end === undefined ? null : end === null || bytesFromByteString(end)
   return [bytesFromByteString(key), endWire, fromRevision, previous, progressMs]
 }
 
-/** Throws `corrupt`. */
+/** The inverse of {@link encodeWatchRequest}. Throws `corrupt`. */
 export function decodeWatchRequest(wire: unknown): WatchRequest {
   if (!Array.isArray(wire)) throw malformed('watch request')
   const [key, end, fromRevision, previous, progressMs] = wire as unknown[]
-  const hasForm =
+  const isValid =
     key instanceof Uint8Array &&
     (end === null || end === true || end instanceof Uint8Array) &&
     isWhole(fromRevision) &&
     typeof previous === 'boolean' &&
     isWhole(progressMs)
-  if (!hasForm) throw malformed('watch request')
+  if (!isValid) throw malformed('watch request')
   return {
     key: byteStringFromBytes(key),
     ...(end === null ? {} : { end: end === true ? null : byteStringFromBytes(end as Uint8Array) }),

@@ -62,22 +62,22 @@ export interface GroupDescriptor {
 export const groupKeys = {
   prefix: '\0groups/',
   descriptor: (id: GroupId): string => `\0groups/${String(id).padStart(10, '0')}`,
-  /** The next id to give out. */
+  /** The key of the next group ID to assign. */
   counter: '\0group-counter',
 } as const
 
-/** Groups in a cluster, partitions of topics among them. */
+/** The most groups in a cluster, including the partitions of topics. */
 export const maxGroups = 1_000
 
-/** What a group holds whose descriptor names no model. */
+/** The data model of a group whose descriptor names none. */
 export const storeModel = 'store'
 
-/** Group 1, under the name that stands for it. */
+/** The name of the default store, which is group 1. */
 export const ownGroupName = 'default'
 
 const namePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/
 
-/** Throws `invalid-argument`. */
+/** Validates a group's name. Throws `invalid-argument`. */
 export function checkGroupName(name: unknown): string {
   if (typeof name !== 'string' || !namePattern.test(name) || name === ownGroupName) {
     const allowed = `1 to 63 of a-z, 0-9, '.', '_' and '-', the first a letter or digit, and not '${ownGroupName}'`
@@ -88,7 +88,7 @@ export function checkGroupName(name: unknown): string {
 
 const minInSyncDefault = 2
 
-/** What the machine of a copy is told of the descriptor that was written at `revision`. */
+/** The placement that a replica's protocol is given, from the descriptor written at `revision`. */
 export function viewOf(group: GroupDescriptor, revision: number): GroupView {
   const { members, evicted, minInSync = minInSyncDefault } = group
   return { revision, members, holders: holdersOf(group), evicted, minInSync, sync: syncOf(group) }
@@ -98,40 +98,41 @@ export function syncOf({ sync, founders }: GroupDescriptor): SyncSet {
   return sync ?? { epoch: 1, inSync: founders }
 }
 
-/** Before the first report these are the ones that it began with. */
+/** The nodes that hold the data: the last reported voters, or the founders before the first report. */
 export function holdersOf({ placed, founders }: GroupDescriptor): readonly NodeId[] {
   return placed.length > 0 ? placed : founders
 }
 
-/** The group with its `evicted` up to date; the same one where they are. `stays`: the node is a member of the cluster, and is not being removed. */
+/** Updates a leaderless group's `evicted`, or returns it unchanged. `stays` is false for nodes being removed. */
 export function withEvicted(group: GroupDescriptor, stays: (node: NodeId) => boolean): GroupDescriptor {
-  if (!converges(group)) return group
+  if (!isLeaderless(group)) return group
   const evicted = holdersOf(group).filter((id) => !stays(id))
   if (evicted.join() === (group.evicted ?? []).join()) return group
   return { ...group, evicted: evicted.length === 0 ? undefined : evicted }
 }
 
-function converges({ protocol }: GroupDescriptor): boolean {
+function isLeaderless({ protocol }: GroupDescriptor): boolean {
   return protocol === 'quorum' || protocol === 'multi-primary'
 }
 
-/** Every copy is where it belongs. */
+/** Whether every replica is where it should be. */
 export function isSettled({ members, placed }: GroupDescriptor): boolean {
   return members.length === placed.length && members.every((id) => placed.includes(id))
 }
 
-/** A node keeps its copy until the group's leader has reported that it votes no more; before the first report nobody has been let go. */
+/** Whether the node should have a replica. It keeps one until the group's leader reports that it no longer votes. */
 export function belongsOn({ members, founders, placed, former }: GroupDescriptor, node: NodeId): boolean {
   if (members.includes(node) || placed.includes(node)) return true
   return placed.length === 0 && (founders.includes(node) || former.includes(node))
 }
 
-/** The copies are to be on `members` from now on. Who has to go keeps its copy, and its vote, until the group's leader reports anew. */
+/** Starts a move to `members`. Departing nodes keep their replica and vote until the group's leader reports again. */
 export function moveTo(group: GroupDescriptor, members: readonly NodeId[]): GroupDescriptor {
   const { placed, former } = group
   const gone = group.members.filter((id) => !members.includes(id))
-  // A convergent copy counts only once its arrival has been reported.
-  const unreported = placed.length === 0 || converges(group) ? [] : gone.filter((id) => !placed.includes(id))
+  // In a leaderless group, a replica counts only once its arrival has been reported.
+  const unreported =
+    placed.length === 0 || isLeaderless(group) ? [] : gone.filter((id) => !placed.includes(id))
   return {
     ...group,
     members,
@@ -140,25 +141,25 @@ export function moveTo(group: GroupDescriptor, members: readonly NodeId[]): Grou
   }
 }
 
-/** The node has said that it has no copy any more, and kept what its copy stood for in elections: it may get another one. */
+/** Records that the node has removed its replica and saved its voting floor, so it may get a new one. */
 export function released(group: GroupDescriptor, node: NodeId): GroupDescriptor {
   return { ...group, former: group.former.filter((id) => id !== node) }
 }
 
 /**
- * Without this node the group could not go on, nor move to other members. While copies move it is not known here who votes by now, so nobody who may can
- * be spared.
+ * Whether the group needs this node to keep serving, or to move. During a move, the current voters are not known
+ * here, so every possible one is needed.
  */
 export function isNeeded(group: GroupDescriptor, node: NodeId, answering: ReadonlySet<NodeId>): boolean {
   if (!belongsOn(group, node)) return false
   if (!isSettled(group)) return true
   if (isSyncProtocol(group.protocol))
     return !syncOf(group).inSync.some((id) => id !== node && answering.has(id))
-  const left = group.placed.filter((voter) => voter !== node && answering.has(voter))
-  return left.length < votersNeeded(group, group.placed.length)
+  const others = group.placed.filter((voter) => voter !== node && answering.has(voter))
+  return others.length < votersNeeded(group, group.placed.length)
 }
 
-/** How many of so many voters must answer. Where copies do not run a consensus protocol, a majority counts. */
+/** How many of this many voters must respond. Groups without a consensus protocol need a majority. */
 export function votersNeeded({ protocol }: GroupDescriptor, voters: number): number {
   return quorumOf(isConsensusProtocol(protocol) ? protocol : 'raft', voters)
 }

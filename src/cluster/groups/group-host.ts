@@ -11,17 +11,17 @@ export interface GroupHostOptions {
   readonly world: World
   readonly self: NodeId
   readonly storage: NodeStorage
-  /** Makes a copy over its storage, of the model that the storage names; the caller starts it. */
+  /** Creates a replica over its storage, with the data model that the storage names. The caller starts it. */
   open(id: GroupId, opened: OpenedGroup): Promise<GroupCopy>
-  /** Before its copy is removed: its clients must go elsewhere. */
+  /** Called before a replica is removed, so that its clients can be sent elsewhere. */
   closing(id: GroupId): void
-  /** The disk has failed. */
+  /** Called when the disk has failed. */
   failed(error: unknown): void
-  /** Something could not be done now: calls {@link GroupHost.reconcile} again with the groups of then. */
+  /** Called after a passing failure. It must call {@link GroupHost.reconcile} with the current groups. */
   again(): void
 }
 
-/** Group 1: every node has it, and it is not described by itself. */
+/** The default store. Every node has a replica of it, and it has no descriptor. */
 export const ownGroup: GroupId = 1
 
 const retryMs = 1_000
@@ -33,11 +33,11 @@ const retryMs = 1_000
 export class GroupHost {
   readonly #options: GroupHostOptions
   readonly #copies = new Map<GroupId, GroupCopy>()
-  /** Groups that count this node among their `former` members, and that it has no copy of, nor is about to make one. */
+  /** The groups that list this node as `former`, and whose replica it has finished removing. */
   #released: readonly GroupId[] = []
   readonly #releasing = new Set<GroupId>()
   #wanted: ReadonlyMap<GroupId, GroupDescriptor> | undefined
-  #isWorking = false
+  #isReconciling = false
   #isClosed = false
   #retry: Timer | undefined
 
@@ -63,28 +63,25 @@ export class GroupHost {
   /** Creates and removes local replicas to match `groups`, which must be up to date. */
   reconcile(groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
     this.#wanted = groups
-    if (this.#isWorking || this.#isClosed) return
-    this.#isWorking = true
-    this.#work().then(
-      () => (this.#isWorking = false),
+    if (this.#isReconciling || this.#isClosed) return
+    this.#isReconciling = true
+    this.#reconcileLatest().then(
+      () => (this.#isReconciling = false),
       (error: unknown) => this.#failed(error),
     )
   }
 
-  /**
-   * Tells the cluster's leader which replicas this node has removed, on each call until the cluster's
-   * metadata shows their removal.
-   */
+  /** Reports this node's removed replicas to the cluster's leader, until the metadata shows their removal. */
   tick(
     groups: ReadonlyMap<GroupId, GroupDescriptor>,
-    tell: (group: GroupDescriptor) => Promise<unknown>,
+    reportReleased: (group: GroupDescriptor) => Promise<unknown>,
   ): void {
     for (const id of this.#released) {
       const group = groups.get(id)
       if (group?.former.includes(this.#options.self) !== true || this.#releasing.has(id)) continue
       this.#releasing.add(id)
       const done = (): void => void this.#releasing.delete(id)
-      tell(group).then(done, done)
+      reportReleased(group).then(done, done)
     }
   }
 
@@ -94,7 +91,7 @@ export class GroupHost {
     for (const copy of this.#copies.values()) copy.close()
   }
 
-  async #work(): Promise<void> {
+  async #reconcileLatest(): Promise<void> {
     const { storage, self } = this.#options
     const isHere = (group: GroupDescriptor | undefined): boolean =>
       group !== undefined && belongsOn(group, self)
@@ -103,7 +100,7 @@ export class GroupHost {
       this.#wanted = undefined
       this.#released = []
       for (const [id, copy] of [...this.#copies])
-        if (id !== ownGroup && !isHere(wanted.get(id))) await this.#giveUp(id, copy, wanted.has(id))
+        if (id !== ownGroup && !isHere(wanted.get(id))) await this.#removeReplica(id, copy, wanted.has(id))
       for (const id of [...storage.retired]) if (!wanted.has(id)) await storage.removeGroup(id)
       for (const group of wanted.values())
         if (isHere(group) && !this.#copies.has(group.id)) await this.#create(group)
@@ -132,22 +129,22 @@ export class GroupHost {
     })
   }
 
-  /** Where the group lives on, this node may get a copy again: what this one stood for in elections is kept. */
-  async #giveUp(id: GroupId, copy: GroupCopy, livesOn: boolean): Promise<void> {
+  /** Removes a replica. If the group lives on, the node saves its voting floor, since it may get a replica again. */
+  async #removeReplica(id: GroupId, copy: GroupCopy, livesOn: boolean): Promise<void> {
     const { storage, world, self, closing } = this.#options
     closing(id)
-    const last = copy.group.giveUp()
+    const votingFloor = copy.group.giveUp()
     copy.close()
     this.#copies.delete(id)
-    await (livesOn ? storage.retireGroup(id, last) : storage.removeGroup(id))
-    const done = livesOn
+    await (livesOn ? storage.retireGroup(id, votingFloor) : storage.removeGroup(id))
+    const message = livesOn
       ? "removed this node's replica of a group"
       : 'removed a replication group from this node'
-    world.logger.log('info', done, { node: self, group: id })
+    world.logger.log('info', message, { node: self, group: id })
   }
 
   #failed(error: unknown): void {
-    this.#isWorking = false
+    this.#isReconciling = false
     if (this.#isClosed) return
     const { code, message } = asAlthingError(error)
     this.#options.world.logger.log(
@@ -157,14 +154,14 @@ export class GroupHost {
         reason: message,
       },
     )
-    // What a failed disk leaves is for the node to end; all else may pass.
+    // Storage failures stop the node. Any other failure may pass, so retry.
     if (code === 'disk-failed' || code === 'corrupt' || code === 'incompatible-peer')
       this.#options.failed(error)
     else this.#retry = this.#options.world.timers.after(retryMs, () => this.#options.again())
   }
 }
 
-/** A founder knows the others; who comes later, or comes back, waits until the leader calls. */
+/** A founder starts with the initial voters. A later member starts with none, and waits for the leader. */
 function beginningOf({ founders, model, protocol }: GroupDescriptor, self: NodeId): GroupBeginning {
   return { voters: founders.includes(self) ? founders : [], model, protocol }
 }

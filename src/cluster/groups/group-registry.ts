@@ -38,15 +38,15 @@ export type GroupOrder = 'remove' | 'leadFrom'
 
 export interface GroupRegistryOptions {
   readonly world: World
-  /** This node's copy of group 1. */
+  /** This node's replica of the default store. */
   readonly group: ReplicatedGroup
   readonly protocol: ClusterProtocol
   readonly system: SystemStore
   readonly groups: KnownGroups
   readonly membership: Membership
-  /** Whether this node can hold the model. */
+  /** Whether this node supports the data model. */
   knowsModel(name: string): boolean
-  /** Of the block that owns the group. */
+  /** Returns the reason why the block that owns the group forbids the operation, if it does. */
   objection(group: string, order: GroupOrder): string | undefined
 }
 
@@ -65,7 +65,7 @@ const replicasDefault = 3
 const maxReplicas = 9
 const writeAttempts = 8
 const waitMsDefault = 10_000
-/** Descriptors in one transaction. */
+/** The most descriptors in one transaction. */
 const maxWritten = 64
 
 /**
@@ -75,8 +75,8 @@ const maxWritten = 64
 export class GroupRegistry {
   readonly #options: GroupRegistryOptions
   #isPlacing = false
-  /** What the last look had before it, if it found nothing to do. */
-  #atRest: { readonly groups: unknown; readonly places: string } | undefined
+  /** The inputs of the last tick, if it found nothing to rebalance. Equal inputs are not planned again. */
+  #lastBalanced: { readonly groups: unknown; readonly places: string } | undefined
 
   constructor(options: GroupRegistryOptions) {
     this.#options = options
@@ -96,10 +96,10 @@ export class GroupRegistry {
     const { group, groups, system, world } = this.#options
     if (this.#isPlacing || !group.isLeaderReady || groups.all.size === 0) return
     const places = this.places()
-    const seen = { groups: groups.all, places: JSON.stringify(places) }
-    if (this.#atRest?.groups === seen.groups && this.#atRest.places === seen.places) return
+    const inputs = { groups: groups.all, places: JSON.stringify(places) }
+    if (this.#lastBalanced?.groups === inputs.groups && this.#lastBalanced.places === inputs.places) return
     const changed = planGroups([...groups.all.values()], places)
-    this.#atRest = changed.length === 0 ? seen : undefined
+    this.#lastBalanced = changed.length === 0 ? inputs : undefined
     if (changed.length === 0) return
     this.#isPlacing = true
     const changes = changed.map((value) => {
@@ -130,7 +130,7 @@ export class GroupRegistry {
    */
   async add(
     { names, replicas = replicasDefault, leaderRegion, model, protocol, minInSync }: NewGroups,
-    more: (ids: readonly GroupId[]) => readonly SystemChange[] = () => [],
+    extraChanges: (ids: readonly GroupId[]) => readonly SystemChange[] = () => [],
   ): Promise<GroupDescriptor[] | undefined> {
     const { system, groups: known } = this.#options
     const taken = names.find((name) => known.named(name) !== undefined)
@@ -160,7 +160,7 @@ export class GroupRegistry {
     const isWritten = await system.change([
       { key: groupKeys.counter, value: first + added.length, modRevision: counter?.modRevision ?? 0 },
       ...added.map((value) => ({ key: groupKeys.descriptor(value.id), value, modRevision: 0 })),
-      ...more(added.map(({ id }) => id)),
+      ...extraChanges(added.map(({ id }) => id)),
     ])
     return isWritten ? added : undefined
   }
@@ -176,16 +176,13 @@ export class GroupRegistry {
     })
   }
 
-  /**
-   * Sets the preferred leader region of these groups, or clears it with `undefined`. Pinned groups keep their
-   * leader.
-   */
+  /** Sets or, with `undefined`, clears these groups' preferred leader region. Pinned groups keep their leader. */
   async leadFrom(ids: readonly GroupId[], region: string | undefined): Promise<void> {
     if (region !== undefined) checkRegion('leaderRegion', region)
     const { groups } = this.#options
-    const due = ids.filter((id) => groups.all.has(id) && groups.all.get(id)?.leaderRegion !== region)
-    for (let i = 0; i < due.length; i += maxWritten)
-      await this.#rewrite(due.slice(i, i + maxWritten), (group) => ({ ...group, leaderRegion: region }))
+    const outdated = ids.filter((id) => groups.all.has(id) && groups.all.get(id)?.leaderRegion !== region)
+    for (let i = 0; i < outdated.length; i += maxWritten)
+      await this.#rewrite(outdated.slice(i, i + maxWritten), (group) => ({ ...group, leaderRegion: region }))
   }
 
   /** The admin operations that manage groups, by name. */
@@ -205,7 +202,7 @@ export class GroupRegistry {
 
   #list(): Plain {
     const { voters } = this.#options.membership.configuration
-    const own = {
+    const defaultGroup = {
       id: ownGroup,
       name: ownGroupName,
       replicas: voters.length,
@@ -228,7 +225,7 @@ export class GroupRegistry {
         ...(isPinned === true && { isPinned }),
       }
     })
-    return [own, ...others]
+    return [defaultGroup, ...others]
   }
 
   async #create(argument: Plain): Promise<Plain> {
@@ -245,7 +242,7 @@ export class GroupRegistry {
     throw contended('groups')
   }
 
-  /** `undefined`: a store. */
+  /** The requested data model, or `undefined` for a key-value store. */
   #modelFrom(fields: Fields): string | undefined {
     if (fields['model'] === undefined) return undefined
     const model = requiredText(fields, 'model')
@@ -254,7 +251,7 @@ export class GroupRegistry {
     return model
   }
 
-  /** Its first leader reports: then the group serves. */
+  /** Waits until the group's first leader has reported, which shows that the group serves. */
   async #created({ id, name, members }: GroupDescriptor, waitMs: number): Promise<Plain> {
     const { groups, membership } = this.#options
     const isServing = await membership.until(() => (groups.all.get(id)?.placed.length ?? 0) > 0, waitMs)
@@ -320,8 +317,8 @@ export class GroupRegistry {
     const places = this.places()
     const ids = places.map(({ id }) => id)
     const count = Math.min(replicas, ids.length)
-    const isChoice = Array.isArray(nodes) && nodes.every((id) => ids.includes(id))
-    if (!isChoice || nodes.length !== count || new Set(nodes).size !== count)
+    const areMembers = Array.isArray(nodes) && nodes.every((id) => ids.includes(id))
+    if (!areMembers || nodes.length !== count || new Set(nodes).size !== count)
       throw invalidArgument('nodes', nodes, `${count} distinct ids among the members ${ids.join(', ')}`)
     for (const { id, isAvailable } of places) {
       if (!nodes.includes(id) || members.includes(id)) continue
@@ -331,7 +328,7 @@ export class GroupRegistry {
     }
   }
 
-  /** Again, on what is there then, when a descriptor was changed meanwhile. */
+  /** Updates descriptors atomically, and starts over if one was changed concurrently. */
   async #rewrite(
     ids: readonly GroupId[],
     change: (group: GroupDescriptor) => GroupDescriptor,
@@ -348,14 +345,14 @@ export class GroupRegistry {
     throw contended('groups')
   }
 
-  /** Told by a group's leader: who votes in it now. */
+  /** Handles a group leader's report of its current voters. */
   async #settled(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'voters', 'revision'])
     const voters = (fields['voters'] as readonly NodeId[]).map(Number)
     return this.#update(fields, (group) => ({ ...group, placed: voters }))
   }
 
-  /** Asked by a copy of a primary-backup group or a chain: of all that ask on the grounds of one view, the first wins. */
+  /** Handles a request for a new in-sync set. Of all requests based on one revision, the first wins. */
   async #sync(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'epoch', 'inSync', 'revision'])
     const sync: SyncSet = {
@@ -365,14 +362,14 @@ export class GroupRegistry {
     return this.#update(fields, (group) => ({ ...group, sync }))
   }
 
-  /** Told by a member that had a copy: it has none any more. */
+  /** Handles a member's report that it has removed its replica. */
   async #released(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'node', 'revision'])
     const node = requiredWhole(fields, 'node')
     return this.#update(fields, (group) => released(group, node))
   }
 
-  /** What is said of an older plan counts for nothing: it may have come late, and others may have copies, or vote, by now. */
+  /** Applies a report, unless it is based on an older descriptor. The placement may have changed since. */
   async #update(fields: Fields, change: (group: GroupDescriptor) => GroupDescriptor): Promise<Plain> {
     const { system, membership } = this.#options
     const entry = system.get<GroupDescriptor>(groupKeys.descriptor(requiredWhole(fields, 'id')))
@@ -383,7 +380,7 @@ export class GroupRegistry {
   }
 }
 
-/** Of a group that an operator makes. The convergent styles need a model of their own. */
+/** Validates the protocol of a group that an operator creates. Leaderless protocols need their own data model. */
 function replicationFrom(fields: Fields, replicas: number): Pick<NewGroups, 'protocol' | 'minInSync'> {
   const protocol = fields['protocol'] ?? 'raft'
   const minInSync = optionalWhole(fields, 'minInSync')

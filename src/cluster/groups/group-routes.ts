@@ -35,22 +35,22 @@ export interface GroupRoutesOptions {
   readonly copies: ReadonlyMap<GroupId, GroupCopy>
   readonly groups: KnownGroups
   readonly book: AddressBook
-  /** Of this node. */
+  /** This node's region. */
   readonly region?: string
-  /** What this node shows of itself to others. */
+  /** The credentials with which this node authenticates to other nodes. */
   credentials(): Credentials
 }
 
-/** The groups as this node serves them: its own copies, and the way to the others'. */
+/** Finds the route for a client's group: this node's replica, or else the members and the leader to send it to. */
 export class GroupRoutes {
   readonly #options: GroupRoutesOptions
-  readonly #own: GroupRoute
+  readonly #defaultRoute: GroupRoute
   readonly #named = new Map<string, GroupRoute>()
 
   constructor(options: GroupRoutesOptions) {
     this.#options = options
     const { copies, book } = options
-    this.#own = {
+    this.#defaultRoute = {
       id: () => ownGroup,
       copy: () => copies.get(ownGroup) ?? notStarted(),
       members: () => book.members,
@@ -61,21 +61,21 @@ export class GroupRoutes {
   }
 
   get own(): GroupRoute {
-    return this.#own
+    return this.#defaultRoute
   }
 
-  /** Without a name: the cluster's own. `undefined`: this node knows no group of that name. */
+  /** The route to a group, or to the default store if no name is given. `undefined` if the group is unknown. */
   find(name: string | undefined): GroupRoute | undefined {
-    if (name === undefined || name === ownGroupName) return this.#own
+    if (name === undefined || name === ownGroupName) return this.#defaultRoute
     const known = this.#named.get(name)
     if (known !== undefined) return known
     if (this.#options.groups.named(name) === undefined) return undefined
-    const group = this.#describe(name)
+    const group = this.#createRoute(name)
     this.#named.set(name, group)
     return group
   }
 
-  /** Forgets the groups that are no more, and returns them. */
+  /** Drops the routes of groups that no longer exist, and returns them. */
   prune(): GroupRoute[] {
     const gone = [...this.#named].filter(([, group]) => group.id() === undefined)
     for (const [name, { link }] of gone) {
@@ -86,7 +86,7 @@ export class GroupRoutes {
   }
 
   close(): void {
-    this.#own.link.close()
+    this.#defaultRoute.link.close()
     for (const { link } of this.#named.values()) link.close()
   }
 
@@ -94,7 +94,7 @@ export class GroupRoutes {
     return this.#options.copies.get(ownGroup)?.group.status().configurationIndex ?? 0
   }
 
-  #describe(name: string): GroupRoute {
+  #createRoute(name: string): GroupRoute {
     const { copies, groups, book } = this.#options
     const members = (): Member[] =>
       (groups.named(name)?.members ?? []).flatMap((id) => {
@@ -104,12 +104,12 @@ export class GroupRoutes {
     return {
       id: () => groups.named(name)?.id,
       members,
-      // Both only grow: where the copies are, and where their nodes listen.
+      // Both terms only grow: one with the replicas' placement, the other with the members' addresses.
       membersVersion: () => groups.revisionOf(name) + this.#configurationIndex,
       copy: () => {
         const group = groups.named(name)
         if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
-        return copies.get(group.id) ?? elsewhere(name, members())
+        return copies.get(group.id) ?? throwHostedElsewhere(name, members())
       },
       leader: () => {
         const group = groups.named(name)
@@ -127,10 +127,10 @@ export class GroupRoutes {
   }
 }
 
-function elsewhere(name: string, members: readonly Member[]): never {
-  const places = members.map(({ address }) => address)
-  throw refusal('unavailable', `this node has no replica of group ${name}; ask ${places.join(', ')}`, {
-    members: places,
+function throwHostedElsewhere(name: string, members: readonly Member[]): never {
+  const addresses = members.map(({ address }) => address)
+  throw refusal('unavailable', `this node has no replica of group ${name}; ask ${addresses.join(', ')}`, {
+    members: addresses,
   })
 }
 

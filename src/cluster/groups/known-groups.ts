@@ -9,7 +9,7 @@ export class KnownGroups {
   #byId: ReadonlyMap<GroupId, GroupDescriptor> | undefined
   #byName: ReadonlyMap<string, SystemEntry<GroupDescriptor>> | undefined
 
-  /** `changed` is called, a turn of the loop later, when there may be something new. */
+  /** `changed` is called one event loop turn after any group may have changed. */
   constructor(world: World, system: SystemStore, changed: () => void) {
     this.#system = system
     let isAnnounced = false
@@ -33,10 +33,7 @@ export class KnownGroups {
     return this.#entries.get(name)?.value
   }
 
-  /**
-   * Returns the revision at which the group's settings or replica placement last changed, or 0 if there is no
-   * such group.
-   */
+  /** Returns the revision of the last change to a group's settings or placement, or 0 for an unknown group. */
   revisionOf(name: string): number {
     return this.#entries.get(name)?.modRevision ?? 0
   }

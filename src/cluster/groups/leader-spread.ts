@@ -9,19 +9,19 @@ export interface LeaderSpreadOptions {
   readonly self: NodeId
   readonly electionTimeoutMs: number
   isConnected(peer: NodeId): boolean
-  /** For so long without a break the member that should lead must have been connected and near the end of the log (default 5000). */
+  /** How long the preferred leader must stay connected and caught up before it gets the lead. Default: 5000. */
   readonly stableMs?: number
 }
 
-/** Entries that it may be behind, unless it keeps its {@link Pace}. */
+/** A follower this close to the end of the log counts as caught up. So does one that keeps its {@link Pace}. */
 const nearEntries = 100
 const stableMsDefault = 5_000
-/** At one look. Each group refuses writes for a round trip or two while it is handed over. */
+/** The most transfers per tick. Each blocks its group's writes for a round trip or two. */
 const maxHandOvers = 4
-/** A hand-over that was not taken is offered again after this, twice as long each time ... */
-const againMs = 10_000
-/** ... but at least so often. */
-const maxAgainMs = 300_000
+/** A transfer that did not happen is retried after this delay, which doubles each time. */
+const retryMs = 10_000
+/** The longest delay between retries of a transfer. */
+const maxRetryMs = 300_000
 
 interface Offer {
   readonly atMs: number
@@ -29,12 +29,12 @@ interface Offer {
 }
 
 /**
- * Hands groups that this node leads to the members that should lead them, a few at each look, and only to a member that has been well for a while:
- * a member that comes and goes gets nothing.
+ * Balances leaders: transfers the groups that this node leads to their preferred leaders, a few per tick. A member
+ * must have been healthy for a while, so one that keeps restarting gets none.
  */
 export class LeaderSpread {
   readonly #options: LeaderSpreadOptions
-  /** Since when the member that should lead has been fit to. */
+  /** For each group, since when its preferred leader has been fit to lead. */
   readonly #fitSince = new Map<GroupId, { readonly member: NodeId; readonly sinceMs: number }>()
   readonly #offers = new Map<GroupId, Offer>()
   readonly #paces = new Map<GroupId, { readonly member: NodeId; readonly pace: Pace }>()
@@ -44,10 +44,10 @@ export class LeaderSpread {
     this.#options = options
   }
 
-  /** A new look begins, at the groups that exist now. */
+  /** Begins a tick, and forgets the groups that no longer exist. */
   tick(groups: ReadonlyMap<GroupId, unknown>): void {
     this.#handOvers = 0
-    // A group has a pace before it has anything else here.
+    // Every group with any state here has a pace.
     for (const id of this.#paces.keys()) if (!groups.has(id)) this.#forget(id)
   }
 
@@ -57,7 +57,7 @@ export class LeaderSpread {
     this.#paces.delete(id)
   }
 
-  /** This node leads the group. */
+  /** Transfers a group that this node leads to `preferred`, if that member is ready and the limits allow. */
   consider(id: GroupId, group: ReplicatedGroup, preferred: NodeId): void {
     const { self, world, stableMs = stableMsDefault } = this.#options
     if (preferred === self || preferred === 0) {
@@ -78,7 +78,7 @@ export class LeaderSpread {
       return
     this.#handOvers++
     const before = this.#offers.get(id)
-    this.#offers.set(id, { atMs: nowMs, waitMs: Math.min(maxAgainMs, (before?.waitMs ?? againMs / 2) * 2) })
+    this.#offers.set(id, { atMs: nowMs, waitMs: Math.min(maxRetryMs, (before?.waitMs ?? retryMs / 2) * 2) })
     world.logger.log('info', 'transferring leadership of a group to its preferred leader', {
       group: id,
       to: preferred,
@@ -106,9 +106,9 @@ export class LeaderSpread {
 }
 
 /**
- * Who should lead each group now: the first of its members or, while that one is away, the one of its other members that should lead the fewest groups.
- * Without this all groups of a member that died would stay with whoever noticed first. Members that see the same others name the same ones. A group whose
- * members are all away is left out.
+ * Picks each group's leader: its first member, or, while that one is down, the live member with the fewest groups.
+ * Otherwise a dead member's groups would all stay with the node that noticed first. Nodes that see the same live
+ * members pick the same leaders. Groups without a live member are omitted.
  */
 export function actingLeaders(
   groups: Iterable<GroupDescriptor>,
@@ -129,7 +129,7 @@ export function actingLeaders(
   for (const { id, members } of orphans.sort((a, b) => a.id - b.id)) {
     const present = members.filter(isPresent)
     const fewest = Math.min(...present.map((member) => counts.get(member) ?? 0))
-    const member = present.find((each) => (counts.get(each) ?? 0) === fewest)
+    const member = present.find((candidate) => (counts.get(candidate) ?? 0) === fewest)
     if (member !== undefined) choose(id, member)
   }
   return acting

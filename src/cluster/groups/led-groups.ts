@@ -10,13 +10,13 @@ import { type GroupDescriptor, isSettled, viewOf } from './group-descriptor.ts'
 import { actingLeaders, LeaderSpread, type LeaderSpreadOptions } from './leader-spread.ts'
 
 export interface LedGroupsOptions extends LeaderSpreadOptions {
-  /** Tells the leader of group 1 who votes in the group now. */
+  /** Reports the group's current voters to the cluster's leader. */
   report(group: GroupDescriptor, voters: readonly NodeId[]): Promise<unknown>
 }
 
 /**
- * What the leader of a group sees to: that the voters become those of the descriptor, one step at a time, and that the member which should lead does. Looks
- * only at groups that this node leads.
+ * A node's duties for the groups that it leads: it changes their voters step by step to match the descriptor, reports
+ * the result, and hands each group to its preferred leader.
  */
 export class LedGroups {
   readonly #options: LedGroupsOptions
@@ -37,53 +37,52 @@ export class LedGroups {
     const acting = actingLeaders(groups.values(), (id) => id === self || isConnected(id))
     for (const descriptor of groups.values()) {
       const group = copies.get(descriptor.id)?.group
-      if (group?.isLeaderReady === true) this.#keep(group, descriptor, acting.get(descriptor.id) ?? 0)
+      if (group?.isLeaderReady === true) this.#maintain(group, descriptor, acting.get(descriptor.id) ?? 0)
       else this.#catchUps.delete(descriptor.id)
     }
   }
 
-  #keep(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
-    if (isSyncProtocol(descriptor.protocol)) return this.#keepInSync(group, descriptor, leader)
+  #maintain(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
+    if (isSyncProtocol(descriptor.protocol)) return this.#maintainInSync(group, descriptor, leader)
     const { configuration } = group
     if (isJoint(configuration) || this.#changing.has(descriptor.id)) return
-    const next = this.#next(group, configuration, descriptor)
+    const next = this.#nextConfiguration(group, configuration, descriptor)
     if (next !== undefined) {
       this.#change(group, descriptor.id, next)
       return
     }
     if (!hasVoters(configuration, descriptor.members)) return
     const { configurationIndex, commitIndex } = group.status()
-    // Until it is committed the voters before may be needed again.
+    // Until the configuration is committed, the previous voters may be needed again.
     if (configurationIndex > commitIndex) return
     if (!isSettled(descriptor)) this.#report(descriptor, configuration.voters)
     this.#spread.consider(descriptor.id, group, leader)
   }
 
-  /**
-   * Primary-backup and chain follow the descriptor by themselves. Only the leader of the newest epoch may end a move: it has then seen who left, and will not take
-   * a later copy on that node for the one that it knew.
-   */
-  #keepInSync(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
+  // Primary-backup and chain groups follow the descriptor by themselves. Only the newest epoch's leader may end a
+  // move: it has seen who left, so it will not mistake a later replica on that node for the old one.
+  #maintainInSync(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
     const view = viewOf(descriptor, 0)
     if (view.sync.epoch !== group.status().term || !hasMoved(view)) return
     if (!isSettled(descriptor)) this.#report(descriptor, descriptor.members)
     this.#spread.consider(descriptor.id, group, leader)
   }
 
-  /** New ones learn first; once all of them have caught up they take their places and the others leave, in one change. */
-  #next(
+  /** The next configuration. New members join as learners. Once all have caught up, one change swaps the voters. */
+  #nextConfiguration(
     group: ReplicatedGroup,
-    now: Configuration,
+    current: Configuration,
     { id, members }: GroupDescriptor,
   ): Configuration | undefined {
-    const learners = now.learners ?? []
-    const isDone = hasVoters(now, members) && learners.length === 0
+    const learners = current.learners ?? []
+    const isDone = hasVoters(current, members) && learners.length === 0
     if (isDone) {
       this.#catchUps.delete(id)
       return undefined
     }
-    const joining = members.filter((member) => !now.voters.includes(member))
-    if (joining.some((member) => !learners.includes(member))) return { voters: now.voters, learners: joining }
+    const joining = members.filter((member) => !current.voters.includes(member))
+    if (joining.some((member) => !learners.includes(member)))
+      return { voters: current.voters, learners: joining }
     const nowMs = this.#options.world.clock.monotonicMs()
     const status = group.status()
     const caughtUp = this.#catchUpOf(id).observe(nowMs, status)
@@ -94,16 +93,16 @@ export class LedGroups {
   }
 
   #catchUpOf(id: GroupId): CatchUp {
-    const known = this.#catchUps.get(id) ?? new CatchUp(this.#options.electionTimeoutMs)
-    this.#catchUps.set(id, known)
-    return known
+    const catchUp = this.#catchUps.get(id) ?? new CatchUp(this.#options.electionTimeoutMs)
+    this.#catchUps.set(id, catchUp)
+    return catchUp
   }
 
   #change(group: ReplicatedGroup, id: GroupId, next: Configuration): void {
     const { voters, learners = [] } = next
     this.#options.world.logger.log('info', 'changing the members of a group', { group: id, voters, learners })
     this.#changing.add(id)
-    // Refused or not: the next look finds what is left to do.
+    // Whether or not it succeeds, the next tick finds what is left to do.
     group.changeConfiguration(next, () => void this.#changing.delete(id))
   }
 

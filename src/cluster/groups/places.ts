@@ -8,10 +8,10 @@ export interface Place extends NodeLocation {
   readonly isAvailable: boolean
 }
 
-/** Nine copies make 36 pairs, so each flaw outweighs any number of the next. */
+/** Nine replicas make 36 pairs, so each flaw outweighs any number of the next. */
 const flawWeights = { noCopyToLead: 10_000, sharedRegion: 100, sharedZone: 1 } as const
 
-/** The members that may hold copies, and how well a choice of them bears the loss of a region or zone. */
+/** The members that may hold replicas. It scores how well a choice of them survives the loss of a region or zone. */
 export class Places {
   readonly all: readonly NodeId[]
   readonly available: readonly NodeId[]
@@ -35,7 +35,7 @@ export class Places {
     return this.#byId.get(id)?.region
   }
 
-  /** 0: no two copies share a region or zone, and one is in the region that is to lead. Lower is better. */
+  /** Lower is better. 0 means that no two replicas share a region or zone, and one is in `leaderRegion`. */
   flawOf(members: readonly NodeId[], leaderRegion: string | undefined): number {
     const places = members.map((id): NodeLocation => this.#byId.get(id) ?? {})
     const canLead = leaderRegion === undefined || places.some(({ region }) => region === leaderRegion)
@@ -51,10 +51,12 @@ export class Places {
     return flaw
   }
 
-  /** The members that may be asked to lead: those that answer, and of these the ones in `leaderRegion` if there are any. */
+  /** The members that may lead: the reachable ones, and of those the ones in `leaderRegion` if there are any. */
   leadersAmong(members: readonly NodeId[], leaderRegion: string | undefined): readonly NodeId[] {
-    const able = members.filter((id) => this.isAvailable(id))
-    const near = able.filter((id) => leaderRegion !== undefined && this.regionOf(id) === leaderRegion)
-    return near.length > 0 ? near : able
+    const reachable = members.filter((id) => this.isAvailable(id))
+    const inRegion = reachable.filter(
+      (id) => leaderRegion !== undefined && this.regionOf(id) === leaderRegion,
+    )
+    return inRegion.length > 0 ? inRegion : reachable
   }
 }

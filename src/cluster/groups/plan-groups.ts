@@ -7,14 +7,14 @@ export type { Place }
 
 type Preference = Pick<GroupDescriptor, 'name' | 'leaderRegion'>
 
-/** More wait for the next look: a transaction is bounded. */
+/** The most descriptors that one plan changes, since a transaction is bounded. The rest wait for the next tick. */
 const maxChanges = 32
-/** Copies that a node may be sending and receiving at a time for the sake of balance. Lost copies are made anew regardless. */
+/** The most replicas that a node sends or receives at once for balancing. Lost replicas are replaced regardless. */
 export const maxMovesPerNode = 4
 
 /**
- * The nodes for a new group: in as many regions and zones as there are, and there those with the fewest copies. The first, who is to lead, is one that leads the fewest
- * groups.
+ * Picks the nodes for a new group: in as many regions and zones as possible, and then those with the fewest replicas.
+ * The first node, which will lead, is one that leads the fewest groups.
  */
 export function placeGroup(
   groups: readonly GroupDescriptor[],
@@ -26,8 +26,9 @@ export function placeGroup(
 }
 
 /**
- * The descriptors that should change now; none when nothing is to be done. In the order of their urgency: copies of members that are gone are made elsewhere; copies
- * that share a region or zone are moved apart; leaders go to their regions; copies, and then leaders, go from the fullest members to the emptiest.
+ * Returns the descriptors that should change now, if any. In order of urgency, it replaces replicas of removed
+ * members, separates replicas that share a region or zone, moves leaders to their regions, and balances replicas and
+ * then leaders.
  */
 export function planGroups(
   groups: readonly GroupDescriptor[],
@@ -36,14 +37,14 @@ export function planGroups(
   return new Plan(groups, places).changes()
 }
 
-/** Each decision counts those made before it, or all would choose the same member. */
+/** One round of placement. Each decision counts the earlier ones, or all would pick the same member. */
 class Plan {
   readonly #places: Places
   readonly #groups = new Map<number, GroupDescriptor>()
   readonly #changed = new Map<number, GroupDescriptor>()
-  readonly #copies = new Shares(({ members }) => members)
-  readonly #leads = new Shares(({ members }) => members.slice(0, 1))
-  /** Copies on their way, counted where they are sent from and where they go. */
+  readonly #replicaCounts = new Shares(({ members }) => members)
+  readonly #leaderCounts = new Shares(({ members }) => members.slice(0, 1))
+  /** The number of replicas that each node is sending or receiving. */
   readonly #moves = new Map<NodeId, number>()
   readonly #movingFamilies = new Set<string>()
 
@@ -66,8 +67,8 @@ class Plan {
     })
     this.#forEachGroup((group) => this.#movedApart(group))
     this.#forEachGroup((group) => this.#ledFromItsRegion(group))
-    for (const family of this.#copies.families) this.#spreadCopies(family)
-    for (const family of this.#leads.families) this.#spreadLeaders(family)
+    for (const family of this.#replicaCounts.families) this.#spreadReplicas(family)
+    for (const family of this.#leaderCounts.families) this.#spreadLeaders(family)
     return [...this.#changed.values()]
   }
 
@@ -85,7 +86,7 @@ class Plan {
 
   #repaired(group: GroupDescriptor): GroupDescriptor | undefined {
     const kept = group.members.filter((id) => this.#places.has(id))
-    const members = this.#filled(kept, group.replicas, group, (id) => mayGetCopy(group, id))
+    const members = this.#filled(kept, group.replicas, group, (id) => mayGetReplica(group, id))
     if (members.length === 0 || members.join() === group.members.join()) return undefined
     return { ...moveTo(group, members), isPinned: undefined }
   }
@@ -94,10 +95,10 @@ class Plan {
     let flaw = this.#places.flawOf(group.members, group.leaderRegion)
     if (flaw === 0 || !this.#mayMove(group)) return undefined
     const family = familyOf(group.name)
-    const givers = group.members.toSorted((a, b) => this.#copies.compare(family, b, a))
+    const givers = group.members.toSorted((a, b) => this.#replicaCounts.compare(family, b, a))
     const takers = this.#places.available
-      .filter((id) => mayGetCopy(group, id))
-      .sort((a, b) => this.#copies.compare(family, a, b))
+      .filter((id) => mayGetReplica(group, id))
+      .sort((a, b) => this.#replicaCounts.compare(family, a, b))
     let best: Shift | undefined
     for (const to of takers) {
       for (const from of givers) {
@@ -119,16 +120,22 @@ class Plan {
     return { ...group, members: withFirst(members, first) }
   }
 
-  #spreadCopies(family: string): void {
+  #spreadReplicas(family: string): void {
     const mayShift = (shift: Shift): boolean =>
-      mayGetCopy(shift.group, shift.to) &&
+      mayGetReplica(shift.group, shift.to) &&
       this.#mayMove(shift.group) &&
       this.#flawAfter(shift) <= this.#places.flawOf(shift.group.members, shift.group.leaderRegion)
     while (!this.#isFull) {
       const takers = this.#places.available.filter((id) => this.#hasRoom(id))
-      // A chain moves more data than a direct move, which may be possible again when the others have arrived.
+      // A chain of moves copies more data than a direct one, which may become possible once the current moves end.
       const mayChain = !this.#movingFamilies.has(family)
-      const shifts = this.#copies.evening({ family, givers: this.#places.all, takers, mayChain, mayShift })
+      const shifts = this.#replicaCounts.evening({
+        family,
+        givers: this.#places.all,
+        takers,
+        mayChain,
+        mayShift,
+      })
       if (shifts.length === 0) return
       for (const shift of shifts) this.#replace(shift.group, moveTo(shift.group, membersAfter(shift)))
     }
@@ -143,14 +150,14 @@ class Plan {
       this.#places.leadersAmong(group.members, group.leaderRegion).includes(to)
     const search = { family, givers: available, takers: available, mayChain: true, mayShift }
     while (!this.#isFull) {
-      const shifts = this.#leads.evening(search)
+      const shifts = this.#leaderCounts.evening(search)
       if (shifts.length === 0) return
       for (const { group, to } of shifts)
         this.#replace(group, { ...group, members: withFirst(group.members, to) })
     }
   }
 
-  /** `members`, and more of them until there are `replicas` or no more. */
+  /** Extends `members` with the best nodes, until there are `replicas` or no more candidates. */
   #filled(
     members: readonly NodeId[],
     replicas: number,
@@ -159,11 +166,11 @@ class Plan {
   ): NodeId[] {
     const chosen = [...members]
     while (chosen.length < replicas) {
-      const able = this.#places.available.filter((id) => !chosen.includes(id) && mayGet(id))
-      const flaws = able.map((id) => this.#places.flawOf([...chosen, id], preference.leaderRegion))
-      const least = Math.min(...flaws)
-      const apart = able.filter((_, i) => flaws[i] === least)
-      const next = this.#copies.lightest(familyOf(preference.name), apart)
+      const candidates = this.#places.available.filter((id) => !chosen.includes(id) && mayGet(id))
+      const flaws = candidates.map((id) => this.#places.flawOf([...chosen, id], preference.leaderRegion))
+      const leastFlaw = Math.min(...flaws)
+      const bestSpread = candidates.filter((_, i) => flaws[i] === leastFlaw)
+      const next = this.#replicaCounts.lightest(familyOf(preference.name), bestSpread)
       if (next === undefined) break
       chosen.push(next)
     }
@@ -171,7 +178,7 @@ class Plan {
   }
 
   #bestLeader(members: readonly NodeId[], { name, leaderRegion }: Preference): NodeId | undefined {
-    return this.#leads.lightest(familyOf(name), this.#places.leadersAmong(members, leaderRegion))
+    return this.#leaderCounts.lightest(familyOf(name), this.#places.leadersAmong(members, leaderRegion))
   }
 
   #mayMove(group: GroupDescriptor): boolean {
@@ -189,8 +196,8 @@ class Plan {
   }
 
   #replace(group: GroupDescriptor, next: GroupDescriptor): void {
-    this.#copies.remove(group)
-    this.#leads.remove(group)
+    this.#replicaCounts.remove(group)
+    this.#leaderCounts.remove(group)
     this.#countMoves(group, -1)
     this.#count(next)
     this.#changed.set(next.id, next)
@@ -198,8 +205,8 @@ class Plan {
 
   #count(group: GroupDescriptor): void {
     this.#groups.set(group.id, group)
-    this.#copies.add(group)
-    this.#leads.add(group)
+    this.#replicaCounts.add(group)
+    this.#leaderCounts.add(group)
     this.#countMoves(group, 1)
   }
 
@@ -208,7 +215,7 @@ class Plan {
     const { members, placed, name } = group
     this.#movingFamilies.add(familyOf(name))
     if (placed.length === 0) return
-    // The leader sends. Where the first member is the one that comes, it is still the one that goes.
+    // The leader sends the data. If the first member is a newcomer, the node that it replaces still leads.
     const [first = 0] = members
     const sender = placed.includes(first) ? first : (placed.find((id) => !members.includes(id)) ?? first)
     for (const to of members.filter((id) => !placed.includes(id)))
@@ -224,6 +231,6 @@ function withFirst(members: readonly NodeId[], first: NodeId): NodeId[] {
   return [first, ...members.filter((id) => id !== first)]
 }
 
-function mayGetCopy({ members, former }: GroupDescriptor, id: NodeId): boolean {
+function mayGetReplica({ members, former }: GroupDescriptor, id: NodeId): boolean {
   return !members.includes(id) && !former.includes(id)
 }

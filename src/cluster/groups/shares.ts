@@ -1,12 +1,12 @@
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupDescriptor } from './group-descriptor.ts'
 
-/** The groups of one sharded store or topic carry like load, so each such family is spread by itself. Groups with a name of their own form one more. */
+/** A group's family: its sharded store or topic, or `''` for a standalone group. Families are balanced separately. */
 export function familyOf(name: string): string {
   return name.slice(0, name.lastIndexOf(':') + 1)
 }
 
-/** One group's copy, or its right to lead, goes to another node. */
+/** A move of one group's replica, or of its leadership, to another node. */
 export interface Shift {
   readonly group: GroupDescriptor
   readonly from: NodeId
@@ -15,15 +15,15 @@ export interface Shift {
 
 export interface Search {
   readonly family: string
-  /** Who may give, and who may take. */
+  /** The nodes that may give up a group, and those that may take one. */
   readonly givers: readonly NodeId[]
   readonly takers: readonly NodeId[]
-  /** Through other nodes too, each of which takes one group and gives another. */
+  /** Whether shifts may chain through other nodes, each of which takes one group and gives up another. */
   readonly mayChain: boolean
   mayShift(shift: Shift): boolean
 }
 
-/** Which groups each node has a share in: as a copy, or as their leader. */
+/** Counts the groups that each node holds, either as replicas or as leaders, and finds moves that even them out. */
 export class Shares {
   readonly #holdersOf: (group: GroupDescriptor) => readonly NodeId[]
   readonly #families = new Map<string, Map<NodeId, Set<GroupDescriptor>>>()
@@ -39,10 +39,10 @@ export class Shares {
 
   add(group: GroupDescriptor): void {
     const family = familyOf(group.name)
-    const held = this.#families.get(family) ?? new Map<NodeId, Set<GroupDescriptor>>()
-    this.#families.set(family, held)
+    const byNode = this.#families.get(family) ?? new Map<NodeId, Set<GroupDescriptor>>()
+    this.#families.set(family, byNode)
     for (const id of this.#holdersOf(group)) {
-      held.set(id, (held.get(id) ?? new Set()).add(group))
+      byNode.set(id, (byNode.get(id) ?? new Set()).add(group))
       this.#totals.set(id, this.#total(id) + 1)
     }
   }
@@ -54,12 +54,12 @@ export class Shares {
     }
   }
 
-  /** Below 0 where `a` has less than `b`: of the family first, and then of all groups. */
+  /** Negative if `a` holds fewer groups than `b`: first within the family, then in total. */
   compare(family: string, a: NodeId, b: NodeId): number {
     return this.#count(family, a) - this.#count(family, b) || this.#total(a) - this.#total(b)
   }
 
-  /** The first of those that have the least. */
+  /** The first of the nodes that hold the fewest groups. */
   lightest(family: string, ids: readonly NodeId[]): NodeId | undefined {
     let best: NodeId | undefined
     for (const id of ids) if (best === undefined || this.compare(family, id, best) < 0) best = id
@@ -67,16 +67,16 @@ export class Shares {
   }
 
   /**
-   * The fewest shifts that take one share from a full node to one that has less; none when the family is as even as it can be. Each result lowers the sum of the squared
-   * counts of the family, or keeps it and lowers that of the totals. So shifting comes to an end.
+   * The fewest shifts that move one group from a fuller node to a lighter one, or none if the family is balanced.
+   * Each result lowers the family's sum of squared counts, or else that of the totals, so balancing terminates.
    */
   evening(search: Search): readonly Shift[] {
     const { family, givers, takers, mayChain } = search
     const lightest = this.lightest(family, takers)
-    // What a fuller node reached in vain is of no use to the next one either.
+    // Nodes that were a dead end for a fuller node are one for the next too.
     const reached = new Set<NodeId>()
     for (const giver of givers.toSorted((a, b) => this.compare(family, b, a))) {
-      if (lightest === undefined || !this.#evens(family, giver, lightest)) break
+      if (lightest === undefined || !this.#improvesBalance(family, giver, lightest)) break
       if (mayChain && reached.has(giver)) continue
       const shifts = this.#pathFrom(giver, search, mayChain ? reached : new Set())
       if (shifts !== undefined) return shifts
@@ -84,11 +84,11 @@ export class Shares {
     return []
   }
 
-  /** Breadth first. */
+  /** Searches breadth first for a path of shifts from `giver` to a lighter node. */
   #pathFrom(giver: NodeId, search: Search, reached: Set<NodeId>): readonly Shift[] | undefined {
     const { family, mayChain, mayShift } = search
     const takers = search.takers
-      .filter((to) => mayChain || this.#evens(family, giver, to))
+      .filter((to) => mayChain || this.#improvesBalance(family, giver, to))
       .sort((a, b) => this.compare(family, a, b))
     const queue: { readonly from: NodeId; readonly path: readonly Shift[] }[] = [{ from: giver, path: [] }]
     reached.add(giver)
@@ -100,7 +100,7 @@ export class Shares {
         const group = reached.has(to) ? undefined : groups.find((group) => mayShift({ group, from, to }))
         if (group === undefined) continue
         const longer = [...path, { group, from, to }]
-        if (this.#evens(family, giver, to)) return longer
+        if (this.#improvesBalance(family, giver, to)) return longer
         reached.add(to)
         queue.push({ from: to, path: longer })
       }
@@ -108,9 +108,9 @@ export class Shares {
     return undefined
   }
 
-  #evens(family: string, from: NodeId, to: NodeId): boolean {
-    const more = this.#count(family, from) - this.#count(family, to)
-    return more >= 2 || (more === 1 && this.#total(from) - this.#total(to) >= 2)
+  #improvesBalance(family: string, from: NodeId, to: NodeId): boolean {
+    const difference = this.#count(family, from) - this.#count(family, to)
+    return difference >= 2 || (difference === 1 && this.#total(from) - this.#total(to) >= 2)
   }
 
   #count(family: string, id: NodeId): number {

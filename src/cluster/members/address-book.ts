@@ -3,23 +3,20 @@ import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
 import type { Member } from '../transport/peer-transport.ts'
 import { byId } from './member-record.ts'
 
-/** Callers that are not members by this node's copy, as many as it will answer: a copy that is behind does not know who leads now. */
+/** The most non-members to remember. A lagging replica must answer them, since one may be the new leader. */
 const maxStrangers = 16
 
-/**
- * The cluster's members and their addresses. Addresses missing from the replicated configuration are taken
- * from the startup options.
- */
+/** The cluster's members and their addresses, from the replicated configuration or else the startup options. */
 export class AddressBook {
-  readonly #atStart: ReadonlyMap<NodeId, string>
+  readonly #startupAddresses: ReadonlyMap<NodeId, string>
   readonly #changed: () => void
   readonly #strangers = new Map<NodeId, string>()
   #members: readonly Member[]
 
   /** `changed` is called when {@link reachable} may have changed. */
-  constructor(atStart: readonly Member[], changed: () => void) {
-    this.#atStart = new Map(atStart.map(({ id, address }) => [id, address]))
-    this.#members = byId(atStart)
+  constructor(startupMembers: readonly Member[], changed: () => void) {
+    this.#startupAddresses = new Map(startupMembers.map(({ id, address }) => [id, address]))
+    this.#members = byId(startupMembers)
     this.#changed = changed
   }
 
@@ -30,12 +27,12 @@ export class AddressBook {
 
   /** The members, plus nodes that have connected and may belong to a newer configuration. */
   get reachable(): readonly Member[] {
-    const present = this.#members.filter((member) => !this.#isSucceeded(member))
+    const present = this.#members.filter((member) => !this.#isReplaced(member))
     return [...present, ...[...this.#strangers].map(([id, address]) => ({ id, address }))]
   }
 
-  /** Its replacement has its address. A call for the dead member would reach the new one, and push out the connection that is meant for it. */
-  #isSucceeded({ id, address }: Member): boolean {
+  /** Whether a replacement has taken over the member's address. Dialling both would make their connections collide. */
+  #isReplaced({ id, address }: Member): boolean {
     return this.#members.some((other) => other.id > id && other.address === address)
   }
 
@@ -53,11 +50,11 @@ export class AddressBook {
 
   configurationChanged(configuration: Configuration): void {
     const { addresses = {} } = configuration
-    const isTold = configuration.voters.length > 0
-    const ids = isTold ? membersOf(configuration) : [...this.#atStart.keys()]
+    const hasConfiguration = configuration.voters.length > 0
+    const ids = hasConfiguration ? membersOf(configuration) : [...this.#startupAddresses.keys()]
     this.#members = byId(
       ids.flatMap((id) => {
-        const address = addresses[id] ?? this.#atStart.get(id)
+        const address = addresses[id] ?? this.#startupAddresses.get(id)
         return address === undefined ? [] : [{ id, address }]
       }),
     )

@@ -26,7 +26,7 @@ export interface AdmissionOptions {
   readonly system: SystemStore
   readonly book: AddressBook
   readonly known: KnownMembers
-  /** Ends what a node that may not take part sends; it calls again, and is told why. */
+  /** Disconnects a peer that may not take part. It reconnects, and is then told why. */
   disconnect(peer: NodeId): void
 }
 
@@ -37,7 +37,7 @@ export interface AdmissionOptions {
 export class Admission {
   readonly #options: AdmissionOptions
   readonly #sightings = new Map<NodeId, Sighting>()
-  /** Why members were refused at their last call, where their cluster, release, origin, protocol or key does not fit. */
+  /** Why each member was last refused, if its cluster, release, origin, protocol or key does not match. */
   readonly #misfits = new Map<NodeId, string>()
   #isChanged = true
 
@@ -62,8 +62,9 @@ export class Admission {
     const { self, system, known: folders, book, protocol } = this.#options
     const record = system.get<MemberRecord>(memberKeys.record(from))?.value
     if (record?.state === 'removed') throw removedMember(from)
-    const known = record?.storageId ?? folders.storageIdOf(from) ?? this.#sightings.get(from)?.storageId
-    if (known !== undefined && known !== storageId) throw otherStorage(from, protocol)
+    const knownStorageId =
+      record?.storageId ?? folders.storageIdOf(from) ?? this.#sightings.get(from)?.storageId
+    if (knownStorageId !== undefined && knownStorageId !== storageId) throw otherStorage(from, protocol)
     const isStranger = !book.isMember(from)
     if (from === self || (isStranger && address === undefined)) {
       throw new AlthingError('incompatible-peer', `${from} is not another member of this cluster`)
@@ -77,9 +78,7 @@ export class Admission {
     if (isStranger && address !== undefined) book.called(from, address)
   }
 
-  /**
-   * Rechecks admitted peers against the current member records. Call it several times per election timeout.
-   */
+  /** Rechecks admitted peers against the current member records. Call it several times per election timeout. */
   tick(): void {
     if (!this.#isChanged) return
     this.#isChanged = false
@@ -87,8 +86,8 @@ export class Admission {
     const records = system.list<MemberRecord>(memberKeys.prefix).map(({ value }) => value)
     for (const { id, state, storageId } of records) {
       const seen = this.#sightings.get(id)?.storageId
-      const isOther = storageId !== undefined && seen !== undefined && seen !== storageId
-      if (state !== 'removed' && !isOther) continue
+      const hasOtherFolder = storageId !== undefined && seen !== undefined && seen !== storageId
+      if (state !== 'removed' && !hasOtherFolder) continue
       if (!this.#sightings.delete(id)) continue
       book.forget(id)
       disconnect(id)
@@ -98,7 +97,7 @@ export class Admission {
     )
   }
 
-  /** Before its folder is noted: a founder with the wrong protocol may start again with an empty one. */
+  /** Checked before the peer's data folder is recorded, so that a misconfigured founder can retry with an empty one. */
   #assertFits(hello: Hello): void {
     const { self, protocol, book, clusterId, origin } = this.#options
     const problem =
@@ -114,7 +113,7 @@ export class Admission {
   }
 }
 
-/** Why a node that speaks this version is refused, if it is. */
+/** The reason for refusing a node that speaks this peer protocol version, or `undefined` if it is recent enough. */
 export function olderRelease(id: NodeId, peerVersion = 1): string | undefined {
   if (peerVersion >= minPeerVersion) return undefined
   return `node ${id} runs a release that is too old: it speaks peer protocol version ${peerVersion}, but this node needs ${minPeerVersion} or later. ${upgradeStep}`

@@ -1,20 +1,20 @@
 import type { NodeId, ReplicationStatus } from '../replication/replicated-group.ts'
 import { Pace } from './pace.ts'
 
-/** A learner this many entries behind, or less, is near enough to vote; so is one that keeps its {@link Pace}. */
+/** A learner this close to the end of the log is near enough to vote. So is one that keeps its {@link Pace}. */
 export const nearEntries = 1_000
-/** ... and it must have at least this share of the log. */
+/** In either case, it must have at least this share of the log. */
 const nearShare = 0.9
 
 /**
- * Which learners have caught up, by the leader's view: near the end of the log and answering, without a break for one election timeout, so that the first
- * entry that needs their vote does not wait (thesis section 4.2.1).
+ * Decides on the leader which learners have caught up. One must stay responsive and near the end of the log for a
+ * whole election timeout, so that the first entry that needs its vote does not wait (Raft thesis, section 4.2.1).
  */
 export class CatchUp {
   readonly #steadyMs: number
-  /** Since when this leader has known a learner. */
+  /** Since when this leader has known each learner. */
   readonly #learnerSince = new Map<NodeId, number>()
-  /** Since when a learner has been near without a break. */
+  /** Since when each learner has continuously been near the end of the log. */
   readonly #nearSince = new Map<NodeId, number>()
   readonly #paces = new Map<NodeId, Pace>()
 
@@ -22,7 +22,7 @@ export class CatchUp {
     this.#steadyMs = electionTimeoutMs
   }
 
-  /** Look often: at least a few times in an election timeout. */
+  /** Returns the learners that have caught up. Call it several times per election timeout. */
   observe(nowMs: number, status: ReplicationStatus): ReadonlySet<NodeId> {
     const learners = status.configuration.learners ?? []
     const caughtUp = new Set<NodeId>()
@@ -44,7 +44,7 @@ export class CatchUp {
     return caughtUp
   }
 
-  /** For how long a member has been a learner under this leader; `undefined`: it is none. */
+  /** How long a member has been a learner under this leader, or `undefined` if it is not one. */
   learnerForMs(id: NodeId, nowMs: number): number | undefined {
     const sinceMs = this.#learnerSince.get(id)
     return sinceMs === undefined ? undefined : Math.round(nowMs - sinceMs)
@@ -71,7 +71,7 @@ function isNear(
   return (keepsUp || lastIndex - matchIndex <= nearEntries) && matchIndex >= lastIndex * nearShare
 }
 
-/** Members that have answered this leader within two election timeouts, itself included. */
+/** The members that have replied to this leader within two election timeouts, including itself. */
 export function answering(
   status: ReplicationStatus,
   nowMs: number,
@@ -83,7 +83,7 @@ export function answering(
   return new Set([status.id, ...answered.map(([id]) => id)])
 }
 
-/** Of those, the ones that take this leader's entries: neither one that has never answered it, nor one that waits for a snapshot. */
+/** The answering members that also have entries from this leader. One that awaits a snapshot has none yet. */
 export function following(
   status: ReplicationStatus,
   nowMs: number,

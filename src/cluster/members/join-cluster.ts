@@ -12,19 +12,19 @@ export interface JoinOptions {
   readonly id: NodeId
   readonly secret: string
   readonly storageId: string
-  /** Where the others reach this node. */
+  /** The address at which the other members reach this node. */
   readonly address: string
-  /** Members to ask, this one possibly among them. */
+  /** The members to ask. The list may include this node. */
   readonly members: readonly Member[]
-  /** Asking has become pointless: the cluster has called, or the node is closing. */
+  /** Whether to stop asking, because the cluster has contacted this node, or the node is closing. */
   isOver(): boolean
 }
 
 const answerTimeoutMs = 5_000
-const againMs = 500
+const retryMs = 500
 
-/** Answers that asking again will not change. */
-const final: ReadonlySet<string> = new Set([
+/** The errors that no retry can fix. */
+const permanentErrors: ReadonlySet<string> = new Set([
   'permission-denied',
   'not-member',
   'not-found',
@@ -33,37 +33,41 @@ const final: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Asks the members, one after the other and again and again, to be let in with the secret of an invitation; the leader calls this node then. Rejects with what
- * no repetition will mend.
+ * Joins a cluster with an invitation's secret. It asks the members in turn until one accepts, after which the leader
+ * contacts this node. Rejects only with errors that no retry can fix.
  */
 export async function joinCluster(options: JoinOptions): Promise<void> {
   const { world, id, members } = options
   const others = members.filter((member) => member.id !== id)
   if (others.length === 0)
     throw refusal('invalid-argument', 'cannot join the cluster: no address of an existing member is known')
-  const said = new Map<NodeId, string>()
+  const lastReasons = new Map<NodeId, string>()
   for (let i = 0; !options.isOver(); i++) {
-    const asked = others[i % others.length] as Member
+    const target = others[i % others.length] as Member
     try {
-      await ask(options, asked.address)
+      await requestJoin(options, target.address)
       return
     } catch (cause) {
       const error = asAlthingError(cause)
-      if (final.has(error.code)) throw error
-      // Twice a second, until someone mends it: a line for each new reason of each member is enough.
-      if (said.get(asked.id) !== error.message)
+      if (permanentErrors.has(error.code)) throw error
+      // This repeats twice a second, so log each member's reason only when it changes.
+      if (lastReasons.get(target.id) !== error.message)
         world.logger.log('warn', 'could not join the cluster yet; retrying', { reason: error.message })
-      said.set(asked.id, error.message)
+      lastReasons.set(target.id, error.message)
     }
-    await pause(world, againMs)
+    await pause(world, retryMs)
   }
 }
 
-async function ask(
+async function requestJoin(
   { world, clusterId, id, secret, storageId, address }: JoinOptions,
-  at: string,
+  memberAddress: string,
 ): Promise<void> {
-  const client = await NodeClient.open(world, at, { clusterId, timeoutMs: answerTimeoutMs, as: 'node' })
+  const client = await NodeClient.open(world, memberAddress, {
+    clusterId,
+    timeoutMs: answerTimeoutMs,
+    as: 'node',
+  })
   try {
     await client.operate('member.join', { id, secret, storageId, address, peerVersion })
   } finally {

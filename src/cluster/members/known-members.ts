@@ -29,12 +29,12 @@ export class KnownMembers {
     const { disk } = world
     if (!(await disk.list(directory)).includes(fileName)) return new KnownMembers(world, directory, new Map())
     const file = `${directory}/${fileName}`
-    const found = decodeCheckedJson<{ members: [NodeId, string][] }>(
+    const content = decodeCheckedJson<{ members: [NodeId, string][] }>(
       file,
       await disk.read(file),
       formatVersion,
     )
-    return new KnownMembers(world, directory, new Map((found ?? damaged(file)).members))
+    return new KnownMembers(world, directory, new Map((content ?? damaged(file)).members))
   }
 
   storageIdOf(id: NodeId): string | undefined {
@@ -59,7 +59,7 @@ export class KnownMembers {
         await replaceFile(this.#world.disk, `${this.#directory}/${fileName}`, encode(this.#storageIds))
       }
     } catch (error) {
-      // Written with the next change, or after the next start; a failing disk ends the node elsewhere.
+      // Retry with the next change or the next start. A failed disk stops the node through its log.
       this.#isChanged = true
       const reason = asAlthingError(error).message
       this.#world.logger.log(

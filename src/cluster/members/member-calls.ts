@@ -25,21 +25,24 @@ import { riskOf } from './quorum-safety.ts'
 export interface MemberCallsOptions
   extends Pick<MembershipOptions, 'world' | 'self' | 'clusterId' | 'protocol' | 'host' | 'system' | 'book'> {
   readonly membership: Membership
-  /** How this node sees the member. */
+  /** The member's health, as this node's failure detector sees it. */
   sightOf(member: NodeId): MemberSight | undefined
-  /** Makes the same call at the node that leads group 1 now. */
+  /** Makes the same call at the cluster's current leader. */
   forward(name: string, argument: Plain): Promise<Plain>
 }
 
 type RecordParts = Partial<{ [Name in keyof MemberRecord]: MemberRecord[Name] | undefined }>
 
-/** An invitation that nobody has used by then is void. */
+/** An unused invitation expires after this time. */
 const invitationMsDefault = 24 * 60 * 60 * 1_000
-/** How long a call waits for the change that it began; the change goes on all the same. */
+/** How long a call waits for the change that it began. The change continues after that. */
 const waitMsDefault = 20_000
 const writeAttempts = 8
 
-/** The calls by which operators change who belongs to the cluster. They are made at the leader of group 1. */
+/**
+ * The admin operations that add, replace and remove members (`althing member ...`). They run on the cluster's leader,
+ * and only write member records. `Membership` then carries the changes out.
+ */
 export class MemberCalls {
   readonly #options: MemberCallsOptions
 
@@ -47,7 +50,7 @@ export class MemberCalls {
     this.#options = options
   }
 
-  /** By name. `member.join` is made by a new node, which has nothing to show but its invitation. */
+  /** The operations by name. `member.join` comes from a new node, which authenticates only with its invitation. */
   get calls(): Readonly<Record<string, OperatorCall>> {
     return {
       'member.list': async () => this.#list(),
@@ -80,9 +83,9 @@ export class MemberCalls {
           state: record?.state ?? 'joined',
           isAnswering: answering.has(id),
           ...(matchIndex === undefined ? {} : { matchIndex, behind: lastIndex - matchIndex }),
-          replacedBy: record?.replacedBy === undefined ? undefined : record.replacedBy,
-          expiresWallMs: record?.expiresWallMs === undefined ? undefined : record.expiresWallMs,
-          seen: seen === undefined ? undefined : (seen as unknown as Plain),
+          replacedBy: record?.replacedBy,
+          expiresWallMs: record?.expiresWallMs,
+          seen: seen as unknown as Plain | undefined,
         }
       })
     return { leader: host.group.leader, members }
@@ -98,7 +101,7 @@ export class MemberCalls {
     return this.#invite({ id, address, promotes, validForMs: optionalWhole(fields, 'validForMs') }, [])
   }
 
-  /** The dead member leaves in the same change that makes the new one a voter. */
+  /** Invites a replacement. The dead member leaves in the same change that makes the new one a voter. */
   async #replace(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['dead', 'address', 'force', 'validForMs'])
     this.#require('replace a member', 'reconfiguration', 'learners')
@@ -151,7 +154,7 @@ export class MemberCalls {
       const changes: SystemChange[] = [
         { key: memberKeys.counter, value: next, modRevision: counter?.modRevision ?? 0 },
         { key: memberKeys.record(id), value: record, modRevision: 0 },
-        ...replaced.map((dead) => this.#changed(dead, { state: 'leaving', replacedBy: id })),
+        ...replaced.map((dead) => this.#recordChange(dead, { state: 'leaving', replacedBy: id })),
       ]
       if (!(await system.change(changes))) continue
       membership.tick()
@@ -167,13 +170,13 @@ export class MemberCalls {
     throw contended('members')
   }
 
-  /** Ids are given once, whatever became of those who had them. */
+  /** Returns the wanted ID, or else the next one. IDs are never reused. */
   #freeId(wanted: NodeId | undefined, counter: number): NodeId {
     const { membership } = this.#options
-    const given = [...membersOf(membership.configuration), ...membership.records.keys()]
-    const next = Math.max(counter, ...given.map((id) => id + 1))
+    const usedIds = [...membersOf(membership.configuration), ...membership.records.keys()]
+    const next = Math.max(counter, ...usedIds.map((id) => id + 1))
     if (wanted === undefined) return next
-    if (given.includes(wanted) || wanted < counter) {
+    if (usedIds.includes(wanted) || wanted < counter) {
       const problem = `the id ${wanted} has been used before, and ids cannot be reused (the next one is ${next})`
       if (membership.entry(wanted)?.value.state === 'removed') throw refusal('not-member', problem)
       throw conflict(problem)
@@ -181,7 +184,7 @@ export class MemberCalls {
     return wanted
   }
 
-  /** Can be repeated: a node whose answer was lost asks again. */
+  /** Redeems an invitation. It is idempotent, since a node whose reply was lost asks again. */
   async #join(argument: Plain): Promise<Plain> {
     const fields = fieldsOf(argument, ['id', 'secret', 'address', 'storageId', 'peerVersion'])
     const id = requiredWhole(fields, 'id')
@@ -190,9 +193,9 @@ export class MemberCalls {
     const storageId = requiredText(fields, 'storageId')
     const entry = membership.entry(id)
     if (entry === undefined) throw refusal('not-found', `there is no invitation for node ${id}`)
-    const { secretHash, expiresWallMs, ...kept } = entry.value
-    if (kept.state === 'removed' || kept.state === 'leaving') throw removedMember(id)
-    if (kept.storageId === undefined || kept.storageId !== storageId) {
+    const { secretHash, expiresWallMs, ...invited } = entry.value
+    if (invited.state === 'removed' || invited.state === 'leaving') throw removedMember(id)
+    if (invited.storageId === undefined || invited.storageId !== storageId) {
       if (secretHash === undefined || !isSecret(requiredText(fields, 'secret'), secretHash))
         throw refusal('permission-denied', `the token for node ${id} is not valid, or was used already`)
       if (expiresWallMs === undefined || world.clock.wallMs() > expiresWallMs)
@@ -204,7 +207,7 @@ export class MemberCalls {
       const peerVersion = requiredWhole(fields, 'peerVersion')
       const tooOld = olderRelease(id, peerVersion)
       if (tooOld !== undefined) throw refusal('incompatible-peer', tooOld)
-      const record: MemberRecord = { ...kept, state: 'joined', address, storageId, peerVersion }
+      const record: MemberRecord = { ...invited, state: 'joined', address, storageId, peerVersion }
       if (!(await system.change([{ key: entry.key, value: record, modRevision: entry.modRevision }])))
         throw contended('members')
       membership.tick()
@@ -220,7 +223,7 @@ export class MemberCalls {
     const isVoter = (): boolean =>
       isVoterOf(membership.configuration, id) && !isJoint(membership.configuration)
     if (!membersOf(membership.configuration).includes(id)) throw notAMember(id)
-    if (!isVoter()) await this.#change(id, { promotes: true })
+    if (!isVoter()) await this.#updateRecord(id, { promotes: true })
     return { id, isVoter: await membership.until(isVoter, optionalWhole(fields, 'waitMs') ?? waitMsDefault) }
   }
 
@@ -234,18 +237,18 @@ export class MemberCalls {
     if (state === 'removed') return { id, isRemoved: true }
     if (!membersOf(configuration).includes(id)) {
       if (state === undefined) throw notAMember(id)
-      await this.#change(id, { state: 'leaving' })
+      await this.#updateRecord(id, { state: 'leaving' })
     } else {
       const voters = configuration.voters.filter((voter) => voter !== id)
       if (voters.length === 0) throw conflict(`node ${id} is the last voter, and cannot be removed`)
       if (optionalFlag(fields, 'force') !== true && voters.length < configuration.voters.length)
         this.#assertSafe(configuration.voters, voters)
-      await this.#change(id, { state: 'leaving', replacedBy: undefined })
+      await this.#updateRecord(id, { state: 'leaving', replacedBy: undefined })
     }
     const waitMs = optionalWhole(fields, 'waitMs') ?? waitMsDefault
     const isGone = (): boolean => membership.entry(id)?.value.state === 'removed'
     if (id !== self) return { id, isRemoved: await membership.until(isGone, waitMs) }
-    // It hands over first: then the one that took over sees it through, and knows when it is done.
+    // This leader hands over before it leaves. The new leader finishes the removal, and knows when it is done.
     await membership.until(() => isGone() || !host.group.isLeaderReady, waitMs)
     await membership.until(() => isGone() || host.group.leader !== 0, waitMs)
     return isGone() ? { id, isRemoved: true } : this.#options.forward('member.remove', argument)
@@ -259,35 +262,35 @@ export class MemberCalls {
     const { membership, book } = this.#options
     if (!membersOf(membership.configuration).includes(id)) throw notAMember(id)
     this.#assertFree(address, id)
-    await this.#change(id, { address })
+    await this.#updateRecord(id, { address })
     const isDone = (): boolean => book.addresses[id] === address
     return { id, isDone: await membership.until(isDone, optionalWhole(fields, 'waitMs') ?? waitMsDefault) }
   }
 
-  /** The record of a member with these parts replaced; a founding member may have had none. */
-  #changed(id: NodeId, parts: RecordParts): SystemChange {
+  /** A write that replaces these fields of a member's record. A founding member may not have one yet. */
+  #recordChange(id: NodeId, fields: RecordParts): SystemChange {
     const entry = this.#options.membership.entry(id)
-    const value = { id, state: 'joined', ...entry?.value, ...parts }
+    const value = { id, state: 'joined', ...entry?.value, ...fields }
     return { key: memberKeys.record(id), value, modRevision: entry?.modRevision ?? 0 }
   }
 
-  /** Again, on what is there then, when the record was changed meanwhile: the leader notes in it what it sees of the member, for one. */
-  async #change(id: NodeId, parts: RecordParts): Promise<void> {
+  /** Updates a member's record, and retries after a conflict, such as with the leader recording a handshake. */
+  async #updateRecord(id: NodeId, fields: RecordParts): Promise<void> {
     const { system, membership } = this.#options
     for (let attempt = 0; attempt < writeAttempts; attempt++) {
-      if (!(await system.change([this.#changed(id, parts)]))) continue
+      if (!(await system.change([this.#recordChange(id, fields)]))) continue
       membership.tick()
       return
     }
     throw contended('members')
   }
 
-  /** A new member always learns before it votes. */
+  /** Throws unless the protocol has these capabilities. Adding needs `learners`, since new members start as such. */
   #require(action: string, ...capabilities: readonly ('reconfiguration' | 'learners')[]): void {
     for (const capability of capabilities) requireCapability(this.#options.protocol.name, capability, action)
   }
 
-  /** A member may have its own address, or that of the one whom it replaces. */
+  /** Throws if a member has the address. That of `except`, or of the member that it replaces, may be reused. */
   #assertFree(address: string, except: NodeId): void {
     const { book, membership } = this.#options
     const others = [
@@ -304,14 +307,7 @@ export class MemberCalls {
   }
 }
 
-function roleOf(
-  configuration: {
-    readonly voters: readonly NodeId[]
-    readonly outgoingVoters?: readonly NodeId[]
-    readonly learners?: readonly NodeId[]
-  },
-  id: NodeId,
-): string {
+function roleOf(configuration: Membership['configuration'], id: NodeId): string {
   if (isVoterOf(configuration, id)) return 'voter'
   return configuration.learners?.includes(id) === true ? 'learner' : 'none'
 }

@@ -22,11 +22,14 @@ export interface MemberEndpointsOptions {
   own(): readonly EndpointAddress[] | undefined
 }
 
-const againMs = 5_000
+const retryMs = 5_000
 
-/** Where the members have their front doors. Each tells the leader when its own have changed, and group 1 remembers it while the member is down. */
+/**
+ * The addresses of the members' etcd and ZooKeeper endpoints. Each member reports changes of its own to the leader,
+ * and the default store keeps them while the member is down.
+ */
 export class MemberEndpoints {
-  /** Only the leader can carry them out. */
+  /** The admin operation that records a member's endpoints. It runs on the leader. */
   readonly calls: Readonly<Record<string, OperatorCall>> = {
     'member.doors': async (argument) => {
       const fields = fieldsOf(argument, ['id', 'doors'])
@@ -38,7 +41,7 @@ export class MemberEndpoints {
     },
   }
   readonly #options: MemberEndpointsOptions
-  #toldMs = Number.NEGATIVE_INFINITY
+  #reportedMs = Number.NEGATIVE_INFINITY
 
   constructor(options: MemberEndpointsOptions) {
     this.#options = options
@@ -52,15 +55,15 @@ export class MemberEndpoints {
     const { clock, self, operators, own, hasLeader } = this.#options
     const endpoints = own()?.map(addressOnly)
     if (endpoints === undefined || JSON.stringify(endpoints) === JSON.stringify(this.of(self))) return
-    if (!hasLeader() || clock.monotonicMs() - this.#toldMs < againMs) return
-    this.#toldMs = clock.monotonicMs()
+    if (!hasLeader() || clock.monotonicMs() - this.#reportedMs < retryMs) return
+    this.#reportedMs = clock.monotonicMs()
     operators
       .call(['member.doors', { id: self, doors: endpoints } as unknown as Plain], itself)
       .catch(() => {})
   }
 }
 
-/** A door that listens on every interface is reached at the host of its member. */
+/** The address to advertise for an endpoint. One that listens on all interfaces gets its member's host. */
 export function advertisedEndpoint(bound: string, member: string): string {
   const { host, port } = parseAddress(bound)
   return host === '0.0.0.0' || host === '::' ? formatAddress(parseAddress(member).host, port) : bound
@@ -74,14 +77,14 @@ function addressOnly({ name, address, hasTls }: EndpointAddress): EndpointAddres
   return { name, address, hasTls }
 }
 
-function endpointsFrom(given: unknown): EndpointAddress[] {
-  if (!Array.isArray(given) || given.length > endpointNames.length || !given.every(isEndpoint))
+function endpointsFrom(value: unknown): EndpointAddress[] {
+  if (!Array.isArray(value) || value.length > endpointNames.length || !value.every(isEndpoint))
     throw invalidArgument(
       'doors',
-      given,
+      value,
       `a list of { name, address, hasTls }, for ${endpointNames.join(' and ')}`,
     )
-  return given.map(addressOnly)
+  return value.map(addressOnly)
 }
 
 function isEndpoint(value: unknown): value is EndpointAddress {

@@ -10,9 +10,7 @@ import type { Member } from '../transport/peer-transport.ts'
 export interface MemberRecord extends NodeLocation {
   readonly id: NodeId
   readonly state: 'invited' | 'joined' | 'leaving' | 'removed'
-  /**
-   * The member's address. Absent for founding members, and for invited ones that supply it when they join.
-   */
+  /** The member's address. Absent for founding members, and for invited ones that supply it when they join. */
   readonly address?: string
   /** The id of the data folder that the member joined with. The member is rejected if it presents another. */
   readonly storageId?: string
@@ -31,14 +29,13 @@ export interface MemberRecord extends NodeLocation {
 export const memberKeys = {
   prefix: '\0members/',
   record: (id: NodeId): string => `\0members/${String(id).padStart(10, '0')}`,
-  /** The next id to give out. */
+  /** The key of the next member ID to assign. */
   counter: '\0member-counter',
 } as const
 
 /** All member records, by member id. */
 export type MemberRecords = ReadonlyMap<NodeId, MemberRecord>
 
-/** Sorted by id. */
 export function byId(members: Iterable<Member>): Member[] {
   return [...members].sort((a, b) => a.id - b.id)
 }

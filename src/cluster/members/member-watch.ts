@@ -12,31 +12,31 @@ export interface MemberWatchOptions {
   readonly world: World
   readonly self: NodeId
   readonly transport: Pick<PeerTransport, 'gossip'>
-  /** This node stands in a region, so others may be far away. */
+  /** Whether this node has a region, in which case other members may be far away. */
   readonly hasRegion?: boolean
   members(): readonly Member[]
-  /** The member has been heard of, by this node or another: one that was not is not taken for failed. */
+  /** Whether any node has heard from the member. One that never connected is not reported as failed. */
   isKnown(member: NodeId): boolean
   vitals(): NodeVitals | undefined
-  /** This node gives its leaderships up because its disk is all but full. */
+  /** Whether this node's disk is almost full. */
   isDiskLow(): boolean
 }
 
-/** A dead node is known by all within about five seconds; three periods to refute are enough on the network of a cluster. */
+/** All nodes learn of a dead one in about five seconds. On a local network, three periods suffice to refute. */
 const timing = { probeIntervalMs: 1_000, probeTimeoutMs: 500, suspicionAlpha: 3 } as const
-/** Between regions a round trip of 300 ms is healthy. */
+/** Between regions, a round trip of 300 ms is healthy. */
 const distantTiming = { probeIntervalMs: 1_500, probeTimeoutMs: 750, slowMs: 550 } as const
-/** Never: who belongs to the cluster is raft's to say. */
+/** In effect never: consensus decides who is a member. */
 const forgetMs = 2 ** 40
-/** Of the last 10 to 20 seconds: from here on a node calls itself degraded. */
+/** A node reports itself degraded from these event loop delays on, measured over the last 10 to 20 seconds. */
 const loopDelayP99Ms = 250
 const maxLoopDelayMs = 1_000
 const reasonEventLoop = 'event-loop'
 const reasonDisk = 'disk-full'
 
 /**
- * The nodes of a cluster watch one another: SWIM over the connections between them. It is for those who look at the cluster, and decides nothing: who belongs to it, and who leads, raft
- * says.
+ * The cluster's failure detector: SWIM over the peer connections. It only informs operators. Consensus decides who is
+ * a member and who leads.
  */
 export class MemberWatch {
   readonly #options: MemberWatchOptions
@@ -53,23 +53,23 @@ export class MemberWatch {
       swim: {
         id: String(self),
         address: String(self),
-        // After that of the life before, unless the clock was set back: then it is refuted.
+        // Higher than before a restart, unless the clock was set back. In that case, the member refutes.
         incarnation: Math.max(1, Math.floor(world.clock.wallMs() / 1_000)),
         forgetMs,
         ...timing,
         ...(options.hasRegion === true && distantTiming),
       },
       send: (to, message) => this.#send(Number(to), message),
-      happened: (effect) => this.#happened(effect),
+      happened: (effect) => this.#logChange(effect),
     })
   }
 
   start(): void {
-    this.#follow()
+    this.#syncWithCluster()
     this.#timer = onTicks(this.#options.world).after(timing.probeIntervalMs, () => this.start())
   }
 
-  /** What node `from` has sent. Anything that cannot be read is dropped: it may be of a later version. */
+  /** Handles a gossip message. An unreadable one is dropped, since it may be from a later version. */
   receive(from: NodeId, bytes: Uint8Array): void {
     let message: SwimMessage
     try {
@@ -79,15 +79,15 @@ export class MemberWatch {
       this.#options.world.logger.log('debug', 'ignored a malformed gossip message', { from, reason })
       return
     }
-    // The connection says who sends: nobody speaks for another.
+    // The connection identifies the sender, so no node can speak for another.
     if (message.from === String(from)) this.#runner.step({ type: 'receive', message, replyTo: message.from })
   }
 
-  /** How this node sees `member`; `undefined`: it has not seen it, or it is of a version that cannot be watched. */
+  /** The member's health, or `undefined` if it has not been seen, or runs a version without gossip. */
   sightOf(member: NodeId): MemberSight | undefined {
     const { swim } = this.#runner
-    const seen = member === this.#options.self ? swim.self : swim.member(String(member))
-    return seen === undefined ? undefined : sightOf(seen, this.#options.world.clock.monotonicMs())
+    const view = member === this.#options.self ? swim.self : swim.member(String(member))
+    return view === undefined ? undefined : sightOf(view, this.#options.world.clock.monotonicMs())
   }
 
   close(): void {
@@ -95,7 +95,7 @@ export class MemberWatch {
     this.#runner.close()
   }
 
-  #follow(): void {
+  #syncWithCluster(): void {
     const { self, members } = this.#options
     const watched = new Set(
       members().flatMap(({ id }) => (id !== self && this.#options.isKnown(id) ? [id] : [])),
@@ -110,12 +110,12 @@ export class MemberWatch {
       this.#introduced.delete(Number(id))
       this.#runner.step({ type: 'remove', id })
     }
-    const degraded = this.#reason()
+    const degraded = this.#degradedReason()
     if (degraded !== this.#degraded) this.#runner.step({ type: 'setHealth', degraded })
     this.#degraded = degraded
   }
 
-  #reason(): string {
+  #degradedReason(): string {
     const { vitals, isDiskLow } = this.#options
     const loopDelay = vitals()?.loopDelay
     if (loopDelay !== undefined && (loopDelay.p99Ms >= loopDelayP99Ms || loopDelay.maxMs >= maxLoopDelayMs))
@@ -127,7 +127,7 @@ export class MemberWatch {
     this.#options.transport.gossip(to, encodeSwimMessage(message))
   }
 
-  #happened(effect: Exclude<SwimEffect, { type: 'send' }>): void {
+  #logChange(effect: Exclude<SwimEffect, { type: 'send' }>): void {
     if (effect.type !== 'changed' || effect.member.state === effect.before) return
     const { id, state, degraded, suspectedBy } = effect.member
     const level = state === 'failed' || state === 'suspect' ? 'warn' : 'info'
@@ -141,8 +141,8 @@ export class MemberWatch {
   }
 }
 
-function sightOf(seen: MemberView, nowMs: number): MemberSight {
-  const { state, sinceMs, incarnation, degraded, suspectedBy, roundTripMs, healthScore } = seen
+function sightOf(member: MemberView, nowMs: number): MemberSight {
+  const { state, sinceMs, incarnation, degraded, suspectedBy, roundTripMs, healthScore } = member
   return {
     state,
     forMs: Math.max(0, Math.round(nowMs - sinceMs)),

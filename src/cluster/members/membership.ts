@@ -47,7 +47,7 @@ export interface MembershipOptions {
   isNeeded(id: NodeId, answering: ReadonlySet<NodeId>): boolean
 }
 
-/** Attempts to hand over before a leader that is to leave changes the members itself. */
+/** How often a leaving leader tries to hand over before it removes itself. */
 const maxHandOvers = 3
 
 /**
@@ -94,9 +94,7 @@ export class Membership {
     return answering(host.group.status(), world.clock.monotonicMs(), electionTimeoutMs)
   }
 
-  /**
-   * How long a learner awaiting promotion has been catching up, in milliseconds. Known only on the leader.
-   */
+  /** How long a learner awaiting promotion has been catching up, in milliseconds. Known only on the leader. */
   learnerForMs(id: NodeId): number | undefined {
     if (this.entry(id)?.value.promotes !== true) return undefined
     return this.#catchUp.learnerForMs(id, this.#options.world.clock.monotonicMs())
@@ -119,7 +117,7 @@ export class Membership {
 
   /** Re-evaluates the conditions passed to {@link until}. */
   wake(): void {
-    for (const look of [...this.#waiting]) look()
+    for (const check of [...this.#waiting]) check()
   }
 
   /** Waits for a condition. Resolves with false if the timeout passes first. */
@@ -128,21 +126,21 @@ export class Membership {
     return new Promise((resolve) => {
       const finish = (value: boolean): void => {
         timer.cancel()
-        this.#waiting.delete(look)
+        this.#waiting.delete(check)
         resolve(value)
       }
-      const look = (): void => {
+      const check = (): void => {
         if (isTrue()) finish(true)
       }
       const timer = this.#options.world.timers.after(timeoutMs, () => finish(false))
-      this.#waiting.add(look)
+      this.#waiting.add(check)
     })
   }
 
   #step(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): void {
     const { host, world, protocol } = this.#options
     if (!protocolCapabilities[protocol.name].reconfiguration) return
-    const next = this.#next(configuration, caughtUp)
+    const next = this.#nextConfiguration(configuration, caughtUp)
     if (next === undefined || this.#handsOverFirst(next)) return
     world.logger.log('info', 'changing the members of the cluster', {
       voters: next.voters,
@@ -159,18 +157,18 @@ export class Membership {
     })
   }
 
-  /** Where those who would be left could not decide now, though they could when the removal was asked for, nobody leaves yet; others may come. */
-  #next(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): Configuration | undefined {
+  /** The next configuration. If the remaining voters could not form a quorum now, removals wait, but joins proceed. */
+  #nextConfiguration(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): Configuration | undefined {
     const { records } = this
     const { host, world, book, electionTimeoutMs } = this.#options
     const view = { configuration, addresses: book.addresses, records, caughtUp }
-    const next = nextConfiguration({ ...view, busy: this.#busy() })
-    const able = following(host.group.status(), world.clock.monotonicMs(), electionTimeoutMs)
-    if (next === undefined || canDecide(next.voters, able)) return next
+    const next = nextConfiguration({ ...view, busy: this.#stillNeeded() })
+    const followers = following(host.group.status(), world.clock.monotonicMs(), electionTimeoutMs)
+    if (next === undefined || canDecide(next.voters, followers)) return next
     return nextConfiguration({ ...view, busy: new Set(records.keys()) })
   }
 
-  /** A leader that is to leave lets another one see to it; when nobody takes over it leads until its going is committed (thesis section 4.2.2). */
+  /** A leaving leader first hands over. If that fails, it leads until its removal commits (Raft thesis, 4.2.2). */
   #handsOverFirst(next: Configuration): boolean {
     const { host, self, world } = this.#options
     if (next.voters.includes(self) || this.#handOvers >= maxHandOvers) return false
@@ -186,8 +184,8 @@ export class Membership {
     return true
   }
 
-  /** Leaving members whose copies of other groups are still needed, and who can still give them; or who may come back and must, before a group can go on. */
-  #busy(): ReadonlySet<NodeId> {
+  /** The leaving members that must stay for now: they can still hand over replicas, or a group needs their vote. */
+  #stillNeeded(): ReadonlySet<NodeId> {
     const { answering } = this
     const leaving = [...this.records.values()].filter(({ state }) => state === 'leaving')
     return new Set(
@@ -200,23 +198,23 @@ export class Membership {
     )
   }
 
-  /** What is known of members only since they were heard of. */
+  /** The writes that record what members' handshakes have shown: data folder, protocol version, region and zone. */
   #newSightings(): SystemChange[] {
     const { admission, self, storageId, location } = this.#options
     const members = membersOf(this.configuration)
-    // Alone there is nobody to mix up, and the revisions of a lone store stay its users' own.
+    // A lone node has no peer to mistake, and its store's revisions should count only the user's writes.
     if (members.length < 2) return []
-    const own = { storageId, peerVersion, region: location.region, zone: location.zone }
-    const seen = new Map<NodeId, Sighting>([...admission.sightings, [self, own]])
-    return [...seen].flatMap(([id, sighting]) => {
+    const ownSighting = { storageId, peerVersion, region: location.region, zone: location.zone }
+    const sightings = new Map<NodeId, Sighting>([...admission.sightings, [self, ownSighting]])
+    return [...sightings].flatMap(([id, sighting]) => {
       const entry = this.entry(id)
       const record: MemberRecord = entry?.value ?? { id, state: 'joined' }
-      const isKnown =
+      const isRecorded =
         record.storageId !== undefined &&
         record.peerVersion === sighting.peerVersion &&
         record.region === sighting.region &&
         record.zone === sighting.zone
-      if (!members.includes(id) || isKnown || sighting.storageId === undefined) return []
+      if (!members.includes(id) || isRecorded || sighting.storageId === undefined) return []
       const value: MemberRecord = {
         ...record,
         ...sighting,
@@ -226,7 +224,7 @@ export class Membership {
     })
   }
 
-  /** Leaving members that the committed configuration does not have any more. */
+  /** The writes that mark leaving members as removed, once the committed configuration no longer has them. */
   #departures(configuration: Configuration): SystemChange[] {
     const { configurationIndex, commitIndex } = this.#options.host.group.status()
     if (isJoint(configuration) || configurationIndex > commitIndex) return []

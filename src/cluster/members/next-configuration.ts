@@ -2,20 +2,20 @@ import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
 import type { MemberRecord, MemberRecords } from './member-record.ts'
 
 export interface MembersView {
-  /** In use, and not joint. */
+  /** The configuration in effect, which is not joint. */
   readonly configuration: Configuration
-  /** Of every member of the configuration. */
+  /** The address of every member in the configuration. */
   readonly addresses: Readonly<Record<NodeId, string>>
   readonly records: MemberRecords
-  /** Learners that could vote without holding the others up. */
+  /** The learners that could vote without slowing the others down. */
   readonly caughtUp: ReadonlySet<NodeId>
-  /** Leaving members that still answer and hold copies of other groups: these go first. */
+  /** The leaving members that must stay until their replicas of other groups have moved. */
   readonly busy: ReadonlySet<NodeId>
 }
 
 /**
- * The next step from the members as they are to the members as the records want them, or `undefined` when there is nothing to do now. What can be done
- * at once is one step: a replacement takes its place and the dead member loses its own in one joint change (thesis section 4.3).
+ * The next configuration on the way to what the member records ask for, or `undefined` if nothing can be done now. It
+ * combines all possible changes, so a replacement and the dead member swap in one joint change (Raft thesis, 4.3).
  */
 export function nextConfiguration(view: MembersView): Configuration | undefined {
   const { configuration, records } = view
@@ -26,7 +26,7 @@ export function nextConfiguration(view: MembersView): Configuration | undefined 
     if (record.state === 'joined') admit(record, voters, learners, addresses, view.caughtUp)
   }
   for (const record of records.values()) {
-    if (record.state !== 'leaving' || view.busy.has(record.id) || isAwaited(record, voters)) continue
+    if (record.state !== 'leaving' || view.busy.has(record.id) || awaitsReplacement(record, voters)) continue
     voters.delete(record.id)
     learners.delete(record.id)
     delete addresses[record.id]
@@ -57,8 +57,8 @@ function admit(
   }
 }
 
-/** It leaves when the one that takes its place votes. */
-function isAwaited({ replacedBy }: MemberRecord, voters: ReadonlySet<NodeId>): boolean {
+/** Whether a leaving member must wait until its replacement is a voter. */
+function awaitsReplacement({ replacedBy }: MemberRecord, voters: ReadonlySet<NodeId>): boolean {
   return replacedBy !== undefined && !voters.has(replacedBy)
 }
 

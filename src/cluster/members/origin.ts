@@ -9,7 +9,7 @@ import type { SystemStore } from '../node/system-store.ts'
 import type { AddressBook } from './address-book.ts'
 import type { KnownMembers } from './known-members.ts'
 
-/** Written by a restore. Later members get it with their first snapshot. */
+/** The system key that names the backup, written by a restore. Later members get it with their first snapshot. */
 export const originKey = `${settingsPrefix}origin`
 /** A restored log begins after this position. */
 export const restoredPosition = { index: 1, term: 1 } as const
@@ -25,7 +25,10 @@ export interface OriginOptions {
   readonly known: KnownMembers
 }
 
-/** The state that this node's logs began with. Consensus compares only log positions, so members must compare origins themselves. */
+/**
+ * The state that this node's cluster began with: a backup, or an empty folder. Consensus compares only log positions,
+ * so members must compare origins themselves, or different data could pass as equal.
+ */
 export class Origin {
   readonly #options: OriginOptions
   #isAgreed = false
@@ -34,13 +37,13 @@ export class Origin {
     this.#options = options
   }
 
-  /** `undefined`: the node was invited, and takes whatever state the leader sends. */
+  /** The origin's name, or `undefined` for an invited node, which takes whatever state the leader sends. */
   get name(): string | undefined {
     const founders = this.#options.storage.groups.get(ownGroup)?.restored.initialConfiguration.voters
     return this.#backup ?? (founders?.length === 0 ? undefined : noBackup)
   }
 
-  /** Two restores of one file have the same name, but their founders have different data folders. */
+  /** The founders' data folder IDs. They distinguish two restores of one backup, which have the same name. */
   get founders(): string[] | undefined {
     const { storage, known } = this.#options
     if (this.#backup === undefined) return undefined
@@ -49,16 +52,18 @@ export class Origin {
       ?.restored.initialConfiguration.voters.map((id) => known.storageIdOf(id) ?? '')
   }
 
+  /** Describes why a peer's origin conflicts with this node's, or returns `undefined` if it does not. */
   misfitOf({ from, origin, founders = [] }: Hello): string | undefined {
     const { self, book } = this.#options
     const { name } = this
     if (origin === undefined) {
-      // An invited node may get other state later, and then lead over this connection. It names its origin when it calls again.
+      // An invited node could later get other state, and lead over this connection. It must reconnect with an origin.
       const mustWait = this.#backup !== undefined && !this.#hasAgreed() && !book.isMember(from)
       return mustWait ? `node ${from} has not said which backup its cluster began with` : undefined
     }
-    const differs = (own: string, i: number) => own !== '' && !['', own].includes(founders[i] ?? '')
-    if (origin === name && this.founders?.some(differs) === true)
+    const isOtherFolder = (ownId: string, i: number) =>
+      ownId !== '' && !['', ownId].includes(founders[i] ?? '')
+    if (origin === name && this.founders?.some(isOtherFolder) === true)
       return `nodes ${from} and ${self} come from two separate restores of ${name}. Stop the node of the earlier restore, and move its folder away`
     if (name === undefined || origin === name) return undefined
     const advice =
@@ -81,7 +86,7 @@ export class Origin {
     return this.#options.system.get<string>(originKey)?.value
   }
 
-  /** Only a quorum of one origin commits an entry. The list of known members remembers that across a restart. */
+  /** Whether a quorum shares this origin, as any commit proves. The known members file keeps that across restarts. */
   #hasAgreed(): boolean {
     const { host, known, self } = this.#options
     this.#isAgreed ||=

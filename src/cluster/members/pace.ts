@@ -1,10 +1,10 @@
 /**
- * Whether a follower keeps up with its leader's log, in time rather than in entries. One that is far away is always behind by what is written during a round trip,
- * however well it does.
+ * Tracks whether a follower keeps up with its leader, measured in time rather than entries. A distant follower is
+ * always behind by one round trip's writes, however healthy it is.
  */
 export class Pace {
   readonly #maxLagMs: number
-  /** The end of the log at a look, until the follower has it. */
+  /** The end of the log at an earlier check. It stays until the follower has reached it. */
   #mark: { readonly index: number; readonly atMs: number } | undefined
   #wasInTime = false
 
@@ -12,7 +12,7 @@ export class Pace {
     this.#maxLagMs = maxLagMs
   }
 
-  /** True when it has reached the last mark in time, and is not late for the next. Look a few times within `maxLagMs`. */
+  /** Whether the follower met the last mark in time, and is not late for the next. Call it often within `maxLagMs`. */
   keepsUp(nowMs: number, matchIndex: number, lastIndex: number): boolean {
     const mark = this.#mark
     const isLate = mark === undefined || nowMs - mark.atMs > this.#maxLagMs

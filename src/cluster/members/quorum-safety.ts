@@ -3,13 +3,14 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 export interface PlannedChange {
   readonly voters: readonly NodeId[]
   readonly target: readonly NodeId[]
-  /** Members that have answered the leader lately, the leader included. */
+  /** The members that have recently replied to the leader, including the leader. */
   readonly answering: ReadonlySet<NodeId>
 }
 
 /**
- * Why a change of voters would put the cluster at risk, with what to do instead; `undefined` when it does not. The change needs a majority of the old and of the
- * new voters (thesis section 4.3), and afterwards the cluster must not be worse off than its operator believes.
+ * Explains why a change of voters would endanger the cluster and what to do instead, or returns `undefined`. The
+ * change needs a majority of both the old and the new voters (Raft thesis, section 4.3). It also must not remove a
+ * healthy voter if one more failure would then stop the cluster.
  */
 export function riskOf({ voters, target, answering }: PlannedChange): string | undefined {
   if (target.length === 0) return 'no voter would be left'
@@ -17,7 +18,7 @@ export function riskOf({ voters, target, answering }: PlannedChange): string | u
   if (voters.length - silentNow.length < majority(voters.length)) {
     return (
       `only ${voters.length - silentNow.length} of ${voters.length} voters answer, ${majority(voters.length)} are needed to change the members; ` +
-      `bring back one of ${list(silentNow)} first`
+      `bring back one of ${nodeNames(silentNow)} first`
     )
   }
   const silent = target.filter((id) => !answering.has(id))
@@ -26,20 +27,20 @@ export function riskOf({ voters, target, answering }: PlannedChange): string | u
   if (reachable < needed) {
     return (
       `of the ${target.length} voters left only ${reachable} would answer, and ${needed} are needed: nothing could be written any more; ` +
-      `bring back or remove ${list(silent)} first`
+      `bring back or remove ${nodeNames(silent)} first`
     )
   }
-  const takesHealthy = voters.some((id) => answering.has(id) && !target.includes(id))
-  if (takesHealthy && silent.length > 0 && reachable - 1 < needed) {
+  const removesHealthy = voters.some((id) => answering.has(id) && !target.includes(id))
+  if (removesHealthy && silent.length > 0 && reachable - 1 < needed) {
     return (
-      `${list(silent)} does not answer, so that after this change one more failure would stop the cluster (${reachable} of ${target.length} voters ` +
-      `would answer, ${needed} are needed); bring back, remove or replace ${list(silent)} first`
+      `${nodeNames(silent)} does not answer, so that after this change one more failure would stop the cluster (${reachable} of ${target.length} voters ` +
+      `would answer, ${needed} are needed); bring back, remove or replace ${nodeNames(silent)} first`
     )
   }
   return undefined
 }
 
-/** A majority of the voters follows the leader. One that proposes other voters decides nothing any more until they do (thesis section 4.1), and cannot take it back. */
+/** Whether a majority of `voters` follows the leader. Proposing voters that do not would block all commits. */
 export function canDecide(voters: readonly NodeId[], following: ReadonlySet<NodeId>): boolean {
   return voters.filter((id) => following.has(id)).length >= majority(voters.length)
 }
@@ -48,6 +49,6 @@ export function majority(voters: number): number {
   return Math.floor(voters / 2) + 1
 }
 
-function list(ids: readonly NodeId[]): string {
+function nodeNames(ids: readonly NodeId[]): string {
   return ids.map((id) => `node ${id}`).join(' and ')
 }

@@ -72,11 +72,14 @@ export interface ClusterDutiesOptions
   knowsModel(name: string): boolean
 }
 
-const handOnAgainMs = 100
-/** After the first failure: so long an election takes. */
-const handOnWithinMs = 5_000
+const forwardRetryMs = 100
+/** How long a forwarded call is retried after its first failure, which is enough for an election. */
+const forwardTimeoutMs = 5_000
 
-/** What a node does for its cluster besides holding copies and serving clients: membership and groups, looked after a few times in an election timeout. */
+/**
+ * Assembles and runs a node's background duties: membership, group placement, access control and the blocks'
+ * plug-ins. It registers their admin operations, and ticks them twice per election timeout.
+ */
 export class ClusterDuties {
   readonly system: SystemStore
   readonly access: NodeAccess
@@ -84,7 +87,7 @@ export class ClusterDuties {
   readonly origin: Origin
   readonly admission: Admission
   readonly membership: Membership
-  readonly doors: MemberEndpoints
+  readonly endpoints: MemberEndpoints
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
   readonly plugged: readonly NodeDuty[]
@@ -131,7 +134,7 @@ export class ClusterDuties {
     this.#ledGroups = new LedGroups({
       ...shared,
       isConnected: (peer) => transport.isConnected(peer) && !transport.blocked.has(peer),
-      report: (group, voters) => this.#tellOf(group, 'group.settled', { voters }),
+      report: (group, voters) => this.#report(group, 'group.settled', { voters }),
       stableMs: options.leaderStableMs,
     })
     const memberCalls = new MemberCalls({
@@ -141,8 +144,8 @@ export class ClusterDuties {
     })
     const parts = this.#parts()
     this.plugged = plugins.map((plugin) => plugin.start(parts))
-    this.doors = this.#makeEndpoints()
-    for (const { calls } of [memberCalls, this.#registry, this.access, this.doors])
+    this.endpoints = this.#makeEndpoints()
+    for (const { calls } of [memberCalls, this.#registry, this.access, this.endpoints])
       operators.register(this.#atLeader(calls))
     operators.register(this.access.ownCalls)
     for (const { leaderCalls, ownCalls } of this.plugged)
@@ -167,7 +170,7 @@ export class ClusterDuties {
     return this.membership.placeOf(member)
   }
 
-  /** Tells a copy what group 1 says of its group. A consensus protocol keeps that in its own log. */
+  /** Passes a replica its group's placement. Consensus protocols do not need it, since their log has it. */
   showView(id: GroupId, copy: ReplicatedGroup): void {
     const group = this.groups.all.get(id)
     if (group === undefined || isConsensusProtocol(group.protocol ?? 'raft')) return
@@ -179,7 +182,7 @@ export class ClusterDuties {
   }
 
   changeView(id: GroupId, revision: number, { epoch, inSync }: SyncSet): void {
-    // The machine asks again for as long as the view stays as it is.
+    // Failures can be ignored: the protocol asks again until the view changes.
     this.#options.operators.call(['group.sync', { id, revision, epoch, inSync }], itself).catch(() => {})
   }
 
@@ -205,7 +208,7 @@ export class ClusterDuties {
     }
   }
 
-  /** Connections to all nodes, in this node's name. Access control may be switched on while they are open. */
+  /** Opens connections to all nodes as this node. Its identity is read on each dial, as access control may come on. */
   #openPool(): EndpointPool {
     const { world, clusterId, address, book, location } = this.#options
     const principal = (): PrincipalRef => this.principal
@@ -222,33 +225,33 @@ export class ClusterDuties {
   #tick(): void {
     this.admission.tick()
     this.membership.tick()
-    this.doors.tick()
+    this.endpoints.tick()
     this.#registry.tick()
     this.troubled.tick()
     for (const duty of this.plugged) duty.tick?.()
     const { groupHost, self } = this.#options
     this.showViews()
     this.#ledGroups.tick(groupHost.copies, this.groups.all)
-    groupHost.tick(this.groups.all, (group) => this.#tellOf(group, 'group.released', { node: self }))
+    groupHost.tick(this.groups.all, (group) => this.#report(group, 'group.released', { node: self }))
   }
 
-  /** To the leader of group 1, which passes it over when the group's descriptor has changed since. */
-  #tellOf(
+  /** Reports to the cluster's leader, which ignores the report if the group's descriptor has changed since. */
+  #report(
     { id, name }: GroupDescriptor,
     call: string,
-    news: Readonly<Record<string, Plain>>,
+    fields: Readonly<Record<string, Plain>>,
   ): Promise<Plain> {
     const revision = this.groups.revisionOf(name)
-    return this.#options.operators.call([call, { id, revision, ...news }], itself)
+    return this.#options.operators.call([call, { id, revision, ...fields }], itself)
   }
 
-  /** What this node shows of itself where the transport does not prove that it is one. */
+  /** The credentials with which this node authenticates where the transport does not identify it. */
   get credentials(): Credentials {
     const { nodeKey } = this.access.control
     return { nodeKey }
   }
 
-  /** In whose name it calls others. */
+  /** The identity under which this node calls other nodes. */
   get principal(): PrincipalRef {
     return this.access.control.isEnabled ? node : anonymous
   }
@@ -259,12 +262,12 @@ export class ClusterDuties {
     return { groups: this.groups.all.values(), places, answering: this.membership.answering }
   }
 
-  #someGroup(is: (group: GroupDescriptor) => boolean): boolean {
-    for (const group of this.groups.all.values()) if (is(group)) return true
+  #someGroup(matches: (group: GroupDescriptor) => boolean): boolean {
+    for (const group of this.groups.all.values()) if (matches(group)) return true
     return false
   }
 
-  /** The calls that only the leader of group 1 can carry out: made anywhere else, they are handed on to it. */
+  /** Wraps operations that must run on the cluster's leader, so that any other node forwards them. */
   #atLeader(calls: Readonly<Record<string, OperatorCall>>): Record<string, OperatorCall> {
     const { group } = this.#options.host
     const wrapped = Object.entries(calls).map(([name, call]): [string, OperatorCall] => [
@@ -272,27 +275,27 @@ export class ClusterDuties {
       (argument: Plain, caller: Caller) => {
         if (group.isLeaderReady) return call(argument, caller)
         if (caller.isForwarded === true) throw unavailable('this node is not the leader')
-        return this.#handOn(name, argument, () => call(argument, caller))
+        return this.#callLeader(name, argument, () => call(argument, caller))
       },
     ])
     return Object.fromEntries(wrapped)
   }
 
-  /** The leader may go while it does what it was asked for, and most surely when it is the one to be removed: then its successor is asked. */
-  async #handOn(name: string, argument: Plain, callHere: () => Promise<Plain>): Promise<Plain> {
+  /** Runs a call at the leader, and retries at its successor. The leader may change, above all when it is removed. */
+  async #callLeader(name: string, argument: Plain, callHere: () => Promise<Plain>): Promise<Plain> {
     const { host, world } = this.#options
-    let endMs: number | undefined
+    let deadlineMs: number | undefined
     for (;;) {
       try {
         return await (host.group.isLeaderReady ? callHere() : this.#forward(name, argument))
       } catch (cause) {
         const error = asAlthingError(cause)
         const nowMs = world.clock.monotonicMs()
-        endMs ??= nowMs + handOnWithinMs
-        const ofBlocks = this.plugged.flatMap(({ repeatable = [] }) => repeatable)
-        if (this.#isClosed || !mayRepeat(name, error, ofBlocks) || nowMs > endMs) throw error
+        deadlineMs ??= nowMs + forwardTimeoutMs
+        const repeatableByPlugins = this.plugged.flatMap(({ repeatable = [] }) => repeatable)
+        if (this.#isClosed || !mayRepeat(name, error, repeatableByPlugins) || nowMs > deadlineMs) throw error
       }
-      await pause(world, handOnAgainMs)
+      await pause(world, forwardRetryMs)
     }
   }
 
@@ -300,7 +303,7 @@ export class ClusterDuties {
     const { leader } = this.#options.host.group
     if (leader === 0 || leader === this.#options.self)
       return Promise.reject(unavailable('no leader is known: a quorum of the members is needed'))
-    // In this node's own name: that the caller may do it has been checked here.
+    // The call is made in this node's own name, since the caller has been authorized here.
     return this.#options.links.to(leader).operate(name, argument)
   }
 }

@@ -45,14 +45,9 @@ export interface ClusterNodeOptions extends NodeLocation {
    * and the members to contact.
    */
   readonly members: readonly Member[]
-  /**
-   * Joins an existing cluster through `members`, with the secret from a join token (`althing member add`).
-   */
+  /** Joins an existing cluster through `members`, with the secret from a join token (`althing member add`). */
   readonly join?: { readonly secret: string }
-  /**
-   * The cluster's id, which must be the same on every member. Nodes and clients of other clusters are
-   * rejected.
-   */
+  /** The cluster's id, which must be the same on every member. Nodes and clients of other clusters are rejected. */
   readonly clusterId: string
   /**
    * The consensus protocol of the default store. It must be the same on all members, and cannot change for an
@@ -73,18 +68,13 @@ export interface ClusterNodeOptions extends NodeLocation {
   readonly httpAddress?: string
   /** Returns the process health metrics to report in the node's status. */
   readonly vitals?: () => NodeVitals
-  /**
-   * Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. Default: none.
-   */
+  /** Returns this node's etcd and ZooKeeper endpoints, or `undefined` while they are starting. Default: none. */
   readonly doors?: () => readonly EndpointStatus[] | undefined
   /** Consensus settings, such as the election timeout, for every group on this node. */
   readonly raft?: Partial<Omit<RaftOptions, 'id'>>
   /** Settings for the write-ahead log and snapshot files. */
   readonly files?: Omit<DiskStorageOptions, 'identity'>
-  /**
-   * Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large
-   * state.
-   */
+  /** Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large state. */
   readonly snapshotEntries?: number
   /**
    * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
@@ -96,10 +86,7 @@ export interface ClusterNodeOptions extends NodeLocation {
    * large state.
    */
   readonly snapshotBytes?: number
-  /**
-   * Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24
-   * hours.
-   */
+  /** Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24 hours. */
   readonly snapshotAgeMs?: number
   /** The number of log entries kept before a snapshot, for lagging followers. Default: 10,000. */
   readonly keepEntries?: number
@@ -146,7 +133,7 @@ export interface StoreNodeOptions extends Partial<WatchHubBounds> {
   readonly cacheBytes?: number
 }
 
-/** A new node that founds the cluster knows the voters; one that joins waits to be told. */
+/** The default store's first configuration. A founder knows the voters; a joining node waits to be told. */
 export function firstConfiguration({ members, join, id, protocol }: ClusterNodeOptions): GroupBeginning {
   if (join !== undefined) return { voters: [], ...namedProtocol(protocol) }
   if (members.length === 0) {
@@ -160,7 +147,7 @@ export function firstConfiguration({ members, join, id, protocol }: ClusterNodeO
   }
 }
 
-/** What the machine of a group is given. A named group whose protocol has no leases reads without them. */
+/** The protocol options for a group's replica. Lease reads are turned off for a protocol that lacks them. */
 export function machineOptionsOf(
   { id, raft }: ClusterNodeOptions,
   { protocol }: GroupBeginning,
@@ -194,7 +181,7 @@ export function validateOptions({ id, members, clusterId, lingerMs }: ClusterNod
   checkedLingerMs('lingerMs', lingerMs)
   if (clusterId === '') throw invalidArgument('clusterId', clusterId, 'a name that all members share')
   const ids = members.map((member) => member.id)
-  if (!ids.every((each) => Number.isSafeInteger(each) && each > 0))
+  if (!ids.every((memberId) => Number.isSafeInteger(memberId) && memberId > 0))
     throw invalidArgument('members', ids, 'whole numbers > 0')
   if (new Set(ids).size !== ids.length)
     throw invalidArgument('members', ids, 'a list without duplicate member ids')

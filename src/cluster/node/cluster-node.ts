@@ -47,10 +47,7 @@ export class ClusterNode {
   readonly transport: PeerTransport
   /** The admin operations that this node serves. */
   readonly operators = new OperatorCalls()
-  /**
-   * Resolves when the node stops: with the error if it failed or was removed, or with `undefined` if it was
-   * closed. Never rejects.
-   */
+  /** Resolves when the node stops: with the error if it failed or was removed, else `undefined`. Never rejects. */
   readonly closed: Promise<AlthingError | undefined>
   #resolveClosed: (error: AlthingError | undefined) => void = () => {}
   readonly #options: ClusterNodeOptions & { readonly directory: string }
@@ -58,9 +55,9 @@ export class ClusterNode {
   readonly #world: World
   readonly #storage: NodeStorage
   readonly #storageId: string
-  readonly #known: KnownMembers
+  readonly #knownMembers: KnownMembers
   readonly #startedMs: number
-  readonly #book: AddressBook
+  readonly #addressBook: AddressBook
   readonly #opener: CopyOpener
   readonly #readiness: Readiness
   readonly #plugins: readonly NodePlugin[]
@@ -68,9 +65,9 @@ export class ClusterNode {
   readonly #links: OperatorLinks
   readonly #eligibility: Eligibility
   readonly #operations: Operations
-  readonly #watch: MemberWatch
+  readonly #memberWatch: MemberWatch
   readonly #advertised: string
-  readonly #own: OwnMembership
+  readonly #ownMembership: OwnMembership
   #duties: ClusterDuties | undefined
   #server: ClusterServer | undefined
   #address = ''
@@ -92,22 +89,22 @@ export class ClusterNode {
     this.location = locationOf(options)
     this.#storage = folder.storage
     this.#storageId = folder.storageId
-    this.#known = folder.known
+    this.#knownMembers = folder.known
     this.#startedMs = world.clock.monotonicMs()
     this.closed = new Promise((resolve) => (this.#resolveClosed = resolve))
     this.#advertised = addressOf(options, initial)
-    this.#book = new AddressBook(members, () => this.transport.setMembers(this.#book.reachable))
+    this.#addressBook = new AddressBook(members, () => this.transport.setMembers(this.#addressBook.reachable))
     const hello = (): Uint8Array => this.#hello()
     this.transport = new PeerTransport({
       world,
       self: id,
       members,
-      // An invited node learns its origin later.
+      // A getter, because an invited node learns its origin only later.
       get hello() {
         return hello()
       },
-      answered: (peer, frame) => this.#own.refusedBy(peer, frame),
-      gossiped: (peer, message) => this.#watch.receive(peer, message),
+      answered: (peer, frame) => this.#ownMembership.refusedBy(peer, frame),
+      gossiped: (peer, message) => this.#memberWatch.receive(peer, message),
     })
     const node = {
       options,
@@ -120,10 +117,10 @@ export class ClusterNode {
     this.#groupHost = this.#makeGroupHost()
     this.#eligibility = this.#makeEligibility()
     this.#readiness = this.#makeReadiness()
-    this.#own = new OwnMembership(this, options, (reason) => this.#close(reason))
+    this.#ownMembership = new OwnMembership(this, options, (reason) => this.#close(reason))
     this.#links = this.#makeLinks()
     this.#operations = this.#makeOperations()
-    this.#watch = this.#makeWatch()
+    this.#memberWatch = this.#makeWatch()
   }
 
   /** The consensus protocol of the default store. */
@@ -178,7 +175,7 @@ export class ClusterNode {
 
   /** The cluster's members, as known to this node. */
   get members(): readonly Member[] {
-    return this.#book.members
+    return this.#addressBook.members
   }
 
   /** Whether the node is draining. See {@link drain}. */
@@ -193,13 +190,10 @@ export class ClusterNode {
 
   /** Returns the etcd and ZooKeeper endpoints that a member last advertised, even if it is down. */
   endpointsOf(member: NodeId): readonly EndpointAddress[] {
-    return this.#duties?.doors.of(member) ?? []
+    return this.#duties?.endpoints.of(member) ?? []
   }
 
-  /**
-   * Throws `unavailable` until this node has confirmed that its data belongs to the cluster, as after a
-   * restore.
-   */
+  /** Throws `unavailable` until this node has confirmed that its data belongs to the cluster, as after a restore. */
   assertServing(): void {
     this.#duties?.origin.assertAgreed(this.#duties.admission)
   }
@@ -210,18 +204,18 @@ export class ClusterNode {
   }
 
   /** Starts the node. `openClusterNode` calls this for you. */
-  async start(own: OpenedGroup): Promise<void> {
+  async start(defaultGroup: OpenedGroup): Promise<void> {
     try {
-      await this.#start(own)
+      await this.#start(defaultGroup)
     } catch (error) {
-      // Its timer would keep the process of a node that cannot start.
-      this.#watch.close()
+      // Its timer would keep the process alive.
+      this.#memberWatch.close()
       throw error
     }
   }
 
-  async #start(own: OpenedGroup): Promise<void> {
-    this.#groupHost.add(ownGroup, await this.#opener.open(ownGroup, own))
+  async #start(defaultGroup: OpenedGroup): Promise<void> {
+    this.#groupHost.add(ownGroup, await this.#opener.open(ownGroup, defaultGroup))
     await this.#groupHost.openAll()
     const { host } = this
     const { listen = this.#advertised, raft, leaderStableMs } = this.#options
@@ -243,12 +237,12 @@ export class ClusterNode {
         host,
         groupHost: this.#groupHost,
         links: this.#links,
-        book: this.#book,
-        known: this.#known,
+        book: this.#addressBook,
+        known: this.#knownMembers,
         access: this.#options.access ?? {},
         ownEndpoints: this.#options.doors ?? (() => []),
         groupsChanged: () => this.#reconcileGroups(),
-        sightOf: (member) => this.#watch.sightOf(member),
+        sightOf: (member) => this.#memberWatch.sightOf(member),
         knowsModel: (name) => this.#opener.knowsModel(name),
         leaderStableMs,
       },
@@ -256,18 +250,18 @@ export class ClusterNode {
     )
     this.#server = this.#makeServer(this.#duties)
     registerNodeCalls(this.operators, this)
-    this.#storage.onSpace(() => this.#followSpace())
-    this.#followSpace()
+    this.#storage.onSpace(() => this.#applyDiskSpace())
+    this.#applyDiskSpace()
     this.#configurationChanged(host.group.configuration)
-    this.#own.compareWithFlags(host.group.configuration)
+    this.#ownMembership.compareWithFlags(host.group.configuration)
     this.#address = await this.#server.listen(listen)
     for (const { group } of this.copies.values()) group.start()
     this.#duties.start()
     this.#eligibility.start()
     this.#operations.start()
-    this.#watch.start()
+    this.#memberWatch.start()
     this.#readiness.catchUp()
-    this.#own.joinWhenNew(this.#storageId, this.#advertised)
+    this.#ownMembership.joinWhenNew(this.#storageId, this.#advertised)
   }
 
   /** Returns the node's current status. */
@@ -300,7 +294,7 @@ export class ClusterNode {
         transport: this.transport,
         nowMs: this.#world.clock.monotonicMs(),
         learnerForMs: (member) => this.#duties?.membership.learnerForMs(member),
-        sightOf: (member) => this.#watch.sightOf(member),
+        sightOf: (member) => this.#memberWatch.sightOf(member),
         placeOf: (member) => this.#duties?.placeOf(member) ?? {},
         endpointsOf: (member) => this.endpointsOf(member),
       }),
@@ -380,7 +374,7 @@ export class ClusterNode {
         if (group === ownGroup) this.#operations.leaderChanged(leader)
       },
       configurationChanged: (configuration) => this.#configurationChanged(configuration),
-      configurationCommitted: (configuration, index) => this.#own.committed(configuration, index),
+      configurationCommitted: (configuration, index) => this.#ownMembership.committed(configuration, index),
       failed: (error) => void this.#close(error),
     })
   }
@@ -466,7 +460,7 @@ export class ClusterNode {
       clusterId: this.#options.clusterId,
       region: this.location.region,
       operators: this.operators,
-      addressOf: (member) => this.#book.addressOf(member),
+      addressOf: (member) => this.#addressBook.addressOf(member),
       credentials: () => this.#duties?.credentials ?? {},
       principal: () => this.#duties?.principal ?? anonymous,
     })
@@ -494,17 +488,17 @@ export class ClusterNode {
     })
   }
 
-  /** A node without room gives its leaderships up; where no other can lead, it at least lets nothing grow. */
-  #followSpace(): void {
+  /** A node with a full disk gives up its leaderships. Where it must lead anyway, it refuses writes that add data. */
+  #applyDiskSpace(): void {
     const { isLow } = this.#storage.space
     this.#eligibility.set('no-space', isLow)
     for (const copy of this.copies.values()) copy.refuseGrowth(isLow ? diskLow : undefined)
   }
 
   #configurationChanged(configuration: Configuration): void {
-    this.#book.configurationChanged(configuration)
+    this.#addressBook.configurationChanged(configuration)
     this.#server?.membersChanged()
-    this.#own.changed(configuration)
+    this.#ownMembership.changed(configuration)
     this.#duties?.membership.wake()
   }
 
@@ -512,7 +506,7 @@ export class ClusterNode {
     if (this.#duties === undefined || this.#closing !== undefined) return
     for (const gone of this.#duties.routes.prune()) this.#server?.closeGroup((route) => route === gone)
     this.#duties.showViews()
-    // A copy of group 1 that is behind may lack the descriptor of a group whose copy lies here.
+    // A lagging default store may lack the descriptor of a group that is on this node, which would be removed.
     if (this.#readiness.isCaughtUp) this.#groupHost.reconcile(this.#duties.groups.all)
     this.#duties.membership.wake()
   }
@@ -525,7 +519,7 @@ export class ClusterNode {
   async #shutDown(reason: AlthingError | undefined): Promise<void> {
     this.#readiness.close()
     this.#eligibility.close()
-    this.#watch.close()
+    this.#memberWatch.close()
     this.#duties?.close()
     this.#groupHost.close()
     this.#links.close()
@@ -536,13 +530,11 @@ export class ClusterNode {
     try {
       await this.#storage.close()
     } catch (error) {
-      // After a failed write the log cannot be closed in good order either; the reason is already known.
+      // After a failed write, the log cannot be closed cleanly either. That failure is already the reason.
       this.#world.logger.log(
         'warn',
         'could not close the write-ahead log during shutdown; check the disk before restarting the node',
-        {
-          reason: asAlthingError(error).message,
-        },
+        { reason: asAlthingError(error).message },
       )
     }
     this.#resolveClosed(reason)

@@ -29,7 +29,7 @@ export interface ClusterProtocol {
   readonly publicKeys?: MemberKeys['publicKeys']
 }
 
-/** What a node was told at its start. */
+/** The protocol options that a node was started with. */
 export interface ProtocolRequest {
   readonly id: NodeId
   readonly protocol?: ConsensusProtocol | undefined
@@ -37,8 +37,8 @@ export interface ProtocolRequest {
   readonly raft?: { readonly leaseDriftMax?: number }
 }
 
-/** What an operator can do without each capability. */
-const insteadOf = {
+/** The advice for an operator whose protocol lacks a capability. */
+const adviceWithout = {
   reconfiguration: 'Its members are fixed. To change them, restore a backup as a new cluster',
   learners: 'Every member votes',
   leaseReads: 'Start the node without --lease-reads',
@@ -48,44 +48,44 @@ const insteadOf = {
 /** Throws `missing-guarantee` unless the protocol has the capability. `action` completes "cannot …". */
 export function requireCapability(
   protocol: ConsensusProtocol,
-  capability: keyof typeof insteadOf,
+  capability: keyof typeof adviceWithout,
   action: string,
 ): void {
   if (protocolCapabilities[protocol][capability]) return
-  const problem = `cannot ${action}: the protocol ${protocol} lacks the capability '${capability}'. ${insteadOf[capability]}`
+  const problem = `cannot ${action}: the protocol ${protocol} lacks the capability '${capability}'. ${adviceWithout[capability]}`
   throw refusal('missing-guarantee', problem, { protocol, capability })
 }
 
-/** Throws `invalid-argument`. */
+/** Validates a protocol's name. Throws `invalid-argument`. */
 export function checkProtocol(field: string, name: unknown): ConsensusProtocol | undefined {
   if (name === undefined || isConsensusProtocol(name)) return name
   throw invalidArgument(field, name, `one of ${consensusProtocols.join(', ')}`)
 }
 
-/** Raft has no name on disks, in tokens and in greetings. */
+/** The `protocol` field for disks, join tokens and handshakes. It is omitted for Raft. */
 export function namedProtocol<Name extends string>(
   protocol: Name | undefined,
 ): { readonly protocol?: Exclude<Name, 'raft'> } {
   return protocol === undefined || protocol === 'raft' ? {} : { protocol: protocol as Exclude<Name, 'raft'> }
 }
 
-/** A protocol that guards against liars is of no use with fewer members than it needs to survive one. */
+/** A Byzantine protocol is useless with fewer than the four members that it needs to survive one fault. */
 export function minMembers(protocol: ConsensusProtocol): number {
   return protocolCapabilities[protocol].toleratesLiars ? 4 : 1
 }
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` if the protocol needs more members. */
 export function checkMemberCount(field: string, protocol: ConsensusProtocol, count: number): void {
-  const least = minMembers(protocol)
-  if (count < least)
+  const minimum = minMembers(protocol)
+  if (count < minimum)
     throw invalidArgument(
       field,
       count,
-      `at least ${least}: ${protocol} needs 3f + 1 members to survive f faults`,
+      `at least ${minimum}: ${protocol} needs 3f + 1 members to survive f faults`,
     )
 }
 
-/** How many of so many voters must answer. */
+/** How many of this many voters must respond. */
 export function quorumOf(protocol: ConsensusProtocol, voters: number): number {
   return voters - faultsTolerated(protocol, voters)
 }
@@ -94,15 +94,15 @@ export function liarsTolerated(protocol: ConsensusProtocol, voters: number): num
   return protocolCapabilities[protocol].toleratesLiars ? faultsTolerated(protocol, voters) : 0
 }
 
-/** Its members can be exchanged one by one, and its leader can be chosen: the cluster does both to named groups. */
+/** Whether the protocol can change its members and choose its leader, as a named group must. */
 export function canMove(protocol: ConsensusProtocol): boolean {
   const { reconfiguration, learners, transfer } = protocolCapabilities[protocol]
   return reconfiguration && learners && transfer
 }
 
 /**
- * The protocol of a node whose group 1 has, or is to get, this beginning. Throws `conflict` if the node was told another one, and `invalid-argument` or
- * `missing-guarantee` if its options do not fit the protocol.
+ * Resolves a node's protocol from the default store's first configuration. Throws `conflict` if the node was started
+ * with another, and `invalid-argument` or `missing-guarantee` if its options do not fit the protocol.
  */
 export function clusterProtocolOf(requested: ProtocolRequest, beginning: GroupBeginning): ClusterProtocol {
   const { protocol: name = 'raft', voters } = beginning
@@ -123,15 +123,15 @@ export function clusterProtocolOf(requested: ProtocolRequest, beginning: GroupBe
   throw refusal('invalid-argument', `member keys are given, but the protocol ${name} does not use them`)
 }
 
-/** Throws `conflict`. `wanted` absent: any. */
+/** Throws `conflict` if a protocol is wanted, and differs from the one that the folder has. */
 export function assertSameProtocol(
   folder: string,
-  kept: ConsensusProtocol,
+  stored: ConsensusProtocol,
   wanted: ConsensusProtocol | undefined,
 ): void {
-  if (wanted === undefined || wanted === kept) return
+  if (wanted === undefined || wanted === stored) return
   const advice = `Leave --protocol out. To switch, take a backup and run: althing restore FILE --protocol ${wanted}`
-  throw refusal('conflict', `${folder} holds a cluster on ${kept}, not on ${wanted}. ${advice}`)
+  throw refusal('conflict', `${folder} holds a cluster on ${stored}, not on ${wanted}. ${advice}`)
 }
 
 function withKeys(

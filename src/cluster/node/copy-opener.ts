@@ -15,21 +15,21 @@ import { ownGroup } from '../groups/group-host.ts'
 import type { NodePlugin } from './node-plugin.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
 
-/** The node, as its copies see it. */
+/** The parts of the node that its replicas use and notify. */
 interface OpeningNode {
   readonly protocol: ClusterProtocol
   readonly transport: PeerTransport
   opened(group: GroupId, copy: GroupCopy): void
   changeView(group: GroupId, revision: number, sync: SyncSet): void
   leaderChanged(group: GroupId, leader: NodeId): void
-  /** Of group 1 only. */
+  /** Called only for the default store. */
   configurationChanged(configuration: Configuration): void
-  /** Of group 1 only. */
+  /** Called only for the default store. */
   configurationCommitted(configuration: Configuration, index: number): void
   failed(error: AlthingError): void
 }
 
-/** Opens a group's copy with its model and protocol. Passes the copy's events to the node, the log and the observers. */
+/** Opens a group's replica with its data model and protocol, and passes its events to the node and the observers. */
 export class CopyOpener {
   readonly #options: ClusterNodeOptions
   readonly #node: OpeningNode
@@ -66,7 +66,7 @@ export class CopyOpener {
         id === ownGroup ? this.#node.protocol.keyring : undefined,
       ),
       transport: this.#node.transport.group(id),
-      observer: id === ownGroup ? this.#observeOwn() : this.#observe(id),
+      observer: id === ownGroup ? this.#observeDefaultStore() : this.#observe(id),
       changeView: (revision: number, sync: SyncSet) => this.#node.changeView(id, revision, sync),
       snapshotEntries,
       snapshotBytes,
@@ -102,11 +102,7 @@ export class CopyOpener {
         this.#options.world.logger.log(
           'error',
           'a member has lost writes that it had acknowledged: replace it with `althing member replace`',
-          {
-            group,
-            member: peer,
-            matchIndex,
-          },
+          { group, member: peer, matchIndex },
         )
         observer.lostData?.(peer, matchIndex)
       },
@@ -117,7 +113,7 @@ export class CopyOpener {
     }
   }
 
-  #observeOwn(): GroupObserver {
+  #observeDefaultStore(): GroupObserver {
     const observer = this.#options.observer ?? {}
     return {
       ...this.#observe(ownGroup, observer),

@@ -1,3 +1,4 @@
+// Builds the parts of a node's status report: its default store, its members and its replicas.
 import type { NodeLocation } from '../../core/contracts/location.ts'
 import { type ConsensusProtocol, faultsTolerated, protocolCapabilities } from '../../protocols/consensus.ts'
 import type { ProgressStatus } from '../../protocols/raft/types.ts'
@@ -35,7 +36,7 @@ export function describeConsensus(
   return { protocol, faultsTolerated: faults, capabilities: protocolCapabilities[protocol] }
 }
 
-/** Keys that clients can see. */
+/** Counts the keys that clients can see, without the system keys. */
 function clientKeys({ model }: StoreHost): number {
   const system = model.range({ key: systemPrefix, end: clientKeysStart, countOnly: true }).count
   return model.stats.keys - system
@@ -54,7 +55,6 @@ export interface MembersView {
   endpointsOf(member: NodeId): readonly EndpointAddress[]
 }
 
-/** The members as this node sees them. */
 export function describeMembers({
   self,
   members,
@@ -95,7 +95,7 @@ function describeProgress(
   return { matchIndex, state, sinceReplyMs, ...(hasLostData ? { hasLostData } : {}) }
 }
 
-/** This node's copies of groups, group 1 among them. */
+/** The status of each replica on this node, including the default store's. */
 export function describeGroups(
   copies: ReadonlyMap<GroupId, GroupCopy>,
   nameOf: (id: GroupId) => string,

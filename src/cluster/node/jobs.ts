@@ -2,19 +2,19 @@ import { errorText } from '../../core/base/error-text.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Logger } from '../../core/contracts/world.ts'
 
-/** Work in the background that is begun anew at some later tick when it fails: one of each name at a time. */
+/** Runs a node's background tasks, at most one of each name at a time. A failure is logged; a later tick retries. */
 export class Jobs {
   readonly #logger: Logger
   readonly #failure: string
   readonly #running = new Set<string>()
 
-  /** `failure`: the line in the log. */
+  /** `failure` is the message to log when a task fails. */
   constructor(logger: Logger, failure: string) {
     this.#logger = logger
     this.#failure = failure
   }
 
-  /** Whether it was begun. `then` is called once it has succeeded, and may be begun again. */
+  /** Starts a task, unless it is running, and returns whether it did. `then` is called after it has succeeded. */
   run(job: string, work: () => Promise<unknown>, then?: () => void): boolean {
     if (this.#running.has(job)) return false
     this.#running.add(job)

@@ -9,7 +9,7 @@ import { readIdentity, writeIdentity } from '../wal/identity.ts'
 import { removedMember } from '../members/admission.ts'
 import { KnownMembers } from '../members/known-members.ts'
 
-/** Lies in the folder of a member that was removed: the data stays, but nobody is to start from it. */
+/** Marks the folder of a removed member. Its data stays, but no node may start from it. */
 const removedFile = 'removed.json'
 
 export interface NodeFolderOptions {
@@ -27,7 +27,7 @@ export interface NodeFolder {
   readonly known: KnownMembers
 }
 
-/** Opens the storage of a node, which has a `storageId` from now on. Rejects with `not-member` when the node was removed from its cluster. */
+/** Opens a node's data folder, and gives it a `storageId`. Rejects with `not-member` if the node was removed. */
 export async function openNodeFolder(options: NodeFolderOptions): Promise<NodeFolder> {
   const { world, directory, clusterId, nodeId, files } = options
   await assertNotRemoved(world.disk, directory, nodeId)
@@ -35,32 +35,32 @@ export async function openNodeFolder(options: NodeFolderOptions): Promise<NodeFo
   const identity = { clusterId, nodeId, storageId }
   const storage = await openNodeStorage(world, directory, { ...files, identity })
   try {
-    const kept = await keptStorageId(world.disk, directory, identity)
-    return { storage, storageId: kept, known: await KnownMembers.read(world, directory) }
+    const stored = await keptStorageId(world.disk, directory, identity)
+    return { storage, storageId: stored, known: await KnownMembers.read(world, directory) }
   } catch (error) {
     await storage.close()
     throw error
   }
 }
 
-/** That of the folder; one made by a version that drew none gets the one drawn now. */
+/** Returns the folder's ID. A folder from a version without IDs gets the newly drawn one. */
 async function keptStorageId(
   disk: Disk,
   directory: string,
   drawn: { readonly clusterId: string; readonly nodeId: NodeId; readonly storageId: string },
 ): Promise<string> {
-  const kept = await readIdentity(disk, directory)
-  if (kept?.storageId !== undefined) return kept.storageId
+  const stored = await readIdentity(disk, directory)
+  if (stored?.storageId !== undefined) return stored.storageId
   await writeIdentity(disk, directory, drawn)
   return drawn.storageId
 }
 
-/** Durable when resolved: the node will not start from this folder again. */
+/** Durably marks the folder, so that the node never starts from it again. */
 export function markRemoved(disk: Disk, directory: string, { message: reason }: AlthingError): Promise<void> {
   return replaceFile(disk, `${directory}/${removedFile}`, bytesFromText(`${JSON.stringify({ reason })}\n`))
 }
 
 async function assertNotRemoved(disk: Disk, directory: string, nodeId: NodeId): Promise<void> {
-  // Whatever stands in it: that it is there is the mark.
+  // The file's content does not matter.
   if ((await disk.list(directory)).includes(removedFile)) throw removedMember(nodeId)
 }

@@ -26,9 +26,7 @@ export interface PluginNode {
   readonly options: ClusterNodeOptions
   /** Where the other members reach this node. */
   readonly address: string
-  /**
-   * Returns this node's replica of the default store, which is opened before all other replication groups.
-   */
+  /** Returns this node's replica of the default store, which is opened before all other replication groups. */
   home(): StoreHost
   callsOf(member: NodeId): CalledNode
 }
@@ -57,10 +55,7 @@ export interface ClusterParts extends ClusterDutiesOptions {
 
 /** The background tasks and request handlers that a plug-in adds to a running node. */
 export interface NodeDuty {
-  /**
-   * The number of the client protocol method that the plug-in handles. It must never change, because older
-   * clients send it.
-   */
+  /** The plug-in's method number in the client protocol. It must never change, because older clients send it. */
   readonly method: Method
   /** Whether requests go through the node's admission queue. If not, the block needs its own flow control. */
   readonly isQueued?: boolean

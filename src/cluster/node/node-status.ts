@@ -108,9 +108,7 @@ export interface NodeVitals {
   readonly diskSyncP50Ms?: number
   /** The 99th percentile of disk sync time over the last one to two minutes. */
   readonly diskSyncP99Ms?: number
-  /**
-   * The 99th percentile of sync time for small writes, excluding time when the process was not scheduled.
-   */
+  /** The 99th percentile of sync time for small writes, excluding time when the process was not scheduled. */
   readonly diskWaitP99Ms?: number
   /**
    * Latency with brief spikes filtered out: the lowest 99th percentile among recent periods. The periods are
@@ -139,9 +137,7 @@ export interface MemberStatus extends NodeLocation {
   readonly isConnected: boolean
   /** The newest peer protocol version that the member supports. Absent until it has connected. */
   readonly protocol?: number
-  /**
-   * How long a learner awaiting promotion has been catching up, in milliseconds. Known only on the leader.
-   */
+  /** How long a learner awaiting promotion has been catching up, in milliseconds. Known only on the leader. */
   readonly learnerForMs?: number
   /** The highest log index replicated to the member. Reported only by the leader. */
   readonly matchIndex?: number
@@ -151,19 +147,13 @@ export interface MemberStatus extends NodeLocation {
   readonly sinceReplyMs?: number
   /** Whether the member has lost log entries that it had acknowledged. Reported only by the leader. */
   readonly hasLostData?: boolean
-  /**
-   * The member's health, according to the failure detector. Absent if it was not seen yet, or runs an older
-   * release.
-   */
+  /** The member's health, from the failure detector. Absent if it was not seen yet, or runs an older release. */
   readonly seen?: MemberSight
   /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
   readonly doors?: readonly EndpointAddress[]
 }
 
-/**
- * A member's health, according to one node's failure detector. It is informational, and does not affect
- * consensus.
- */
+/** A member's health, according to one node's failure detector. It is informational, and does not affect consensus. */
 export interface MemberSight {
   readonly state: MemberState
   /** How long the member has been in this state, in milliseconds. */
@@ -176,9 +166,7 @@ export interface MemberSight {
   readonly suspectedBy?: readonly NodeId[]
   /** The round-trip time of the last successful ping to the member. */
   readonly roundTripMs?: number
-  /**
-   * The member's last estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst.
-   */
+  /** The member's last estimate of its own slowness in answering and receiving pings: 0 is best, 8 is worst. */
   readonly healthScore?: number
 }
 

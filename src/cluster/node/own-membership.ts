@@ -9,7 +9,7 @@ import { markRemoved } from './node-folder.ts'
 import { membersOf } from '../../protocols/raft/configuration.ts'
 import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
 
-/** For the answers that are on their way when a node learns that it belongs to the cluster no more. */
+/** How long a removed node waits before it closes, so that replies in flight get out. */
 const farewellMs = 500
 
 type Options = ClusterNodeOptions & { readonly directory: string }
@@ -20,9 +20,9 @@ export class OwnMembership {
   readonly #node: Self
   readonly #options: Options
   readonly #close: (reason: AlthingError) => Promise<void>
-  /** Members that have said that this node is none. */
+  /** The members that have refused this node as a non-member. */
   readonly #refusers = new Set<NodeId>()
-  /** This node stood in a configuration of group 1 that it used. */
+  /** True once this node has been in a configuration of the default store. */
   #wasMember = false
   #isLeaving = false
 
@@ -37,13 +37,13 @@ export class OwnMembership {
   }
 
   committed(configuration: Configuration, index: number): void {
-    // One that catches up commits configurations from before its time; the one in use tells.
+    // A node that catches up also commits configurations from before it joined. Only the newest one counts.
     const isNewest = index >= this.#node.host.group.status().configurationIndex
     if (isNewest && this.#wasMember && !membersOf(configuration).includes(this.#node.id))
       this.#leave(removedMember(this.#node.id))
   }
 
-  /** The flags are those of the cluster's beginning: what the log says since is what holds. */
+  /** Logs a note if `--members` differs from the stored membership, which takes precedence. */
   compareWithFlags({ voters, addresses = {} }: Configuration): void {
     const flags = this.#options.members
     const isSame =
@@ -53,10 +53,7 @@ export class OwnMembership {
     this.#options.world.logger.log(
       'info',
       'ignoring the configured member list, which differs from the membership stored in the log',
-      {
-        given: flags,
-        members: this.#node.members,
-      },
+      { given: flags, members: this.#node.members },
     )
   }
 
@@ -81,7 +78,7 @@ export class OwnMembership {
     }).catch((error: unknown) => this.#close(asAlthingError(error)))
   }
 
-  /** A peer that this node has called will not have it. */
+  /** Handles a peer's reply to this node's handshake, which is sent only to refuse it. */
   refusedBy(peer: NodeId, frame: Uint8Array): void {
     try {
       decodeWelcome(frame)
@@ -90,28 +87,23 @@ export class OwnMembership {
       this.#options.world.logger.log(
         'warn',
         'another member refused to accept this node as a peer; they cannot replicate until the given reason is fixed',
-        {
-          peer,
-          reason: error.message,
-        },
+        { peer, reason: error.message },
       )
       this.#refusers.add(peer)
-      // Where members may lie, the word of a few must not end this node.
+      // In a Byzantine cluster, a few liars must not be able to stop this node.
       const liars = liarsTolerated(this.#node.protocol, this.#node.host.group.configuration.voters.length)
       if (this.#refusers.size > liars) this.#leave(error)
     }
   }
 
-  /** The folder is marked, so that the node does not come back under its number. */
+  /** Marks the data folder, so that the node cannot return under its ID, and closes the node. */
   #leave(reason: AlthingError): void {
     if (this.#node.isClosing || this.#isLeaving) return
     this.#isLeaving = true
     this.#options.world.logger.log(
       'error',
       'this node is no longer a member of the cluster, and is stopping',
-      {
-        reason: reason.message,
-      },
+      { reason: reason.message },
     )
     markRemoved(this.#options.world.disk, this.#options.directory, reason)
       .catch((error: unknown) => {
@@ -119,9 +111,7 @@ export class OwnMembership {
         this.#options.world.logger.log(
           'warn',
           'could not record in the data folder that this node was removed; do not restart it with this folder',
-          {
-            reason: problem,
-          },
+          { reason: problem },
         )
       })
       .finally(() => this.#options.world.timers.after(farewellMs, () => void this.#close(reason)))

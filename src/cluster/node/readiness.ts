@@ -2,7 +2,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import type { StoreHost } from '../store/store-host.ts'
 import type { Eligibility } from '../operating/drain.ts'
 
-/** Entries that a ready node may be behind what it knows to be committed. */
+/** The most committed entries that a ready node may have left to apply. */
 const maxReadyLag = 1_000
 const catchUpRetryMs = 100
 
@@ -10,7 +10,7 @@ interface ReadinessOptions {
   readonly world: World
   readonly node: { readonly host: StoreHost; readonly isClosing: boolean }
   readonly eligibility: Eligibility
-  /** Why this node does not fit its peers, if so. */
+  /** Describes a mismatch between this node's configuration and its peers', if there is one. */
   misfit(): string | undefined
   caughtUp(): void
 }
@@ -48,7 +48,7 @@ export class Readiness {
     return undefined
   }
 
-  /** A read index that has been applied shows that this copy holds all that was committed when the node started. */
+  /** Waits for a read barrier, which proves that this replica has all that was committed when the node started. */
   catchUp(): void {
     const { node, world } = this.#options
     node.host.group.readBarrier((error) => {

@@ -19,10 +19,7 @@ export interface SystemEntry<T> {
 export interface SystemChange {
   readonly key: string
   readonly value: unknown
-  /**
-   * The mod revision that the key must have, or 0 if it must not exist. If absent, the write is
-   * unconditional.
-   */
+  /** The mod revision that the key must have, or 0 if it must not exist. If absent, the write is unconditional. */
   readonly modRevision?: number
 }
 
@@ -107,14 +104,14 @@ function noReply(): AlthingError {
   })
 }
 
-/** As this copy has them. A reply is bounded, so it may take more than one. */
+/** Reads all keys under a prefix from the local replica, in as many pages as needed. */
 export function allUnder({ model }: StoreHost, prefix: string): KeyValue[] {
   const { end } = prefixRange(prefix)
-  let found: KeyValue[] = []
+  let all: KeyValue[] = []
   for (let key = prefix; ; ) {
     const { kvs, more } = model.range({ key, end })
-    found = found.concat(kvs)
-    if (!more || kvs.length === 0) return found
+    all = all.concat(kvs)
+    if (!more || kvs.length === 0) return all
     key = `${kvs.at(-1)?.key}\0`
   }
 }

@@ -2,7 +2,7 @@ import { asAlthingError, withOutcome } from '../../core/contracts/errors.ts'
 import type { ReplicatedGroup } from '../replication/replicated-group.ts'
 import type { Callback } from '../store/group-copy.ts'
 
-/** Does the work once this copy has all that its group decided before the call. `done` is told why that cannot be known, or what the work throws. */
+/** Runs `work` once this replica has applied all earlier commits. Errors of the wait or the work go to `done`. */
 export function whenCurrent(group: ReplicatedGroup, done: Callback<unknown>, work: () => void): void {
   group.readBarrier((error) => {
     try {

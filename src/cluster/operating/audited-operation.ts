@@ -3,12 +3,13 @@ import { withoutSecrets } from '../access/audit-log.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import { type Caller, isByInvitation } from './operator-calls.ts'
 
-/** What operators ask for again and again to look at: it changes no data, and has no line in the audit log unless it is refused. */
-const looks = /\.(list|status|describe|check|read|hash|health|metrics)$/
+/** Read-only operations that operators poll. They are written to the audit log only if denied. */
+const readOnlyNames = /\.(list|status|describe|check|read|hash|health|metrics)$/
 
 /**
- * Does what an operator asks for, between two lines of the audit log. Rejects with `unavailable` (outcome none) when the first cannot be written: nothing is done then.
- * A call by invitation has one line, at its end, and counts as a refusal where it did nothing: strangers must not be able to push other lines out of the log.
+ * Runs an admin operation between two audit entries. If the first cannot be written, it rejects with `unavailable`,
+ * and nothing runs. A join by invitation, which anyone may attempt, gets only one entry, and counts as a denial if it
+ * did nothing. So strangers cannot push other entries out of the log.
  */
 export async function auditedOperation<T>(
   audit: AuditLog | undefined,
@@ -16,20 +17,20 @@ export async function auditedOperation<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const { name, argument, caller } = operation
-  if (audit === undefined || looks.test(name)) return work()
+  if (audit === undefined || readOnlyNames.test(name)) return work()
   const call = { who: caller.name, from: caller.remoteAddress, what: name }
-  const line = { ...call, action: audit.nextAction() }
+  const entry = { ...call, action: audit.nextAction() }
   const details = withoutSecrets(argument)
-  const isStranger = isByInvitation(name)
-  if (!isStranger) await audit.record({ ...line, outcome: 'begun', details })
+  const isJoin = isByInvitation(name)
+  if (!isJoin) await audit.record({ ...entry, outcome: 'begun', details })
   try {
     const answer = await work()
-    audit.note({ ...line, outcome: 'done', ...(isStranger ? { details } : {}) })
+    audit.note({ ...entry, outcome: 'done', ...(isJoin ? { details } : {}) })
     return answer
   } catch (error) {
     const { code, outcome } = asAlthingError(error)
-    if (isStranger && outcome !== 'unknown') audit.denied(call)
-    else audit.note({ ...line, outcome: 'failed', details: { code, outcome } })
+    if (isJoin && outcome !== 'unknown') audit.denied(call)
+    else audit.note({ ...entry, outcome: 'failed', details: { code, outcome } })
     throw error
   }
 }

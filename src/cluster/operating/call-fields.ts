@@ -6,16 +6,13 @@ import type { Plain } from './operator-calls.ts'
 /** The named arguments of an admin operation. */
 export type Fields = Readonly<Record<string, unknown>>
 
-/**
- * Returns the argument's fields. Throws `invalid-argument` if it is not an object, or has a field that is not
- * in `names`.
- */
+/** Returns the argument's fields. Throws `invalid-argument` for a non-object, or for a field not in `names`. */
 export function fieldsOf(argument: Plain, names: readonly string[]): Fields {
   if (argument === null) return {}
   if (typeof argument !== 'object' || Array.isArray(argument) || argument instanceof Uint8Array)
     throw invalidArgument('argument', argument, `an object with ${names.join(', ')}`)
-  const stranger = Object.keys(argument).find((name) => !names.includes(name))
-  if (stranger !== undefined) throw invalidArgument('argument', stranger, `one of ${names.join(', ')}`)
+  const unknownName = Object.keys(argument).find((name) => !names.includes(name))
+  if (unknownName !== undefined) throw invalidArgument('argument', unknownName, `one of ${names.join(', ')}`)
   return argument as Fields
 }
 
@@ -52,12 +49,12 @@ export function optionalAddress(fields: Fields, name: string): string | undefine
   return value as string
 }
 
-/** What was asked for cannot be, as things are; nothing was changed. */
+/** The error for an operation that the cluster's current state does not allow. Nothing was changed. */
 export function conflict(problem: string): AlthingError {
   return refusal('conflict', problem)
 }
 
-/** Others have changed the same each time that it was tried. */
+/** The error for an update that lost to a concurrent change on every attempt. */
 export function contended(what: string): AlthingError {
   const problem = `someone else has just changed the ${what}: try again`
   return new AlthingError('conflict', problem, { outcome: 'none', retryable: true })

@@ -11,33 +11,33 @@ export type Hindrance = 'draining' | 'no-space'
 export interface EligibilityOptions {
   readonly world: World
   readonly self: NodeId
-  /** Of all groups, as they are now. */
+  /** Returns this node's current replicas of all groups. */
   copies(): Iterable<GroupCopy>
   isConnected(peer: NodeId): boolean
   readonly electionTimeoutMs: number
-  /** Looks anew how much room the disk has. */
+  /** Refreshes the free disk space. */
   lookAtSpace(): void
 }
 
-/** How often the room on the disk is looked at: others use it too, and a group that rests never asks for any. */
+/** How often free disk space is checked. Other programs use the disk too, and an idle group never writes. */
 const spaceEveryMs = 1_000
-/** Election timeouts without a leader after which a node without room stands for it all the same. */
-const patience = 4
-/** For so long it leads then, before it looks again for another one that could. */
+/** After this many election timeouts without a leader, a node with a full disk stands in as a candidate anyway. */
+const leaderlessTimeouts = 4
+/** How long it stands in, before it tries again to hand over. */
 const standInMs = 60_000
 
-const lookEveryMs = 50
+const drainPollMs = 50
 
-/** Whether this node may lead, for all its groups alike: the sum of what speaks against it. */
+/** Decides whether this node may lead its groups. It may not while it drains, or while its disk is full. */
 export class Eligibility {
   readonly #options: EligibilityOptions
   readonly #hindrances = new Set<Hindrance>()
-  /** Since when each group has no leader that this node knows. */
-  readonly #leaderlessMs = new WeakMap<GroupCopy, number>()
-  /** Since when this node may lead in spite of its disk. */
-  readonly #standsInMs = new WeakMap<GroupCopy, number>()
+  /** Since when each replica has known no leader. Keyed weakly, so that removed replicas drop out. */
+  readonly #leaderlessSinceMs = new WeakMap<GroupCopy, number>()
+  /** Since when this node may lead each group despite its full disk. */
+  readonly #standInSinceMs = new WeakMap<GroupCopy, number>()
   #timer: Timer | undefined
-  #lookedMs = Number.NEGATIVE_INFINITY
+  #spaceCheckedMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
   constructor(options: EligibilityOptions) {
@@ -65,10 +65,10 @@ export class Eligibility {
     for (const copy of this.#options.copies()) this.apply(copy)
   }
 
-  /** Also for a group that has come later. */
+  /** Tells a replica whether it may lead. Call it for each replica that opens later, too. */
   apply(copy: GroupCopy): void {
-    const isAble = this.#hindrances.size === 0 || (this.#isFullOnly && this.#standsInMs.has(copy))
-    copy.group.setEligible(isAble)
+    const isEligible = this.#hindrances.size === 0 || (this.#isFullOnly && this.#standInSinceMs.has(copy))
+    copy.group.setEligible(isEligible)
   }
 
   get #isFullOnly(): boolean {
@@ -77,37 +77,34 @@ export class Eligibility {
 
   #tick(): void {
     const nowMs = this.#options.world.clock.monotonicMs()
-    if (nowMs - this.#lookedMs >= spaceEveryMs) {
-      this.#lookedMs = nowMs
+    if (nowMs - this.#spaceCheckedMs >= spaceEveryMs) {
+      this.#spaceCheckedMs = nowMs
       this.#options.lookAtSpace()
     }
     for (const copy of this.#options.copies()) this.#considerStandIn(copy, nowMs)
   }
 
-  /**
-   * Where no member with room can be elected (its log is behind, or there is none), a group without a leader would serve not even the deletes that make
-   * room.
-   */
+  /** If no member with free space can be elected, the group would not even serve the deletes that free some. */
   #considerStandIn(copy: GroupCopy, nowMs: number): void {
     const { leader } = copy.group
-    if (leader !== 0) this.#leaderlessMs.delete(copy)
-    const standsInMs = this.#standsInMs.get(copy)
-    if (standsInMs !== undefined) {
-      const isOther = leader !== 0 && leader !== this.#options.self
-      if (this.#isFullOnly && !isOther && nowMs - standsInMs < standInMs) return
-      this.#standsInMs.delete(copy)
+    if (leader !== 0) this.#leaderlessSinceMs.delete(copy)
+    const standInSinceMs = this.#standInSinceMs.get(copy)
+    if (standInSinceMs !== undefined) {
+      const hasOtherLeader = leader !== 0 && leader !== this.#options.self
+      if (this.#isFullOnly && !hasOtherLeader && nowMs - standInSinceMs < standInMs) return
+      this.#standInSinceMs.delete(copy)
       this.apply(copy)
       return
     }
     if (leader !== 0 || !this.#isFullOnly) return
-    const sinceMs = this.#leaderlessMs.get(copy) ?? nowMs
-    this.#leaderlessMs.set(copy, sinceMs)
-    if (nowMs - sinceMs < patience * this.#options.electionTimeoutMs) return
-    this.#standsInMs.set(copy, nowMs)
+    const sinceMs = this.#leaderlessSinceMs.get(copy) ?? nowMs
+    this.#leaderlessSinceMs.set(copy, sinceMs)
+    if (nowMs - sinceMs < leaderlessTimeouts * this.#options.electionTimeoutMs) return
+    this.#standInSinceMs.set(copy, nowMs)
     this.apply(copy)
   }
 
-  /** Groups that this node leads and another voter that can be reached could. */
+  /** The number of groups that this node leads, and that another reachable voter could take over. */
   get leading(): number {
     let leading = 0
     for (const { group } of this.#options.copies())
@@ -115,11 +112,11 @@ export class Eligibility {
     return leading
   }
 
-  /** Hands over all that it leads. Resolves with what it still leads after `withinMs` at most. */
+  /** Hands over all leaderships. Resolves within `withinMs` with the number that are left. */
   async drain(withinMs: number): Promise<number> {
     this.set('draining', true)
     await pollUntil(this.#options.world, () => this.leading === 0, {
-      everyMs: lookEveryMs,
+      everyMs: drainPollMs,
       timeoutMs: withinMs,
     })
     return this.leading

@@ -14,7 +14,7 @@ export interface LeadershipStatus {
 const hourMs = 3_600_000
 const maxChanges = 100
 
-/** Remembers when the leader changed. */
+/** Records a group's leader changes, for the node's status. */
 export class LeadershipLog {
   readonly #clock: Clock
   readonly #changedMs: number[] = []
@@ -27,7 +27,7 @@ export class LeadershipLog {
     this.#clock = clock
   }
 
-  /** `0`: no leader is known. The same leader after a moment without one is no change. */
+  /** Records the current leader, or 0 for none. The same leader after a gap does not count as a change. */
   saw(leader: NodeId): void {
     if (leader === this.#leader) return
     const nowMs = this.#clock.monotonicMs()

@@ -4,7 +4,7 @@ import { fieldsOf, optionalWhole } from './call-fields.ts'
 import type { GroupStatus } from '../node/node-status.ts'
 import type { OperatorCalls, Plain } from './operator-calls.ts'
 
-/** The node, as far as these calls need it. */
+/** The parts of a node that these operations need. */
 export interface DrainedNode {
   readonly protocol: ConsensusProtocol
   drain(withinMs: number): Promise<number>
@@ -15,11 +15,11 @@ export interface DrainedNode {
 const drainMsDefault = 10_000
 
 /**
- * Calls that concern the node asked, and no other:
+ * Registers the admin operations that concern only the node that is asked.
  *
- *     node.drain   { withinMs } -> { leading }: what it still leads, and others could; 0: it can be stopped
+ *     node.drain   { withinMs } -> { leading }: groups still to hand over; at 0 it can be stopped
  *     node.undrain
- *     node.groups  -> its copies of groups: [{ id, name, role, term, leader, commitIndex, appliedIndex, keys, voters, learners }]
+ *     node.groups  -> a `GroupStatus` for each of its replicas
  */
 export function registerNodeCalls(operators: OperatorCalls, node: DrainedNode): void {
   operators.register({

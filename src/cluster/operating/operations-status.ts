@@ -17,24 +17,16 @@ export interface OperationsStatus {
     readonly quotaBytes: number
     /** The quota of each shard, in bytes. If absent, it equals `quotaBytes`. */
     readonly shardQuotaBytes?: number
-    /**
-     * How full the store is. It is `nearly-full` from 80% of its quota. When `full`, it rejects writes that
-     * need space.
-     */
+    /** The store is `nearly-full` from 80% of its quota. When `full`, it rejects writes that need space. */
     readonly state: 'ok' | 'nearly-full' | 'full'
   }
   /** Up to 20 groups on this node, besides the default store, that are full or nearly full. */
   readonly crowded: readonly CrowdedStore[]
   /** Up to 20 groups on this node, besides the default store, that have no known leader. */
   readonly leaderless: readonly string[]
-  /**
-   * The groups that need an operator's attention. Empty except on the cluster's leader, and absent from older
-   * releases.
-   */
+  /** The groups that need an operator. Empty except on the cluster's leader, and absent from older releases. */
   readonly troubled?: readonly TroubledGroup[]
-  /**
-   * The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored.
-   */
+  /** The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored. */
   readonly blocks?: BlockHealth
   /** The reads and writes in all groups since the node started. */
   readonly activity: { readonly reads: number; readonly writes: number }
@@ -45,18 +37,13 @@ export interface OperationsStatus {
     readonly freeBytes?: number
     readonly isLow: boolean
   }
-  /**
-   * Counts of the watches on this node that were paused or resynced because their clients read too slowly.
-   */
+  /** Counts of the watches on this node that were paused or resynced because their clients read too slowly. */
   readonly watchers: {
     /** The number of watchers that are paused because their consumers read too slowly. */
     readonly setAside: number
     /** The number of times that a watcher was paused. */
     readonly setAsideTotal: number
-    /**
-     * The number of times that a watcher was sent its whole range, because the events it missed were
-     * compacted.
-     */
+    /** The number of times that a watcher was sent its whole range, because the events it missed were compacted. */
     readonly resyncsTotal: number
   }
   /** Whether this node can become leader. False while it drains, or its disk is full or slow. */
@@ -96,8 +83,6 @@ export interface BlobGauges {
   writtenBytes: number
   readBytes: number
   damaged: number
-  /**
-   * The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored.
-   */
+  /** The health of the cluster's file and blob data. Reported only by the leader, once a blob has been stored. */
   status: BlocksStatus | undefined
 }

@@ -20,7 +20,7 @@ import { registerStoreCalls } from './store-calls.ts'
 import type { TroubledGroup } from './troubled-groups.ts'
 import type { NodeDuty } from '../node/node-plugin.ts'
 
-/** The node, as far as its operation needs it. */
+/** The parts of a node that `Operations` needs. */
 export interface OperationsOptions {
   readonly world: World
   readonly self: NodeId
@@ -30,27 +30,27 @@ export interface OperationsOptions {
   readonly version: string
   space(): OperationsStatus['disk']
   hindrances(): Iterable<Hindrance>
-  /** `undefined` before the node has started. */
+  /** Returns `undefined` before the node has started. */
   access(): NodeAccess | undefined
-  /** Groups of which this node has a copy now, and that hold stores. */
+  /** The key-value groups that currently have a replica on this node. */
   groups(): readonly HostedGroup[]
-  /** This node's copy of a group of any model. */
+  /** This node's replica of a group with any data model. */
   copyOf(group: GroupId): GroupCopy | undefined
   /** See {@link TroubledGroups}. */
   troubled(): readonly TroubledGroup[]
   duties(): readonly NodeDuty[]
-  /** Stops the node for good. */
+  /** Stops the node permanently. */
   fail(error: AlthingError): void
-  /** See {@link ReplicaChecker}; 0: only when asked. */
+  /** How often the {@link ReplicaChecker} runs, or 0 to check only on request. */
   readonly replicaCheckMs: number
-  /** Resolves when the node serves no more. */
+  /** Resolves when the node has stopped. */
   readonly closed: Promise<unknown>
 }
 
-/** Names of groups that a status lists. */
+/** The most groups that a status lists by name. */
 const maxListed = 20
 
-/** What operators can do with a node that runs: back its groups up, and compare their copies. */
+/** Wires up a running node's backups, replica checks and store maintenance, and reports its operational status. */
 export class Operations {
   readonly #options: OperationsOptions
   readonly #checkpoints = new Map<GroupId, { readonly host: StoreHost; readonly log: CheckpointLog }>()
@@ -62,7 +62,8 @@ export class Operations {
     this.#leadership = new LeadershipLog(options.world.clock)
     const { operators } = options
     registerReplicaCalls(operators, {
-      find: (group) => this.#checked().find((each) => each.group === group || each.name === group),
+      find: (group) =>
+        this.#checkedGroups().find((hosted) => hosted.group === group || hosted.name === group),
       fail: (error) => options.fail(error),
     })
     registerStoreCalls(operators, {
@@ -73,19 +74,19 @@ export class Operations {
     void options.closed.then(() => this.#close())
   }
 
-  /** A copy of a group was opened; its log is not applied yet. */
+  /** Called when a replica has opened, before its log is applied. */
   opened(group: GroupId, host: StoreHost): void {
     this.#checkpoints.get(group)?.log.close()
     this.#checkpoints.set(group, { host, log: new CheckpointLog(this.#options.world, host) })
   }
 
-  /** Its copy is about to be removed: nothing here may keep it in memory. */
+  /** Called before a replica is removed, so that nothing here keeps it in memory. */
   closing(group: GroupId): void {
     this.#checkpoints.get(group)?.log.close()
     this.#checkpoints.delete(group)
   }
 
-  /** Of the cluster's own group. */
+  /** Called when the default store's leader changes. */
   leaderChanged(leader: NodeId): void {
     this.#leadership.saw(leader)
   }
@@ -98,7 +99,7 @@ export class Operations {
     this.#checker = new ReplicaChecker({
       world,
       everyMs,
-      groups: () => this.#checked(),
+      groups: () => this.#checkedGroups(),
       replicas: (group) => this.#replicas(group),
       callsOf: (node) => links.to(node),
     })
@@ -107,32 +108,32 @@ export class Operations {
   status(): OperationsStatus {
     const { groups, space, access, hindrances } = this.#options
     const hosts = groups()
-    const own = hosts.find(({ group }) => group === 1)?.host
-    const lastBackup = own === undefined ? undefined : readLastBackup(own)
+    const defaultStore = hosts.find(({ group }) => group === 1)?.host
+    const lastBackup = defaultStore === undefined ? undefined : readLastBackup(defaultStore)
     const auditProblem = access()?.audit?.failure?.message
-    const ofDuties: Partial<OperationsStatus> = {}
-    for (const duty of this.#options.duties()) Object.assign(ofDuties, duty.status?.())
+    const pluginStatus: Partial<OperationsStatus> = {}
+    for (const duty of this.#options.duties()) Object.assign(pluginStatus, duty.status?.())
     return {
-      store: storeOf(own),
+      store: storeOf(defaultStore),
       crowded: crowdedOf(hosts),
       leaderless: leaderlessOf(hosts),
       troubled: this.#options.troubled(),
-      ...ofDuties,
+      ...pluginStatus,
       activity: activityOf(hosts),
       leadership: this.#leadership.status(),
       disk: space(),
       hindrances: [...hindrances()],
       rateLimitedTotal: access()?.limits.refusedTotal ?? 0,
-      isEligible: own?.group.status().isEligible ?? false,
+      isEligible: defaultStore?.group.status().isEligible ?? false,
       access: { isEnabled: access()?.control.isEnabled ?? false, auditProblem },
       watchers: watchersOf(hosts.map(({ host }) => host)),
       lastBackup,
-      incompleteBackup: own && readIncompleteBackup(own),
+      incompleteBackup: defaultStore && readIncompleteBackup(defaultStore),
       replicaChecks: this.#checker?.results ?? [],
     }
   }
 
-  #checked(): CheckedGroup[] {
+  #checkedGroups(): CheckedGroup[] {
     return this.#options.groups().flatMap(({ group, name, host }) => {
       const opened = this.#checkpoints.get(group)
       return opened?.host === host ? [{ group, name, host, checkpoints: opened.log }] : []
@@ -140,7 +141,7 @@ export class Operations {
   }
 
   #replicas(group: GroupId): readonly NodeId[] {
-    const host = this.#options.groups().find((each) => each.group === group)?.host
+    const host = this.#options.groups().find((hosted) => hosted.group === group)?.host
     return host === undefined ? [] : membersOf(host.group.configuration)
   }
 

@@ -11,13 +11,10 @@ export type Plain =
   | readonly Plain[]
   | { readonly [name: string]: Plain | undefined }
 
-/**
- * The handler of an admin operation. It validates its own argument, and throws `invalid-argument` if that is
- * wrong.
- */
+/** The handler of an admin operation. It validates its own argument, and throws `invalid-argument` if that is wrong. */
 export type OperatorCall = (argument: Plain, caller: Caller) => Promise<Plain>
 
-/** Calls that, made twice, do and answer the same as made once: whoever lost the answer may ask again, and somebody else. */
+/** The idempotent operations. After a lost reply they can be retried, also on another node. */
 const repeatable: ReadonlySet<string> = new Set([
   'member.list',
   'member.promote',
@@ -29,16 +26,18 @@ const repeatable: ReadonlySet<string> = new Set([
   'group.leadFrom',
 ])
 
-/** Whether a call that failed so may be made again: surely nothing was done, or doing it twice is as good. */
+/** Whether a failed call may be retried: it certainly had no effect, or it is idempotent. */
 export function mayRepeat(
   name: string,
   { code, outcome }: AlthingError,
-  more: readonly string[] = [],
+  alsoRepeatable: readonly string[] = [],
 ): boolean {
-  return code === 'unavailable' && (outcome === 'none' || repeatable.has(name) || more.includes(name))
+  return (
+    code === 'unavailable' && (outcome === 'none' || repeatable.has(name) || alsoRepeatable.includes(name))
+  )
 }
 
-/** Whether this is the call of a node that the cluster does not know yet. Anybody may make it: the secret of an invitation decides. */
+/** Whether this is a new node's join. It needs no credentials, since its invitation's secret authorizes it. */
 export function isByInvitation(name: string): boolean {
   return name === 'member.join'
 }
@@ -52,7 +51,7 @@ export interface Caller {
   readonly isForwarded?: boolean
 }
 
-/** The node, for what it does by itself. */
+/** The caller of the operations that a node makes on its own behalf. */
 export const itself: Caller = { name: 'cluster', remoteAddress: '' }
 
 /** The registry of a node's admin operations, such as `member.add`. All require the `admin` permission. */
@@ -60,9 +59,7 @@ export class OperatorCalls {
   readonly #calls = new Map<string, OperatorCall>()
   readonly #unaudited = new Set<string>()
 
-  /**
-   * Registers operations by name. With `isAudited: false`, only denied calls are written to the audit log.
-   */
+  /** Registers operations by name. With `isAudited: false`, only denied calls are written to the audit log. */
   register(calls: Readonly<Record<string, OperatorCall>>, { isAudited = true } = {}): void {
     for (const [name, call] of Object.entries(calls)) {
       this.#calls.set(name, call)

@@ -17,10 +17,10 @@ export interface OperatorLinksOptions {
   readonly self: NodeId
   readonly clusterId: string
   readonly region?: string
-  /** This node's own. */
+  /** This node's own operations, for calls to itself. */
   readonly operators: OperatorCalls
   addressOf(member: NodeId): string | undefined
-  /** What this node shows of itself, and in whose name it calls. */
+  /** The credentials and the identity with which this node calls others. */
   credentials(): Credentials
   principal(): PrincipalRef
 }

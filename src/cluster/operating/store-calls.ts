@@ -6,16 +6,16 @@ import type { Caller, OperatorCalls, Plain } from './operator-calls.ts'
 import type { CalledNode } from './operator-links.ts'
 
 export interface StoreCallsOptions {
-  /** Groups of which this node has a copy now. */
+  /** The key-value groups that currently have a replica on this node. */
   groups(): readonly HostedGroup[]
   callsOf(node: NodeId): CalledNode
 }
 
 /**
- * The calls about the bounds of a group's store; `group` is its name or number, absent: the cluster's own.
+ * Registers the admin operations on a store's quota. `group` is a name or an ID, by default the default store.
  *
- *     store.space     { group }               -> { bytes, quotaBytes, historyBytes, state, reason }, of this node's copy
- *     store.set-quota { group, quotaBytes }   -> { quotaBytes }, through the log, on whatever node it is called
+ *     store.space     { group }               -> { bytes, quotaBytes, historyBytes, state, reason }, of this node's replica
+ *     store.set-quota { group, quotaBytes }   -> { quotaBytes }, forwarded to the leader
  */
 export function registerStoreCalls(operators: OperatorCalls, options: StoreCallsOptions): void {
   operators.register({
@@ -46,7 +46,7 @@ async function setQuota(options: StoreCallsOptions, argument: Plain, caller: Cal
 
 function groupOf(options: StoreCallsOptions, argument: Plain): HostedGroup {
   const { group = 1 } = fieldsOf(argument, fieldNames)
-  const found = options.groups().find((each) => each.group === group || each.name === group)
-  if (found !== undefined) return found
+  const hosted = options.groups().find((candidate) => candidate.group === group || candidate.name === group)
+  if (hosted !== undefined) return hosted
   throw refusal('not-found', `this node has no replica of group ${String(group)}`)
 }

@@ -16,20 +16,14 @@ import {
 export interface TroubledGroup {
   /** The group's name. The default store is named `default`. */
   readonly name: string
-  /**
-   * The group's most serious problem: it has no quorum, is under-replicated, or has been moving replicas for
-   * over a minute.
-   */
+  /** The group's worst problem: it has no quorum, is under-replicated, or has been moving for over a minute. */
   readonly trouble: 'no-majority' | 'few-copies' | 'moving'
   readonly forMs: number
   /** The members that should hold the group's replicas. */
   readonly members: readonly NodeId[]
   /** The group's voters, as last reported by its leader. */
   readonly voters: readonly NodeId[]
-  /**
-   * The group's unreachable members. If it is under-replicated, this includes unreachable members that could
-   * take a replica.
-   */
+  /** The group's unreachable members and, if it is under-replicated, those that could otherwise take a replica. */
   readonly silent: readonly NodeId[]
   /** The target number of replicas. A group never has more replicas than the cluster has members. */
   readonly wanted: number
@@ -37,17 +31,17 @@ export interface TroubledGroup {
   readonly inSync?: readonly NodeId[]
 }
 
-/** What the leader of the cluster knows of its groups. */
+/** What the cluster's leader knows about the groups and the members. */
 export interface GroupsView {
   readonly groups: Iterable<GroupDescriptor>
-  /** Voters of the cluster that are to stay. */
+  /** The cluster's voters that are not leaving. */
   readonly places: readonly NodeId[]
   readonly answering: ReadonlySet<NodeId>
 }
 
 type Trouble = TroubledGroup['trouble']
 
-/** Worst first. All of it is so for a moment whenever members change or restart. */
+/** How long each problem is tolerated, worst first. Each occurs briefly whenever members change or restart. */
 const toleratedMs: Readonly<Record<Trouble, number>> = {
   'no-majority': 2_000,
   'few-copies': 2_000,
@@ -55,32 +49,32 @@ const toleratedMs: Readonly<Record<Trouble, number>> = {
 }
 const troubles = Object.keys(toleratedMs) as readonly Trouble[]
 
-/** Remembers since when groups have been in trouble. There are at most as many entries as groups, thrice. */
+/** Tracks on the cluster's leader which groups have a problem, and since when, for the status and for alerts. */
 export class TroubledGroups {
   readonly #world: Pick<World, 'clock'>
   readonly #view: () => GroupsView | undefined
   readonly #sinceMs = new Map<string, number>()
 
-  /** `view`: `undefined` while this node does not lead the cluster. */
+  /** `view` returns `undefined` while this node does not lead the cluster. */
   constructor(world: Pick<World, 'clock'>, view: () => GroupsView | undefined) {
     this.#world = world
     this.#view = view
   }
 
-  /** A look; call it a few times in an election timeout. */
+  /** Checks all groups. Call it several times per election timeout. */
   tick(): void {
     const view = this.#view()
     const present = new Set<string>()
     for (const group of view?.groups ?? []) {
       for (const trouble of troubles)
-        if (isIn(trouble, group, view as GroupsView)) present.add(keyOf(group.id, trouble))
+        if (hasTrouble(trouble, group, view as GroupsView)) present.add(keyOf(group.id, trouble))
     }
     const nowMs = this.#world.clock.monotonicMs()
     for (const key of this.#sinceMs.keys()) if (!present.has(key)) this.#sinceMs.delete(key)
     for (const key of present) if (!this.#sinceMs.has(key)) this.#sinceMs.set(key, nowMs)
   }
 
-  /** Each group that has been in trouble for longer than passes by itself, once; none where this node does not lead the cluster. */
+  /** The groups with a problem that has lasted too long, each with its worst. Empty unless this node leads. */
   get all(): TroubledGroup[] {
     const view = this.#view()
     if (view === undefined || this.#sinceMs.size === 0) return []
@@ -89,22 +83,24 @@ export class TroubledGroups {
       const forMs = (trouble: Trouble): number =>
         nowMs - (this.#sinceMs.get(keyOf(group.id, trouble)) ?? nowMs)
       const worst = troubles.find((trouble) => forMs(trouble) > toleratedMs[trouble])
-      return worst === undefined ? [] : [described(group, view, worst, Math.round(forMs(worst)))]
+      return worst === undefined ? [] : [describe(group, view, worst, Math.round(forMs(worst)))]
     })
   }
 }
 
-function isIn(trouble: Trouble, group: GroupDescriptor, view: GroupsView): boolean {
+function hasTrouble(trouble: Trouble, group: GroupDescriptor, view: GroupsView): boolean {
   if (trouble === 'moving') return !isSettled(group)
-  if (trouble === 'few-copies') return copiesOf(group, view).length < wantedOf(group, view)
+  if (trouble === 'few-copies') return replicasOf(group, view).length < wantedOf(group, view)
   const voters = holdersOf(group)
   const answering = voters.filter((id) => view.answering.has(id))
   if (!isSyncProtocol(group.protocol)) return answering.length < votersNeeded(group, voters.length)
-  const own = viewOf(group, 0)
-  return answering.length < minimumOf(own) || !own.sync.inSync.some((id) => view.answering.has(id))
+  const groupView = viewOf(group, 0)
+  return (
+    answering.length < minimumOf(groupView) || !groupView.sync.inSync.some((id) => view.answering.has(id))
+  )
 }
 
-function described(group: GroupDescriptor, view: GroupsView, trouble: Trouble, forMs: number): TroubledGroup {
+function describe(group: GroupDescriptor, view: GroupsView, trouble: Trouble, forMs: number): TroubledGroup {
   const { name, members } = group
   const voters = holdersOf(group)
   const concerned = [...members, ...voters, ...(trouble === 'few-copies' ? view.places : [])]
@@ -113,7 +109,7 @@ function described(group: GroupDescriptor, view: GroupsView, trouble: Trouble, f
   return { name, trouble, forMs, members, voters, silent, wanted: wantedOf(group, view), ...sync }
 }
 
-function copiesOf({ members }: GroupDescriptor, { places }: GroupsView): readonly NodeId[] {
+function replicasOf({ members }: GroupDescriptor, { places }: GroupsView): readonly NodeId[] {
   return members.filter((id) => places.includes(id))
 }
 

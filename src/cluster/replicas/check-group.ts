@@ -18,27 +18,27 @@ export interface CheckGroupOptions {
   readonly group: number
   readonly name: string
   readonly leader: CalledNode
-  /** Every copy of the group. */
+  /** Every replica of the group. */
   readonly replicas: readonly { readonly node: number; readonly call: CalledNode }[]
-  /** Time for every copy to reach the place and to compute its hash (default 60 s). */
+  /** The time for every replica to reach the checkpoint and compute its hash. Default: 60 seconds. */
   readonly timeoutMs?: number
-  /** Stop the nodes whose copies are found faulty, when most copies are sound. */
+  /** Whether to stop the nodes with faulty replicas, provided that a majority is sound. */
   readonly stopsFaulty?: boolean
 }
 
 const pollMs = 50
 
 /**
- * Compares all copies of a group at one place of its log, while it serves. Rejects when the leader cannot mark the place; a copy that does not answer is
- * `unknown` in the result.
+ * Compares the hashes of a group's replicas at one log index, while the group keeps serving. Rejects if the leader
+ * cannot write the checkpoint. A replica that does not answer gets the verdict `unknown`.
  */
 export async function checkGroup(options: CheckGroupOptions): Promise<ReplicaComparison> {
   const { world, group, name, leader, replicas, timeoutMs = 60_000, stopsFaulty = false } = options
   const index = Number(answerFields(await leader.operate('replicas.checkpoint', { group }))['index'])
   if (!Number.isSafeInteger(index)) throw malformed('log index in the reply to a replica check')
-  const untilMs = world.clock.monotonicMs() + timeoutMs
+  const deadlineMs = world.clock.monotonicMs() + timeoutMs
   const answers = await Promise.all(
-    replicas.map(({ node, call }) => answerOf(world, node, call, { group, index }, untilMs)),
+    replicas.map(({ node, call }) => answerOf(world, node, call, { group, index }, deadlineMs)),
   )
   const comparison = compareReplicas({ group, name, index }, answers)
   if (stopsFaulty) await stopFaulty(comparison, replicas)
@@ -49,18 +49,18 @@ async function answerOf(
   world: World,
   node: number,
   call: CalledNode,
-  place: { readonly group: number; readonly index: number },
-  untilMs: number,
+  checkpoint: { readonly group: number; readonly index: number },
+  deadlineMs: number,
 ): Promise<ReplicaAnswer> {
   for (;;) {
     let answer: Readonly<Record<string, unknown>>
     try {
-      answer = answerFields(await call.operate('replicas.hash', place))
+      answer = answerFields(await call.operate('replicas.hash', checkpoint))
     } catch (error) {
       return { node, problem: asAlthingError(error).message }
     }
     const hash = hashFrom(answer)
-    const isLate = world.clock.monotonicMs() >= untilMs
+    const isLate = world.clock.monotonicMs() >= deadlineMs
     if (hash?.recomputed !== undefined || (isLate && hash !== undefined)) return { node, hash }
     if (hash === undefined && (isLate || answer['isWaiting'] !== true))
       return { node, problem: String(answer['problem']) }
@@ -71,8 +71,8 @@ async function answerOf(
 function hashFrom(answer: Readonly<Record<string, unknown>>): ReplicaHash | undefined {
   const { index, revision, hash, sessionsHash, recomputed } = answer
   if (typeof hash !== 'string' || typeof sessionsHash !== 'string') return undefined
-  const known = { index: Number(index), revision: Number(revision), hash, sessionsHash }
-  return typeof recomputed === 'string' ? { ...known, recomputed } : known
+  const replicaHash = { index: Number(index), revision: Number(revision), hash, sessionsHash }
+  return typeof recomputed === 'string' ? { ...replicaHash, recomputed } : replicaHash
 }
 
 async function stopFaulty(
@@ -84,7 +84,7 @@ async function stopFaulty(
   const argument: Plain = { group, index, hash: agreed.hash, sessionsHash: agreed.sessionsHash }
   for (const { node } of faultyReplicas(comparison)) {
     const call = replicas.find((replica) => replica.node === node)?.call
-    // One that cannot be told is found again the next time.
+    // If the node cannot be reached, the next check finds the fault again.
     await call?.operate('replicas.condemn', argument).catch(() => {})
   }
 }

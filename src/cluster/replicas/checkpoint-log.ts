@@ -3,50 +3,52 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import type { StateHash } from '../../core/model/types.ts'
 import type { StoreHost } from '../store/store-host.ts'
 
-/** What a copy was at one place of the log. */
+/** The hash of a replica's state at one log index. */
 export interface ReplicaHash extends StateHash {
   readonly index: number
   /**
-   * The same hash computed anew from every key and lease of that moment; absent while that is under way. The other one is kept up to date with each change, so a value that was
-   * damaged in memory shows only here. A store on disk takes too long to wait for, so it answers by its last scrub.
+   * The hash recomputed from every key and lease, absent while that runs. `hash` is updated incrementally, so only
+   * this one reveals a value damaged in memory. A store on disk would take too long, and reports its last scrub
+   * instead.
    */
   readonly recomputed?: string
 }
 
-/** Checkpoints remembered: more are not asked for at a time. */
+/** The most checkpoints to remember, which is more than are ever checked at once. */
 const maxCheckpoints = 16
-/** Between two steps of a computation, so that the loop is free for other work half of the time at least. */
+/** The pause between two steps of hashing, which leaves the event loop free at least half the time. */
 const pauseMs = 2
 
-/** A scrub reads about 6,000 keys a second from disk, so ten million take half an hour. Under load it pauses 10 ms for each write a second, up to a bound. */
+// A scrub reads about 6,000 keys a second, or ten million in half an hour. Under load, it pauses 10 ms for each write
+// per second, up to `busyPauseMs`.
 const scrub = { keysPerStep: 128, pauseMs: 20, busyPauseMs: 400 } as const
 
-/** Remembers the hashes of one group's copy at the last checkpoints of its log. */
+/** Remembers a replica's state hashes at its last checkpoints, so that they can be compared with other replicas'. */
 export class CheckpointLog {
   readonly #world: World
   readonly #hashes = new Map<number, ReplicaHash>()
   #timer: Timer | undefined
   #isScrubbing = false
-  /** What a scrub has found in place of the hash. */
+  /** The hash that the last scrub computed, if it differed from the expected one. */
   #wrongHash: string | undefined
   #isClosed = false
 
   constructor(world: World, host: StoreHost) {
     this.#world = world
     host.onCheckpoint((index, { revision, hash, sessionsHash }) => {
-      const known = { index, revision, hash, sessionsHash }
+      const replicaHash = { index, revision, hash, sessionsHash }
       if (host.isOnDisk) {
-        this.#remember({ ...known, recomputed: this.#wrongHash ?? hash })
+        this.#remember({ ...replicaHash, recomputed: this.#wrongHash ?? hash })
         this.#scrub(host, hash)
         return
       }
-      this.#remember(known)
+      this.#remember(replicaHash)
       this.#run(
         host.model.recomputeStateHash(),
         () => pauseMs,
         (recomputed) => {
           if (recomputed !== undefined && this.#hashes.has(index))
-            this.#hashes.set(index, { ...known, recomputed })
+            this.#hashes.set(index, { ...replicaHash, recomputed })
         },
       )
     })
@@ -69,41 +71,41 @@ export class CheckpointLog {
     }
   }
 
-  /** Reads every key, so that damage is found in those that nobody asks for. */
+  /** Reads every key from disk, to find damage in keys that nobody requests. */
   #scrub(host: StoreHost, hash: string): void {
     if (this.#isScrubbing) return
     this.#isScrubbing = true
     let { revision } = host.model
-    let restMs: number = scrub.pauseMs
-    const nextRestMs = (): number => {
-      const writesPerSecond = (1_000 * (host.model.revision - revision)) / restMs
+    let delayMs: number = scrub.pauseMs
+    const nextDelayMs = (): number => {
+      const writesPerSecond = (1_000 * (host.model.revision - revision)) / delayMs
       // Writes come in bursts, so one pause without any does not mean that the load has ended.
-      restMs = Math.max(scrub.pauseMs, 0.9 * restMs, Math.min(scrub.busyPauseMs, 10 * writesPerSecond))
+      delayMs = Math.max(scrub.pauseMs, 0.9 * delayMs, Math.min(scrub.busyPauseMs, 10 * writesPerSecond))
       revision = host.model.revision
-      return restMs
+      return delayMs
     }
-    this.#run(host.model.recomputeStateHash(scrub.keysPerStep), nextRestMs, (recomputed) => {
+    this.#run(host.model.recomputeStateHash(scrub.keysPerStep), nextDelayMs, (recomputed) => {
       this.#isScrubbing = false
       if (recomputed !== undefined) this.#wrongHash = recomputed === hash ? undefined : recomputed
     })
   }
 
-  /** The first step is made at once, while the state is still that of the checkpoint. */
+  /** Runs the hashing in steps. The first runs at once, while the state is still the checkpoint's. */
   #run(
     steps: Iterator<void, StateHash, undefined>,
-    restMs: () => number,
+    delayMs: () => number,
     done: (hash?: string) => void,
   ): void {
     let step: IteratorResult<void, StateHash>
     try {
       step = steps.next()
     } catch (error) {
-      // The keys on disk were replaced, or they are damaged, which has stopped the copy.
+      // The keys on disk were replaced, or are damaged, which has already stopped the replica.
       if (!isAlthingError(error)) throw error
       return done()
     }
     if (step.done === true) done(step.value.hash)
     else if (!this.#isClosed)
-      this.#timer = this.#world.timers.after(restMs(), () => this.#run(steps, restMs, done))
+      this.#timer = this.#world.timers.after(delayMs(), () => this.#run(steps, delayMs, done))
   }
 }

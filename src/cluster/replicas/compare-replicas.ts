@@ -1,18 +1,19 @@
 import type { ReplicaHash } from './checkpoint-log.ts'
 
-/** What one copy answered. */
+/** One replica's answer to a consistency check. */
 export interface ReplicaAnswer {
   readonly node: number
   readonly hash?: ReplicaHash
-  /** Why there is no hash. */
+  /** The reason why there is no hash. */
   readonly problem?: string
 }
 
 /**
- * - `same`: as most copies are, and sound;
- * - `differs`: it has another state than most copies;
- * - `damaged`: what it holds in memory is not what it was given;
- * - `unknown`: it gave no hash, or no state is held by most copies.
+ * The result of comparing one replica's state hash with the others'.
+ * - `same`: it is undamaged, and agrees with the majority.
+ * - `differs`: its state is not the majority's.
+ * - `damaged`: its data in memory no longer matches what was written.
+ * - `unknown`: it gave no hash, or no state has a majority.
  */
 export type ReplicaVerdict = 'same' | 'differs' | 'damaged' | 'unknown'
 
@@ -23,14 +24,14 @@ export interface JudgedReplica extends ReplicaAnswer {
 export interface ReplicaComparison {
   readonly group: number
   readonly name: string
-  /** Place of the log at which the copies were compared. */
+  /** The log index at which the replicas were compared. */
   readonly index: number
-  /** The state that more than half of all the group's copies have, if there is one, soundly. */
+  /** The state that an undamaged majority of all replicas has, if there is one. */
   readonly agreed?: { readonly revision: number; readonly hash: string; readonly sessionsHash: string }
   readonly replicas: readonly JudgedReplica[]
 }
 
-/** `answers` has one for each copy of the group. */
+/** Gives each replica a verdict. `answers` must have an entry for every replica of the group. */
 export function compareReplicas(
   group: { readonly group: number; readonly name: string; readonly index: number },
   answers: readonly ReplicaAnswer[],
@@ -47,12 +48,12 @@ export function compareReplicas(
   return { ...group, agreed: { revision, hash, sessionsHash }, replicas }
 }
 
-/** Copies that are not what they should be, by a sound majority or by themselves. */
+/** The replicas that are damaged, or differ from an undamaged majority. */
 export function faultyReplicas({ replicas }: ReplicaComparison): JudgedReplica[] {
   return replicas.filter(({ verdict }) => verdict === 'differs' || verdict === 'damaged')
 }
 
-/** Nothing was found wrong in what answered; a copy that did not answer is not counted. */
+/** Whether all replicas that answered agree. Those that gave no hash are ignored. */
 export function isSound({ replicas }: ReplicaComparison): boolean {
   return replicas.every(({ verdict, hash }) => verdict === 'same' || hash === undefined)
 }

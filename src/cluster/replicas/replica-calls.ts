@@ -15,18 +15,18 @@ export interface CheckedGroup {
 }
 
 export interface ReplicaCallsOptions {
-  /** `undefined`: this node has no copy of it. */
+  /** Finds a group by name or ID, or returns `undefined` if this node has no replica of it. */
   find(group: unknown): CheckedGroup | undefined
-  /** Stops the node: its copy is not what it should be. */
+  /** Stops the node, because one of its replicas is faulty. */
   fail(error: AlthingError): void
 }
 
 /**
- * The calls with which the copies of a group are compared:
+ * Registers the admin operations with which a group's replicas are compared.
  *
- *     replicas.checkpoint { group }          on its leader -> { index }: where every copy takes its hash
+ *     replicas.checkpoint { group }          on its leader -> { index }: where every replica hashes its state
  *     replicas.hash       { group, index }   -> { index, revision, hash, sessionsHash, recomputed } or { problem }
- *     replicas.condemn    { group, index, hash, sessionsHash }: most copies have that state there, and are sound; a copy with another stops its node
+ *     replicas.condemn    { group, index, hash, sessionsHash }: the majority's state; a replica that differs stops
  */
 export function registerReplicaCalls(operators: OperatorCalls, options: ReplicaCallsOptions): void {
   operators.register({
@@ -68,30 +68,30 @@ function hashAt(options: ReplicaCallsOptions, argument: Plain): Plain {
 function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {
   const { group, checkpoints } = groupOf(options, argument)
   const fields = fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])
-  const own = checkpoints.at(requiredWhole(fields, 'index'))
-  if (own === undefined) return { isStopped: false }
-  const fault = faultOf(own, requiredText(fields, 'hash'), requiredText(fields, 'sessionsHash'))
+  const local = checkpoints.at(requiredWhole(fields, 'index'))
+  if (local === undefined) return { isStopped: false }
+  const fault = faultOf(local, requiredText(fields, 'hash'), requiredText(fields, 'sessionsHash'))
   if (fault === undefined) return { isStopped: false }
   const advice =
     "replace this node with 'althing member replace', or on pbft restore a backup (docs/operations/cluster.md)"
   options.fail(
     new AlthingError(
       'corrupt',
-      `the replica of group ${group} on this node ${fault} at entry ${own.index}: ${advice}`,
+      `the replica of group ${group} on this node ${fault} at entry ${local.index}: ${advice}`,
     ),
   )
   return { isStopped: true }
 }
 
-function faultOf(own: ReplicaHash, hash: string, sessionsHash: string): string | undefined {
-  if (isDamaged(own)) return 'was damaged in memory'
-  if (own.hash !== hash || own.sessionsHash !== sessionsHash) return 'differs from most others'
+function faultOf(local: ReplicaHash, hash: string, sessionsHash: string): string | undefined {
+  if (isDamaged(local)) return 'was damaged in memory'
+  if (local.hash !== hash || local.sessionsHash !== sessionsHash) return 'differs from most others'
   return undefined
 }
 
 function groupOf(options: ReplicaCallsOptions, argument: Plain): CheckedGroup {
   const { group = 1 } = fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])
-  const found = options.find(group)
-  if (found !== undefined) return found
+  const checked = options.find(group)
+  if (checked !== undefined) return checked
   throw refusal('not-found', `this node has no replica of group ${String(group)}`)
 }

@@ -22,21 +22,22 @@ export interface ReplicaCheckStatus {
 
 export interface ReplicaCheckerOptions {
   readonly world: World
-  /** From one comparison of a group's copies to the next, at the node that leads it. */
+  /** The interval between comparisons of a group's replicas, on the node that leads it. */
   readonly everyMs: number
   groups(): readonly CheckedGroup[]
-  /** The nodes that have a copy of the group. */
+  /** The nodes that have a replica of the group. */
   replicas(group: number): readonly NodeId[]
-  /** Operator calls at another node, or at this one. */
+  /** Returns a client for a node's admin operations. The node may be this one. */
   callsOf(node: NodeId): CalledNode
 }
 
-/** From the start of the node to its first comparison, whether it leads or not. */
+/** The delay from the node's start to its first comparison, which covers groups that it does not lead too. */
 const firstMs = 10_000
 
 /**
- * Compares the copies of groups in the background: those that this node leads every so often, and all of its groups once after it has started. A node whose copy is
- * found faulty, while most copies are sound, is stopped with `corrupt`: what it would answer is wrong.
+ * Compares replicas in the background: periodically for the groups that this node leads, and once after startup for
+ * all its groups. A replica that is faulty while a majority is sound would give wrong answers, so its node is
+ * stopped.
  */
 export class ReplicaChecker {
   readonly #options: ReplicaCheckerOptions
@@ -50,10 +51,10 @@ export class ReplicaChecker {
     this.#arm(firstMs)
   }
 
-  /** Of the groups that this node has compared, and still has a copy of. */
+  /** The last result for each group that this node has compared and still hosts. */
   get results(): readonly ReplicaCheckStatus[] {
-    const here = this.#here()
-    return [...this.#results.values()].filter(({ group }) => here.has(group))
+    const hosted = this.#hostedGroups()
+    return [...this.#results.values()].filter(({ group }) => hosted.has(group))
   }
 
   close(): void {
@@ -90,7 +91,7 @@ export class ReplicaChecker {
       this.#finished(comparison)
     } catch (error) {
       const problem = asAlthingError(error).message
-      this.#note({ group, name, isSound: true, faulty: [], problem })
+      this.#recordResult({ group, name, isSound: true, faulty: [], problem })
       world.logger.log(
         'info',
         'could not compare the replicas of a group; trying again at the next consistency check',
@@ -102,7 +103,7 @@ export class ReplicaChecker {
   #finished(comparison: ReplicaComparison): void {
     const { group, name, index, replicas } = comparison
     const faulty = faultyReplicas(comparison).map(({ node }) => node)
-    this.#note({ group, name, isSound: isSound(comparison), faulty })
+    this.#recordResult({ group, name, isSound: isSound(comparison), faulty })
     if (isSound(comparison)) return
     const hashes = replicas.map(({ node, verdict, hash }) => `${node}: ${verdict} ${hash?.hash ?? ''}`)
     this.#options.world.logger.log('error', 'the replicas of a group differ: run `althing check replicas`', {
@@ -113,14 +114,14 @@ export class ReplicaChecker {
     })
   }
 
-  #note(result: Omit<ReplicaCheckStatus, 'atMs'>): void {
+  #recordResult(result: Omit<ReplicaCheckStatus, 'atMs'>): void {
     const atMs = Math.round(this.#options.world.clock.wallMs())
     this.#results.set(result.group, { ...result, atMs })
-    const here = this.#here()
-    for (const group of this.#results.keys()) if (!here.has(group)) this.#results.delete(group)
+    const hosted = this.#hostedGroups()
+    for (const group of this.#results.keys()) if (!hosted.has(group)) this.#results.delete(group)
   }
 
-  #here(): ReadonlySet<number> {
+  #hostedGroups(): ReadonlySet<number> {
     return new Set(this.#options.groups().map(({ group }) => group))
   }
 }

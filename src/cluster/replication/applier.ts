@@ -10,23 +10,23 @@ export interface ApplierOptions {
   readonly world: World
   readonly model: GroupModel
   readonly proposals: Proposals
-  /** What the model stands at: it was restored from this before. */
+  /** The snapshot from which the model was restored at startup. */
   readonly restoredFrom: SnapshotMeta | undefined
-  /** Entries up to here are applied in slices, with a turn of the event loop after each. `undefined`: never slice. */
+  /** Entries up to this index are applied in slices, one per event loop turn. `undefined` disables slicing. */
   readonly slicedUpTo: number | undefined
-  /** Absent where the protocol needs entries to be applied at once. */
+  /** Absent if the protocol needs entries to be applied synchronously. */
   readonly prefetch?: GroupModel['prefetch']
   isServing(): boolean
-  /** An entry has been applied, and its proposer answered. */
+  /** Called after an entry has been applied, and its proposer answered. */
   appliedOne(entry: Entry): void
-  /** All entries that were given together have been. */
+  /** Called after each batch of entries has been applied. */
   applied(index: number): void
   fail(cause: unknown): void
 }
 
 const minSliceBytes = 64 * 1024
 
-/** Brings committed entries to the model, in order, and snapshots in place of them. */
+/** Applies a group's committed entries to its model (the replicated state machine) in order, and restores snapshots. */
 export class Applier {
   readonly #options: ApplierOptions
   #index: number
@@ -34,7 +34,7 @@ export class Applier {
   #isRestoring = false
   #slicedUpTo: number
   #sliceBytes = minSliceBytes
-  /** Committed while the model was being restored, or the log replayed. */
+  /** The entries that were committed during a restore or a sliced replay, and are not applied yet. */
   #waiting: (readonly Entry[])[] = []
   readonly #prefetching = new PrefetchQueue((batch) => {
     try {
@@ -51,7 +51,7 @@ export class Applier {
     this.#term = options.restoredFrom?.term ?? 0
   }
 
-  /** Of the last entry applied. */
+  /** The index of the last applied entry. */
   get index(): number {
     return this.#index
   }
@@ -60,7 +60,7 @@ export class Applier {
     return this.#term
   }
 
-  /** Until what was committed meanwhile has been applied too. */
+  /** True during a restore, and until the entries committed meanwhile have been applied. */
   get isRestoring(): boolean {
     return this.#isRestoring || this.#waiting.length > 0
   }
@@ -77,7 +77,7 @@ export class Applier {
     else this.#prefetching.add(this.#prefetched(entries))
   }
 
-  /** Applies the entries that only wait for the model's reads. */
+  /** Applies at once the entries that are waiting for the model's prefetch. */
   flush(): void {
     this.#prefetching.flush()
   }
@@ -98,7 +98,7 @@ export class Applier {
     return first !== undefined && first.index <= this.#slicedUpTo
   }
 
-  /** The reads of each slice run while the one before is applied. */
+  /** Applies the next slice, while the model prefetches the data of the one after it. */
   #replay(prefetched?: Batch): void {
     const [slice] = this.#waiting
     if (slice === undefined || this.#isRestoring || !this.#options.isServing()) return
@@ -107,25 +107,25 @@ export class Applier {
     const [following = []] = this.#waiting
     const next = this.#isSliced(following) ? this.#prefetched(following) : undefined
     this.#applyAll(prefetched?.entries === slice ? prefetched : { entries: slice })
-    const goOn = (): unknown => this.#options.world.timers.immediate(() => this.#replay(next))
-    if (next?.ready !== undefined) void next.ready.then(goOn)
-    else if (this.#waiting.length > 0) goOn()
+    const replayNext = (): unknown => this.#options.world.timers.immediate(() => this.#replay(next))
+    if (next?.ready !== undefined) void next.ready.then(replayNext)
+    else if (this.#waiting.length > 0) replayNext()
   }
 
   #applyAll({ entries, hints }: Batch): void {
     if (!this.#options.isServing()) return
-    let at = 0
+    let position = 0
     for (const entry of entries) {
       assert(entry.index === this.#index + 1, 'entries are applied in order', {
         index: entry.index,
         applied: this.#index,
       })
-      if (!this.#applyOne(entry, hints === undefined ? this.#hintOf(entry) : hints[at++])) return
+      if (!this.#applyOne(entry, hints === undefined ? this.#hintOf(entry) : hints[position++])) return
     }
     this.#options.applied(this.#index)
   }
 
-  /** Puts the snapshot in place of the model's state, in steps; what is committed meanwhile waits. Resolves whether it was done. */
+  /** Restores the model from a snapshot in steps, while new commits wait. Resolves with false if the node stopped. */
   async restore(snapshot: SnapshotMeta, chunks: SnapshotChunks): Promise<boolean> {
     const { world, model, isServing, fail } = this.#options
     this.#isRestoring = true
@@ -146,22 +146,22 @@ export class Applier {
     return true
   }
 
-  /** Applies what was committed during a restoration, and is not in what was restored. */
+  /** Applies the entries that were committed during a restore, except those that the snapshot covers. */
   applyWaiting(): void {
-    const rest = this.#waiting.flat().filter(({ index }) => index > this.#index)
+    const unapplied = this.#waiting.flat().filter(({ index }) => index > this.#index)
     this.#waiting = []
-    const last = rest.at(-1)
+    const last = unapplied.at(-1)
     if (last === undefined || !this.#options.isServing()) return
-    // More is committed while a backlog is applied. The slices of each round double, so that the rounds end.
-    const bytes = rest.reduce((sum, { data }) => sum + data.byteLength, 0)
+    // More entries commit while a backlog is applied. The slice size doubles each round, so that it catches up.
+    const bytes = unapplied.reduce((sum, { data }) => sum + data.byteLength, 0)
     if (this.#options.slicedUpTo !== undefined && bytes > 2 * this.#sliceBytes) {
       this.#sliceBytes *= 2
       this.#slicedUpTo = last.index
     }
-    this.apply(rest)
+    this.apply(unapplied)
   }
 
-  /** Returns whether the node goes on. */
+  /** Applies one entry. Returns false if that failed, which stops the node. */
   #applyOne(entry: Entry, hint: unknown): boolean {
     const { model, proposals } = this.#options
     const proposal = proposals.at(entry)
@@ -176,7 +176,7 @@ export class Applier {
     }
     this.#index = entry.index
     this.#term = entry.term
-    // Only now: until then a failure of this node must answer its proposer.
+    // Release the proposal only now, so that a failure above still answers its proposer.
     if (proposal !== undefined) proposals.applied(proposal, entry, reply)
     this.#options.appliedOne(entry)
     return true

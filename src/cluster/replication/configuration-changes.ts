@@ -13,36 +13,36 @@ const refusals: Readonly<Record<Refusal, string>> = {
   transferring: 'a leadership transfer is in progress',
 }
 
-/** Those who asked for a change of the members on this node, until its last configuration is committed and applied. */
+/** Holds the callback of each membership change requested here, until its final configuration is applied. */
 export class ConfigurationChanges {
-  readonly #asked = new Map<number, ChangeCallback>()
+  readonly #requested = new Map<number, ChangeCallback>()
   #appended: { readonly index: number; readonly done: ChangeCallback } | undefined
 
-  /** Returns whether it was taken; one that was not has been answered. */
+  /** Registers a change. Returns false, after calling `done`, if its target is invalid. */
   add(id: number, target: Configuration, done: ChangeCallback): boolean {
     const problem = targetProblem(target)
     if (problem !== undefined) {
       done(withOutcome(invalidArgument('target', target, `a configuration (${problem})`), 'none'))
       return false
     }
-    this.#asked.set(id, done)
+    this.#requested.set(id, done)
     return true
   }
 
   appended(id: number, index: number): void {
-    const done = this.#asked.get(id)
-    this.#asked.delete(id)
+    const done = this.#requested.get(id)
+    this.#requested.delete(id)
     if (done !== undefined) this.#appended = { index, done }
   }
 
   refused(id: number, reason: Refusal, leader: NodeId): void {
-    const done = this.#asked.get(id)
-    this.#asked.delete(id)
+    const done = this.#requested.get(id)
+    this.#requested.delete(id)
     const details = { reason, leader }
     done?.(refusal('unavailable', refusals[reason], details))
   }
 
-  /** The configuration of the entry at `index` is committed and applied. */
+  /** Called when the configuration at `index` is committed and applied. */
   applied(index: number, configuration: Configuration): void {
     const appended = this.#appended
     if (appended === undefined || index < appended.index || isJoint(configuration)) return
@@ -59,11 +59,11 @@ export class ConfigurationChanges {
   }
 
   failAll(error: AlthingError): void {
-    const asked = [...this.#asked.values()]
+    const requested = [...this.#requested.values()]
     const appended = this.#appended
-    this.#asked.clear()
+    this.#requested.clear()
     this.#appended = undefined
     appended?.done(error)
-    for (const done of asked) done(withOutcome(error, 'none'))
+    for (const done of requested) done(withOutcome(error, 'none'))
   }
 }

@@ -4,14 +4,14 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Entry, EntryKind } from '../../protocols/raft/types.ts'
 
 /**
- * The bytes of a log entry, the same in the write-ahead log and on the wire (little-endian):
+ * The encoding of a log entry, both in the write-ahead log and on the wire (little-endian):
  *
  *     0   u8   kind: 1 command, 2 empty, 3 configuration
  *     1   u53  index (low u32, then high u32)
  *     9   u53  term
  *     17  ...  data, to the end
  *
- * Length and checksum belong to the frame around it.
+ * The surrounding frame has the length and the checksum.
  */
 export const entryHeaderBytes = 17
 
@@ -24,7 +24,7 @@ export function encodedEntryBytes(entry: Entry): number {
   return entryHeaderBytes + entry.data.byteLength
 }
 
-/** Writes the entry at `offset` and returns the offset after it: a batch goes into one buffer without a copy in between. */
+/** Writes the entry at `offset`, and returns the offset after it, so that a batch can share one buffer. */
 export function writeEntry(target: Buffer, offset: number, entry: Entry): number {
   target[offset] = kindNumbers[entry.kind]
   writeUint53(target, offset + 1, entry.index)
@@ -50,14 +50,14 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   return { index, term: readUint53(buffer, 9), kind, data: bytes.subarray(entryHeaderBytes) }
 }
 
-/** An integer 0..2^53-1 in eight bytes. */
+/** Writes an integer from 0 to 2^53 - 1 in eight bytes. */
 export function writeUint53(target: Buffer, offset: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'not an integer of 0..2^53-1', { value })
   target.writeUInt32LE(value % twoTo32, offset)
   target.writeUInt32LE(Math.floor(value / twoTo32), offset + 4)
 }
 
-/** Throws `corrupt` when the eight bytes hold more than 2^53-1. */
+/** Throws `corrupt` if the eight bytes hold more than 2^53 - 1. */
 export function readUint53(source: Buffer, offset: number): number {
   const high = source.readUInt32LE(offset + 4)
   if (high > maxHigh) throw malformed('a number is over 2^53-1')

@@ -1,21 +1,21 @@
 /** A batch of this many commands gains little by waiting. */
 const maxExpected = 16
-/** Concurrency counts once it has shown in each of three windows of this many rounds. */
+/** Concurrency counts only if it was seen in each of the last three windows of this many rounds. */
 const windowRounds = 4
-/** After a pause, nothing is known about the load. */
+/** After this long without a command, the earlier peaks are forgotten. */
 const pauseMs = 100
-/** A wait that times out costs this many that succeed. */
+/** A wait that succeeds earns one credit. One that times out costs this many. */
 const missCost = 4
 const maxCredit = 16
-/** Without credit, this many rounds start at once. */
+/** When the credit runs out, this many rounds start without waiting. */
 const restRounds = 128
 
 /**
- * Predicts how many commands the next round can gather, from how many were recently in flight together. A lone
- * caller has one in flight, so it never waits. Callers that do not arrive in step make waiting stop.
+ * Predicts how many commands a consensus round can gather by waiting, from how many were recently in flight together.
+ * A lone caller has only one in flight, so it never waits. Waiting also stops if it keeps timing out.
  */
 export class ExpectedWriters {
-  /** The peak of each finished window. */
+  /** The most commands in flight in each of the last three windows. */
   #peaks = [0, 0, 0]
   #peak = 0
   #rounds = 0
@@ -27,7 +27,7 @@ export class ExpectedWriters {
     return this.#rounds < this.#restUntilRound ? 0 : Math.min(maxExpected, ...this.#peaks)
   }
 
-  /** `inFlight` includes the command that has arrived. */
+  /** Records a new command. `inFlight` includes it. */
   arrived(inFlight: number, nowMs: number): void {
     if (nowMs - this.#arrivedMs > pauseMs) this.#peaks.fill(0)
     this.#arrivedMs = nowMs

@@ -1,31 +1,31 @@
-/** Views may keep so many times their own bytes alive. */
+/** Views may keep buffers alive that are up to this many times their own size. */
 const maxWaste = 4
 
 export function isFitToKeep(views: readonly Uint8Array[]): boolean {
   let bytes = 0
   let heldBytes = 0
-  let last: ArrayBufferLike | undefined
+  let lastBuffer: ArrayBufferLike | undefined
   for (const { buffer, byteLength } of views) {
     bytes += byteLength
-    if (buffer !== last) heldBytes += buffer.byteLength
-    last = buffer
+    if (buffer !== lastBuffer) heldBytes += buffer.byteLength
+    lastBuffer = buffer
   }
   return heldBytes <= maxWaste * bytes
 }
 
 /**
- * The same bytes, fit to stay in a log. A view keeps its whole buffer alive, and the log of a quiet group lasts for hours: each of its small entries would hold
- * a frame that was mostly for other groups. Such views are copied, all into one buffer.
+ * Returns views that are safe to keep in a log, by copying them into one buffer if needed. A view keeps its whole
+ * buffer alive, so each small entry of a quiet group could pin a large network frame for hours.
  */
 export function fitToKeep(views: Uint8Array[]): Uint8Array[] {
   if (isFitToKeep(views)) return views
-  // Not from Node's pool, whose slabs are shared too.
-  const own = Buffer.allocUnsafeSlow(views.reduce((bytes, { byteLength }) => bytes + byteLength, 0))
+  // Avoid Node's buffer pool, whose slabs are shared too.
+  const compact = Buffer.allocUnsafeSlow(views.reduce((bytes, { byteLength }) => bytes + byteLength, 0))
   let end = 0
   return views.map((view) => {
     const start = end
-    own.set(view, start)
+    compact.set(view, start)
     end += view.byteLength
-    return own.subarray(start, end)
+    return compact.subarray(start, end)
   })
 }

@@ -12,19 +12,22 @@ import type { GroupShellOptions } from './group-shell-options.ts'
 export type AnswerCallback = (error: AlthingError | undefined, answer: unknown) => void
 
 interface Shell {
-  /** Why the copy takes no calls any more, if so. */
+  /** Returns the error for new calls, if the replica has stopped. */
   refusal(): AlthingError | undefined
   unwrittenBytes(): number
   isLeader(): boolean
   step(event: MachineEvent): void
 }
 
-/** The calls in flight on a group. Numbers and batches them for the machine, and keeps their callbacks. `GroupShell` documents each call. */
+/**
+ * The proposals, reads and membership changes in flight on one replica. It numbers and batches them for the protocol,
+ * and keeps their callbacks. `GroupShell` documents each call.
+ */
 export class GroupCalls {
   readonly proposals: Proposals
   readonly readers: Readers
   readonly changes = new ConfigurationChanges()
-  readonly #asked = new Map<number, AnswerCallback>()
+  readonly #requests = new Map<number, AnswerCallback>()
   readonly #world: World
   readonly #shell: Shell
   readonly #linger: Linger
@@ -58,28 +61,22 @@ export class GroupCalls {
 
   changeConfiguration(target: Configuration, done: ChangeCallback): void {
     const refusal = this.#shell.refusal()
-    if (refusal !== undefined) {
-      done(refusal)
-      return
-    }
+    if (refusal !== undefined) return done(refusal)
     const id = this.#nextId++
     if (this.changes.add(id, target, done)) this.#shell.step({ type: 'changeConfiguration', id, target })
   }
 
   ask(request: unknown, done: AnswerCallback): void {
     const refusal = this.#shell.refusal()
-    if (refusal !== undefined) {
-      done(refusal, undefined)
-      return
-    }
+    if (refusal !== undefined) return done(refusal, undefined)
     const id = this.#nextId++
-    this.#asked.set(id, done)
+    this.#requests.set(id, done)
     this.#shell.step({ type: 'request', id, request })
   }
 
   answer(id: number, answer: unknown): void {
-    const done = this.#asked.get(id)
-    this.#asked.delete(id)
+    const done = this.#requests.get(id)
+    this.#requests.delete(id)
     done?.(undefined, answer)
   }
 
@@ -87,16 +84,16 @@ export class GroupCalls {
     this.proposals.failAll(error)
     this.changes.failAll(error)
     this.readers.failAll(error)
-    const asked = [...this.#asked.values()]
-    this.#asked.clear()
-    for (const done of asked) done(error, undefined)
+    const requests = [...this.#requests.values()]
+    this.#requests.clear()
+    for (const done of requests) done(error, undefined)
   }
 
   #armFlush(writes?: Proposals): void {
     this.#linger.arm(this.#shell.isLeader() && this.proposals.waitingBytes < fullBatchBytes, writes)
   }
 
-  /** All that was asked for since the last round enters the machine as one proposal and one read. */
+  /** Passes all calls since the last round to the protocol, as one proposal and one read. */
   #flush(): void {
     if (this.#shell.refusal() !== undefined) return
     if (this.proposals.hasWaiting) {

@@ -3,12 +3,12 @@ import type { Entry, NodeId } from '../../protocols/raft/types.ts'
 /** A committed command and its log index. */
 export type CommittedCommand = Pick<Entry, 'index' | 'data'>
 
-/** Streamed only to a model with {@link GroupModel.load}. */
+/** A snapshot's content. It is streamed only to a model that has {@link GroupModel.load}. */
 export type SnapshotChunks = readonly Uint8Array[] | AsyncIterable<Uint8Array>
 
 /** The state machine that a group replicates. */
 export interface GroupModel {
-  /** Applies a committed command, synchronously. `hint` is what `propose` was given for this entry, on the node that proposed it. */
+  /** Applies a committed command synchronously. On the node that proposed it, `hint` is the one given to `propose`. */
   apply(entry: CommittedCommand, hint: unknown): unknown
   /**
    * Preloads the data that these commands need from disk. They may be applied before it resolves. `hints` has

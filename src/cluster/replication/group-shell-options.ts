@@ -31,15 +31,9 @@ export interface GroupObserver {
   applied?(index: number): void
   /** Called after a snapshot from the leader has replaced the state. */
   restored?(snapshot: SnapshotMeta): void
-  /**
-   * Called when the membership at log entry `index` takes effect. It is not committed yet, and may be rolled
-   * back.
-   */
+  /** Called when the membership at log entry `index` takes effect. It is not committed yet, and may be rolled back. */
   configurationChanged?(configuration: Configuration, index: number): void
-  /**
-   * Called when the membership at log entry `index` is committed. Not called for one that came with a
-   * snapshot.
-   */
+  /** Called when the membership at log entry `index` is committed. Not called for one that came with a snapshot. */
   configurationCommitted?(configuration: Configuration, index: number): void
   /**
    * Called on the leader, once per term, if `peer` has lost entries that it had acknowledged up to
@@ -60,10 +54,7 @@ export interface GroupShellOptions {
   readonly raft: MachineOptions
   /** Creates the protocol's state machine. Default: raft. */
   readonly machine?: MakeMachine
-  /**
-   * Asks the cluster to record which of this group's replicas are now in sync, that is, hold every
-   * acknowledged write.
-   */
+  /** Asks the cluster to record which replicas are now in sync, meaning that they hold every acknowledged write. */
   changeView?(revision: number, sync: SyncSet): void
   /** The initial membership, used if neither the log nor a snapshot has a later one. */
   readonly configuration: Configuration
@@ -73,20 +64,14 @@ export interface GroupShellOptions {
   /** The transport to the other replicas. Absent in a single-member group. */
   readonly transport?: GroupTransport
   readonly observer?: GroupObserver
-  /**
-   * Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large
-   * state.
-   */
+  /** Takes a snapshot after this many log entries. Default: 100,000, or up to four times that for a large state. */
   readonly snapshotEntries?: number
   /**
    * Takes a snapshot after this many bytes of log entries. Default: 64 MiB, or up to four times that for a
    * large state.
    */
   readonly snapshotBytes?: number
-  /**
-   * Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24
-   * hours.
-   */
+  /** Takes a snapshot once the oldest entry since the last one is this many milliseconds old. Default: 24 hours. */
   readonly snapshotAgeMs?: number
   /** The number of log entries kept before a snapshot, for lagging followers. Default: 10,000. */
   readonly keepEntries?: number

@@ -36,14 +36,14 @@ import { type AnswerCallback, GroupCalls } from './group-calls.ts'
 import { SnapshotFlow } from './snapshot-flow.ts'
 import { TickTimer } from './tick-timer.ts'
 
-/** In place of the machine's own default: the next write of a client that waits for each tells the followers what is committed. */
+/** Delays commit announcements briefly, since a sequential writer's next entry carries the commit index anyway. */
 function announceDelayMsOf({ lingerMs = 0, raft }: GroupShellOptions): number {
   return Math.max(1, Math.min(2 * lingerMs, raft.heartbeatMs ?? raftDefaults.heartbeatMs))
 }
 
 /**
- * Runs a replication protocol for one replica. It carries out the actions that the protocol requests: writing
- * to disk, sending messages and applying commands. See `RaftEffect` for the ordering rules.
+ * Runs a replication protocol for one replica. The protocol is a pure state machine. This class feeds it events, and
+ * performs its effects: disk writes, messages, and applying commands. `RaftEffect` has the ordering rules.
  */
 export class GroupShell {
   readonly #machine: GroupMachine
@@ -54,13 +54,13 @@ export class GroupShell {
   readonly #transport: GroupTransport | undefined
   readonly #observer: GroupObserver
   readonly #calls: GroupCalls
-  readonly #disk: PersistQueue
+  readonly #persistQueue: PersistQueue
   readonly #slowDisk: SlowDisk
   readonly #applier: Applier
   readonly #snapshots: SnapshotFlow
 
   #failure: AlthingError | undefined
-  #closed = false
+  #isClosed = false
   #isStarted = false
   #view: GroupView | undefined
   readonly #events: MachineEvent[] = []
@@ -82,7 +82,7 @@ export class GroupShell {
     this.#tickTimer = new TickTimer(
       world,
       () => this.#tick(),
-      (ms) => this.#disk.excuse(ms),
+      (ms) => this.#persistQueue.excuse(ms),
     )
     this.#storage = storage
     this.#transport = options.transport
@@ -90,7 +90,7 @@ export class GroupShell {
     const electionTimeoutMs = options.raft.electionTimeoutMs ?? raftDefaults.electionTimeoutMs
     this.#calls = new GroupCalls(options, electionTimeoutMs, {
       refusal: () => this.#refusal(),
-      unwrittenBytes: () => this.#disk.unwrittenBytes,
+      unwrittenBytes: () => this.#persistQueue.unwrittenBytes,
       isLeader: () => this.#role === 'leader',
       step: (event) => this.#step(event),
     })
@@ -105,7 +105,7 @@ export class GroupShell {
     this.#role = role
     this.#term = term
     this.#leader = leader
-    this.#disk = this.#createDisk(restored.hardState)
+    this.#persistQueue = this.#createPersistQueue(restored.hardState)
     this.#slowDisk = this.#createSlowDisk(electionTimeoutMs)
     this.#applier = this.#createApplier(options)
     this.#snapshots = new SnapshotFlow(options, {
@@ -203,18 +203,12 @@ export class GroupShell {
     this.#calls.changeConfiguration(target, done)
   }
 
-  /**
-   * Sends a protocol-specific request to the state machine. If the replica stops first, the error's outcome
-   * is `unknown`.
-   */
+  /** Sends a protocol-specific request to the machine. If the replica stops first, the outcome is `unknown`. */
   ask(request: unknown, done: AnswerCallback): void {
     this.#calls.ask(request, done)
   }
 
-  /**
-   * Tells the replica which nodes its group is placed on, according to the cluster's metadata. Outdated
-   * information is ignored.
-   */
+  /** Gives the replica its group's placement from the cluster's metadata. An outdated one is ignored. */
   setView(view: GroupView): void {
     if (this.#view !== undefined && view.revision <= this.#view.revision) return
     this.#view = view
@@ -246,10 +240,7 @@ export class GroupShell {
     return this.#snapshots.own.take(keepEntries)
   }
 
-  /**
-   * Closes the replica permanently. Returns its last log position, which must be stored for any later replica
-   * on this node.
-   */
+  /** Closes the replica permanently. Returns its last log position, to be stored for any later replica here. */
   giveUp(): LogPosition {
     const { lastIndex: index, lastTerm: term } = this.#machine.status()
     this.close()
@@ -259,8 +250,8 @@ export class GroupShell {
 
   /** Stops the replica, but leaves its storage open. Calls in flight fail with `closed`. Idempotent. */
   close(): void {
-    if (this.#closed) return
-    this.#closed = true
+    if (this.#isClosed) return
+    this.#isClosed = true
     this.#stopServing(
       new AlthingError('closed', 'the node is shutting down; retry on another node', {
         outcome: 'unknown',
@@ -269,7 +260,7 @@ export class GroupShell {
     )
   }
 
-  #createDisk(hardState: HardState): PersistQueue {
+  #createPersistQueue(hardState: HardState): PersistQueue {
     return new PersistQueue({
       storage: this.#storage,
       hardState,
@@ -290,7 +281,7 @@ export class GroupShell {
       timers,
       logger,
       nowMs: () => clock.monotonicMs(),
-      writingForMs: (nowMs) => this.#disk.writingForMs(nowMs),
+      writingForMs: (nowMs) => this.#persistQueue.writingForMs(nowMs),
       status: () => this.#machine.status(),
       hasLeader: () => this.#leader !== 0,
       changed: () => this.#decideEligibility(),
@@ -314,7 +305,7 @@ export class GroupShell {
 
   #refusal(): AlthingError | undefined {
     if (this.#failure !== undefined) return this.#failure
-    if (this.#closed)
+    if (this.#isClosed)
       return new AlthingError('closed', 'the node is shutting down; retry on another node', {
         outcome: 'none',
         retryable: true,
@@ -322,7 +313,7 @@ export class GroupShell {
     return undefined
   }
 
-  /** Events that arise while effects are performed wait their turn, so that effects keep their order. */
+  /** Feeds an event to the machine. Events that arise during its effects are queued, to keep the effects in order. */
   #step(event: MachineEvent): void {
     this.#events.push(event)
     if (this.#isStepping) return
@@ -336,7 +327,7 @@ export class GroupShell {
         this.#stepOne(next)
       }
     } catch (cause) {
-      // A broken invariant: nothing that this node says can be trusted any more.
+      // An invariant is broken, so this node's state can no longer be trusted.
       this.fail(cause)
     } finally {
       this.#isStepping = false
@@ -355,13 +346,13 @@ export class GroupShell {
   }
 
   get #isServing(): boolean {
-    return !this.#closed && this.#failure === undefined
+    return !this.#isClosed && this.#failure === undefined
   }
 
   #perform(effect: MachineEffect): void {
     switch (effect.type) {
       case 'persist':
-        return this.#disk.push(effect)
+        return this.#persistQueue.push(effect)
       case 'send':
         return this.#send(this.#withLagFlag(effect.message), effect.after)
       case 'apply':
@@ -384,7 +375,7 @@ export class GroupShell {
       case 'readDropped':
         return this.#calls.readers.dropped(effect.id)
       case 'stateChanged':
-        // What is committed gets its answer, before the rest is given up.
+        // Answer the committed proposals before a lost leadership fails the rest.
         this.#applier.flush()
         return this.#stateChanged(effect.role, effect.term, effect.leader)
       case 'sendSnapshot':
@@ -413,8 +404,8 @@ export class GroupShell {
   }
 
   #send(message: Message, after: number): void {
-    if (after > 0 && !this.#disk.mayLeave(message, after)) return
-    // Heartbeats fall due in all groups of the node at once.
+    if (after > 0 && !this.#persistQueue.mayLeave(message, after)) return
+    // All groups of a node send heartbeats at the same moment, so these may wait to share a frame.
     const canWait = this.#isTicking && message.type === 'appendEntries'
     this.#transport?.send(message, canWait)
   }
@@ -477,7 +468,7 @@ export class GroupShell {
 
   /** Stops the replica permanently after a fatal error. */
   fail(cause: unknown): void {
-    if (this.#failure !== undefined || this.#closed) return
+    if (this.#failure !== undefined || this.#isClosed) return
     const reason = errorText(cause)
     const error = new AlthingError(
       'node-failed',
@@ -499,7 +490,7 @@ export class GroupShell {
     this.#slowDisk.close()
     this.#snapshots.close()
     this.#transport?.close()
-    this.#disk.close()
+    this.#persistQueue.close()
     this.#calls.failAll(error)
   }
 }

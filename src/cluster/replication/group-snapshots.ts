@@ -10,59 +10,57 @@ export interface GroupSnapshotsOptions {
   readonly model: GroupModel
   readonly logger: Logger
   readonly timers: Timers
-  /** The one that the group starts from. */
+  /** The snapshot that the replica starts from. */
   readonly newest: SnapshotMeta | undefined
   readonly entriesMax: number
   readonly bytesMax: number
-  /** The user chose these two: they do not grow with the state. */
+  /** True if the user set the two limits above, which then do not grow with the state. */
   readonly isFixed?: boolean
-  /** Longest time for which an applied entry is in the log alone. */
+  /** The longest time that an applied entry may go without a snapshot. */
   readonly maxAgeMs: number
   readonly keepEntries: number
-  /** What a snapshot of the model as it is now stands for; `undefined` when nothing was applied yet, or while the model is being restored. */
+  /** Describes a snapshot of the current state, or `undefined` if nothing is applied or a restore is running. */
   describe(): SnapshotMeta | undefined
-  /** Where the members agree on their snapshots: told that one is due. It is taken by {@link GroupSnapshots.takeAgreed}. */
+  /** Set if members must agree on snapshots (PBFT). It requests one, which {@link GroupSnapshots.takeAgreed} takes. */
   readonly wanted?: (() => void) | undefined
-  /** A snapshot is durable: the log may be cut. One that was agreed on has a `digest`. */
+  /** Called when a snapshot is durable, so that the log can be compacted. An agreed snapshot has a `digest`. */
   saved(snapshot: SnapshotMeta, keepEntries: number, digest?: Uint8Array): void
   fail(cause: unknown): void
 }
 
-/** A state that is frozen and waits for the disk. */
+/** A frozen state that waits to be written. */
 interface Frozen {
   readonly snapshot: SnapshotMeta
   readonly chunks: ReturnType<GroupModel['snapshot']>
 }
 
-/** Frozen states that wait. Past it, the newest takes the place of the one before. */
+/** The most agreed snapshots that may wait. Beyond it, the newest replaces the one before. */
 const maxAgreed = 8
 
-/** Entries that are kept for slow followers stay in memory: fewer are kept where they are large. */
+/** Entries kept for slow followers stay in memory, so fewer are kept if they exceed this size. */
 const maxKeepBytes = 16 * 1024 * 1024
 
-/**
- * A snapshot takes time in proportion to the state. So beyond this size the log between two grows with it (Ongaro's thesis, 5.1.2), but only up to
- * `maxStretch` times: the log is in memory too, and a start replays it.
- */
+// A snapshot's cost grows with the state. So beyond this size, the log between snapshots grows in proportion (Raft
+// thesis, section 5.1.2), up to `maxStretch` times, since the log is in memory and is replayed at startup.
 const largeStateBytes = 128 * 1024 * 1024
 const maxStretch = 4
-/** After each chunk of a large state. All members write theirs at about the same time, and calls must not wait for the processor or the disk meanwhile. */
+/** The pause after each chunk of a large state. All members snapshot at about the same time, and must keep serving. */
 const chunkPauseMs = 10
 
-/** When a group takes snapshots of its model: as its log grows and ages, and when it is told to. One at a time. */
+/** Decides when a replica takes a snapshot, by the log's size and age or on request, and saves one at a time. */
 export class GroupSnapshots {
   readonly #options: GroupSnapshotsOptions
   #newest: SnapshotMeta | undefined
   #bytesSince = 0
   #saving: Promise<SnapshotMeta> | undefined
-  /** Set while an entry is in the log alone; it began with the first of them. */
-  #ageing: Timer | undefined
+  /** Runs from the first applied entry that no snapshot covers. */
+  #ageTimer: Timer | undefined
   readonly #agreed: Frozen[] = []
-  /** For the next one that is agreed on. */
+  /** The entries to keep before the next agreed snapshot. */
   #keepEntries: number
-  /** Segments of the log that were kept for a large state, since its last snapshot began. */
+  /** How many log segments have been kept for a large state since its last snapshot began. */
   #segmentsKept = 0
-  /** Somebody waits for the snapshot that is being saved. */
+  /** True if a caller waits for the snapshot that is being saved, which is then written without pauses. */
   #isUrgent = false
   #isClosed = false
 
@@ -74,19 +72,19 @@ export class GroupSnapshots {
 
   applied(bytes: number): void {
     this.#bytesSince += bytes
-    if (this.#ageing === undefined) this.#startAgeing()
+    if (this.#ageTimer === undefined) this.#startAgeTimer()
   }
 
-  /** The model was restored from `snapshot`. */
+  /** Called after the model was restored from `snapshot`. */
   restored(snapshot: SnapshotMeta): void {
     this.#newest = snapshot
     this.#bytesSince = 0
-    this.#stopAgeing()
+    this.#stopAgeTimer()
   }
 
   close(): void {
     this.#isClosed = true
-    this.#stopAgeing()
+    this.#stopAgeTimer()
   }
 
   takeWhenDue(appliedIndex: number): void {
@@ -99,15 +97,15 @@ export class GroupSnapshots {
     this.takeSoon(Math.min(keepEntries, Math.floor((entries * maxKeepBytes) / Math.max(1, this.#bytesSince))))
   }
 
-  /** The node's log has begun another segment, and cannot drop its oldest for this group. Whether that may go on for now. */
+  /** Called when only this group pins the log's oldest segment. Returns whether its snapshot may still wait. */
   mayKeepSegment(): boolean {
     this.#segmentsKept += 1
     return this.#segmentsKept < this.#stretch
   }
 
   /**
-   * A snapshot of all that is applied is durable when this resolves, and the log cut to the `keepEntries` before it. Rejects with `not-found` when nothing was applied
-   * yet, `unavailable` while a snapshot from the leader is being installed, and with what the storage says.
+   * Takes a snapshot, and resolves once it is durable and the log is compacted to `keepEntries` before it. Rejects
+   * with a storage error, or with `unavailable` if nothing is applied or a snapshot is being installed.
    */
   async take(keepEntries: number, isUrgent = true): Promise<SnapshotMeta> {
     while (this.#saving !== undefined) {
@@ -121,7 +119,7 @@ export class GroupSnapshots {
         'cannot take a snapshot now: the group has no applied state, or is installing a snapshot',
       )
     }
-    this.#stopAgeing()
+    this.#stopAgeTimer()
     if (this.#newest?.index === snapshot.index) {
       this.#options.saved(this.#newest, keepEntries)
       return this.#newest
@@ -134,23 +132,23 @@ export class GroupSnapshots {
     return this.#saving
   }
 
-  /** Takes one, or asks the members for one. */
+  /** Takes a snapshot in the background, or asks the members to agree on one. */
   takeSoon(keepEntries: number): void {
     const { wanted } = this.#options
     if (wanted === undefined) {
-      this.take(keepEntries, false).catch((cause: unknown) => this.#postponed(cause))
+      this.take(keepEntries, false).catch((cause: unknown) => this.#postponeOrFail(cause))
       return
     }
     this.#keepEntries = keepEntries
-    if (this.#ageing === undefined) this.#startAgeing()
+    if (this.#ageTimer === undefined) this.#startAgeTimer()
     wanted()
   }
 
-  /** Of the state as it is at this moment. Each is saved in its turn, for another member may need this one's word on it. */
+  /** Freezes the state for an agreed snapshot. Each one is saved, since a peer may need this member to attest it. */
   takeAgreed(): void {
     const snapshot = this.#options.describe()
     if (snapshot === undefined || snapshot.index <= (this.#newest?.index ?? 0)) return
-    this.#stopAgeing()
+    this.#stopAgeTimer()
     this.#bytesSince = 0
     if (this.#agreed.length >= maxAgreed) this.#agreed.pop()
     this.#agreed.push({ snapshot, chunks: this.#options.model.snapshot() })
@@ -163,7 +161,7 @@ export class GroupSnapshots {
     return Math.min(maxStretch, Math.max(1, bytes / largeStateBytes))
   }
 
-  /** At full speed while nothing is written, and once the log has grown too much meanwhile. */
+  /** Pauses between chunks, unless the group is idle, or its log has grown too much meanwhile. */
   async *#paced(chunks: Frozen['chunks']): AsyncIterable<Uint8Array> {
     const { timers, bytesMax } = this.#options
     for await (const chunk of chunks) {
@@ -180,21 +178,21 @@ export class GroupSnapshots {
       this.#saving = undefined
       this.#saveAgreed()
     })
-    this.#saving.catch((cause: unknown) => this.#postponed(cause))
+    this.#saving.catch((cause: unknown) => this.#postponeOrFail(cause))
   }
 
-  #startAgeing(): void {
+  #startAgeTimer(): void {
     const { timers, maxAgeMs, keepEntries } = this.#options
     if (this.#isClosed) return
-    this.#ageing = timers.after(maxAgeMs, () => {
-      this.#ageing = undefined
+    this.#ageTimer = timers.after(maxAgeMs, () => {
+      this.#ageTimer = undefined
       this.takeSoon(keepEntries)
     })
   }
 
-  #stopAgeing(): void {
-    this.#ageing?.cancel()
-    this.#ageing = undefined
+  #stopAgeTimer(): void {
+    this.#ageTimer?.cancel()
+    this.#ageTimer = undefined
   }
 
   async #save(
@@ -212,8 +210,8 @@ export class GroupSnapshots {
     return snapshot
   }
 
-  /** A full disk is not the end: there may be room later, and until then the log grows. */
-  #postponed(cause: unknown): void {
+  /** A full disk is not fatal. There may be room later, and until then the log grows. */
+  #postponeOrFail(cause: unknown): void {
     if (isAlthingError(cause, 'no-space') || isAlthingError(cause, 'unavailable')) {
       this.#options.logger.log(
         'warn',
@@ -222,7 +220,7 @@ export class GroupSnapshots {
           reason: cause.message,
         },
       )
-      if (this.#ageing === undefined) this.#startAgeing()
+      if (this.#ageTimer === undefined) this.#startAgeTimer()
       return
     }
     this.#options.fail(cause)

@@ -3,7 +3,7 @@ import type { World } from '../../core/contracts/world.ts'
 const sliceMs = 4
 const maxSteps = 8
 
-/** Runs long work step by step, a few steps in one turn of the loop, until it has ended or `isWanted` says no. Rejects with what the work throws. */
+/** Runs long work a few steps per event loop turn, until it ends or `isWanted` returns false. Rejects if it throws. */
 export async function runInSlices(
   world: World,
   work: Iterator<void>,

@@ -1,16 +1,16 @@
 import type { NodeId, RaftStatus } from '../../protocols/raft/types.ts'
 
-/** The log is in memory. Past this, a peer's transfer has to start again. */
+/** The most log to keep in memory for a peer. Beyond it, that peer needs another snapshot. */
 const maxKeptBytes = 1024 * 1024 * 1024
-/** About what an entry takes in memory beside its data. */
+/** Roughly the memory that an entry takes beyond its data. */
 const entryOverheadBytes = 200
 
 /**
- * The entries that a leader keeps for peers that get a large state. That takes minutes, while the log is cut every few seconds: without them, such a peer
- * would need the next snapshot as soon as it has installed one.
+ * Makes a leader keep its log for peers that are receiving a large snapshot. A transfer takes minutes, but the log is
+ * compacted every few seconds, so such a peer would otherwise need the next snapshot at once.
  */
 export class KeptForPeers {
-  /** The index of the state that each peer is sent, and the bytes applied since. */
+  /** For each peer, the index of its snapshot, and the entries and bytes applied since. */
   readonly #peers = new Map<NodeId, { readonly index: number; entries: number; bytes: number }>()
 
   sending(peer: NodeId, index: number): void {
@@ -29,7 +29,7 @@ export class KeptForPeers {
     }
   }
 
-  /** How many entries to keep before the snapshot at `index`: at least `usual`. */
+  /** How many entries to keep before the snapshot at `index`, which is at least `usual`. */
   keepEntries(index: number, usual: number, status: () => RaftStatus): number {
     let keep = usual
     for (const [peer, kept] of this.#peers) {

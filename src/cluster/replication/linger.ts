@@ -6,12 +6,12 @@ import { ExpectedWriters } from './expected-writers.ts'
 /** Without a period, a round waits at most this long for the writers that it expects. */
 const gatherMs = 2
 const maxLingerMs = 50
-/** Of the period. Clients that batch at the same beat need this time to arrive. */
+/** Rounds start this share of a period after the beat, so that clients that batch on the same beat can arrive. */
 const lagShare = 0.15
 /** A batch of this size gains nothing by waiting. */
 export const fullBatchBytes = 128 * 1024
 
-/** Throws `invalid-argument`. */
+/** Validates `lingerMs`, which defaults to 0. Throws `invalid-argument`. */
 export function checkedLingerMs(field: string, ms: number | undefined, given: unknown = ms): number {
   if (ms === undefined) return 0
   if (typeof ms === 'number' && ms >= 0 && ms <= maxLingerMs) return ms
@@ -19,8 +19,9 @@ export function checkedLingerMs(field: string, ms: number | undefined, given: un
 }
 
 /**
- * Starts a group's rounds. With a period, a busy group starts one in each, and 0 means at the end of the turn.
- * Without one, a round waits briefly for the {@link ExpectedWriters}.
+ * Decides when a group starts its next consensus round, to batch writes. With a period, a busy group starts one per
+ * period; 0 means at the end of the event loop turn. Without one, a round waits briefly for the {@link
+ * ExpectedWriters}.
  */
 export class Linger {
   readonly #world: Pick<World, 'clock' | 'timers'>
@@ -38,7 +39,7 @@ export class Linger {
     this.#start = start
   }
 
-  /** `writes` is absent for a read. */
+  /** Schedules a round for a new call. `writes` is absent for a read. */
   arm(mayWait: boolean, writes?: { readonly waiting: number; readonly inFlight: number }): void {
     const { clock, timers } = this.#world
     if (writes !== undefined) this.#expected?.arrived(writes.inFlight, clock.monotonicMs())

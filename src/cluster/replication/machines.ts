@@ -7,7 +7,7 @@ import { makePrimaryBackup } from '../../protocols/primary-backup/primary-backup
 import { makeRaft } from '../../protocols/raft/make-raft.ts'
 import { makeZab } from '../../protocols/zab/zab.ts'
 
-/** The protocols that replicate any model. The others share their state with a model of their own, whose copy brings the machine. */
+/** The protocols that can replicate any model. Leaderless ones share state with their model, which creates them. */
 const machines: Readonly<Partial<Record<GroupProtocol | 'raft', MakeMachine>>> = {
   raft: makeRaft,
   paxos: (...start) => new MultiPaxos(...start),
@@ -17,7 +17,7 @@ const machines: Readonly<Partial<Record<GroupProtocol | 'raft', MakeMachine>>> =
   pbft: (...start) => new Pbft(...start),
 }
 
-/** Throws `incompatible-peer`. */
+/** Returns a protocol's factory. Throws `incompatible-peer` if it is not among the above. */
 export function machineOf(protocol: GroupProtocol | 'raft' = 'raft'): MakeMachine {
   const make = machines[protocol]
   if (make === undefined)

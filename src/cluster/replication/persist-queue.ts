@@ -10,20 +10,20 @@ export interface PersistQueueOptions {
   readonly hardState: HardState
   readonly clock: Clock
   send(message: Message): void
-  /** All writes up to `sequence` are durable, and what waited for them has been sent. */
+  /** Called once all writes up to `sequence` are durable, and the messages that waited for them are sent. */
   persisted(sequence: number, tookMs: number): void
   fail(cause: unknown): void
 }
 
 interface Write {
   readonly effect: PersistEffect
-  /** Of the entries of all the effects in it, those that were overwritten meanwhile included. */
+  /** The size of the entries of all merged effects, including those that a later one overwrote. */
   readonly bytes: number
 }
 
 /**
- * Brings a machine's writes to the disk, one write at a time: all that gathers meanwhile becomes the next (group commit). Messages that may leave only after a write
- * wait here for it.
+ * Writes a protocol's `persist` effects to disk, one write at a time. Effects that arrive meanwhile are merged into
+ * the next write (group commit). Messages that must follow a write are held here until it is durable.
  */
 export class PersistQueue {
   readonly #options: PersistQueueOptions
@@ -41,17 +41,17 @@ export class PersistQueue {
     this.#hardState = options.hardState
   }
 
-  /** Of entries queued or being written. A leader's own disk may be slower than a quorum without it, so raft's bound on what is uncommitted does not do. */
+  /** The bytes not yet written. A leader's disk can lag a quorum, so limiting uncommitted bytes is not enough. */
   get unwrittenBytes(): number {
     return this.#unwrittenBytes
   }
 
-  /** How long the write under way has been so; 0 for none. */
+  /** How long the current write has been running, or 0 if there is none. */
   writingForMs(nowMs: number): number {
     return this.#isWriting ? nowMs - this.#startedMs : 0
   }
 
-  /** The event loop has stalled for this long, which does not count as time of the disk. */
+  /** Discounts an event loop stall, so that it does not count as slowness of the disk. */
   excuse(stallMs: number): void {
     this.#startedMs = Math.min(this.#options.clock.monotonicMs(), this.#startedMs + stallMs)
   }
@@ -62,7 +62,7 @@ export class PersistQueue {
     this.#writeNext()
   }
 
-  /** Whether the write that the message waits for is durable; otherwise it is sent when it is. */
+  /** Returns whether write `after` is durable. If not, it holds the message, and sends it then. */
   mayLeave(message: Message, after: number): boolean {
     if (after <= this.#durableSequence) return true
     this.#held.push({ message, after })
@@ -108,7 +108,7 @@ export class PersistQueue {
   }
 }
 
-/** Takes as many effects from the head of the queue as fit in one write. A log that starts anew after a snapshot is a write of its own. */
+/** Merges effects from the head of the queue into one write. An effect that resets the log is written alone. */
 function takeWrite(queue: PersistEffect[]): Write {
   const first = queue.shift()
   assert(first !== undefined, 'something is to be written')
@@ -135,7 +135,7 @@ function bytesOf(entries: readonly Entry[]): number {
   return bytes
 }
 
-/** The first of `more` overwrites what has its index and after. */
+/** Appends `more`, which overwrites the entries from its first index on. */
 function appendEntries(entries: Entry[], more: readonly Entry[]): void {
   const first = more[0]
   if (first === undefined) return

@@ -3,16 +3,16 @@ import type { Entry } from '../../protocols/raft/types.ts'
 /** Entries that are applied together. */
 export interface Batch {
   readonly entries: readonly Entry[]
-  /** One for each entry, where the model has seen them. */
+  /** The model's hint for each entry, if it has prefetched them. */
   readonly hints?: readonly unknown[]
-  /** Resolves when the model has read what they need. */
+  /** Resolves when the model has loaded the data that the entries need. */
   readonly ready?: Promise<unknown> | undefined
 }
 
-/** Past this, entries are applied without waiting. That slows the member to the pace of its disk, and bounds its memory. */
+/** Beyond this backlog, entries are applied without waiting. That bounds memory, at the pace of the disk. */
 const maxWaiting = { entries: 4_096, bytes: 4 * 1024 * 1024 }
 
-/** Holds committed entries back, in order, while the model reads what they need. */
+/** Holds committed entries back, in order, while the model loads the data that they need from disk. */
 export class PrefetchQueue {
   readonly #apply: (batch: Batch) => void
   readonly #waiting: { readonly batch: Batch; readonly bytes: number; isReady: boolean }[] = []

@@ -17,11 +17,11 @@ export interface Proposal {
   readonly data: Uint8Array
   readonly hint: unknown
   readonly done: ProposalCallback
-  /** Of its entry; 0 until it is in the log. */
+  /** The term of its log entry, or 0 until it is in the log. */
   term: number
 }
 
-/** The commands that were proposed on this node, from the call to the answer: waiting for their turn, given to the machine, in the log. */
+/** Tracks the commands proposed on this node until they are answered: queued, then batched, then in the log. */
 export class Proposals {
   readonly #maxWaiting: number
   readonly #maxUnwrittenBytes: number
@@ -30,7 +30,7 @@ export class Proposals {
   readonly #batches = new IndexWindow<readonly Proposal[]>()
   readonly #inLog = new IndexWindow<Proposal>()
 
-  /** Bounds of the number that waits, and of the bytes that wait or are not yet on this node's disk. */
+  /** Takes the limits on queued commands, and on the bytes that are queued or not yet on this node's disk. */
   constructor(maxWaiting: number, maxUnwrittenBytes: number) {
     this.#maxWaiting = maxWaiting
     this.#maxUnwrittenBytes = maxUnwrittenBytes
@@ -52,7 +52,7 @@ export class Proposals {
     return this.#waitingBytes
   }
 
-  /** Returns whether it was taken; one that was not has been answered. */
+  /** Queues a command. Returns false, after calling `done` with `overloaded`, if a limit is reached. */
   add(data: Uint8Array, hint: unknown, done: ProposalCallback, diskBytes: number): boolean {
     const unwrittenBytes = this.#waitingBytes + diskBytes
     if (this.#waiting.length >= this.#maxWaiting || unwrittenBytes > this.#maxUnwrittenBytes) {
@@ -65,7 +65,7 @@ export class Proposals {
     return true
   }
 
-  /** All that waits becomes one batch, numbered `id`. */
+  /** Moves all queued commands into batch `id`, and returns their data. */
   takeBatch(id: number): Uint8Array[] {
     const proposals = this.#waiting
     this.#waiting = []
@@ -93,12 +93,12 @@ export class Proposals {
     for (const proposal of proposals) proposal.done({ ok: false, error })
   }
 
-  /** The proposal that is waiting for the entry's index; only if its term is the entry's too it is the entry's own. */
+  /** The proposal at the entry's index. It is the entry's own only if their terms match. */
   at({ index }: Entry): Proposal | undefined {
     return this.#inLog.get(index)
   }
 
-  /** The entry at the index of `proposal` has been applied. */
+  /** Answers a proposal after the entry at its index was applied. It fails if another entry has replaced it. */
   applied(proposal: Proposal, { index, term, kind }: Entry, reply: unknown): void {
     this.#inLog.take(index)
     if (proposal.term === term && kind === 'command') proposal.done({ ok: true, reply, index })
@@ -116,7 +116,7 @@ export class Proposals {
     for (const { done } of proposals) done({ ok: false, error })
   }
 
-  /** Nothing will be answered any more: what is in the log may yet be applied, the rest will not. */
+  /** Fails all proposals. Those in the log may still be applied; the others get the outcome `none`. */
   failAll(error: AlthingError): void {
     const notInLog = [...this.#waiting, ...[...this.#batches.values()].flat()]
     const inLog = [...this.#inLog.values()]

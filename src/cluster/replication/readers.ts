@@ -6,21 +6,21 @@ export type ReadCallback = (error?: AlthingError) => void
 interface ReadBatch {
   readonly startedMs: number
   readonly callbacks: readonly ReadCallback[]
-  /** 0 until the leader has answered. */
+  /** The read index, or 0 until the leader has answered. */
   index: number
 }
 
-/** Those who wait to read: for their turn, for a read index, and for the model to have applied as much. */
+/** Tracks linearizable reads until they may run: queued, then awaiting a read index, then awaiting its application. */
 export class Readers {
   readonly #max: number
   readonly #timeoutMs: number
   #waiting: ReadCallback[] = []
   #count = 0
-  readonly #asked = new IndexWindow<ReadBatch>()
-  /** Batches whose index is known but not yet applied, in no particular order. */
+  readonly #awaitingIndex = new IndexWindow<ReadBatch>()
+  /** The batches whose read index is known but not yet applied, in no particular order. */
   #toApply: ReadBatch[] = []
 
-  /** More than `max` are refused; who waits for longer than `timeoutMs` is told so. */
+  /** Reads beyond `max` are refused, and those that wait longer than `timeoutMs` fail. */
   constructor(max: number, timeoutMs: number) {
     this.#max = max
     this.#timeoutMs = timeoutMs
@@ -34,7 +34,7 @@ export class Readers {
     return this.#waiting.length > 0
   }
 
-  /** Returns whether it was taken; one that was not has been answered. */
+  /** Queues a read. Returns false, after calling `done` with `overloaded`, if too many wait. */
   add(done: ReadCallback): boolean {
     if (this.#count >= this.#max) {
       done(refusal('overloaded', `${this.#count} reads are already waiting; retry later`))
@@ -45,37 +45,34 @@ export class Readers {
     return true
   }
 
-  /** All who wait become one batch, numbered `id`. */
+  /** Moves all queued reads into batch `id`. */
   takeBatch(id: number, nowMs: number): void {
-    this.#asked.set(id, { startedMs: nowMs, callbacks: this.#waiting, index: 0 })
+    this.#awaitingIndex.set(id, { startedMs: nowMs, callbacks: this.#waiting, index: 0 })
     this.#waiting = []
   }
 
   ready(id: number, index: number): void {
-    const batch = this.#asked.take(id)
+    const batch = this.#awaitingIndex.take(id)
     if (batch === undefined) return
     batch.index = index
     this.#toApply.push(batch)
   }
 
   dropped(id: number): void {
-    this.#answer(this.#asked.take(id)?.callbacks ?? [], noLeader())
+    this.#answer(this.#awaitingIndex.take(id)?.callbacks ?? [], noLeader())
   }
 
-  /** The model has applied up to `appliedIndex`. */
+  /** Releases the reads whose index has been applied. */
   serve(appliedIndex: number): void {
     for (const { callbacks } of this.#takeToApply(({ index }) => index <= appliedIndex))
       this.#answer(callbacks, undefined)
   }
 
-  /**
-   * A question to a leader that was lost on the way is never answered, and what the answer told to wait for may not come: the readers are told, so
-   * that they may ask again.
-   */
+  /** Fails the reads that have timed out, so that they can be retried. Their request or their entries may be lost. */
   dropOld(nowMs: number): void {
     if (this.isEmpty) return
     const oldestMs = nowMs - this.#timeoutMs
-    for (const [id, batch] of [...this.#asked.entries()]) {
+    for (const [id, batch] of [...this.#awaitingIndex.entries()]) {
       if (batch.startedMs >= oldestMs) break
       this.dropped(id)
     }
@@ -84,15 +81,15 @@ export class Readers {
   }
 
   failAll(error: AlthingError): void {
-    const batches = [...this.#asked.values(), ...this.#toApply]
+    const batches = [...this.#awaitingIndex.values(), ...this.#toApply]
     const readers = [...this.#waiting, ...batches.flatMap(({ callbacks }) => callbacks)]
     this.#waiting = []
-    this.#asked.clear()
+    this.#awaitingIndex.clear()
     this.#toApply = []
     this.#answer(readers, error)
   }
 
-  /** What is answered may ask again at once: the list is settled before anyone is. */
+  /** Removes the wanted batches before any is answered, since a callback may start another read at once. */
   #takeToApply(isWanted: (batch: ReadBatch) => boolean): readonly ReadBatch[] {
     if (this.#toApply.length === 0) return this.#toApply
     const taken = this.#toApply.filter(isWanted)

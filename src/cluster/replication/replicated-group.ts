@@ -20,10 +20,7 @@ export type { Configuration, LogPosition, NodeId }
 /** A replica's progress and, on the leader, that of its followers. */
 export type ReplicationStatus = Omit<RaftStatus, 'vote' | 'lastTerm' | 'nextDeadlineMs' | 'committedInTerm'>
 
-/**
- * A replica's interface to its replication protocol. {@link GroupShell} implements it, and documents its
- * methods.
- */
+/** A replica's interface to its replication protocol. {@link GroupShell} implements it, and documents its methods. */
 export interface ReplicatedGroup {
   readonly failure: AlthingError | undefined
   readonly role: ReplicationStatus['role']
@@ -95,7 +92,7 @@ export interface CopyStart {
   replicate(model: GroupModel, events: ReplicationEvents, machine?: MakeMachine): ReplicatedGroup
 }
 
-/** Opens a copy whose share of the storage is `opened`, with the protocol that it was made with. Only nodes pass `machineOf`, so programs load no other protocol than raft. */
+/** Opens a replica over its storage. Only nodes pass `machineOf`, so applications load no protocol but Raft. */
 export async function openCopy<Copy>(
   opened: OpenedGroup,
   options: Omit<GroupShellOptions, 'model' | 'storage' | 'restored' | 'configuration' | 'machine'>,
@@ -128,7 +125,7 @@ export async function openCopy<Copy>(
           storage,
           restored: { ...restored, ...digest },
           model,
-          observer: telling(events, options.observer ?? {}),
+          observer: withEvents(events, options.observer ?? {}),
         }),
     })
     if (restored.entries.length > 0) opened.restored = withoutEntries(restored)
@@ -138,7 +135,7 @@ export async function openCopy<Copy>(
   }
 }
 
-/** The storage outlives the start, and would hold the whole replayed log in memory. */
+/** Drops the replayed entries, which the storage would otherwise keep in memory for good. */
 function withoutEntries({ entries: _entries, ...rest }: OpenedGroup['restored']): OpenedGroup['restored'] {
   return {
     ...rest,
@@ -153,8 +150,8 @@ function onlyRaft(protocol: GroupProtocol | 'raft' = 'raft'): MakeMachine {
   return makeRaft
 }
 
-/** The copy hears of everything first. */
-function telling(events: ReplicationEvents, observer: GroupObserver): GroupObserver {
+/** Combines the replica's events with an observer. The replica is notified first. */
+function withEvents(events: ReplicationEvents, observer: GroupObserver): GroupObserver {
   return {
     ...observer,
     stateChanged: (status) => {
@@ -180,7 +177,7 @@ function telling(events: ReplicationEvents, observer: GroupObserver): GroupObser
   }
 }
 
-/** Resolves once this copy has all that was acknowledged before the call. */
+/** Resolves once this replica has applied all writes that were acknowledged before the call. */
 export function caughtUp(group: ReplicatedGroup): Promise<void> {
   return new Promise((resolve, reject) =>
     group.readBarrier((error) => (error === undefined ? resolve() : reject(error))),

@@ -6,29 +6,29 @@ export interface SlowDiskOptions {
   readonly timers: Timers
   readonly logger: Logger
   nowMs(): number
-  /** How long the write under way has been so; 0 for none. */
+  /** How long the current write has been running, or 0 if there is none. */
   writingForMs(nowMs: number): number
   status(): Pick<RaftStatus, 'progress' | 'persistedIndex'>
   hasLeader(): boolean
-  /** The answer to {@link SlowDisk.isSlow} is another one. */
+  /** Called when {@link SlowDisk.isSlow} changes. */
   changed(): void
 }
 
-/** Election timeouts for which all writes must have been fast, before the disk counts as fast again. */
+/** The disk counts as fast again after this many election timeouts without a slow write. */
 const fastTimeouts = 10
-/** Election timeouts without a leader after which a slow one is better than none. */
+/** After this many election timeouts without a leader, a slow leader is better than none. */
 const leaderlessTimeouts = 3
 
 /**
- * Whether this node's disk is too slow to lead with. It is, once a write has taken longer than an election timeout: the group then waits for a leader that answers heartbeats
- * and cannot bring its own entries to its disk. Where all disks are slow somebody has to lead all the same. So the disk passes for fast on a leader whose followers
- * are slow too, and on any node after a while without a leader.
+ * Decides whether this node's disk is too slow to lead: a write has taken longer than an election timeout. Such a
+ * leader would keep answering heartbeats while it stalls the group. But if all disks are slow, some node must lead.
+ * So the verdict is waived on a leader whose followers are slow too, and after a while without a leader.
  */
 export class SlowDisk {
   readonly #options: SlowDiskOptions
   #isSlow = false
-  #slowMs = 0
-  #leaderMs = 0
+  #lastSlowWriteMs = 0
+  #lastLeaderMs = 0
   #lenientUntilMs = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   #isClosed = false
@@ -41,12 +41,12 @@ export class SlowDisk {
     return this.#isSlow
   }
 
-  /** A write has ended. */
+  /** Records a finished write. */
   wrote(tookMs: number): void {
     if (tookMs > this.#options.electionTimeoutMs) this.#sawSlowWrite(this.#options.nowMs(), tookMs)
   }
 
-  /** Looks at the write under way. Called now and then. */
+  /** Checks the write in progress. Call it periodically. */
   check(): void {
     const nowMs = this.#options.nowMs()
     const forMs = this.#options.writingForMs(nowMs)
@@ -62,7 +62,7 @@ export class SlowDisk {
     this.#timer?.cancel()
   }
 
-  /** All followers that answer were sent what this disk is writing, and none has it on its own disk yet. */
+  /** Whether every responsive follower was sent what this disk is writing, and is still writing it too. */
   #areFollowersWriting(answeredSinceMs: number): boolean {
     const { progress, persistedIndex } = this.#options.status()
     const followers = [...progress.values()].filter(({ lastReplyMs }) => lastReplyMs > answeredSinceMs)
@@ -75,23 +75,23 @@ export class SlowDisk {
   }
 
   #sawSlowWrite(nowMs: number, forMs: number): void {
-    this.#slowMs = nowMs
+    this.#lastSlowWriteMs = nowMs
     if (this.#isSlow) this.#reconsider(nowMs)
     if (this.#isSlow || nowMs < this.#lenientUntilMs || this.#isClosed) return
     this.#options.logger.log('warn', 'the disk is slow: this node will not act as leader until it recovers', {
       writeMs: Math.round(forMs),
     })
     this.#isSlow = true
-    this.#leaderMs = nowMs
+    this.#lastLeaderMs = nowMs
     this.#arm()
     this.#options.changed()
   }
 
   #reconsider(nowMs: number): void {
     const { electionTimeoutMs, logger } = this.#options
-    if (this.#options.hasLeader()) this.#leaderMs = nowMs
-    const isFast = nowMs - this.#slowMs >= fastTimeouts * electionTimeoutMs
-    const isLeaderless = nowMs - this.#leaderMs >= leaderlessTimeouts * electionTimeoutMs
+    if (this.#options.hasLeader()) this.#lastLeaderMs = nowMs
+    const isFast = nowMs - this.#lastSlowWriteMs >= fastTimeouts * electionTimeoutMs
+    const isLeaderless = nowMs - this.#lastLeaderMs >= leaderlessTimeouts * electionTimeoutMs
     if (!isFast && !isLeaderless) return
     if (!isFast) this.#lenientUntilMs = nowMs + fastTimeouts * electionTimeoutMs
     logger.log(
@@ -105,7 +105,7 @@ export class SlowDisk {
     this.#options.changed()
   }
 
-  /** The machine has nothing to do while it may not campaign, so the clock for that is here. */
+  /** A protocol that may not campaign sets no timer, so this class needs its own. */
   #arm(): void {
     this.#timer = this.#options.timers.after(this.#options.electionTimeoutMs, () => {
       this.check()

@@ -20,7 +20,7 @@ interface Shell {
   fail(cause: unknown): void
 }
 
-/** Connects a group's snapshots to its machine and model: those it takes, those it sends, and those it receives and installs. */
+/** Connects a replica's snapshots to its protocol and model: those that it takes, sends, and receives. */
 export class SnapshotFlow {
   readonly keepEntries: number
   readonly own: GroupSnapshots
@@ -32,8 +32,8 @@ export class SnapshotFlow {
 
   constructor(options: GroupShellOptions, shell: Shell) {
     // Keeping all of the options would keep the restored log in memory.
-    const { restored: _restored, ...kept } = options
-    this.#options = kept
+    const { restored: _restored, ...retainedOptions } = options
+    this.#options = retainedOptions
     this.#shell = shell
     this.keepEntries = options.keepEntries ?? 10_000
     this.own = this.#createSnapshots(options)
@@ -52,7 +52,7 @@ export class SnapshotFlow {
     this.inbox.close()
   }
 
-  /** Only this group's entries keep old segments of the node's log. */
+  /** Takes a snapshot because only this group's entries pin old segments of the node's log. */
   freeLog(): void {
     if (!this.#shell.isServing() || this.own.mayKeepSegment()) return
     if (this.#shell.machine.vouchesFor !== undefined) return this.own.takeSoon(0)

@@ -15,9 +15,9 @@ export interface SnapshotInboxOptions {
   send(message: Message): void
   /** See `GroupModel.prepare`. */
   readonly prepare?: ((from: NodeId) => Promise<void>) | undefined
-  /** The model reads a snapshot as a stream. */
+  /** Whether the model reads snapshots as a stream. */
   readonly isStreamed?: boolean
-  /** The snapshot is whole and durable; `chunks` is its content. Resolves when the model stands at it: until then no other is taken. */
+  /** Installs a complete, durable snapshot. No other transfer is accepted until this resolves. */
   install(from: NodeId, transferId: number, snapshot: SnapshotMeta, chunks: SnapshotChunks): Promise<void>
   fail(cause: unknown): void
 }
@@ -27,29 +27,29 @@ interface Transfer {
   readonly transferId: number
   readonly snapshot: SnapshotMeta
   readonly receiver: SnapshotReceiver
-  /** Chunks are stored one after the other. */
+  /** The last chunk's write. Chunks are stored one after the other. */
   tail: Promise<void>
   waiting: number
-  /** Everything has come, and is being checked, made durable, and given to the model. */
+  /** True once all chunks have arrived, while the snapshot is verified, synced and installed. */
   isFinishing: boolean
   received: number
 }
 
-/** Chunks waiting for the disk past which more are dropped: the sender has a smaller window, and sends again. */
+/** The most chunks that may wait for the disk. More are dropped; the sender's window is smaller, and it resends. */
 const maxWaitingChunks = 32
 
-/** The follower's end of a snapshot transfer (paper section 7): one at a time, a newer one replaces it. */
+/** A follower's end of a snapshot transfer (Raft paper, section 7). A new transfer replaces the current one. */
 export class SnapshotInbox {
   readonly #options: SnapshotInboxOptions
   #transfer: Transfer | undefined
-  #closed = false
+  #isClosed = false
 
   constructor(options: SnapshotInboxOptions) {
     this.#options = options
   }
 
   accept(chunk: Chunk): void {
-    if (this.#closed) return
+    if (this.#isClosed) return
     const transfer = this.#transferOf(chunk)
     if (transfer === undefined || transfer.waiting >= maxWaitingChunks) return
     transfer.waiting++
@@ -60,16 +60,16 @@ export class SnapshotInbox {
   }
 
   close(): void {
-    this.#closed = true
+    this.#isClosed = true
     this.#abandon()
   }
 
-  /** `undefined`: the chunk is not wanted. */
+  /** Returns the chunk's transfer, starting it if needed, or `undefined` if the chunk is not wanted. */
   #transferOf(chunk: Chunk): Transfer | undefined {
     const current = this.#transfer
-    // A sender that has become impatient starts anew; a snapshot that is whole here is not given up for that, or a large one would never be installed.
+    // Never abandon a complete snapshot for a sender that restarts, or a large one might never be installed.
     if (current?.isFinishing === true) {
-      // A sign of life: a sender that heard nothing for too long would begin all over again.
+      // Reply, since a sender that hears nothing for too long starts over.
       if (current.transferId === chunk.transferId) this.#reply(current, current.received)
       return undefined
     }
@@ -104,8 +104,8 @@ export class SnapshotInbox {
     const received = await transfer.receiver.write(chunk.offset, chunk.data)
     transfer.received = received
     if (this.#transfer !== transfer) return
-    const isWhole = chunk.done && received === chunk.offset + chunk.data.byteLength
-    if (!isWhole) {
+    const isComplete = chunk.done && received === chunk.offset + chunk.data.byteLength
+    if (!isComplete) {
       this.#reply(transfer, received)
       return
     }
@@ -117,8 +117,8 @@ export class SnapshotInbox {
       if (chunks !== undefined && this.#transfer === transfer)
         await this.#options.install(transfer.from, transfer.transferId, transfer.snapshot, chunks)
     }
-    if (this.#options.isStreamed === true) await this.#reading(transfer.snapshot, install)
-    else await install(await this.#reading(transfer.snapshot, gathered))
+    if (this.#options.isStreamed === true) await this.#readSnapshot(transfer.snapshot, install)
+    else await install(await this.#readSnapshot(transfer.snapshot, readAll))
     if (this.#transfer === transfer) this.#transfer = undefined
   }
 
@@ -141,12 +141,12 @@ export class SnapshotInbox {
     return this.#transfer === transfer
   }
 
-  async #reading<T>(
+  async #readSnapshot<T>(
     snapshot: SnapshotMeta,
     read: (chunks: AsyncIterable<Uint8Array>) => Promise<T>,
   ): Promise<T | undefined> {
     const reader = await this.#options.storage.openSnapshot()
-    // A newer one of our own may have taken its place meanwhile; raft then needs this one no more.
+    // A newer local snapshot may have replaced it meanwhile, which makes it unnecessary.
     if (reader === undefined) return undefined
     try {
       return reader.meta.index === snapshot.index ? await read(reader.chunks()) : undefined
@@ -162,16 +162,14 @@ export class SnapshotInbox {
   }
 
   #failed(transfer: Transfer, cause: unknown): void {
-    if (this.#transfer !== transfer || this.#closed) return
+    if (this.#transfer !== transfer || this.#isClosed) return
     this.#abandon()
     if (isAlthingError(cause, 'no-space')) {
-      // The sender hears nothing, and begins anew later.
+      // Send no reply. The sender times out, and starts over later.
       this.#options.logger.log(
         'warn',
         'cannot receive a snapshot from the leader, because the disk is full; free disk space',
-        {
-          from: transfer.from,
-        },
+        { from: transfer.from },
       )
       return
     }
@@ -194,7 +192,7 @@ export class SnapshotInbox {
   }
 }
 
-async function gathered(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
+async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
   const all: Uint8Array[] = []
   for await (const chunk of chunks) all.push(chunk)
   return all

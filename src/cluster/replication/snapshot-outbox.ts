@@ -6,13 +6,13 @@ import type { Message, NodeId } from '../../protocols/raft/types.ts'
 import type { SnapshotSource } from '../snapshots/streamed-snapshot.ts'
 
 export interface SnapshotOutboxOptions {
-  /** `undefined`: there is nothing to send now. */
+  /** Opens the snapshot to send, or resolves with `undefined` if there is none now. */
   open(to: NodeId): Promise<SnapshotSource | undefined>
   readonly machine: GroupMachine
   readonly world: World
   send(message: Message): void
   finished(to: NodeId, index: number, ok: boolean): void
-  /** The snapshot on this node's own disk is damaged. */
+  /** Called if the snapshot on this node's own disk is damaged. */
   fail(cause: unknown): void
 }
 
@@ -20,13 +20,13 @@ interface Stream {
   readonly to: NodeId
   readonly transferId: number
   reader: SnapshotSource | undefined
-  /** Next byte to send. */
+  /** The offset of the next byte to send. */
   offset: number
-  /** The follower has everything before this. */
+  /** The follower has all bytes before this offset. */
   acknowledged: number
-  /** Chunks in flight are read and sent by one loop at a time. */
+  /** True while the one loop that reads and sends chunks is running. */
   isSending: boolean
-  /** Rounds of the resend timer without any progress. */
+  /** How often the resend timer has fired without a reply. */
   silentRounds: number
   timer: Timer | undefined
   ended: boolean
@@ -34,12 +34,15 @@ interface Stream {
 
 const chunkBytes = 512 * 1024
 const windowBytes = 4 * chunkBytes
-/** How far back a transfer goes after a lost chunk. */
+/** How far a transfer may have to go back after a lost chunk. */
 export const rewindBytes = 2 * windowBytes
 const resendMs = 1_000
 const maxSilentRounds = 10
 
-/** The leader's end of snapshot transfers (paper section 7): one stream a follower, a window of chunks, sent again from the last gap when nothing moves. */
+/**
+ * A leader's end of snapshot transfers (Raft paper, section 7). Each follower gets a window of chunks, which is
+ * resent from the last acknowledged offset if no reply comes.
+ */
 export class SnapshotOutbox {
   readonly #options: SnapshotOutboxOptions
   readonly #streams = new Map<NodeId, Stream>()
@@ -47,7 +50,7 @@ export class SnapshotOutbox {
 
   constructor(options: SnapshotOutboxOptions) {
     this.#options = options
-    // Random, so that a leader that restarts never continues a transfer of its former life.
+    // Start at random, so that a restarted leader never continues one of its old transfers.
     this.#nextTransferId = options.world.random.integer(1, 2 ** 40)
   }
 
@@ -65,7 +68,7 @@ export class SnapshotOutbox {
       ended: false,
     }
     this.#streams.set(to, stream)
-    this.#open(stream).catch((cause: unknown) => this.#broken(stream, cause))
+    this.#open(stream).catch((cause: unknown) => this.#handleError(stream, cause))
   }
 
   progress(message: Extract<Message, { type: 'installSnapshotReply' }>): void {
@@ -76,9 +79,9 @@ export class SnapshotOutbox {
       return
     }
     if (message.offset > stream.reader.size) return
-    // Also one that says nothing new: the follower lives, and may be busy with what it has.
+    // Even a reply without progress shows that the follower is alive, and may just be busy.
     if (message.offset >= stream.acknowledged) stream.silentRounds = 0
-    else if (message.offset < stream.acknowledged) stream.offset = message.offset
+    else stream.offset = message.offset
     stream.acknowledged = message.offset
     stream.offset = Math.max(stream.offset, message.offset)
     this.#pump(stream)
@@ -109,7 +112,7 @@ export class SnapshotOutbox {
     if (stream.isSending || stream.ended) return
     stream.isSending = true
     this.#sendChunks(stream)
-      .catch((cause: unknown) => this.#broken(stream, cause))
+      .catch((cause: unknown) => this.#handleError(stream, cause))
       .finally(() => (stream.isSending = false))
   }
 
@@ -124,7 +127,7 @@ export class SnapshotOutbox {
     ) {
       const { offset } = stream
       const data = await reader.read(offset, Math.min(chunkBytes, reader.size - offset))
-      // The window may have been set back while the disk was read.
+      // The offset may have been rewound during the read.
       if (stream.ended || stream.offset !== offset) continue
       stream.offset = offset + data.byteLength
       const message = machine.snapshotMessage?.(
@@ -135,7 +138,7 @@ export class SnapshotOutbox {
         data,
         stream.offset === reader.size,
       )
-      // Leads no more: the machine cancels the stream itself.
+      // This node no longer leads. The protocol cancels the stream itself.
       if (message === undefined) return
       send(message)
     }
@@ -143,7 +146,7 @@ export class SnapshotOutbox {
 
   #armResend(stream: Stream): void {
     stream.timer = this.#options.world.timers.after(resendMs, () => {
-      // A follower that has every byte so far is not silent: it waits for a slow read.
+      // A follower that has every byte sent is not silent. It is waiting for this node's slow read.
       if (stream.isSending && stream.offset === stream.acknowledged) stream.silentRounds = 0
       if (++stream.silentRounds > maxSilentRounds) {
         this.#end(stream, false)
@@ -155,7 +158,7 @@ export class SnapshotOutbox {
     })
   }
 
-  #broken(stream: Stream, cause: unknown): void {
+  #handleError(stream: Stream, cause: unknown): void {
     if (stream.ended) return
     if (isAlthingError(cause, 'corrupt')) {
       this.#options.fail(cause)
@@ -165,10 +168,7 @@ export class SnapshotOutbox {
     this.#options.world.logger.log(
       'error',
       'could not send a snapshot to a follower; the leader will retry',
-      {
-        to: stream.to,
-        reason,
-      },
+      { to: stream.to, reason },
     )
     this.#end(stream, false)
   }

@@ -1,7 +1,7 @@
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 
-/** A timer that fires this much too late tells of a stall. */
+/** A timer that fires this much too late indicates an event loop stall. */
 const lateTickMs = 20
 /**
  * A distant deadline, such as an election timeout, has usually moved by the time it is due. It is checked at the
@@ -14,14 +14,14 @@ interface Alarm {
   timer?: Timer
 }
 
-/** Wakes a protocol's machine at its earliest deadline. */
+/** Wakes a protocol's state machine at its next deadline. */
 export class TickTimer {
   readonly #world: World
   readonly #tick: () => void
   readonly #stalled: (ms: number) => void
   /** Always fires, so that ticks keep coming however often the deadline moves. */
   readonly #regular: Alarm = { atMs: Infinity }
-  /** For a deadline before the regular one. It is cancelled if that deadline is withdrawn. */
+  /** For a deadline before the regular alarm. It is cancelled if that deadline is withdrawn. */
   readonly #early: Alarm = { atMs: Infinity }
 
   constructor(world: World, tick: () => void, stalled: (ms: number) => void) {
@@ -47,13 +47,13 @@ export class TickTimer {
     const atMs = dueMs - nowMs > sharedTickMs ? Math.floor(dueMs / sharedTickMs) * sharedTickMs : dueMs
     clear(alarm)
     alarm.atMs = atMs
-    // One ms more: a timer may fire a fraction early, and a tick before its deadline does nothing.
+    // Add 1 ms, since a timer may fire slightly early, and an early tick does nothing.
     alarm.timer = timers.after(Math.max(0, atMs - nowMs) + 1, () => {
       alarm.atMs = Infinity
       const lateMs = clock.monotonicMs() - atMs
       if (lateMs <= lateTickMs) return this.#tick()
       this.#stalled(lateMs)
-      // After a stall, the heartbeats that wait in the sockets are read before this node may doubt its leader.
+      // After a stall, first read the heartbeats waiting in the sockets, so that a live leader is not suspected.
       timers.immediate(() => this.#tick())
     })
   }

@@ -34,19 +34,19 @@ export interface ClientSessionOptions {
   readonly connection: Connection
   readonly logger: Logger
   readonly admission: NodeAdmission
-  /** The group that the connection is about. */
+  /** The route to the group that the client asked for. */
   readonly route: GroupRoute
   readonly routes: GroupRoutes
   readonly duties: readonly NodeDuty[]
-  /** The node was being drained when the client came. */
+  /** True if the node was already draining when the client connected. */
   readonly isTooLate: boolean
-  /** Where the client says that it is. */
+  /** The region that the client reports. */
   readonly region?: string
-  /** In a session with group 1: its protocol. Every other group can hand its leadership over. */
+  /** The default store's protocol, in a session with it. All other groups support leadership transfer. */
   readonly protocol?: ConsensusProtocol | undefined
   readonly operators: OperatorCalls
   readonly access: SessionAccess
-  /** Throws while the node may serve no data. */
+  /** Throws while the node must not serve data. */
   readonly assertServing?: (() => void) | undefined
   status(): NodeStatus
   block(peers: readonly number[]): void
@@ -56,7 +56,7 @@ export interface ClientSessionOptions {
 /** The part of a client session that request handlers can use. */
 export type ServedSession = Pick<ClientSession, 'access' | 'gate' | 'replies' | 'region'>
 
-/** Answered even while the node serves no data. */
+/** The methods that are answered even while the node serves no data. */
 const nodeMethods: ReadonlySet<number> = new Set([
   methods.status,
   methods.ping,
@@ -65,7 +65,7 @@ const nodeMethods: ReadonlySet<number> = new Set([
   methods.cancel,
 ])
 
-/** One client's connection: decodes its requests and dispatches them. */
+/** A node's side of one client connection. It decodes each request, admits it, and passes it to its handler. */
 export class ClientSession {
   readonly #options: ClientSessionOptions
   readonly #connection: Connection
@@ -74,7 +74,7 @@ export class ClientSession {
   readonly gate: RequestDispatcher
   readonly #store: StoreRequests
   readonly #admission: SessionAdmission
-  #operationsUnderWay = 0
+  #operationsInFlight = 0
 
   constructor(options: ClientSessionOptions) {
     this.#options = options
@@ -117,11 +117,11 @@ export class ClientSession {
   /** Rechecks the caller's permissions after a change, and ends what is no longer allowed. */
   accessChanged(): void {
     if (this.replies.isClosed) return
-    // A client that can show something else will: it connects anew, and is told there what is not valid any more.
+    // Close the connection. The client reconnects, and then learns that its credentials are invalid.
     if (!this.access.isValid) {
       this.replies.cancelAll()
-      // The answer to what an operator has just done (switched access control on, perhaps) still has to leave.
-      if (this.#operationsUnderWay === 0) this.close()
+      // An admin operation, which may be the one that enabled access control, must send its reply first.
+      if (this.#operationsInFlight === 0) this.close()
       return
     }
     this.replies.recheck()
@@ -238,15 +238,15 @@ export class ClientSession {
   }
 
   #operateAs(
-    who: string,
+    callerName: string,
     request: OwnedRequest,
     name: string,
     argument: unknown,
     work: (caller: Caller) => Promise<unknown>,
   ): void {
     const { remoteAddress } = this.#connection
-    const caller = { name: who, remoteAddress, isForwarded: (request.flags & forwardedFlag) !== 0 }
-    this.#operationsUnderWay++
+    const caller = { name: callerName, remoteAddress, isForwarded: (request.flags & forwardedFlag) !== 0 }
+    this.#operationsInFlight++
     const audit = this.#options.operators.isAudited(name) ? this.access.control.audit : undefined
     auditedOperation(audit, { name, argument, caller }, () => work(caller))
       .then(
@@ -254,12 +254,12 @@ export class ClientSession {
         (error: unknown) => this.replies.fail(request.id, asAlthingError(error)),
       )
       .finally(() => {
-        this.#operationsUnderWay--
+        this.#operationsInFlight--
         this.accessChanged()
       })
   }
 
-  /** What a group is asked whose model has no methods of its own here. */
+  /** Serves a command, read or feed of a group whose data model has no methods of its own. */
   #groupCall(request: OwnedRequest): void {
     const { id, body, ref } = request
     const [name, verb, bytes] = Array.isArray(body) ? (body as unknown[]) : []

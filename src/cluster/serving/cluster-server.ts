@@ -30,26 +30,26 @@ export interface ClusterServerOptions {
   readonly access: AccessControl
   readonly limits: RateLimits
   status(): NodeStatus
-  /** What a drill adds to each round trip of a caller from that region. */
+  /** The simulated round-trip time for callers from a region, for testing. */
   roundTripMsTo?(region: string | undefined): number
-  /** Whether a node may take part as a peer; throws what it is to be told otherwise. */
+  /** Checks whether a node may connect as a peer, and throws the refusal if not. */
   admitPeer(hello: Hello): void
-  /** Throws while the node may serve no data. */
+  /** Throws while the node must not serve data. */
   readonly assertServing?: () => void
-  /** Of group 1. */
+  /** The default store's consensus protocol. */
   readonly protocol: ConsensusProtocol
-  /** Calls back when what this node knows of the groups is as new as the call. */
+  /** Calls back once this node knows all groups that existed at the time of the call. */
   catchUp(done: (error?: AlthingError) => void): void
 }
 
-/** Client connections past which more are refused. */
+/** The most client connections. Further ones are refused. */
 const maxClients = 10_000
-/** A caller that has not greeted by then is cut off. */
+/** A caller that has not sent its handshake by then is disconnected. */
 const helloTimeoutMs = 5_000
-/** Callers that have not greeted yet, past which more are cut off at once. */
-const maxGreetings = 1_024
+/** The most connections that may be in their handshake. Further ones are closed at once. */
+const maxHandshakes = 1_024
 
-const answered: ReadonlySet<string> = new Set([
+const reportedRefusals: ReadonlySet<string> = new Set([
   'not-member',
   'not-found',
   'unavailable',
@@ -57,13 +57,13 @@ const answered: ReadonlySet<string> = new Set([
   'overloaded',
 ])
 
-/** The listening end of a node: peers are handed to the transport, clients get a session. */
+/** A node's listener. After a connection's handshake, it hands a peer to the transport or gives a client a session. */
 export class ClusterServer {
   readonly #options: ClusterServerOptions
   readonly #sessions = new Map<ClientSession, GroupRoute>()
   readonly #admission: NodeAdmission
   #listener: Listener | undefined
-  #greetings = 0
+  #handshakes = 0
   #isDraining = false
 
   constructor(options: ClusterServerOptions) {
@@ -74,10 +74,10 @@ export class ClusterServer {
     })
   }
 
-  /** Rejects with `unavailable` when the address is taken. */
+  /** Rejects with `unavailable` if the address is in use. */
   async listen(address: string): Promise<string> {
     this.#listener = await this.#options.world.network.listen(address, (connection) =>
-      this.#greet(connection),
+      this.#awaitHandshake(connection),
     )
     return this.#listener.address
   }
@@ -90,12 +90,12 @@ export class ClusterServer {
     return this.#isDraining
   }
 
-  /** A caller that did not come by the socket. */
+  /** Serves an in-process connection. */
   accept(connection: Connection): void {
-    this.#greet(connection)
+    this.#awaitHandshake(connection)
   }
 
-  /** New clients are told to go elsewhere, for as long as that holds. */
+  /** While draining, new clients are told to use another node. */
   drain(isDraining: boolean): void {
     this.#isDraining = isDraining
   }
@@ -104,13 +104,13 @@ export class ClusterServer {
     for (const [session, route] of this.#sessions) if (route.id() === group) session.leaderChanged(leader)
   }
 
-  /** Tells all clients where their groups are served now. */
+  /** Tells all clients the current members of their groups. */
   membersChanged(): void {
     for (const [session, route] of this.#sessions)
       session.membersChanged(route.members(), route.membersVersion())
   }
 
-  /** Its clients connect anew, and find where the group is served now. */
+  /** Closes the sessions of a removed replica. Their clients reconnect, and find its new location. */
   closeGroup(isGone: (route: GroupRoute) => boolean): void {
     for (const [session, route] of [...this.#sessions]) if (isGone(route)) session.close()
   }
@@ -122,18 +122,18 @@ export class ClusterServer {
     this.#admission.close()
   }
 
-  #greet(connection: Connection): void {
-    if (this.#greetings >= maxGreetings) {
+  #awaitHandshake(connection: Connection): void {
+    if (this.#handshakes >= maxHandshakes) {
       this.#refuse(
         connection,
         new AlthingError(
           'overloaded',
-          `${maxGreetings} connections are already waiting to complete their handshake`,
+          `${maxHandshakes} connections are already waiting to complete their handshake`,
         ),
       )
       return
     }
-    this.#greetings++
+    this.#handshakes++
     const { world, roundTripMsTo } = this.#options
     const timer = world.timers.after(helloTimeoutMs, () =>
       this.#refuse(
@@ -145,7 +145,7 @@ export class ClusterServer {
     const finish = (): void => {
       if (!isWaiting) return
       isWaiting = false
-      this.#greetings--
+      this.#handshakes--
       timer.cancel()
     }
     connection.handle({
@@ -157,7 +157,7 @@ export class ClusterServer {
           const delayMs =
             connection instanceof DelayedConnection ? 0 : (roundTripMsTo?.(hello.region) ?? 0) / 2
           if (delayMs === 0) this.#admit(connection, hello)
-          else this.#greet(new DelayedConnection(world, connection, delayMs, frame))
+          else this.#awaitHandshake(new DelayedConnection(world, connection, delayMs, frame))
         } catch (error) {
           this.#refuse(connection, asAlthingError(error))
         }
@@ -166,14 +166,14 @@ export class ClusterServer {
     })
   }
 
-  /** The caller is told why, where that is an answer it can use: one that is no Althing at all gets none. */
+  /** Closes a connection. The caller is told why, unless it could not use the answer, as when it is not Althing. */
   #refuse(connection: Connection, error: AlthingError): void {
     const reason = error.message
     this.#options.world.logger.log('warn', 'this node rejected an incoming connection', {
       remote: connection.remoteAddress,
       reason,
     })
-    if (answered.has(error.code)) connection.send(encodeRefusal(error))
+    if (reportedRefusals.has(error.code)) connection.send(encodeRefusal(error))
     connection.close()
   }
 
@@ -215,15 +215,15 @@ export class ClusterServer {
       signedIn(ref)
       return
     }
-    // One that has not signed in yet counts as one that has not greeted: checking a password takes time.
-    this.#greetings++
+    // It counts as in its handshake until it has signed in, since checking a password takes time.
+    this.#handshakes++
     ref
       .then(signedIn)
       .catch((error: unknown) => this.#refuse(connection, asAlthingError(error)))
-      .finally(() => this.#greetings--)
+      .finally(() => this.#handshakes--)
   }
 
-  /** The group may have been created a moment ago, and this node be behind. */
+  /** Catches up before refusing an unknown group, which may have been created a moment ago. */
   #startSessionLater(connection: Connection, hello: Hello, ref: PrincipalRef): void {
     const name = hello.group ?? ''
     this.#options.catchUp((error) => {
@@ -237,11 +237,18 @@ export class ClusterServer {
   #startSession(connection: Connection, route: GroupRoute, hello: Hello, ref: PrincipalRef): void {
     const { clusterId, nodeId, transport, world, operators, status, routes, duties } = this.#options
     const { access: control, limits } = this.#options
-    const named = hello.group === undefined || route === routes.own ? {} : { group: hello.group }
+    const groupField = hello.group === undefined || route === routes.own ? {} : { group: hello.group }
     const isCountedElsewhere = hello.as !== undefined && control.isNode(hello.credentials ?? {}, connection)
     const session: ClientSession = new ClientSession({
       connection,
-      access: new SessionAccess({ control, limits, origin: connection, ref, isCountedElsewhere, ...named }),
+      access: new SessionAccess({
+        control,
+        limits,
+        origin: connection,
+        ref,
+        isCountedElsewhere,
+        ...groupField,
+      }),
       logger: world.logger,
       admission: this.#admission,
       route,

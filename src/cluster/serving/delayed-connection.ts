@@ -4,8 +4,8 @@ import type { Connection, ConnectionHandler, ConnectionIdentity, World } from '.
 const drainedAfterBytes = 64 * 1024
 
 /**
- * A connection as if it were long: each frame, and its end, takes `delayMs` in either direction. It holds what arrives within that time, as a real line does. Frames on
- * their way out count as queued, so senders keep their bounds.
+ * Simulates a long-distance connection, for testing: each frame, and the close, takes `delayMs` in either direction.
+ * Outgoing frames count as queued while they wait, so that senders' backpressure still works.
  */
 export class DelayedConnection implements Connection {
   readonly remoteAddress: string
@@ -18,7 +18,7 @@ export class DelayedConnection implements Connection {
   #wasFull = false
   #isClosed = false
 
-  /** `first` has been received already, and is still to be delayed. */
+  /** `first` is a frame that has already been received, and must be delayed too. */
   constructor(world: World, inner: Connection, delayMs: number, first: Uint8Array) {
     this.remoteAddress = inner.remoteAddress
     this.identity = inner.identity
@@ -28,7 +28,7 @@ export class DelayedConnection implements Connection {
     inner.handle({
       frame: (frame) => this.#received(frame),
       closed: (error) => this.#incoming.add(() => this.#end(error)),
-      drained: () => this.#tellDrained(),
+      drained: () => this.#reportDrained(),
     })
     this.#received(first)
   }
@@ -48,7 +48,7 @@ export class DelayedConnection implements Connection {
     this.#outgoing.add(() => {
       this.#heldBytes -= frame.byteLength
       this.#inner.send(frame)
-      this.#tellDrained()
+      this.#reportDrained()
     })
   }
 
@@ -64,8 +64,8 @@ export class DelayedConnection implements Connection {
     })
   }
 
-  /** The inner connection tells of it only where it was full itself. */
-  #tellDrained(): void {
+  /** Reports a drain itself, since the inner connection does so only if its own queue was full. */
+  #reportDrained(): void {
     if (!this.#wasFull || this.#isClosed || this.#heldBytes > 0) return
     if (this.#inner.queuedBytes > drainedAfterBytes) return
     this.#wasFull = false
@@ -79,7 +79,7 @@ export class DelayedConnection implements Connection {
   }
 }
 
-/** Runs each action `delayMs` later, in the order of their adding. */
+/** Runs each action `delayMs` later, in the order in which they were added. */
 class DelayLine {
   readonly #world: World
   readonly #delayMs: number

@@ -6,19 +6,19 @@ import { anonymous, type PrincipalRef } from '../access/principal.ts'
 import { forwardedFlag, type Hello, type Method, speaksForFlag } from '../client/protocol.ts'
 import { type ReplyHandler, RpcConnection } from '../client/rpc-connection.ts'
 
-/** Requests that wait for a connection to the leader past which more are refused. */
+/** The most requests that may wait for the connection to the leader. Further ones are refused. */
 const maxWaiting = 10_000
 const connectTimeoutMs = 1_000
 
 export interface LeaderLinkOptions {
   readonly clusterId: string
-  /** The group whose leader it goes to; absent: the cluster's own. */
+  /** The group whose leader to reach. Default: the default store. */
   readonly group?: string
-  /** Of this node. */
+  /** This node's region. */
   readonly region?: string
-  /** `undefined`: that member is not known. */
+  /** Returns a member's address, or `undefined` if it is unknown. */
   addressOf(member: NodeId): string | undefined
-  /** What this node shows of itself where the transport does not prove that it is one. */
+  /** The credentials with which this node authenticates where the transport does not identify it. */
   credentials?(): Credentials
 }
 
@@ -49,14 +49,14 @@ export class LeaderLink {
     handler: ReplyHandler,
     principal: PrincipalRef = anonymous,
   ): void {
-    if (this.#leader !== leader) this.#turnTo(leader)
-    // While access control is off nobody needs a principal.
-    const isNamed = principal[0] !== 'anonymous'
-    const flags = isNamed ? forwardedFlag | speaksForFlag : forwardedFlag
-    const owned = isNamed ? [principal, body] : body
+    if (this.#leader !== leader) this.#switchLeader(leader)
+    // An anonymous caller, as when access control is off, needs no identity in the request.
+    const hasIdentity = principal[0] !== 'anonymous'
+    const flags = hasIdentity ? forwardedFlag | speaksForFlag : forwardedFlag
+    const forwardedBody = hasIdentity ? [principal, body] : body
     const connection = this.#connection
     if (connection !== undefined && !connection.isClosed) {
-      connection.request(method, timeoutMs, flags, owned, handler)
+      connection.request(method, timeoutMs, flags, forwardedBody, handler)
       return
     }
     if (this.#waiting >= maxWaiting) {
@@ -67,7 +67,7 @@ export class LeaderLink {
     this.#open().then(
       (opened) => {
         this.#waiting--
-        opened.request(method, timeoutMs, flags, owned, handler)
+        opened.request(method, timeoutMs, flags, forwardedBody, handler)
       },
       (cause: unknown) => {
         this.#waiting--
@@ -88,7 +88,7 @@ export class LeaderLink {
     this.#connection = undefined
   }
 
-  #turnTo(leader: NodeId): void {
+  #switchLeader(leader: NodeId): void {
     this.#leader = leader
     this.#connection?.close()
     this.#connection = undefined
@@ -102,7 +102,7 @@ export class LeaderLink {
     const isWanted = (): boolean => this.#opening === opening && !this.#abort.signal.aborted
     opening.then(
       (connection) => {
-        // Leadership may have moved on meanwhile, and even back: then another connection serves, or is being made.
+        // The leader may have changed meanwhile, even back to this node. Another connection then serves.
         if (isWanted()) this.#connection = connection
         else connection.close()
         if (this.#opening === opening) this.#opening = undefined

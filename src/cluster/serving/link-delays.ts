@@ -2,7 +2,7 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { checkRegion } from '../../core/contracts/location.ts'
 
-/** Beyond this, callers give up waiting for the answer to their greeting. */
+/** With a longer round trip, callers would time out during the handshake. */
 const maxRoundTripMs = 800
 
 /** Simulated round-trip times between regions, for testing on one machine. */
@@ -10,7 +10,7 @@ export class LinkDelays {
   readonly #roundTripsMs = new Map<string, number>()
   readonly #regions = new Set<string>()
 
-  /** `eu:us=80ms,eu:asia=300ms`. A duration alone is for all pairs that are not named. Throws `invalid-argument`. */
+  /** Parses `eu:us=80ms,eu:asia=300ms`. A bare duration covers all other pairs. Throws `invalid-argument`. */
   constructor(field: string, text: string) {
     for (const part of text.split(',')) {
       const [, a, b, duration = ''] = /^(?:([^:=]*):([^:=]*)=)?([^:=]+)$/.exec(part.trim()) ?? []
@@ -29,9 +29,7 @@ export class LinkDelays {
     return [...this.#regions]
   }
 
-  /**
-   * Returns the simulated round-trip time between two regions, or 0 if they are the same or either is unset.
-   */
+  /** Returns the simulated round-trip time between two regions, or 0 if they are the same or either is unset. */
   roundTripMs(a: string | undefined, b: string | undefined): number {
     if (a === undefined || b === undefined || a === b) return 0
     return this.#roundTripsMs.get(keyOf([a, b])) ?? this.#roundTripsMs.get(keyOf([])) ?? 0

@@ -2,26 +2,26 @@ import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 
 const tickMs = 10
-/** A turn of the loop may take this long. Heartbeats and lease renewals wait for a few turns. */
+/** The longest acceptable event loop turn. Heartbeats and lease renewals wait for a few turns. */
 const turnMs = 40
 const minWindow = 8
-/** After so many short turns in a row the window is lifted. */
+/** After this many short turns in a row, the limit on requests in flight is lifted. */
 const calmTicks = 100
 
 /**
- * The queue of a node's client requests. Time slices bound the reads that are answered at once. Other requests cost most after
- * their quorum has answered, so a window bounds those in flight. Only the loop's delay narrows it: requests that
- * wait for a disk, a far region or a lost quorum must not hold up the others.
+ * A node's load shedding: the queue that all client requests pass. Time slices bound the reads that are answered at
+ * once. Other requests cost most after their quorum has answered, so a window bounds those in flight. Only event loop
+ * delay narrows the window, since requests that wait for a disk or a quorum must not hold up others.
  */
 export class NodeAdmission {
   readonly world: World
   readonly queue: AdmissionQueue
   #timer: Timer | undefined
   #answers = 0
-  #peak = 0
-  #calm = 0
-  /** Ticks to go on watching: the cost of a batch may come long after its start. */
-  #fresh = 0
+  #peakInFlight = 0
+  #calmTickCount = 0
+  /** How many more ticks to keep measuring, since a batch's cost may come long after its start. */
+  #ticksToWatch = 0
 
   constructor(world: World) {
     this.world = world
@@ -29,10 +29,10 @@ export class NodeAdmission {
   }
 
   started(): void {
-    this.#peak = Math.max(this.#peak, this.queue.running)
+    this.#peakInFlight = Math.max(this.#peakInFlight, this.queue.running)
     if (this.queue.running < minWindow) return
-    this.#fresh = 10
-    this.#watch()
+    this.#ticksToWatch = 10
+    this.#measureTurn()
   }
 
   answered(): void {
@@ -44,7 +44,7 @@ export class NodeAdmission {
     this.#timer?.cancel()
   }
 
-  #watch(): void {
+  #measureTurn(): void {
     if (this.#timer !== undefined) return
     const { clock, timers } = this.world
     const sinceMs = clock.monotonicMs()
@@ -55,16 +55,16 @@ export class NodeAdmission {
   #adjust(tookMs: number): void {
     const { queue } = this
     if (tookMs > turnMs && this.#answers >= minWindow) {
-      const window = Math.min(queue.concurrency, this.#peak)
+      const window = Math.min(queue.concurrency, this.#peakInFlight)
       queue.concurrency = Math.max(
         minWindow,
         window - Math.min(window, this.#answers) * (1 - turnMs / tookMs),
       )
-      this.#calm = 0
-    } else if (++this.#calm >= calmTicks) queue.concurrency = Infinity
-    else if (queue.waiting > 0) queue.concurrency += this.#calm + this.#answers / 4
-    this.#peak = queue.running
+      this.#calmTickCount = 0
+    } else if (++this.#calmTickCount >= calmTicks) queue.concurrency = Infinity
+    else if (queue.waiting > 0) queue.concurrency += this.#calmTickCount + this.#answers / 4
+    this.#peakInFlight = queue.running
     this.#timer = undefined
-    if (queue.concurrency < Infinity || this.#fresh-- > 0) this.#watch()
+    if (queue.concurrency < Infinity || this.#ticksToWatch-- > 0) this.#measureTurn()
   }
 }

@@ -4,17 +4,17 @@ import { encodeError, encodeReply, encodeReplyAround, malformed, replyStatus } f
 import type { ClientSessionOptions } from './client-session.ts'
 import type { Callback, Feed } from '../store/group-copy.ts'
 
-/** A watch, or a feed of another model. */
+/** A stream that the client follows: a watch, or a feed of another data model. */
 interface Following {
-  /** Throws when the client may not follow it any more. */
+  /** Throws if the client may no longer follow it. */
   readonly check: () => void
-  /** `undefined` while it is being set. */
+  /** `undefined` while it is being opened. */
   feed: Feed | undefined
 }
 
-/** Bytes waiting for a client past which its watchers are set aside until it has read them. */
+/** With this many bytes queued for a client, its watches are paused until it has read them. */
 const maxWatchBytes = 1024 * 1024
-/** Bytes waiting for a client past which it is cut off: it does not read its replies. */
+/** With this many bytes queued, a client is disconnected, since it does not read its replies. */
 const maxQueuedBytes = 64 * 1024 * 1024
 const maxWatchers = 10_000
 
@@ -26,10 +26,10 @@ export class ReplyChannel {
   readonly #options: Options
   readonly #connection: Connection
   readonly #followed = new Map<number, Following>()
-  /** Watches set aside until the client has read what it was sent, in the order in which they will go on. */
+  /** The watches that are paused until the client catches up, in the order in which they will resume. */
   readonly #pausedWatches = new Set<number>()
-  /** {@link maxQueuedBytes}, and on top of it what a batch left to be read. */
-  #deafBytes = maxQueuedBytes
+  /** The queue size at which the client is disconnected: {@link maxQueuedBytes} plus any unread watch batch. */
+  #disconnectBytes = maxQueuedBytes
   isClosed = false
 
   constructor(options: Options) {
@@ -100,10 +100,10 @@ export class ReplyChannel {
   }
 
   push(id: number, parts: Iterable<Uint8Array>): boolean {
-    if (this.isClosed || this.#cutOffWhenDeaf()) return false
-    // Whole, whatever its size: a batch that is begun must be ended, and the next one waits until it has been read.
+    if (this.isClosed || this.#disconnectIfNotReading()) return false
+    // Send the whole batch, whatever its size. The next one waits until it has been read.
     for (const part of parts) this.#connection.send(encodeReplyAround(id, replyStatus.more, part))
-    this.#deafBytes = Math.max(this.#deafBytes, this.#connection.queuedBytes + maxQueuedBytes)
+    this.#disconnectBytes = Math.max(this.#disconnectBytes, this.#connection.queuedBytes + maxQueuedBytes)
     if (!this.#isFull) return true
     this.#pausedWatches.add(id)
     return false
@@ -133,9 +133,9 @@ export class ReplyChannel {
     return this.#connection.queuedBytes >= maxWatchBytes
   }
 
-  /** Only as many as the connection takes: the others have their turn when it has drained again. */
+  /** Resumes paused watches until the connection is full again. The rest wait for the next drain. */
   #resumeWatches(): void {
-    this.#deafBytes = maxQueuedBytes
+    this.#disconnectBytes = maxQueuedBytes
     for (const id of [...this.#pausedWatches]) {
       if (this.#isFull || this.isClosed) return
       this.#pausedWatches.delete(id)
@@ -145,11 +145,11 @@ export class ReplyChannel {
 
   #send(id: number, frame: Uint8Array): void {
     this.#options.answered(id)
-    if (!this.isClosed && !this.#cutOffWhenDeaf()) this.#connection.send(frame)
+    if (!this.isClosed && !this.#disconnectIfNotReading()) this.#connection.send(frame)
   }
 
-  #cutOffWhenDeaf(): boolean {
-    if (this.#connection.queuedBytes <= this.#deafBytes) return false
+  #disconnectIfNotReading(): boolean {
+    if (this.#connection.queuedBytes <= this.#disconnectBytes) return false
     this.#options.logger.log('warn', 'closing a client connection: it does not read its replies', {
       remote: this.#connection.remoteAddress,
     })
@@ -167,13 +167,11 @@ export class ReplyChannel {
   }
 }
 
-/** The call has been carried out; only its answer cannot be given. */
+/** The call was carried out, so its outcome is `unknown`. Only its reply cannot be sent. */
 function replyTooLarge(bytes: number): AlthingError {
   return new AlthingError(
     'too-large',
     `the reply has ${bytes} bytes, which exceeds the frame limit of ${maxFrameBytes}`,
-    {
-      outcome: 'unknown',
-    },
+    { outcome: 'unknown' },
   )
 }

@@ -34,10 +34,7 @@ export class RequestDispatcher {
     return this.#options.route
   }
 
-  /**
-   * This node's replica of the connection's group. Throws if there is none, or if it is not a key-value
-   * store.
-   */
+  /** This node's replica of the connection's group. Throws if there is none, or if it is not a key-value store. */
   get host(): StoreHost {
     return storeOf(this.copyOf(this.#options.route))
   }
@@ -69,10 +66,7 @@ export class RequestDispatcher {
       .catch((error: unknown) => this.#replies.fail(id, asAlthingError(error)))
   }
 
-  /**
-   * Runs the request on the leader. A new leader first applies all earlier entries, so that it checks current
-   * permissions.
-   */
+  /** Runs the request on the leader. A new leader first applies earlier entries, to check current permissions. */
   atLeader(route: GroupRoute, request: OwnedRequest, work: () => void): void {
     if (this.#forwards(route, request)) return
     const { group } = this.copyOf(route)
@@ -90,7 +84,7 @@ export class RequestDispatcher {
     })
   }
 
-  /** Hands the request to the leader when that is another node, or refuses it when none is known. */
+  /** Forwards the request if another node leads, and returns whether it did. Throws if no leader is known. */
   #forwards(route: GroupRoute, request: OwnedRequest): boolean {
     const { role, leader, failure } = this.copyOf(route).group
     if (role === 'leader') return false

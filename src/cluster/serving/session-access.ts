@@ -23,17 +23,18 @@ export interface SessionAccessOptions {
   readonly control: AccessControl
   readonly limits: RateLimits
   readonly origin: CallerOrigin
-  /** Who the caller is by what it has shown. */
+  /** The caller's identity, from its credentials. */
   readonly ref: PrincipalRef
-  /** Nothing is counted on the caller's limits here: the node that speaks for it has done so. */
+  /** True if the node that acts for the caller has already charged its rate limits. */
   readonly isCountedElsewhere?: boolean
-  /** The group that the connection is about; absent: the cluster's own. */
+  /** The group that the connection is for. Default: the default store. */
   readonly group?: string
 }
 
 /**
- * Who greets: by what it shows, or for whom it speaks when it is a node. At once where that can be said at once: its first request may be under way already. Throws or rejects
- * as {@link AccessControl.authenticate}, and with `unavailable` when a caller that is no node speaks for another.
+ * Identifies a connection's caller by its credentials or, for a node, by `as`. It returns synchronously if it can,
+ * since the first request may already be in flight. Fails like {@link AccessControl.authenticate}, and with
+ * `unavailable` if a caller that is not a node acts for another.
  */
 export function refOf(
   control: AccessControl,
@@ -42,16 +43,20 @@ export function refOf(
   as: unknown,
 ): PrincipalRef | Promise<PrincipalRef> {
   const known = control.recognise(credentials, origin)
-  if (known !== undefined) return spokenFor(control, known, as)
-  return control.authenticate(credentials, origin).then((ref) => spokenFor(control, ref, as))
+  if (known !== undefined) return delegatedRef(control, known, as)
+  return control.authenticate(credentials, origin).then((ref) => delegatedRef(control, ref, as))
 }
 
-function spokenFor(control: AccessControl, ref: PrincipalRef, as: unknown): PrincipalRef {
+function delegatedRef(control: AccessControl, ref: PrincipalRef, as: unknown): PrincipalRef {
   if (as === undefined) return ref
   const wanted = principalRefFrom(as)
   if (ref[0] === 'node') return wanted
   if (!control.isEnabled) return ref
-  throw new AlthingError('unavailable', 'the caller has not authenticated as a node of this cluster', none)
+  throw new AlthingError(
+    'unavailable',
+    'the caller has not authenticated as a node of this cluster',
+    notApplied,
+  )
 }
 
 /** A request, with the identity of the caller on whose behalf it runs. */
@@ -89,10 +94,7 @@ export class SessionAccess {
     }
   }
 
-  /**
-   * Attaches the caller's identity to a request. Throws `unavailable` if a caller other than a node acts for
-   * someone else.
-   */
+  /** Attaches the caller's identity to a request. Throws `unavailable` if a non-node caller acts for someone else. */
   owned(request: Request): OwnedRequest {
     const isNode = this.#ref[0] === 'node'
     if ((request.flags & speaksForFlag) !== 0) {
@@ -100,44 +102,37 @@ export class SessionAccess {
       const [wire, body] = request.body as unknown[]
       const ref = principalRefFrom(wire)
       if (isNode) return { ...request, body, ref }
-      // A node that dialled before access control was switched on must do so again.
+      // A node that connected before access control was enabled must reconnect.
       if (this.control.isEnabled)
         throw new AlthingError(
           'unavailable',
           'the caller has not authenticated as a node of this cluster',
-          none,
+          notApplied,
         )
       return { ...request, body, ref: this.#ref }
     }
-    // What a node hands on for nobody in particular must not be done in its own name.
+    // A request that a node forwards for an anonymous caller must not run with the node's permissions.
     if (isNode && (request.flags & forwardedFlag) !== 0) return { ...request, ref: anonymous }
     return { ...request, ref: this.#ref }
   }
 
-  /**
-   * Charges a request to the caller's rate limit, and throws `overloaded` if it is exceeded. Nodes are
-   * exempt.
-   */
+  /** Charges a request to the caller's rate limit, and throws `overloaded` if it is exceeded. Nodes are exempt. */
   take(bytes: number): void {
     if (this.#limits.isUnlimited || !this.#isCounted) return
     const name = this.control.nameOf(this.#ref)
     this.#limits.take(name === '' ? hostOf(this.remoteAddress) : name, bytes)
   }
 
-  /**
-   * Restricts a command's ranges to the keys visible to clients. Returns the same object if nothing changes.
-   */
+  /** Restricts a command's ranges to the keys visible to clients. Returns the same object if nothing changes. */
   clientCommand(command: StoreCommand, ref: PrincipalRef): StoreCommand {
     if (ref[0] === 'node') return command
     if (command.type === 'openSession') return command
     if ('session' in command) return clientMutation(command)
     const problem = `clients cannot send the internal command ${command.type}`
-    throw new AlthingError('permission-denied', problem, none)
+    throw new AlthingError('permission-denied', problem, notApplied)
   }
 
-  /**
-   * Checks the permissions for a command. Call it on the leader, in the same event loop turn as the proposal.
-   */
+  /** Checks the permissions for a command. Call it on the leader, in the same event loop turn as the proposal. */
   authorizeCommand(command: StoreCommand, ref: PrincipalRef, model: StoreModel): void {
     if (ref[0] === 'node') return
     this.#audited(ref, command.type, (principal) => {
@@ -146,17 +141,12 @@ export class SessionAccess {
     })
   }
 
-  /**
-   * Restricts a range to the keys that clients may access. Throws `permission-denied` if it is off limits.
-   */
+  /** Restricts a range to the keys that clients may access. Throws `permission-denied` if it is off limits. */
   clientRange<Range extends KeyRange>(range: Range, ref: PrincipalRef): Range {
     return ref[0] === 'node' ? range : clientRange(range)
   }
 
-  /**
-   * Checks read permission on a range from {@link clientRange}. Throws `permission-denied` or
-   * `unauthenticated`.
-   */
+  /** Checks read permission on a range from {@link clientRange}. Throws `permission-denied` or `unauthenticated`. */
   authorizeRead(range: KeyRange, ref: PrincipalRef, what: string): void {
     if (ref[0] === 'node') return
     this.#audited(ref, what, (principal) => {
@@ -164,11 +154,11 @@ export class SessionAccess {
     })
   }
 
-  /** Each answer follows the caller's current permissions. */
+  /** Returns a test of write permission, which uses the caller's permissions at the time of each call. */
   mayWrite(ref: PrincipalRef): MayWrite {
     return (key) =>
       this.rehearse(() =>
-        this.authorize(ref, 'range', (who) => needRange(this.#rights(who), 'write', { key })),
+        this.authorize(ref, 'range', (principal) => needRange(this.#rights(principal), 'write', { key })),
       ) === undefined
   }
 
@@ -201,9 +191,9 @@ export class SessionAccess {
 
   readableLeases(leases: readonly LeaseStatus[], ref: PrincipalRef): readonly LeaseStatus[] {
     if (ref[0] === 'node') return leases
-    const own = clientLeases(leases)
+    const visible = clientLeases(leases)
     return this.#audited(ref, 'leases', (principal) =>
-      this.control.isEnabled ? readableLeases(this.#rights(principal), own) : own,
+      this.control.isEnabled ? readableLeases(this.#rights(principal), visible) : visible,
     )
   }
 
@@ -239,9 +229,9 @@ export class SessionAccess {
     return principal.rightsIn(this.#group)
   }
 
-  #audited<T>(ref: PrincipalRef, what: string, ask: (principal: Principal) => T): T {
+  #audited<T>(ref: PrincipalRef, what: string, check: (principal: Principal) => T): T {
     try {
-      return ask(this.control.principal(ref))
+      return check(this.control.principal(ref))
     } catch (error) {
       const isRefusal = isAlthingError(error, 'permission-denied') || isAlthingError(error, 'unauthenticated')
       if (isRefusal && !this.#isRehearsal)
@@ -251,4 +241,4 @@ export class SessionAccess {
   }
 }
 
-const none = { outcome: 'none' } as const
+const notApplied = { outcome: 'none' } as const

@@ -5,7 +5,7 @@ import { finishingFlag, methods, type Request } from '../client/protocol.ts'
 import type { NodeDuty } from '../node/node-plugin.ts'
 import type { NodeAdmission } from './node-admission.ts'
 
-/** The others keep the cluster alive, or have flow control of their own, as watches do. Blocks add theirs: see `NodeDuty.isQueued`. */
+/** The methods that are queued. Others keep the cluster alive, or have flow control. See also `NodeDuty.isQueued`. */
 const queuedMethods = [methods.mutate, methods.range, methods.readTxn, methods.leases]
 
 interface Session {
@@ -15,7 +15,7 @@ interface Session {
   slowDown(excess: number): void
 }
 
-/** One connection's requests in the node's queue. They start in the order in which they came. */
+/** Passes one connection's requests through the node's admission queue. They start in their order of arrival. */
 export class SessionAdmission {
   readonly #node: NodeAdmission
   readonly #session: Session
@@ -48,7 +48,7 @@ export class SessionAdmission {
 
   #start(request: Request): void {
     const { size } = this.#running
-    // A client that repeats an id must not leak a place in the window.
+    // A client that reuses a request ID must not leak a slot of the window.
     if (this.#running.add(request.id).size === size) this.#node.queue.leave()
     this.#node.started()
     this.#session.serve(request)
@@ -59,27 +59,27 @@ export class SessionAdmission {
     const nowMs = world.clock.monotonicMs()
     if (this.#waiting.size === 0) this.#beginInterval(nowMs)
     const deadlineMs = request.timeoutMs === 0 ? Infinity : nowMs + request.timeoutMs
-    const own: { ticket?: Ticket | undefined } = {}
-    own.ticket = queue.wait({
+    const entry: { ticket?: Ticket | undefined } = {}
+    entry.ticket = queue.wait({
       caller: this,
       isFinishing: (request.flags & finishingFlag) !== 0,
       deadlineMs,
       start: () => {
-        this.#waiting.delete(own.ticket)
+        this.#waiting.delete(entry.ticket)
         const startMs = world.clock.monotonicMs()
         this.#pace(startMs)
-        // A follower forwards the time that is left.
+        // Pass on the remaining time, which a follower forwards to the leader.
         this.#start({ ...request, timeoutMs: Math.max(1, Math.ceil(deadlineMs - startMs)) })
       },
       refuse: (error) => {
-        this.#waiting.delete(own.ticket)
+        this.#waiting.delete(entry.ticket)
         this.#session.refuse(request.id, error)
       },
     })
-    if (own.ticket !== undefined) this.#waiting.add(own.ticket)
+    if (entry.ticket !== undefined) this.#waiting.add(entry.ticket)
   }
 
-  /** Requests that cannot start within the target had better wait in the client, where a refusal costs the node nothing. */
+  /** Asks the client to slow down. A backlog is better kept there, where refusing it costs the node nothing. */
   #pace(nowMs: number): void {
     this.#starts++
     if (nowMs - this.#sinceMs < targetMs) return

@@ -28,7 +28,7 @@ export class StoreRequests {
   readonly #gate: RequestDispatcher
   readonly #replies: ReplyChannel
   readonly #route: GroupRoute
-  /** As of the last command. The next may be for a copy on another node. */
+  /** How to decode values, as of the last command. The next one may be for a replica on another node. */
   #valuesAre: ValuesAre = 'copies'
 
   constructor({ access, gate, replies }: ServedSession, route: GroupRoute) {
@@ -41,10 +41,10 @@ export class StoreRequests {
   mutate(request: OwnedRequest): void {
     const { body, ref } = request
     if (!(body instanceof Uint8Array)) throw malformed('command')
-    const asked = decodeClientCommand(body, this.#valuesAre)
-    const command = this.#access.clientCommand(asked, ref)
+    const requested = decodeClientCommand(body, this.#valuesAre)
+    const command = this.#access.clientCommand(requested, ref)
     if (isMutation(command)) validateMutation(command)
-    const data = command === asked ? body : encodeCommand(command)
+    const data = command === requested ? body : encodeCommand(command)
     const run = (): void => {
       const host = this.#gate.host
       this.#valuesAre = host.valuesAre
@@ -52,7 +52,7 @@ export class StoreRequests {
       this.#gate.whenAllowed(request.id, check, () =>
         host.mutate(data, command, (error, reply) => {
           this.#replies.reply(request.id, error, () => {
-            // It is read after this: see `range`.
+            // A read-only transaction is checked again after its read, as in `range`.
             if (command.type === 'txn' && isReadOnly(command)) check()
             if (reply?.ok !== true || reply.type !== 'txn') return reply ? encodeStoreReply(reply) : null
             return encodeStoreReply({ ...reply, reply: shownTxn(reply.reply, this.#access.mayWrite(ref)) })
@@ -60,12 +60,12 @@ export class StoreRequests {
         }),
       )
     }
-    // What only reads is a read of any node.
+    // Any node can serve a read-only transaction.
     if (command.type === 'txn' && isReadOnly(command)) run()
     else this.#gate.atLeader(this.#route, { ...request, body: data }, run)
   }
 
-  /** As `mutate` for a transaction that only reads, but from this node's own copy where that is asked for. */
+  /** Serves a read-only transaction, from the local replica without a quorum if the client asks for that. */
   readTxn(request: OwnedRequest): void {
     const { ref } = request
     const [bytes, consistency] = Array.isArray(request.body) ? (request.body as unknown[]) : []
@@ -85,14 +85,14 @@ export class StoreRequests {
   range(request: OwnedRequest): void {
     const { ref } = request
     const [wire, consistency] = Array.isArray(request.body) ? (request.body as unknown[]) : []
-    const asked = decodeRangeRequest(wire)
-    validateRange(asked)
-    const range = this.#access.clientRange(asked, ref)
+    const requested = decodeRangeRequest(wire)
+    validateRange(requested)
+    const range = this.#access.clientRange(requested, ref)
     const check = (): void => this.#access.authorizeRead(range, ref, 'range')
     this.#gate.whenAllowed(request.id, check, () =>
       this.#gate.host.range(range, consistencyFrom(consistency), (error, reply) =>
         this.#replies.reply(request.id, error, () => {
-          // Once more by the state that was read: a right that was taken away before the read began is gone by then.
+          // Check again against the state that was read, which includes any permission revoked before the read.
           check()
           return reply === undefined ? null : encodeRangeReply(shownKeys(reply, this.#access.mayWrite(ref)))
         }),
@@ -119,7 +119,7 @@ export class StoreRequests {
     )
   }
 
-  /** One lease, or a list of them with a result each. */
+  /** Renews one lease, or a list of leases with a result for each. */
   keepLeaseAlive(request: OwnedRequest): void {
     const { body } = request
     if (!Array.isArray(body) && typeof body !== 'number') throw malformed('lease')

@@ -2,11 +2,11 @@ import type { KeyValue, WatchBatch, WatchEvent } from '../../core/contracts/stor
 import { encodeWatchBatch, type Wire } from '../../core/model/wire.ts'
 import { encodeBody } from '../client/protocol.ts'
 
-/** Bytes of keys and values after which a part ends. With one more key it must fit in a frame, whatever its encoding adds. */
+/** A part ends at this many bytes of keys and values, which leaves room in a frame for one more key. */
 const partBytes = 4 * 1024 * 1024
 const overheadBytes = 64
 
-/** A batch may be larger than a frame: it goes out in parts `[isLast, batch]`, to be joined by the client. Parts are encoded one at a time. */
+/** Splits a watch batch, which may exceed a frame, into parts `[isLast, batch]` that the client joins again. */
 export function* partsOf(batch: WatchBatch): Iterable<readonly [boolean, Wire]> {
   if (batch.kind === 'events') {
     for (const [isLast, events] of slices(batch.events, eventBytes))
@@ -17,15 +17,16 @@ export function* partsOf(batch: WatchBatch): Iterable<readonly [boolean, Wire]> 
   } else yield [true, encodeWatchBatch(batch)]
 }
 
+// Only a cache. It is not a field of the batch, because embedded stores hand the same batches to users.
 const encodings = new WeakMap<WatchBatch, readonly Uint8Array[]>()
 
 /**
- * The encodings of {@link partsOf}. Watchers of one range are given the same batch: where it is a single part it is encoded once for all of them, and forgotten with the
- * batch. A larger one is encoded a part at a time, so that it is never in memory twice.
+ * Encodes a batch's parts. Watchers of one range share a batch, so a single part is encoded once for all of them. A
+ * larger batch is encoded part by part, so that it is never in memory twice.
  */
 export function encodedPartsOf(batch: WatchBatch): Iterable<Uint8Array> {
-  const known = encodings.get(batch)
-  if (known !== undefined) return known
+  const cached = encodings.get(batch)
+  if (cached !== undefined) return cached
   if (batch.kind !== 'events') return encodedParts(batch)
   for (const part of partsOf(batch)) {
     const isWhole = part[0]
@@ -37,7 +38,7 @@ export function encodedPartsOf(batch: WatchBatch): Iterable<Uint8Array> {
   return encodedParts(batch)
 }
 
-/** Of the beginning of a batch, whose rest is still to be read. */
+/** Encodes the beginning of a batch whose rest is still to be read, so no part is marked as the last. */
 export function encodedFirstParts(batch: WatchBatch): Uint8Array[] {
   return [...partsOf(batch)].map(([, wire]) => encodeBody([false, wire]))
 }

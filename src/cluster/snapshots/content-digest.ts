@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 
 type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
-/** SHA-256 of a snapshot's content, however it is cut into chunks. */
+/** The SHA-256 of a snapshot's content, which does not depend on how it is split into chunks. */
 export class ContentDigest {
   readonly #hash = createHash('sha256')
 
@@ -12,7 +12,7 @@ export class ContentDigest {
     return digest.finish()
   }
 
-  /** The same chunks. Each counts as it passes. */
+  /** Passes the chunks through, and hashes each on the way. */
   async *through(chunks: Chunks): AsyncIterable<Uint8Array> {
     for await (const chunk of chunks) {
       this.#hash.update(chunk)

@@ -10,7 +10,7 @@ import type { Configuration, SnapshotMeta } from '../../protocols/raft/types.ts'
 import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
 
 /**
- * A snapshot file. It names no node: the same bytes go to a follower.
+ * The format of a snapshot file. It names no node, so the same bytes can be sent to a follower.
  *
  *     0   8 bytes  "ALTHSNAP"
  *     8   u32      format version, 1 or 2
@@ -24,10 +24,10 @@ import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
  *     u32 length of the data, bit 31 set in the last block    u32 CRC-32 of the data, seeded with header, number and length
  *     data
  *
- * Blocks stand at known offsets, so any part can be read and checked without the rest.
+ * Blocks are at known offsets, so any part can be read and verified on its own.
  *
- * Version 2 says that the configuration has learners or is joint: a node of the first release, which reads the voters alone, must not take it. What else a
- * configuration holds (addresses) such a node passes over, so a file without those two stays of version 1 and can be sent to it.
+ * Version 2 marks a configuration that is joint or has learners, so that a reader that knows only voters refuses it.
+ * Such a reader ignores other fields, such as addresses, so all other files stay at version 1.
  */
 const maxSnapshotFormatVersion = 2
 export const snapshotPreludeBytes = 24
@@ -42,7 +42,7 @@ const magic = Buffer.from('ALTHSNAP', 'latin1')
 export interface SnapshotLayout {
   readonly meta: SnapshotMeta
   readonly blockBytes: number
-  /** Where the first block stands. */
+  /** The offset of the first block. */
   readonly blocksOffset: number
   readonly headerCrc: number
 }
@@ -61,7 +61,7 @@ export function encodeSnapshotHeader(meta: SnapshotMeta, blockBytes: number): Bu
   return bytes
 }
 
-/** Bytes of the whole header, from its first 24; a text says what is wrong. */
+/** Returns the size of the whole header from its first 24 bytes, or a string that describes the damage. */
 export function snapshotHeaderBytes(prelude: Buffer): number | string {
   if (prelude.length < snapshotPreludeBytes) return 'the file is shorter than its header'
   if (prelude.compare(magic, 0, 8, 0, 8) !== 0) return 'the file does not start with "ALTHSNAP"'
@@ -71,7 +71,7 @@ export function snapshotHeaderBytes(prelude: Buffer): number | string {
     : snapshotPreludeBytes + metaBytes
 }
 
-/** Throws `incompatible-peer` for a later format, so every format must keep the first 24 bytes' layout. */
+/** Returns a string for damage. Throws `incompatible-peer` for a later format, which must keep the first 24 bytes. */
 export function decodeSnapshotHeader(bytes: Buffer): SnapshotLayout | string {
   const length = snapshotHeaderBytes(bytes)
   if (typeof length === 'string') return length
@@ -89,7 +89,7 @@ export function decodeSnapshotHeader(bytes: Buffer): SnapshotLayout | string {
   return { meta, blockBytes, blocksOffset: length, headerCrc: crc }
 }
 
-/** A file may come from a peer: a right checksum says only that it came as it was sent. */
+/** Validates the metadata. The file may come from a peer, and a checksum only proves that it arrived as sent. */
 function decodeMeta(bytes: Uint8Array): SnapshotMeta | string {
   try {
     const { index, term, configuration } = JSON.parse(textFromBytes(bytes)) as Record<string, unknown>
@@ -125,7 +125,7 @@ export interface Block {
   readonly isLast: boolean
 }
 
-/** `bytes` starts at the block and goes at least to its end. A text says what is wrong. */
+/** Decodes the block at the start of `bytes`, or returns a string that describes the damage. */
 export function decodeBlock(layout: SnapshotLayout, number: number, bytes: Buffer): Block | string {
   if (bytes.length < blockHeaderBytes) return 'the file ends inside a block'
   const word = bytes.readUInt32LE(0)
@@ -152,10 +152,10 @@ function headerCrc(bytes: Buffer): number {
   return crc32(bytes.subarray(snapshotPreludeBytes), crc32(bytes.subarray(0, 20)))
 }
 
-/** The seed binds a block to its snapshot and its place: one of another file, or at another position, fails. */
+/** The seed binds a block to its file and position, so a block from anywhere else fails the check. */
 function blockCrc(layout: SnapshotLayout, number: number, word: number, data: Uint8Array): number {
-  const place = Buffer.allocUnsafe(8)
-  place.writeUInt32LE(number >>> 0, 0)
-  place.writeUInt32LE(word, 4)
-  return crc32(data, crc32(place, layout.headerCrc))
+  const position = Buffer.allocUnsafe(8)
+  position.writeUInt32LE(number >>> 0, 0)
+  position.writeUInt32LE(word, 4)
+  return crc32(data, crc32(position, layout.headerCrc))
 }

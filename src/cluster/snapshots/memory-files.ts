@@ -1,7 +1,7 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Disk, DiskFile } from '../../core/contracts/world.ts'
 
-/** Files that live as long as the object: what `memory:` keeps its snapshots in. Nothing is durable, and nothing fails. */
+/** A `Disk` in memory, on which `memory:` stores keep their snapshots. Nothing is durable, and nothing fails. */
 export class MemoryFiles implements Disk {
   readonly #files = new Map<string, MemoryContent>()
 
@@ -52,7 +52,7 @@ export class MemoryFiles implements Disk {
 }
 
 interface MemoryContent {
-  /** Grows by doubling; beyond `size` it is zero. */
+  /** Grows by doubling. The bytes beyond `size` are zero. */
   bytes: Buffer
   size: number
 }

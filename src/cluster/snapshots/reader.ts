@@ -33,7 +33,7 @@ export interface SnapshotReader {
   close(): Promise<void>
 }
 
-/** Reads header and blocks of a snapshot file and checks each. */
+/** Reads a snapshot file, and verifies its header and each block. */
 export class SnapshotFileReader implements SnapshotReader {
   readonly size: number
   readonly #file: DiskFile
@@ -41,7 +41,7 @@ export class SnapshotFileReader implements SnapshotReader {
   readonly #layout: SnapshotLayout
   readonly #onClose: () => Promise<void>
   #checkedBlock = -1
-  #closed = false
+  #isClosed = false
 
   private constructor(
     file: DiskFile,
@@ -57,7 +57,7 @@ export class SnapshotFileReader implements SnapshotReader {
     this.#onClose = onClose
   }
 
-  /** Takes `file` over and closes it, also when it throws. */
+  /** Takes ownership of `file`, and closes it if this throws. */
   static async open(
     file: DiskFile,
     path: string,
@@ -102,8 +102,8 @@ export class SnapshotFileReader implements SnapshotReader {
   }
 
   async close(): Promise<void> {
-    if (this.#closed) return
-    this.#closed = true
+    if (this.#isClosed) return
+    this.#isClosed = true
     await this.#file.close()
     await this.#onClose()
   }
@@ -120,6 +120,6 @@ export class SnapshotFileReader implements SnapshotReader {
   }
 
   #checkOpen(): void {
-    if (this.#closed) throw new AlthingError('closed', `the reader of ${this.#path} is closed`)
+    if (this.#isClosed) throw new AlthingError('closed', `the reader of ${this.#path} is closed`)
   }
 }

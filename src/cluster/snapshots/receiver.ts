@@ -31,24 +31,25 @@ export interface ReceiverOptions {
   readonly latch: FailureLatch
   readonly temporaryPath: string
   readonly meta: SnapshotMeta
-  /** Gives the whole, synced file its name. */
+  /** Renames the complete, synced file to its final name. */
   readonly install: (temporaryPath: string, meta: SnapshotMeta) => Promise<void>
 }
 
+/** Writes a peer's snapshot to a temporary file, and installs that once it is complete and verified. */
 export class SnapshotFileReceiver implements SnapshotReceiver {
   readonly #options: ReceiverOptions
   #file: DiskFile | undefined
   #received = 0
-  #over = false
+  #hasEnded = false
   readonly #steps = new InOrder()
 
   constructor(options: ReceiverOptions) {
     this.#options = options
   }
 
-  /** Finished or given up. */
+  /** Whether the transfer has finished or was aborted. */
   get isOver(): boolean {
-    return this.#over
+    return this.#hasEnded
   }
 
   write(offset: number, data: Uint8Array): Promise<number> {
@@ -57,12 +58,12 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
 
   finish(isVouchedFor?: Vouch): Promise<void> {
     return this.#inOrder(async () => {
-      this.#checkUnderWay()
+      this.#assertNotEnded()
       const { latch, temporaryPath, meta, install } = this.#options
       const file = await this.#open()
       await latch.guardNew(() => file.sync())
       await this.#closeFile()
-      this.#over = true
+      this.#hasEnded = true
       try {
         await this.#verify(isVouchedFor)
         await install(temporaryPath, meta)
@@ -75,15 +76,15 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
 
   abort(): Promise<void> {
     return this.#inOrder(async () => {
-      if (this.#over) return
-      this.#over = true
+      if (this.#hasEnded) return
+      this.#hasEnded = true
       await this.#closeFile()
       await this.#options.latch.guard(() => this.#options.disk.remove(this.#options.temporaryPath))
     })
   }
 
   async #store(offset: number, data: Uint8Array): Promise<number> {
-    this.#checkUnderWay()
+    this.#assertNotEnded()
     const skipped = this.#received - offset
     if (skipped < 0 || skipped >= data.byteLength) return this.#received
     const file = await this.#open()
@@ -131,8 +132,8 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
     await file?.close()
   }
 
-  #checkUnderWay(): void {
-    if (this.#over) throw new AlthingError('closed', 'the snapshot transfer has already ended')
+  #assertNotEnded(): void {
+    if (this.#hasEnded) throw new AlthingError('closed', 'the snapshot transfer has already ended')
   }
 
   #inOrder<T>(work: () => Promise<T>): Promise<T> {

@@ -12,14 +12,14 @@ const pattern = /^(snapshot-\d{16}-\d{16})\.(?:snap|state)$/
 
 export type SnapshotSuffix = '.snap' | '.state'
 
-/** The snapshots of one folder. The newest counts; older ones are removed once it is durable and nobody reads them. */
+/** The snapshot files of one group. Only the newest counts. Older ones are removed once nobody reads them. */
 export class SnapshotStore {
   readonly #disk: Disk
   readonly #directory: string
   readonly #latch: FailureLatch
   readonly #blockBytes: number
   readonly #saved: (meta: SnapshotMeta) => void
-  /** Number of open readers by file name. */
+  /** The number of open readers, by file name. */
   readonly #readers = new Map<string, number>()
   #names: string[] = []
   #suffix: SnapshotSuffix = '.snap'
@@ -29,7 +29,7 @@ export class SnapshotStore {
   #isClosed = false
   readonly #steps = new InOrder()
 
-  /** `saved` is called for each snapshot that has become durable here, written or received. */
+  /** `saved` is called for each snapshot that becomes durable here, whether written or received. */
   constructor(
     disk: Disk,
     directory: string,
@@ -44,7 +44,7 @@ export class SnapshotStore {
     this.#blockBytes = blockBytes
   }
 
-  /** Gives all snapshots this suffix, also those that are there. Call it before {@link load}. */
+  /** Uses this suffix for all snapshots, and renames the existing ones. Call it before {@link load}. */
   async useSuffix(suffix: SnapshotSuffix): Promise<void> {
     this.#suffix = suffix
     for (const name of await this.#disk.list(this.#directory)) {
@@ -54,7 +54,7 @@ export class SnapshotStore {
     }
   }
 
-  /** Finds what is there and returns the newest. Throws `corrupt` when its header is damaged. */
+  /** Lists the files, and returns the newest one's metadata. Throws `corrupt` if its header is damaged. */
   async load(): Promise<SnapshotMeta | undefined> {
     this.#names = (await this.#disk.list(this.#directory)).filter((name) => pattern.test(name))
     const reader = await this.open()
@@ -72,7 +72,7 @@ export class SnapshotStore {
     }
   }
 
-  /** Rejects with `no-space` when the disk is full; nothing is changed then. */
+  /** Writes a snapshot durably. Rejects with `no-space`, and changes nothing, if the disk is full. */
   save(meta: SnapshotMeta, chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
     const saving = this.#save(meta, chunks).finally(() => this.#saving.delete(saving))
     this.#saving.add(saving)
@@ -113,7 +113,7 @@ export class SnapshotStore {
   async open(): Promise<SnapshotReader | undefined> {
     const name = this.#names.at(-1)
     if (name === undefined) return undefined
-    // Counted before the first wait: a save that ends meanwhile must leave the file.
+    // Count the reader before the first await, so that a save that ends meanwhile keeps the file.
     this.#readers.set(name, (this.#readers.get(name) ?? 0) + 1)
     const path = `${this.#directory}/${name}`
     try {
@@ -137,7 +137,7 @@ export class SnapshotStore {
     return receiver
   }
 
-  /** Gives up what is being saved and received, and waits for all that is under way: the folder may be removed afterwards. Rejects when the disk fails. */
+  /** Aborts and awaits all saves and transfers, so that the folder can be removed. Rejects if the disk fails. */
   async close(): Promise<void> {
     this.#isClosed = true
     await Promise.allSettled(this.#saving)
@@ -150,7 +150,7 @@ export class SnapshotStore {
       const name = baseName(meta) + this.#suffix
       const newest = this.#names.at(-1)
       if (newest !== undefined && name < newest) {
-        // A newer one came while this was being written.
+        // A newer snapshot was installed while this one was being written.
         await this.#disk.remove(temporaryPath)
         return
       }
@@ -176,7 +176,7 @@ export class SnapshotStore {
       return
     }
     this.#readers.delete(name)
-    // Once this is closed the folder may be another store's, with a file of the same name.
+    // After a close, the folder may belong to another store, with a file of the same name.
     if (this.#isClosed || this.#latch.failed) return
     if (name !== this.#names.at(-1)) await this.#inOrder(() => this.#removeOlder())
   }
@@ -200,7 +200,7 @@ export class SnapshotStore {
   }
 }
 
-/** Sorted by name, snapshots are sorted by index. */
+/** Pads the numbers, so that sorting by name sorts by index. */
 function baseName(meta: SnapshotMeta): string {
   return `snapshot-${String(meta.index).padStart(16, '0')}-${String(meta.term).padStart(16, '0')}`
 }

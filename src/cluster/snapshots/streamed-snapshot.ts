@@ -12,16 +12,16 @@ import type { SnapshotReader } from './reader.ts'
 
 export type SnapshotSource = Pick<SnapshotReader, 'meta' | 'size' | 'read' | 'close'>
 
-/** The bytes of a snapshot file, made from a frozen state as they are read. No file is written. */
+/** Produces the bytes of a snapshot file from a frozen state on demand, to send to a peer. No file is written. */
 export class StreamedSnapshot implements SnapshotSource {
   readonly meta: SnapshotMeta
-  /** Unknown until the end has been read. */
+  /** `Infinity` until the end has been read. */
   size = Number.POSITIVE_INFINITY
   readonly #timers: Timers
   readonly #rewindBytes: number
   readonly #parts: Iterator<Uint8Array, void>
-  /** The bytes from `#start` to `#end`. */
-  readonly #kept: Uint8Array[] = []
+  /** The buffered bytes, from offset `#start` to `#end`. */
+  readonly #buffered: Uint8Array[] = []
   #start = 0
   #end = 0
 
@@ -33,7 +33,7 @@ export class StreamedSnapshot implements SnapshotSource {
     this.#parts = fileParts(meta, chunks)
   }
 
-  /** One at a time. Rejects with `unavailable` for bytes that are gone. */
+  /** Allows one read at a time. Rejects with `unavailable` for bytes that are no longer buffered. */
   async read(offset: number, length: number): Promise<Uint8Array> {
     if (offset < this.#start)
       throw refusal('unavailable', 'a streamed snapshot cannot be read again from an earlier offset')
@@ -42,14 +42,14 @@ export class StreamedSnapshot implements SnapshotSource {
       const next = this.#parts.next()
       if (next.done === true) this.size = this.#end
       else {
-        this.#kept.push(next.value)
+        this.#buffered.push(next.value)
         this.#end += next.value.byteLength
       }
     }
-    while (this.#start + (this.#kept[0]?.byteLength ?? Infinity) < offset - this.#rewindBytes)
-      this.#start += this.#kept.shift()?.byteLength ?? 0
+    while (this.#start + (this.#buffered[0]?.byteLength ?? Infinity) < offset - this.#rewindBytes)
+      this.#start += this.#buffered.shift()?.byteLength ?? 0
     let at = this.#start
-    const wanted = this.#kept.map((part) => {
+    const wanted = this.#buffered.map((part) => {
       const from = offset - at
       at += part.byteLength
       return part.subarray(Math.max(0, from), Math.max(0, from + length))
@@ -71,10 +71,10 @@ function* fileParts(meta: SnapshotMeta, chunks: Iterable<Uint8Array>): Generator
   yield header
   let rest = Buffer.alloc(0)
   for (const chunk of chunks) {
-    // An empty chunk is a pause in long work.
+    // An empty chunk lets the event loop run during long work.
     if (chunk.byteLength === 0) yield chunk
     else rest = Buffer.concat([rest, chunk])
-    // Only when more follows is it known that a full block is not the last.
+    // A full block is known not to be the last only once more data follows.
     for (; rest.length > blockBytesDefault; rest = rest.subarray(blockBytesDefault))
       yield block(rest.subarray(0, blockBytesDefault), false)
   }

@@ -7,10 +7,10 @@ import {
   type SnapshotLayout,
 } from './format.ts'
 
-/** A sync of a whole large file at its end would hold up the syncs of the log for seconds. */
+/** Sync this often, since one sync of a whole large file would delay the log's syncs for seconds. */
 const maxUnsyncedBytes = 8 * 1024 * 1024
 
-/** Writes header and blocks of a snapshot from chunks of any size, holding one block at a time. */
+/** Writes a snapshot file from chunks of any size, with one block in memory at a time. */
 export class SnapshotFileWriter {
   readonly #file: DiskFile
   readonly #layout: SnapshotLayout
@@ -35,7 +35,7 @@ export class SnapshotFileWriter {
 
   async add(chunk: Uint8Array): Promise<void> {
     for (let at = 0; at < chunk.byteLength; ) {
-      // Only when more follows is it known that a full block is not the last.
+      // A full block is known not to be the last only once more data follows.
       if (this.#filled === this.#block.length) await this.#flush(false)
       const length = Math.min(chunk.byteLength - at, this.#block.length - this.#filled)
       this.#block.set(chunk.subarray(at, at + length), this.#filled)
@@ -44,7 +44,7 @@ export class SnapshotFileWriter {
     }
   }
 
-  /** The content is durable when resolved; its name is not. */
+  /** Makes the content durable. The caller must still rename the file, and sync its folder. */
   async finish(): Promise<void> {
     await this.#flush(true)
     await this.#file.sync()

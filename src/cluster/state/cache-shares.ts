@@ -1,38 +1,38 @@
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
-/** A store of up to this size, counted as for its quota, stays in memory. A larger one keeps about so much of itself there. */
+/** A store up to this size, as counted for its quota, stays in memory. A larger one caches about this much. */
 export const cacheBytesDefault = 96 * 1024 * 1024
 export const minCacheBytes = 1024
 
-/** How a store on disk divides its cache. */
+/** The thresholds of a store that keeps its keys on disk, each as a multiple of its cache size. */
 export const cacheShares = {
-  /** Recent changes of this size are flushed. */
+  /** Recent changes are flushed once they reach this size. */
   flush: 1 / 4,
-  /** Writers may change this much when a checkpoint begins, and up to `changedLast` by the end of its flush. So they slow down to that pace, and do not stop. */
+  /** Writers may change this much as a checkpoint begins, rising to `changedLast`, so they slow down but never stop. */
   changedFirst: 1 / 8,
   changedLast: 3 / 8,
-  /** While they have changed less than this, the checkpoint and the flush take their time. */
+  /** While the changes stay below this rising limit, the checkpoint and the flush pause to leave time for writers. */
   unhurriedFirst: 1 / 32,
   unhurriedLast: 1 / 6,
-  /** A store in memory moves to disk once its history is this large, however few its keys. Busy queues of small jobs stay below. */
+  /** A store moves to disk once its history is this large, even with few keys. Busy queues of small jobs stay below. */
   historyInMemory: 2,
-  /** Writers may add this much history in the course of a checkpoint, and again during its flush. */
+  /** Writers may add this much history during a checkpoint, and again during its flush. */
   historyGrowth: 1 / 2,
-  /** The history holds between one and two times this. */
+  /** The history in memory stays between one and two times this. */
   history: 3 / 8,
-  /** The same, while older history is on disk. The rest will follow it anyway, and each checkpoint until then would write it again. */
+  /** Replaces `history` once older history is on disk, since each checkpoint would rewrite what stays in memory. */
   spilledHistory: 1 / 32,
-  /** Values and pages that were read from disk. */
+  /** The cache of values and pages that were read from disk. */
   reads: 1 / 16,
-  /** The sections, which say where each key's version is. They take about seven bytes for a key. */
+  /** The cache of sections, the index of where each key's version is. They take about seven bytes per key. */
   sections: 3 / 4,
-  /** A store that has shrunk to this goes back into memory at its next snapshot ... */
+  /** A store that has shrunk to this size moves back into memory at its next snapshot. */
   small: 1 / 16,
-  /** ... and one of this size at its next start. */
+  /** A store of this size moves back into memory at its next start. */
   smallAtStart: 1 / 2,
 } as const
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` if the cache size is too small or not a whole number. */
 export function checkCacheBytes(bytes: number): number {
   wholeNumber('cacheBytes', bytes, minCacheBytes, Number.MAX_SAFE_INTEGER)
   return bytes

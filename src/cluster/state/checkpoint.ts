@@ -1,10 +1,10 @@
-// What the snapshot file of a store on disk holds in place of all keys. It never leaves its node.
+// A checkpoint: the snapshot file of a store whose keys are on disk. It has recent changes, and never leaves its node.
 //
 //     record   length of what follows (4 bytes, little endian) | kind (1 byte) | fields
 //     stream   header | added, updated, removed, cleared ... | attached ... | history, pages ... | rest ...
 //
-// The header begins like a snapshot's, with a format of its own. The changes are the layer that is flushed once this file is durable:
-// after a crash during that flush, they complete it. `rest` is a snapshot without keys: leases, sessions, and the history after the pages.
+// The header begins like a snapshot's. The changes are flushed once this file is durable, and again after a crash
+// during that flush. `rest` is a snapshot without keys: leases, sessions, and the history after the pages.
 import { asBuffer } from '../../core/base/bytes.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
@@ -17,7 +17,7 @@ import { checkpointFormat, snapshotMagic } from '../../core/model/snapshot.ts'
 import type { PageIds } from './history-files.ts'
 import type { StateReader } from './state-form.ts'
 
-/** Format 3 lacks the last three kinds. */
+/** Format 3, which is still read, lacks the last three kinds of record. */
 const format = checkpointFormat
 const kinds = {
   header: 1,
@@ -34,27 +34,28 @@ const pageFields = ['id', 'checksum', 'firstRevision', 'lastRevision', 'created'
 const recordBytes = 128 * 1024
 const lengthBytes = 4
 
-/** How the header goes on after its length, up to its format. */
+/** The header's bytes between its length and its format number. */
 const signature = Buffer.from([kinds.header, snapshotMagic.length, ...Buffer.from(snapshotMagic)])
 export const signatureBytes = lengthBytes + signature.length + 1
 
 export function isCheckpoint(start: Uint8Array): boolean {
-  const found = start[signatureBytes - 1]
+  const foundFormat = start[signatureBytes - 1]
   return (
-    signature.equals(start.subarray(lengthBytes, signatureBytes - 1)) && (found === 3 || found === format)
+    signature.equals(start.subarray(lengthBytes, signatureBytes - 1)) &&
+    (foundFormat === 3 || foundFormat === format)
   )
 }
 
 export interface CheckpointHeader {
-  /** Of the engines' folders. */
+  /** The number in the names of the storage engines' folders. */
   readonly number: number
-  /** The engines hold this checkpoint's keys after so many flushes. */
+  /** The engines hold this checkpoint's keys once they have had this many flushes. */
   readonly flushes: number
-  /** Settled. */
+  /** The size and hash of all keys, including the effect of any large delete. */
   readonly sums: KeySums
 }
 
-/** Present once the history has an engine. */
+/** Lists the history pages on disk. Present once the history has a storage engine. */
 export interface CheckpointHistory extends PageIds {
   readonly compactRevision: number
   readonly pages: readonly HistoryPage[]
@@ -95,7 +96,7 @@ export function* writeCheckpoint(
 /** Reads a checkpoint in steps, as `SnapshotReader` does. Throws `corrupt`. */
 export class CheckpointReader {
   readonly changes = noChanges()
-  /** Whether the engines lack the changes. Set it once the header is known: other changes are skipped. */
+  /** Whether the engines lack the changes. Set it once the header is read; if false, the changes are skipped. */
   needsChanges = true
   readonly leased = new LeasedKeys()
   history: CheckpointHistory | undefined
@@ -158,7 +159,7 @@ export class CheckpointReader {
   }
 }
 
-/** Many items go into one record. */
+/** Writes the items as records of one kind, with as many in each record as fit. */
 function* records<Item>(
   kind: number,
   items: Iterable<Item>,

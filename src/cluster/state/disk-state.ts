@@ -22,60 +22,61 @@ import { PendingCheckpoint } from './pending-checkpoint.ts'
 import type { StateForm } from './state-form.ts'
 
 export interface DiskStateEvents {
-  /** The keys on disk cannot be read or written: the copy must stop. */
+  /** Called if the keys on disk cannot be read or written. The replica must stop. */
   failed(cause: unknown): void
-  /** Writing has got further, and is not behind. */
+  /** Called when the checkpoint or flush has progressed, and writers need not wait for it. */
   caughtUp(): void
-  /** A snapshot would free the files. */
+  /** Called when the store has become so small that a snapshot would free its files. */
   emptied(): void
 }
 
-/** The part of the work on a layer that its checkpoint is taken to be. */
+/** The share of `#progress` that the checkpoint accounts for. The flush is the rest. */
 const savingShare = 1 / 3
-/** Reading so much takes about a tenth of a second. */
+/** The most to copy back into memory in one go, which takes about a tenth of a second. */
 const maxCopiedAtOnceBytes = 6 * 1024 * 1024
 const maxLargeDeleteBytes = 1024 * 1024
 
 /**
- * Keeps the keys of a store or a shard on disk while they or their history are too large for its cache.
+ * Keeps the keys of a store or a shard on disk, in storage engines, while they or their history outgrow its cache.
  *
  *     apply -> recent changes -> checkpoint (the snapshot file, with these changes) -> flush -> engines
  *
- * The engines are written only with changes that a durable checkpoint holds, and the next checkpoint waits for that flush. So after a crash, the newest
- * snapshot file and the engines give exactly the state at that file's index. A small store has no engines, and its snapshots are whole.
+ * The engines get only changes that a durable checkpoint holds, and the next checkpoint waits for that flush. So
+ * after a crash, the newest snapshot file and the engines give exactly the state at that file's index. A small store
+ * has no engines, and writes whole snapshots.
  */
 export class DiskState {
   readonly cacheBytes: number
   readonly #world: World
   readonly #folder: GroupFiles
   readonly #form: StateForm
-  /** Whatever opens, closes or removes engines. */
+  /** Serializes all work that opens, closes or removes engines. */
   readonly #steps = new InOrder()
   readonly #pace: FlushPace
   #events: DiskStateEvents | undefined
   #files: KeyFiles | undefined
-  /** No longer read by the model, but the newest snapshot file may still name them. */
+  /** Files that the model no longer reads, but that the newest snapshot file may still refer to. */
   #retired: KeyFiles[] = []
-  /** Sealed for a checkpoint, and not being flushed yet. */
+  /** The layer of changes that is frozen for a checkpoint, and is not being flushed yet. */
   #sealed: SealedLayer | undefined
-  /** Never rejects; resolves with whether the layer was flushed. */
+  /** Resolves with whether the last flush succeeded. It never rejects. */
   #flushed = Promise.resolve(true)
   #isFlushing = false
   #isSaving = false
   #isSettling = false
-  /** The first page of history that the last checkpoint lists. */
+  /** The ID of the first history page that the last checkpoint lists. */
   #neededPageId = 0
-  /** How far the checkpoint and its flush are, from 0 to 1. */
+  /** The progress of the current checkpoint and its flush, from 0 to 1. */
   #progress = 0
-  /** The history in memory when the checkpoint began, or when it ended. */
-  #listedAtPhase = 0
+  /** The size of the history in memory when the current phase (checkpoint or flush) began. */
+  #historyAtPhaseStart = 0
   #needsSnapshot = false
   #hasMoved = false
   #mayCreate = true
   #hasEngine = true
   #isClosed = false
 
-  /** `undefined` where the keys can only be in memory. Members that may lie must agree on the bytes of their snapshots, so theirs stay whole. */
+  /** Returns `undefined` if the keys must stay in memory, as under PBFT, whose snapshots must be identical. */
   static of(
     world: World,
     { files, protocol }: CopyStart,
@@ -99,7 +100,7 @@ export class DiskState {
     folder.onClose(() => this.#close())
   }
 
-  /** False once the engine has turned out not to be installed. */
+  /** False once the storage engine has turned out not to be installed. */
   get hasEngine(): boolean {
     return this.#hasEngine
   }
@@ -108,23 +109,23 @@ export class DiskState {
     return this.#files !== undefined
   }
 
-  /** Reads have lately waited for the disk. */
+  /** Whether recent reads have waited for the disk. */
   get isSlow(): boolean {
     return this.#files?.isSlow === true
   }
 
-  /** The last {@link load} has moved the keys to disk, or back into memory. */
+  /** Whether the last {@link load} moved the keys to disk, or back into memory. */
   get hasMoved(): boolean {
     return this.#hasMoved
   }
 
-  /** The members of the group's model that concern its snapshots. */
+  /** The methods of the group's model that concern snapshots. */
   get snapshots(): Omit<GroupModel, 'apply' | 'restore'> {
     return {
       snapshot: () => this.snapshot(),
       snapshotSaved: () => this.saved(),
       isSnapshotDue: () => this.isSnapshotDue,
-      // The newest snapshot file may be a checkpoint, which is of no use to another member.
+      // The newest snapshot file may be a checkpoint, which is useless to another member.
       wholeState: () => (this.isOnDisk || this.#retired.length > 0 ? this.#form.snapshot() : undefined),
       load: (chunks) => this.load(chunks),
     }
@@ -138,7 +139,7 @@ export class DiskState {
     )
   }
 
-  /** Changes come faster than they are flushed. */
+  /** Whether changes come faster than they are flushed, so that writers must wait. */
   get isBehind(): boolean {
     const { changedFirst, changedLast } = cacheShares
     if (!this.#isSaving && !this.#isFlushing) return false
@@ -147,10 +148,10 @@ export class DiskState {
     // Keys that are rewritten, or soon deleted, leave few changes but a large history.
     const phaseProgress = this.#isSaving ? this.#progress / savingShare : this.#progress
     const growth = changedFirst + phaseProgress * cacheShares.historyGrowth
-    return this.#listedBytes > Math.max(this.#listedAtPhase, this.cacheBytes) + growth * this.cacheBytes
+    return this.#listedBytes > Math.max(this.#historyAtPhaseStart, this.cacheBytes) + growth * this.cacheBytes
   }
 
-  /** Gives the model the state in the newest snapshot file. It keeps its own until then. */
+  /** Loads a snapshot file into the model, which keeps its old state until the load is complete. */
   load(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     return this.#steps.run(async () => {
       const {
@@ -180,17 +181,17 @@ export class DiskState {
 
   start(events: DiskStateEvents): void {
     this.#events = events
-    this.#goOn([])
+    this.#afterSnapshotSaved([])
   }
 
-  /** As `FixedVersions.prefetch`. */
+  /** Loads keys from disk ahead of their use. See `FixedVersions.prefetch`. */
   prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
     return this.#form.keys().versions.prefetch?.(keys, values)
   }
 
-  /** To be called after changes. */
-  look(): void {
-    if (this.isOnDisk) return this.#settle()
+  /** Call it after changes. It moves a store that has outgrown its cache to disk, and accounts for large deletes. */
+  check(): void {
+    if (this.isOnDisk) return this.#settleLargeDeletes()
     const fits =
       this.#form.keys().versionBytes <= this.cacheBytes &&
       this.#historyBytes <= cacheShares.historyInMemory * this.cacheBytes
@@ -205,23 +206,19 @@ export class DiskState {
           this.#world.logger.log(
             'info',
             'a store has outgrown its cache in memory, and moves its keys to disk; no action is needed',
-            {
-              cacheBytes: this.cacheBytes,
-            },
+            { cacheBytes: this.cacheBytes },
           )
       })
       .catch((cause: unknown) =>
         this.#world.logger.log(
           'warn',
           'could not move the keys of a store to disk; they stay in memory for now',
-          {
-            reason: errorText(cause),
-          },
+          { reason: errorText(cause) },
         ),
       )
   }
 
-  /** The content of the next snapshot file, frozen. Call {@link saved} if it becomes durable. One at a time. */
+  /** Freezes the content of the next snapshot file. Call {@link saved} once it is durable. Allows one at a time. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
     const model = this.#form.keys()
     this.#needsSnapshot = false
@@ -236,30 +233,30 @@ export class DiskState {
     this.#sealed = layered.seal()
     const checkpoint = new PendingCheckpoint(this.#form, files, this.#sealed.layer.changes)
     this.#neededPageId = checkpoint.neededPageId
-    return this.#saving(this.#flushed, checkpoint)
+    return this.#writeCheckpoint(this.#flushed, checkpoint)
   }
 
-  /** The newest snapshot file is that of the last {@link snapshot} or {@link load}. */
+  /** Called when the file of the last {@link snapshot} or {@link load} has become the newest durable one. */
   saved(): void {
-    if (!this.#isClosed) this.#goOn(this.#retired.splice(0))
+    if (!this.#isClosed) this.#afterSnapshotSaved(this.#retired.splice(0))
   }
 
-  /** Flushes what the newest snapshot file holds, and removes the engines that it does not name. */
-  #goOn(unnamed: readonly KeyFiles[]): void {
+  /** Flushes the changes in the newest snapshot file, and removes the engines that it does not refer to. */
+  #afterSnapshotSaved(unreferenced: readonly KeyFiles[]): void {
     this.#mayCreate = this.#hasEngine
     if (this.#files !== undefined && this.#sealed !== undefined) this.#flush(this.#files, this.#sealed)
     this.#sealed = undefined
     this.#files?.history.sweep(this.#neededPageId).catch((cause: unknown) => this.#failUnlessGone(cause))
     this.#steps
       .run(async () => {
-        for (const files of unnamed) await files.close()
+        for (const files of unreferenced) await files.close()
         if (!this.#isClosed) await this.#removeUnused()
       })
       .catch((cause: unknown) => this.#fail(cause))
   }
 
-  /** Reads what large deletes have removed, for the size and the hash. It leaves that to a checkpoint, which reads them anyway. */
-  #settle(): void {
+  /** Reads the keys of large deletes in the background, to correct the size and the hash, unless a checkpoint does. */
+  #settleLargeDeletes(): void {
     const { sums } = this.#form.keys()
     if (this.#isSettling || this.#isSaving || sums.isSettled) return
     this.#isSettling = true
@@ -267,8 +264,8 @@ export class DiskState {
     runInSlices(this.#world, sums.settle(), isWanted).then(
       () => {
         this.#isSettling = false
-        if (!this.#isClosed) this.#settle()
-        this.#tellIfEmptied()
+        if (!this.#isClosed) this.#settleLargeDeletes()
+        this.#reportIfEmptied()
       },
       (cause: unknown) => this.#failUnlessGone(cause),
     )
@@ -285,17 +282,17 @@ export class DiskState {
     )
   }
 
-  /** Of the history that is in memory. */
+  /** The size of the history that is in memory. */
   get #historyBytes(): number {
     return this.#form.history?.().recordBytes ?? 0
   }
 
-  /** After work in the background. An emptied store must free its files even if no write follows. */
-  #tellIfEmptied(): void {
+  /** Called after background work, since an emptied store must free its files even if no write follows. */
+  #reportIfEmptied(): void {
     if (!this.#isClosed && !this.#isFlushing && this.#mayLeaveDisk) this.#events?.emptied()
   }
 
-  /** The same without large deletes, which must not hold writers up. */
+  /** The size of the history in memory without large deletes, which must not hold up writers. */
   get #listedBytes(): number {
     return this.#form.history?.().listedBytes ?? 0
   }
@@ -305,7 +302,10 @@ export class DiskState {
     return versions instanceof LayeredVersions ? versions.changes.bytes : 0
   }
 
-  async *#saving(flushed: Promise<boolean>, checkpoint: PendingCheckpoint): AsyncIterable<Uint8Array> {
+  async *#writeCheckpoint(
+    flushed: Promise<boolean>,
+    checkpoint: PendingCheckpoint,
+  ): AsyncIterable<Uint8Array> {
     if (!(await flushed))
       throw refusal(
         'unavailable',
@@ -313,10 +313,10 @@ export class DiskState {
       )
     await checkpoint.checkRoom(this.#folder)
     this.#isSaving = true
-    this.#listedAtPhase = this.#listedBytes
+    this.#historyAtPhaseStart = this.#listedBytes
     try {
       for await (const chunk of checkpoint.chunks(this.#world)) {
-        await this.#step(savingShare * checkpoint.progress)
+        await this.#advanceAndPause(savingShare * checkpoint.progress)
         yield chunk
       }
     } catch (cause) {
@@ -324,13 +324,13 @@ export class DiskState {
       throw this.#isClosed ? closedError() : cause
     } finally {
       this.#isSaving = false
-      this.#listedAtPhase = this.#listedBytes
-      this.#settle()
+      this.#historyAtPhaseStart = this.#listedBytes
+      this.#settleLargeDeletes()
       this.#advance(savingShare)
     }
   }
 
-  #step(progress: number): Promise<void> | undefined {
+  #advanceAndPause(progress: number): Promise<void> | undefined {
     this.#advance(progress)
     if (this.#listedBytes > this.cacheBytes) return undefined
     const { unhurriedFirst, unhurriedLast } = cacheShares
@@ -349,11 +349,11 @@ export class DiskState {
     const ended = (isFlushed: boolean): boolean => {
       if (this.#files === files) this.#isFlushing = false
       this.#events?.caughtUp()
-      if (isFlushed) this.#tellIfEmptied()
+      if (isFlushed) this.#reportIfEmptied()
       return isFlushed
     }
     this.#flushed = files
-      .flush(sealed, (share) => this.#step(savingShare + share * (1 - savingShare)))
+      .flush(sealed, (share) => this.#advanceAndPause(savingShare + share * (1 - savingShare)))
       .then(
         () => ended(true),
         (cause: unknown) => {

@@ -1,3 +1,4 @@
+// Names and removes the folders of the storage engines that hold a large store's keys. Each set has a number.
 import type { Disk } from '../../core/contracts/world.ts'
 
 const pattern = /^keys-(\d+)-(?:values|index|history)$/
@@ -6,7 +7,7 @@ export function engineFolders(directory: string, number: number): readonly [valu
   return [`${directory}/keys-${number}-values`, `${directory}/keys-${number}-index`]
 }
 
-/** Removes the engines in a group's folder, except those with a number in `kept`. Returns a number that none of them had. */
+/** Removes the engines in a group's folder, except those numbered in `kept`. Returns an unused number. */
 export async function removeEngines(
   disk: Disk,
   directory: string,
@@ -27,7 +28,7 @@ export function isEngineFolder(name: string): boolean {
 
 export async function removeEngineFolder(disk: Disk, folder: string): Promise<void> {
   for (const file of await disk.list(folder)) await disk.remove(`${folder}/${file}`)
-  // In a folder that is made again under this name, the files must not come back.
+  // Sync first, so that the files cannot reappear in a new folder of the same name after a crash.
   await disk.syncDirectory(folder)
   await disk.remove(folder)
 }

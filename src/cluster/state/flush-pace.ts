@@ -3,12 +3,12 @@ import type { World } from '../../core/contracts/world.ts'
 const minWorkMs = 3
 const restFactor = 5
 const maxRestMs = 100
-/** A store that has not changed for this long has nobody to spare. */
+/** A store that has not changed for this long has no writers to make way for. */
 const idleMs = 200
 
 /**
- * Spreads a checkpoint and its flush over the time that writers leave for them. All members begin theirs at about the same entry,
- * so at full speed they would hold up every commit for a second or two.
+ * Paces a checkpoint and its flush, so that writers keep most of the time. All members begin theirs at about the same
+ * log entry, so at full speed they would hold up every commit for a second or two.
  */
 export class FlushPace {
   readonly #world: Pick<World, 'clock' | 'timers'>
@@ -20,7 +20,7 @@ export class FlushPace {
     this.#world = world
   }
 
-  /** Call it after each step, with the changes that have gathered for the next flush. */
+  /** Call it after each step, with the size of the changes for the next flush. Returns a pause, if one is due. */
   rest(changedBytes: number, maxUnhurriedBytes: number): Promise<void> | undefined {
     const { clock, timers } = this.#world
     const nowMs = clock.monotonicMs()

@@ -2,7 +2,7 @@
 //
 //     "h" id    a page of events, as in a snapshot, each with its previous version
 //
-// A page is durable before a checkpoint lists it with its checksum, and is removed only after a durable checkpoint has left it out.
+// A page is durable before a checkpoint lists it with its checksum, and is removed once a durable one omits it.
 import { crc32 } from 'node:zlib'
 import { assert } from '../../core/base/assert.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -30,23 +30,23 @@ interface HistoryFilesOptions {
 }
 
 const maxPageBytes = 256 * 1024
-/** Pages are removed in groups, whose keys differ in the last digit. */
+/** Pages are removed in groups of this many, whose keys differ only in the last character. */
 const groupPages = 64
 
-/** The engine may have pages from `firstId` up to `nextId`. */
+/** The engine may have pages with IDs from `firstId` up to, but excluding, `nextId`. */
 export interface PageIds {
   readonly firstId: number
   readonly nextId: number
 }
 
-/** Has no engine until it has a page. */
+/** Stores and reads the pages of a store's older history. It opens its engine only with the first page. */
 export class HistoryFiles {
   ids: PageIds = { firstId: 0, nextId: 0 }
   readonly #options: HistoryFilesOptions
   readonly #folder: string
   readonly #steps = new InOrder()
   #engine: StorageEngine | undefined
-  /** Watchers tend to stand at the same place. */
+  /** Caches the last page read, since watchers tend to be at the same revision. */
   #lastRead: { readonly id: number; readonly events: readonly WatchEvent[] } | undefined
   #isClosed = false
 
@@ -61,7 +61,7 @@ export class HistoryFiles {
     return this.#storedOf(await this.#use(async (engine) => engine), pages)
   }
 
-  /** The newest revision whose record is to leave memory, or 0. All large deletes leave, since the flush removes their versions. */
+  /** The newest revision that should move to disk, or 0. All large deletes move, as the flush drops their versions. */
   dueRevision(history: History): number {
     const share = history.stored.pages.length > 0 ? cacheShares.spilledHistory : cacheShares.history
     const keptBytes = share * this.#options.cacheBytes
@@ -75,13 +75,13 @@ export class HistoryFiles {
     return 0
   }
 
-  /** Moves the records up to `revision` into pages, and yields the size of each. Nothing else may change `history` meanwhile. */
+  /** Moves the history up to `revision` into pages, and yields each one's size. Do not change `history` meanwhile. */
   async *move(history: History, revision: number): AsyncGenerator<number, void> {
     const pages = [...history.stored.pages]
     const events = history.after(0).events(everyKey, 0, revision)
-    for (const some of inPages(events, Math.min(maxPageBytes, this.#options.cacheBytes / 8))) {
+    for (const pageEvents of inPages(events, Math.min(maxPageBytes, this.#options.cacheBytes / 8))) {
       yield await this.#use(async (engine) => {
-        const { page, content } = encodePage(this.ids.nextId, some)
+        const { page, content } = encodePage(this.ids.nextId, pageEvents)
         this.ids = { ...this.ids, nextId: page.id + 1 }
         pages.push(page)
         await engine.write([[pageKey(page.id), content]])
@@ -94,7 +94,7 @@ export class HistoryFiles {
     })
   }
 
-  /** Removes the pages before `neededId`. Those that a frozen state may still read wait for a later call. */
+  /** Removes the pages before `neededId`. Those that a frozen state may still read are left for a later call. */
   async sweep(neededId: number): Promise<void> {
     const dropGroup = async (engine: StorageEngine): Promise<boolean> => {
       const { firstId } = this.ids
@@ -119,10 +119,10 @@ export class HistoryFiles {
     })
   }
 
-  /** Rejects with `unavailable` once closed. */
+  /** Runs `work` with the engine, one call at a time. Rejects with `unavailable` once closed. */
   #use<T>(work: (engine: StorageEngine) => Promise<T>): Promise<T> {
     return this.#steps.run(async () => {
-      if (this.#isClosed) throw gone()
+      if (this.#isClosed) throw noLongerOnDisk()
       try {
         this.#engine ??= await this.#openEngine()
         return await work(this.#engine)
@@ -137,7 +137,7 @@ export class HistoryFiles {
     assert(disk.openEngine !== undefined, 'the disk has an engine')
     const isNew = this.ids.nextId === 0
     if (isNew) {
-      // A crash may have left one that no checkpoint names.
+      // A crash may have left a folder that no checkpoint refers to.
       await disk.makeDirectory(this.#folder)
       await removeEngineFolder(disk, this.#folder)
       await disk.makeDirectory(this.#folder)
@@ -152,7 +152,7 @@ export class HistoryFiles {
   }
 
   #read(view: EngineView, { id, checksum }: HistoryPage): readonly WatchEvent[] {
-    if (this.#isClosed) throw gone()
+    if (this.#isClosed) throw noLongerOnDisk()
     if (this.#lastRead?.id === id) return this.#lastRead.events
     try {
       const content = view.get(pageKey(id))
@@ -175,14 +175,14 @@ export class HistoryFiles {
   }
 }
 
-function gone(): AlthingError {
+function noLongerOnDisk(): AlthingError {
   return new UnreadableKeys(
     'unavailable',
     'the version of the store that was being read is no longer on disk; retry the read',
   )
 }
 
-/** Sorted by id, so that the engine appends. */
+/** Keys sort by ID, so that the engine only ever appends. */
 function pageKey(id: number): string {
   const group = Math.floor(id / groupPages)
     .toString(16)

@@ -11,41 +11,44 @@ const format = 2
 const headName = 'head'
 const sectionsPerPart = 256
 
-/** One object for as long as the section is not rewritten. */
+/** Refers to a section on disk. The same object is used until the section is rewritten. */
 export interface SectionHandle {
   readonly firstKey: ByteString
   readonly keyCount: number
   readonly address: Address
-  /** Set while it is in the `SectionCache`. */
+  /** Set while the section is in the `SectionCache`. */
   cached: Section | undefined
 }
 
-/** Throws `corrupt`. The reader is at the format. */
+/** Returns a reader of the index's head record, positioned at its format. Throws `corrupt`. */
 export function readHead(index: EngineView): BinaryReader {
   return readerOf(checked(index.get(headName), crc32(headName)))
 }
 
-/** All that stays in memory of the keys after one flush. `ranks[i]` keys come before section `i`. No section is empty. */
+/**
+ * The in-memory root of the index of a store's keys on disk, as of one flush. It lists the sections, which each
+ * locate a run of keys (see `key-records.ts`). `ranks[i]` keys come before section `i`. No section is empty.
+ */
 export class KeyDirectory {
   readonly flushes: number
   readonly segments: Segments
   readonly sections: SectionHandle[] = []
-  /** For each section, the rows that have changed since it was written, oldest first. So an update does not rewrite its section. */
+  /** For each section, the rows changed since it was written, oldest first. They spare an update a rewrite. */
   readonly patches: Buffer[] = []
   readonly ranks: number[] = [0]
-  /** Records of the first format may be left in the engines. */
+  /** True right after a conversion, when records of the first format may be left in the engines. */
   isConverted = false
   readonly #firstKeys: ByteString[] = []
   #lastSection = 0
 
-  /** Throws `corrupt`. */
+  /** Reads the directory from the index engine. Throws `corrupt`. */
   static read(index: EngineView): KeyDirectory {
     const head = readHead(index)
-    const found = head.uint()
-    refuseNewerFormat("the index of the store's key files", found, format)
-    if (found !== format)
+    const foundFormat = head.uint()
+    refuseNewerFormat("the index of the store's key files", foundFormat, format)
+    if (foundFormat !== format)
       throw damaged(
-        `the store's key files have format version ${found}, but this program reads 1 and ${format}`,
+        `the store's key files have format version ${foundFormat}, but this program reads 1 and ${format}`,
       )
     const flushes = head.uint()
     const parts = head.uint()
@@ -80,10 +83,10 @@ export class KeyDirectory {
     this.#firstKeys.push(section.firstKey)
   }
 
-  /** The last section that begins at or before `key`; -1 when there is none. */
+  /** The index of the last section that begins at or before `key`, or -1 if there is none. */
   sectionOf(key: ByteString): number {
     const firstKeys = this.#firstKeys
-    // The keys of one transaction are often neighbours.
+    // Try the last result first, since the keys of one transaction are often neighbours.
     const last = this.#lastSection
     if (
       last + 1 < firstKeys.length &&
@@ -101,17 +104,17 @@ export class KeyDirectory {
     return low - 1
   }
 
-  /** They leave the parts of the flush before as they are. */
+  /** The directory's records. Their names alternate between flushes, so the previous flush's stay intact. */
   *partRecords(): Generator<EngineRecord> {
     for (let first = 0; first < this.sections.length; first += sectionsPerPart) {
       const patches = this.patches.slice(first, first + sectionsPerPart)
       const writer = new BinaryWriter(patches.reduce((bytes, { length }) => bytes + length + 64, 0))
-      for (const [i, each] of patches.entries()) {
+      for (const [i, sectionPatches] of patches.entries()) {
         const { firstKey, keyCount, address } = this.sections[first + i] as SectionHandle
         writer.byteString(firstKey)
         writer.uint(keyCount)
         writer.uint(address)
-        writer.bytes(each)
+        writer.bytes(sectionPatches)
       }
       const [name, seed] = this.#part(first / sectionsPerPart)
       yield [name, seal(recordOf(writer), seed)]
@@ -134,7 +137,7 @@ export class KeyDirectory {
   }
 }
 
-/** The sections in memory, shared by the states of all flushes. When it is full, the oldest goes. */
+/** Caches sections in memory, for the directories of all flushes. When it is full, it evicts the oldest. */
 export class SectionCache {
   readonly #maxBytes: number
   readonly #handles = new Set<SectionHandle>()

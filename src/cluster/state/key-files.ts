@@ -22,24 +22,24 @@ import { StoredVersions } from './stored-versions.ts'
 export interface KeyFilesOptions {
   readonly disk: Disk
   readonly directory: string
-  /** Names the engines' folders within `directory`. */
+  /** The number in the names of the engines' folders within `directory`. */
   readonly number: number
-  /** The store's whole cache. */
+  /** The size of the store's whole cache. */
   readonly cacheBytes: number
-  /** Files of the first format are being converted, and so many keys are done. */
+  /** Reports how many keys are done while files of the first format are converted. */
   converting?(keys: number): void
-  /** A read has found damage. It throws the same error. */
+  /** Called when a read finds damage. The read throws the same error. */
   damaged(error: AlthingError): void
 }
 
-/** The flush waits for the promise. */
+/** Reports a flush's progress from 0 to 1. The flush pauses until the returned promise resolves. */
 type OnProgress = (share: number) => Promise<void> | undefined
 
 const convertedAtOnceBytes = 24 * 1024 * 1024
-/** A flush waits for so many dead segments to be dropped, which is more than it adds. */
+/** A flush waits until this many dead segments have been dropped, which is more than it adds. */
 const minDropped = 4
 
-/** A store's keys on disk: two engines, and the flushes that change them. See `key-records.ts` for their content. */
+/** A store's keys on disk: two storage engines, and the flushes that change them. `key-records.ts` has the layout. */
 export class KeyFiles {
   readonly number: number
   readonly history: HistoryFiles
@@ -49,12 +49,12 @@ export class KeyFiles {
   readonly #sections: SectionCache
   #stored: StoredVersions
   #isFlushWaiting = false
-  /** Follows each flush. The next one reports its failure. */
+  /** Drops dead segments after each flush. The next flush reports its failure. */
   #dropping = Promise.resolve()
   #flushing: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
 
-  /** Rejects as `Disk.openEngine` does. New files are durable when resolved. */
+  /** Opens the engines, or creates them durably if `isNew`. Rejects as `Disk.openEngine` does. */
   static async open(options: KeyFilesOptions, isNew: boolean): Promise<KeyFiles> {
     const { disk, directory, number } = options
     const engines: StorageEngine[] = []
@@ -105,7 +105,7 @@ export class KeyFiles {
     return this.#closing !== undefined
   }
 
-  /** Whether the flush with this number is still to be made. Throws `corrupt` when it is neither the last nor the next. */
+  /** Whether flush number `flushes` is still to be made. Throws `corrupt` unless it is the last one or the next. */
   lacksLayer(flushes: number): boolean {
     if (flushes === this.flushes || flushes === this.flushes + 1) return flushes > this.flushes
     throw damage(
@@ -115,8 +115,8 @@ export class KeyFiles {
   }
 
   /**
-   * Writes a layer that lies directly on {@link stored}, and puts the result in its place. Durable when resolved. One at a time.
-   * The head is written last. Until then the files hold any part of the layer, and a flush of the same layer completes them.
+   * Durably writes a layer of changes over {@link stored}, which then becomes the result. Allows one at a time. The
+   * head is written last. After a crash before that, flushing the same layer again completes the files.
    */
   flush(sealed: SealedLayer, onProgress: OnProgress = () => undefined): Promise<void> {
     const flushing = this.#flush(sealed, onProgress)
@@ -124,7 +124,7 @@ export class KeyFiles {
     return flushing
   }
 
-  /** Gives up a flush that is under way. Idempotent. */
+  /** Closes the engines, and abandons a flush in progress. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#flushing.then(async () => {
       await this.history.close()
@@ -142,7 +142,7 @@ export class KeyFiles {
     if (this.#stored.options.directory.isConverted) await dropFirstFormat(this.#values, this.#index)
   }
 
-  /** The old head stays until the end, so an interrupted conversion begins again. */
+  /** Converts from the first format. The old head stays until the end, so an interrupted conversion starts over. */
   async #convert({ flushes, pages }: FirstFormat): Promise<void> {
     let changes = noChanges()
     for (const page of pages) {
@@ -206,11 +206,11 @@ export class KeyFiles {
     this.#sections.keepOnly(directory.sections)
   }
 
-  /** Takes from `dead` what it has dropped. The rest waits for the end of the next flush. */
+  /** Drops dead segments, and removes them from `dead`. It stops early for a waiting flush, and resumes after that. */
   async #dropAll(dead: Set<DeadSegment>): Promise<void> {
-    const left = dead.size - minDropped
+    const allowedToRemain = dead.size - minDropped
     for (const segment of dead) {
-      if (this.isClosed || (this.#isFlushWaiting && dead.size <= left)) return
+      if (this.isClosed || (this.#isFlushWaiting && dead.size <= allowedToRemain)) return
       if (await this.#drop(segment)) dead.delete(segment)
     }
   }

@@ -10,24 +10,26 @@ import { type Address, fingerprintMask, slotOf } from './key-segments.ts'
 import { Cursor, SectionRewrite } from './section-rewrite.ts'
 import type { StoredVersions } from './stored-versions.ts'
 
-/** One write is about a millisecond of work for the loop. */
+/** These limits make one write about a millisecond of work for the event loop. */
 const maxWriteSteps = 192
 const maxWriteBytes = 256 * 1024
 
 /**
- * Works out the records that follow from one layer's changes: first the versions, then the pages and sections, which die sooner and so get a segment of
- * their own. The old records stay as they are, for the readers of the old directory. The same changes always give the same records.
+ * Computes the records that one flush writes to a store's key files. First come the versions, then the pages and
+ * sections, which are replaced sooner and so get their own segment. The old records stay intact for readers of the
+ * old directory. The same changes always give the same records, so a flush can be repeated after a crash.
  */
 export class KeyFlush {
-  /** Complete once {@link writes} has ended. */
+  /** The new directory, which is complete once {@link writes} has ended. */
   readonly directory: KeyDirectory
   readonly #old: StoredVersions
   readonly #changes: Changes
   readonly #removed: Iterable<ByteString>
-  /** Of the old sections. */
+  /** The patches of each old section, including this flush's. */
   readonly #patches: Buffer[]
+  /** Marks the segments whose live records are moved, so that their space can be freed. */
   readonly #victims: Uint8Array | undefined
-  /** Of the section at hand. */
+  /** The new address of each changed row in the current section. */
   readonly #newRows = new Map<number, Address>()
   #done = 0
 
@@ -41,14 +43,14 @@ export class KeyFlush {
     this.#victims = segments.chooseVictims()
   }
 
-  /** From 0 to 1. */
+  /** The flush's progress, from 0 to 1. */
   get progress(): number {
     const { added, updated } = this.#changes
     const listed = this.directory.keyCount / Math.max(1, this.#old.size + added.size)
     return (3 * (this.#done / Math.max(1, added.size + updated.size + this.#patches.length)) + listed) / 4
   }
 
-  /** A write may be empty. Throws `corrupt`. */
+  /** Yields the records in batches, which may be empty. Throws `corrupt`. */
   *writes(): Generator<EngineRecord[]> {
     const { segments } = this.directory
     let steps = 0
@@ -64,11 +66,11 @@ export class KeyFlush {
     const { segments } = this.directory
     const { added, updated } = this.#changes
     const updates = new Cursor(updated.values(), ({ key }) => key)
-    for (let at = 0; at < this.#patches.length; at++, this.#done++) {
-      const end = this.#old.options.directory.sections[at + 1]?.firstKey
-      while (updates.isBefore(end)) yield this.#update(at, updates.take())
-      if (this.#victims !== undefined) yield* this.#moveOutOf(this.#victims, at)
-      yield this.#patch(at)
+    for (let sectionIndex = 0; sectionIndex < this.#patches.length; sectionIndex++, this.#done++) {
+      const end = this.#old.options.directory.sections[sectionIndex + 1]?.firstKey
+      while (updates.isBefore(end)) yield this.#update(sectionIndex, updates.take())
+      if (this.#victims !== undefined) yield* this.#moveOutOf(this.#victims, sectionIndex)
+      yield this.#patch(sectionIndex)
     }
     const additions: (readonly [ByteString, Address])[] = []
     for (const kv of added.values()) yield void additions.push([kv.key, this.#append(kv)])
@@ -89,18 +91,18 @@ export class KeyFlush {
     return this.directory.segments.append(encodeVersion(kv), fingerprintOf(kv.key))
   }
 
-  #update(at: number, kv: KeyValue): void {
-    const section = this.#old.section(at)
+  #update(sectionIndex: number, kv: KeyValue): void {
+    const section = this.#old.section(sectionIndex)
     const row = this.#old.rowOf(section, kv.key)
     assert(row !== noRow, 'an updated key is on disk')
-    this.directory.segments.release(section.address(row, this.#patches[at] as Buffer))
+    this.directory.segments.release(section.address(row, this.#patches[sectionIndex] as Buffer))
     this.#newRows.set(row, this.#append(kv))
   }
 
-  *#moveOutOf(victims: Uint8Array, at: number): Generator<void> {
+  *#moveOutOf(victims: Uint8Array, sectionIndex: number): Generator<void> {
     const { segments } = this.directory
-    const section = this.#old.section(at)
-    const patches = this.#patches[at] as Buffer
+    const section = this.#old.section(sectionIndex)
+    const patches = this.#patches[sectionIndex] as Buffer
     for (const row of section.rowsInto(victims, patches)) {
       const address = section.address(row, patches)
       if (victims[slotOf(address)] !== 1 || this.#newRows.has(row)) continue
@@ -113,14 +115,14 @@ export class KeyFlush {
     }
   }
 
-  #patch(at: number): void {
+  #patch(sectionIndex: number): void {
     if (this.#newRows.size === 0) return
-    const before = this.#patches[at] as Buffer
+    const before = this.#patches[sectionIndex] as Buffer
     const patches = Buffer.allocUnsafeSlow(before.length + this.#newRows.size * pairBytes)
     patches.set(before)
     let pairs = before.length / pairBytes
     for (const [row, address] of this.#newRows) writePair(patches, pairBytes * pairs++, row, address)
-    this.#patches[at] = patches
+    this.#patches[sectionIndex] = patches
     this.#newRows.clear()
   }
 }

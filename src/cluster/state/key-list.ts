@@ -2,7 +2,7 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import { checksumBytes } from './key-records.ts'
 
 /**
- * Sorted keys at the start of a record, searched without decoding them.
+ * A sorted list of keys at the start of a record, which is searched without decoding it.
  *
  *     offset of each key, and of the end (4 bytes each, little endian) | keys
  */
@@ -10,12 +10,12 @@ export class KeyList {
   readonly record: Buffer
   readonly count: number
 
-  /** In a new record, which has `moreBytes` to fill from {@link end} on. */
+  /** Encodes keys into a new record, with `moreBytes` of room for the caller from {@link end} on. */
   static of(keys: readonly ByteString[], moreBytes = 0): KeyList {
     const text = keys.join('')
     let at = 4 * (keys.length + 1)
     const bytes = at + text.length + moreBytes + checksumBytes
-    // A section stays in memory, and must not keep a pool of buffers there.
+    // A section stays in memory, so it must not pin a slab of Node's buffer pool.
     const record = moreBytes === 0 ? Buffer.allocUnsafe(bytes) : Buffer.allocUnsafeSlow(bytes)
     record.write(text, at, 'latin1')
     for (let i = 0; i <= keys.length; at += keys[i++]?.length ?? 0) record.writeUInt32LE(at, 4 * i)
@@ -35,7 +35,7 @@ export class KeyList {
     return this.record.toString('latin1', this.#offset(index), this.#offset(index + 1))
   }
 
-  /** Faster than {@link at}, but each key keeps all of them in memory. */
+  /** Decodes all keys. It is faster than {@link at}, but each key keeps the text of all of them in memory. */
   all(): ByteString[] {
     const text = this.record.toString('latin1', 0, this.end)
     const keys: ByteString[] = []
@@ -43,17 +43,17 @@ export class KeyList {
     return keys
   }
 
-  /** The number of smaller keys. */
+  /** The number of keys that are smaller than `key`. */
   rank(key: ByteString): number {
     return this.#firstFrom(key, 0)
   }
 
-  /** The index of the last key that is not greater, or else 0. */
+  /** The index of the last key that is not greater than `key`, or 0 if there is none. */
   floor(key: ByteString): number {
     return Math.max(0, this.#firstFrom(key, 1) - 1)
   }
 
-  /** Neighbours share long prefixes. The bytes that `key` shares with both bounds are not compared again. */
+  /** A binary search that skips the prefix which `key` shares with both bounds, since neighbours share long ones. */
   #firstFrom(key: ByteString, minDifference: 0 | 1): number {
     const { record } = this
     let low = 0
@@ -81,7 +81,7 @@ export class KeyList {
   }
 }
 
-/** `readUInt16LE` without its checks. */
+/** `readUInt16LE` without its bounds checks. */
 export function wordAt(bytes: Buffer, at: number): number {
   return (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
 }

@@ -1,4 +1,4 @@
-// The records of a store in its two engines.
+// How a large store's keys are laid out in its two storage engines. A version is a key with its current value.
 //
 //     head -> directory -> sections -> pages of keys
 //                                   -> versions
@@ -7,8 +7,9 @@
 //              "d" parity part     a part of the directory
 //     values   "w" segment number  a section, a page, or a version with its key
 //
-// A record in `values` is written once, under a name that is greater than all before it. So the engine has nothing to merge, a read looks into one file,
-// and damage cannot uncover an older value. `index` is read only at a start. Each record ends in a CRC-32 whose seed says which record it is.
+// A record in `values` is written once, under a name that sorts after all earlier ones. So the engine has nothing to
+// merge, a read touches one file, and damage cannot uncover an older value. `index` is read only at startup. Each
+// record ends in a CRC-32 whose seed identifies the record.
 import { crc32 } from 'node:zlib'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { BinaryReader, BinaryWriter, type ValuesAre } from '../../core/contracts/binary.ts'
@@ -17,23 +18,23 @@ import type { KeyValue } from '../../core/contracts/store.ts'
 import { writeKeyValue } from '../../core/model/reply-codec.ts'
 
 export const checksumBytes = 4
-/** The CRC-32 of any bytes that end in their own. */
+/** The CRC-32 of any bytes that end with their own CRC-32. */
 const residue = 0x2144df1c
 
-/** Ends a record, with room for {@link seal}. */
+/** Finishes a record, with room for the checksum that {@link seal} adds. */
 export function recordOf(content: BinaryWriter): Buffer {
   content.beginFrame()
   return content.finish() as Buffer
 }
 
-/** Puts the checksum into the last bytes. */
+/** Writes the checksum into the record's last four bytes. */
 export function seal(record: Buffer, seed: number): Buffer {
   const end = record.length - checksumBytes
   record.writeUInt32LE(crc32(new Uint8Array(record.buffer, record.byteOffset, end), seed), end)
   return record
 }
 
-/** Throws `corrupt`, also when the record is missing. */
+/** Verifies a record's checksum. Throws `corrupt`, also if the record is missing. */
 export function checked(record: Uint8Array | undefined, seed: number): Uint8Array {
   if (record === undefined) throw damaged('a key-value record is missing from the key files')
   if (record.length <= checksumBytes || crc32(record, seed) !== residue)
@@ -53,12 +54,12 @@ export function encodeVersion(kv: KeyValue): Buffer {
   return recordOf(writer)
 }
 
-/** Stands for a version that failed its checksum in the first format. */
+/** A placeholder for a version that failed its checksum during the conversion from the first format. */
 export function lostVersion(key: ByteString): KeyValue {
   return { key, value: new Uint8Array(0), createRevision: 0, modRevision: 0, version: 0, lease: 0 }
 }
 
-/** `undefined` when the record is another key's. Throws `corrupt`. */
+/** Decodes a key's version, or returns `undefined` if the record belongs to another key. Throws `corrupt`. */
 export function decodeVersion(key: ByteString, record: Uint8Array, values?: ValuesAre): KeyValue | undefined {
   const reader = readerOf(record, values)
   if (reader.uint() !== key.length) return undefined

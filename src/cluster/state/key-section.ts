@@ -3,15 +3,15 @@ import { hashOf } from '../../core/model/changed-keys.ts'
 import { KeyList, wordAt } from './key-list.ts'
 import { type Address, addressBytes, fingerprintMask } from './key-segments.ts'
 
-/** A page of keys, as its section knows it. */
+/** A section's entry for one page, which is a record with a sorted run of keys. */
 export interface Page {
   readonly firstKey: ByteString
   readonly address: Address
-  /** The addresses of its keys' versions. */
+  /** The address of each key's version, in key order. */
   readonly rows: Buffer
 }
 
-/** A row (2 bytes) and an address: of a page that ends before this row, or in a patch, of the row's new version. */
+/** The size of a row number (2 bytes) and an address: a page and its end row, or a patched row and its version. */
 export const pairBytes = 2 + addressBytes
 
 export const noRow = -1
@@ -22,7 +22,8 @@ export function fingerprintOf(key: ByteString): number {
 }
 
 /**
- * Finds the versions of about two thousand neighbouring keys, in about seven bytes for each. Row `i` is the address of the version of its `i`-th key.
+ * One part of the index of a store's keys on disk. It locates the versions of about two thousand neighbouring keys,
+ * in about seven bytes each. Row `i` holds the address of its `i`-th key's version.
  *
  *     first key of each page | end row and address of each page | rows
  */
@@ -67,7 +68,7 @@ export class Section {
     return readAddress(this.record, this.#pagesAt + page * pairBytes + 2)
   }
 
-  /** The only row of the page with this fingerprint, or `noRow` or `severalRows`. */
+  /** The page's only row with this key fingerprint, or `noRow`, or `severalRows`. */
   find(page: number, fingerprint: number): number {
     let found = noRow
     const { record } = this
@@ -91,7 +92,7 @@ export class Section {
     return readAddress(this.record, this.#rowsAt + row * addressBytes)
   }
 
-  /** The rows that point, or pointed before a patch, into a segment whose slot is marked. */
+  /** The rows that point into a segment marked in `slots`, or did before a patch. */
   rowsInto(slots: Uint8Array, patches: Buffer): Set<number> {
     const rows = new Set<number>()
     const { record, keyCount } = this

@@ -1,11 +1,12 @@
-// Records are numbered within segments, and space is freed a segment at a time (Rosenblum and Ousterhout, 1992, "log-structured file system").
+// Space management for a store's keys on disk. Records are appended to segments, and space is freed a segment at a
+// time, as in a log-structured file system (Rosenblum and Ousterhout, 1992).
 import { assert } from '../../core/base/assert.ts'
 import { asBuffer } from '../../core/base/bytes.ts'
 import { type BinaryReader, type BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
 import type { EngineRecord, EngineView } from '../../core/contracts/world.ts'
 import { checked, seal } from './key-records.ts'
 
-/** From the highest of 48 bits: slot of the segment (16) | number in it (16) | size class (5) | fingerprint of the key (11). */
+/** A record's 48-bit location: segment slot (16), number in the segment (16), size class (5), key fingerprint (11). */
 export type Address = number
 export const addressBytes = 6
 const fingerprintBits = 11
@@ -13,21 +14,21 @@ export const fingerprintMask = 2 ** fingerprintBits - 1
 
 const maxSlots = 2 ** 16
 const maxRecords = 2 ** 16
-/** Two classes for each doubling. So a record is released without being read. */
+/** The size of each class, with two per doubling. An address thus tells a record's size without a read. */
 const classBytes = Array.from({ length: 32 }, (_, sizeClass) => (sizeClass % 2 ? 45 : 32) << (sizeClass >> 1))
 
-/** Segments may take this many times their live bytes. Less would move more records for each put. */
+/** Segments may take this many times their live bytes. A lower factor would move more records per put. */
 const spaceFactor = 2
-/** A collection looks through all sections, so it frees at least this share of the store. */
+/** A garbage collection scans all sections, so it frees at least this share of the store. */
 const collectedShare = 1 / 128
-/** A segment counts as at least this share of the store. So small ones are merged, and files stay few. */
+/** A segment counts as at least this share of the store, so that small ones get merged and files stay few. */
 const smallestShare = 1 / 1_024
 
 interface Segment {
-  /** Never used again, unlike its slot. */
+  /** A number that is never reused, unlike the segment's slot. */
   readonly serial: number
   readonly prefix: string
-  /** The flush that wrote it. */
+  /** The number of the flush that wrote it. */
   readonly from: number
   records: number
   bytes: number
@@ -35,7 +36,7 @@ interface Segment {
 }
 
 export interface DeadSegment extends Pick<Segment, 'serial' | 'records' | 'from'> {
-  /** The first flush that does not read it. */
+  /** The number of the first flush that no longer refers to it. */
   readonly end: number
 }
 
@@ -51,11 +52,11 @@ export function recordName(prefix: string, number: number): string {
   return prefix + String.fromCharCode(number >> 8, number & 0xff)
 }
 
-/** The segments after one flush. The next flush changes a clone. */
+/** The segments as of one flush. The next flush changes a clone. */
 export class Segments {
-  /** Still to be dropped from the engine, oldest first. */
+  /** The segments that are still to be dropped from the engine, oldest first. */
   dead = new Set<DeadSegment>()
-  /** Appended, and not written yet. */
+  /** The records that were appended, but not yet written. */
   unwritten: EngineRecord[] = []
   unwrittenBytes = 0
   readonly #bySlot = new Map<number, Segment>()
@@ -102,7 +103,7 @@ export class Segments {
     return copy
   }
 
-  /** Throws `corrupt`, or as the view does. */
+  /** Reads and verifies a record. Throws `corrupt`, or the view's error. */
   get(view: EngineView, address: Address): Buffer {
     return this.checked(address, view.get(this.nameOf(address)))
   }
@@ -116,7 +117,7 @@ export class Segments {
     return asBuffer(checked(record, seedOf(this.#segmentAt(address).serial, numberOf(address))))
   }
 
-  /** Takes `record` over, and seals it. */
+  /** Seals `record` in place, appends it to the open segment, and returns its address. */
   append(record: Buffer, fingerprint = 0): Address {
     if (this.#open === undefined || this.#open.records === maxRecords) this.#open = this.#begin()
     const segment = this.#open
@@ -136,7 +137,7 @@ export class Segments {
     return this.unwritten.splice(0)
   }
 
-  /** Later records go into another segment. */
+  /** Makes later records go into a new segment. */
   endSegment(): void {
     this.#open = undefined
   }
@@ -145,7 +146,7 @@ export class Segments {
     this.#segmentAt(address).liveBytes -= bytesOf(address)
   }
 
-  /** Marks the slots of the segments whose live records are to be moved now: the emptiest. `undefined` while there is little garbage. */
+  /** Marks the emptiest segments' slots for garbage collection. Returns `undefined` if there is little garbage. */
   chooseVictims(): Uint8Array | undefined {
     let live = 0
     for (const { liveBytes } of this.#bySlot.values()) live += liveBytes

@@ -7,10 +7,10 @@ import type { VersionHolder, VersionMap } from '../../core/model/version-map.ts'
 import { cacheShares } from './cache-shares.ts'
 import type { KeyFiles } from './key-files.ts'
 
-/** Makes empty files; `undefined` when the keys must stay in memory. */
+/** Creates empty key files, or resolves with `undefined` if the keys must stay in memory. */
 export type CreateFiles = () => Promise<KeyFiles | undefined>
 
-/** Moves the keys of a snapshot to disk as they are read, once they or their history are too large for the cache. */
+/** Moves a snapshot's keys to disk while it is being read, once they or their history outgrow the cache. */
 export class KeySpill {
   files: KeyFiles | undefined
   readonly #reader: VersionHolder
@@ -23,8 +23,8 @@ export class KeySpill {
     this.#create = create
   }
 
-  /** To be awaited after each chunk. Resolves with whether keys were written. */
-  async look(historyBytes = 0): Promise<boolean> {
+  /** Await it after each chunk. Resolves with whether it has written keys. */
+  async spillIfNeeded(historyBytes = 0): Promise<boolean> {
     const isTooLarge =
       (this.#reader.peakBytes ?? this.#reader.versionBytes) > this.#cacheBytes ||
       historyBytes > cacheShares.historyInMemory * this.#cacheBytes
@@ -40,7 +40,7 @@ export class KeySpill {
   }
 }
 
-/** Makes all versions, if they are in memory, the first changes over empty files. */
+/** Returns the holder's versions as a layer over `files`. Versions in memory become changes over empty files. */
 export function layOver(holder: VersionHolder, files: KeyFiles): LayeredVersions {
   const { versions: added, versionBytes: bytes } = holder
   if (added instanceof LayeredVersions) return added

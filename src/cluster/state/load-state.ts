@@ -21,34 +21,34 @@ export interface LoadOptions {
 }
 
 export interface LoadedState {
-  /** Gives the model this state. */
+  /** Switches the model to the loaded state. */
   readonly adopt: () => void
-  /** Absent: all keys are in memory. */
+  /** Absent if all keys are in memory. */
   readonly files?: KeyFiles | undefined
-  /** A flush that was cut short, and must be repeated. */
+  /** The changes of an interrupted flush, which must be repeated. */
   readonly unflushed?: SealedLayer | undefined
-  /** The files were filled from a whole snapshot. No checkpoint names them yet. */
+  /** True if the files were filled from a whole snapshot, so that no checkpoint refers to them yet. */
   readonly isImported?: boolean
-  /** All keys were read from the files, which the snapshot file still needs. */
+  /** True if all keys were copied into memory. The snapshot file still needs the files. */
   readonly isLeaving?: boolean
 }
 
 const progressEveryMs = 5_000
 
-/** Reads a snapshot file, which holds a checkpoint or a whole store, in steps that leave the loop free. Rejects with `corrupt`, or as the files do. */
+/** Loads a snapshot file, a checkpoint or a whole store, without blocking the event loop. May reject with `corrupt`. */
 export async function loadState(
   chunks: AsyncIterable<Uint8Array>,
   options: LoadOptions,
 ): Promise<LoadedState> {
   let loader: CheckpointLoader | SnapshotLoader | undefined
-  let start: Uint8Array = new Uint8Array(0)
+  let pending: Uint8Array = new Uint8Array(0)
   try {
     for await (const chunk of chunks) {
-      start = start.length === 0 ? chunk : Buffer.concat([start, chunk])
-      if (loader === undefined && start.length < signatureBytes) continue
-      loader ??= isCheckpoint(start) ? new CheckpointLoader(options) : new SnapshotLoader(options)
-      await loader.add(start)
-      start = new Uint8Array(0)
+      pending = pending.length === 0 ? chunk : Buffer.concat([pending, chunk])
+      if (loader === undefined && pending.length < signatureBytes) continue
+      loader ??= isCheckpoint(pending) ? new CheckpointLoader(options) : new SnapshotLoader(options)
+      await loader.add(pending)
+      pending = new Uint8Array(0)
     }
     return await (loader ?? new SnapshotLoader(options)).finish()
   } catch (error) {
@@ -57,11 +57,11 @@ export async function loadState(
   }
 }
 
-/** The snapshot stays the truth until a checkpoint replaces it, so an interrupted move simply begins again. */
+/** Loads a whole snapshot. It stays valid until a checkpoint replaces it, so an interrupted move starts over. */
 class SnapshotLoader {
   readonly #options: LoadOptions
   readonly #spill: KeySpill
-  #toldAtMs = Number.NEGATIVE_INFINITY
+  #loggedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: LoadOptions) {
     this.#options = options
@@ -74,9 +74,9 @@ class SnapshotLoader {
 
   async add(chunk: Uint8Array): Promise<void> {
     const { reader, cacheBytes, world } = this.#options
-    await run(this.#options, reader.add(chunk))
+    await runToCompletion(this.#options, reader.add(chunk))
     const { history } = reader
-    const hasFlushed = await this.#spill.look(history?.recordBytes)
+    const hasFlushed = await this.#spill.spillIfNeeded(history?.recordBytes)
     const { files } = this
     if (files === undefined || !(hasFlushed || (history?.recordBytes ?? 0) > cacheBytes)) return
     const { clock, logger, onProgress } = world
@@ -84,8 +84,8 @@ class SnapshotLoader {
     if (history !== undefined && due > 0)
       for await (const _ of files.history.move(history, due)) onProgress?.()
     onProgress?.()
-    if (clock.monotonicMs() - this.#toldAtMs < progressEveryMs) return
-    this.#toldAtMs = clock.monotonicMs()
+    if (clock.monotonicMs() - this.#loggedAtMs < progressEveryMs) return
+    this.#loggedAtMs = clock.monotonicMs()
     logger.log('info', 'moving the keys of a snapshot to disk, because they do not fit in the memory cache', {
       keys: reader.keys.versions.size,
     })
@@ -94,7 +94,7 @@ class SnapshotLoader {
   async finish(): Promise<LoadedState> {
     const { files } = this
     return {
-      adopt: await run(this.#options, this.#options.reader.finish()),
+      adopt: await runToCompletion(this.#options, this.#options.reader.finish()),
       files,
       isImported: files !== undefined,
     }
@@ -112,7 +112,7 @@ class CheckpointLoader {
   }
 
   async add(chunk: Uint8Array): Promise<void> {
-    await run(this.#options, this.#reader.add(chunk))
+    await runToCompletion(this.#options, this.#reader.add(chunk))
     const { header } = this.#reader
     if (header === undefined || this.files !== undefined) return
     this.files = await this.#options.openFiles(header.number)
@@ -131,13 +131,19 @@ class CheckpointLoader {
       options.reader.history?.after(listed.compactRevision, await files.history.open(listed, listed.pages))
     const storedBytes = history === undefined ? 0 : history.bytes - history.recordBytes
     if (sums.bytes + storedBytes < cacheShares.smallAtStart * options.cacheBytes) {
-      const versions = await run(options, copyToMemory(current))
-      const inMemory = history && (await run(options, historyInMemory(history)))
-      const adopt = await run(options, options.reader.finish({ versions, sums, leased }, inMemory))
+      const versions = await runToCompletion(options, copyToMemory(current))
+      const inMemory = history && (await runToCompletion(options, historyInMemory(history)))
+      const adopt = await runToCompletion(
+        options,
+        options.reader.finish({ versions, sums, leased }, inMemory),
+      )
       return { adopt, files, isLeaving: true }
     }
     const unflushed = needsChanges ? current.seal() : undefined
-    const adopt = await run(options, options.reader.finish({ versions: current, sums, leased }, history))
+    const adopt = await runToCompletion(
+      options,
+      options.reader.finish({ versions: current, sums, leased }, history),
+    )
     return { adopt, files, unflushed }
   }
 }
@@ -152,7 +158,10 @@ function* historyInMemory(history: History): Generator<void, History, undefined>
   return copy
 }
 
-async function run<T>({ world, isWanted }: LoadOptions, work: Generator<void, T, undefined>): Promise<T> {
+async function runToCompletion<T>(
+  { world, isWanted }: LoadOptions,
+  work: Generator<void, T, undefined>,
+): Promise<T> {
   let result: { readonly value: T } | undefined
   const steps = (function* () {
     result = { value: yield* work }

@@ -10,10 +10,10 @@ import { writeCheckpoint } from './checkpoint.ts'
 import type { KeyFiles } from './key-files.ts'
 import type { StateForm } from './state-form.ts'
 
-/** Lets the writer of the file give up during long work. */
-const nothing = new Uint8Array(0)
+/** An empty chunk, which lets the file's writer abort during long work. */
+const emptyChunk = new Uint8Array(0)
 
-/** A frozen state, and the work before it can be a checkpoint: old history moves to disk, and the sums of large deletes are settled. */
+/** Writes a frozen state as a checkpoint, after moving old history to disk and accounting for large deletes. */
 export class PendingCheckpoint {
   readonly neededPageId: number
   readonly #files: KeyFiles
@@ -22,7 +22,7 @@ export class PendingCheckpoint {
   readonly #leased: LeasedKeys
   readonly #rest: Iterable<Uint8Array>
   readonly #history: { readonly live: History; readonly frozen: History; readonly due: number } | undefined
-  readonly #aboutBytes: number
+  readonly #estimatedBytes: number
   #doneBytes = 0
 
   constructor(form: StateForm, files: KeyFiles, changes: Changes) {
@@ -33,16 +33,16 @@ export class PendingCheckpoint {
     this.#leased = form.keys().leased.clone()
     this.#history = live && { live, frozen: live.clone(), due: files.history.dueRevision(live) }
     this.#rest = form.rest(this.#history?.due || live?.movedRevision)
-    this.#aboutBytes = 1 + changes.bytes + (live?.recordBytes ?? 0)
+    this.#estimatedBytes = 1 + changes.bytes + (live?.recordBytes ?? 0)
     this.neededPageId = live?.stored.pages[0]?.id ?? files.history.ids.nextId
   }
 
-  /** From 0 to 1. */
+  /** The checkpoint's progress, from 0 to 1. */
   get progress(): number {
-    return Math.min(1, this.#doneBytes / this.#aboutBytes)
+    return Math.min(1, this.#doneBytes / this.#estimatedBytes)
   }
 
-  /** Rejects with `no-space`. A delete that is meant to free the disk must not fill it: its checkpoint waits until it is compacted. */
+  /** Rejects with `no-space` if a large delete's history would not fit, so that freeing space never fills a disk. */
   async checkRoom({ disk, directory }: GroupFiles): Promise<void> {
     let bytes = 0
     for (const { removals = [] } of this.#history?.frozen.records() ?? [])
@@ -54,20 +54,20 @@ export class PendingCheckpoint {
       )
   }
 
-  /** Call it once the last flush has ended. */
+  /** Yields the checkpoint's content. Call it once the previous flush has ended. */
   async *chunks({ timers }: World): AsyncGenerator<Uint8Array> {
     const files = this.#files
     const { live, frozen, due = 0 } = this.#history ?? {}
     if (frozen !== undefined && due > 0) {
       for await (const bytes of files.history.move(frozen, due)) {
         this.#doneBytes += bytes
-        yield nothing
+        yield emptyChunk
       }
       live?.moved(due, frozen.stored)
     }
     for (const _ of this.#sums.settle()) {
       await new Promise<void>((resolve) => timers.immediate(resolve))
-      yield nothing
+      yield emptyChunk
     }
     const header = { number: files.number, flushes: files.flushes + 1, sums: this.#sums }
     const { ids } = files.history

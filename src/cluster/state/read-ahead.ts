@@ -7,32 +7,35 @@ import type { CommittedCommand } from '../replication/group-model.ts'
 
 export interface ReadAheadOptions {
   readonly timers: Pick<Timers, 'immediate'>
-  /** As `FixedVersions.prefetch`. */
+  /** See `FixedVersions.prefetch`. */
   prefetch(keys: readonly ByteString[]): Promise<void> | undefined
-  /** Throws for bytes that are no command. */
+  /** Throws if the entry is not a valid command. */
   decode(entry: CommittedCommand): StoreCommand
 }
 
-/** More would leave the cache before they are used. */
+/** The most keys to read at once. More would be evicted from the cache before they are used. */
 const maxKeys = 1_024
 
-/** Reads the keys of transactions from disk before they are applied, so that the event loop does not wait for them. A leader reads while its log syncs. */
+/**
+ * Reads transactions' keys from disk before they are applied, so that the event loop does not wait for the disk. A
+ * leader does so while its log syncs.
+ */
 export class ReadAhead {
   readonly #options: ReadAheadOptions
   readonly #proposed: StoreCommand[] = []
-  /** Proposals whose keys are being read, a batch at a time. */
+  /** The reads in flight, each with the proposed commands that it is for. */
   readonly #reading = new TransientMap<Promise<void>, ReadonlySet<unknown>>()
 
   constructor(options: ReadAheadOptions) {
     this.#options = options
   }
 
-  /** Call it after proposing, so that the write to the log starts first. */
+  /** Call it after proposing, so that the log write starts first. */
   proposed(command: StoreCommand): void {
     if (this.#proposed.push(command) === 1) this.#options.timers.immediate(() => this.#readProposed())
   }
 
-  /** As `GroupModel.prefetch`. */
+  /** Prefetches for committed entries. See `GroupModel.prefetch`. */
   committed(entries: readonly CommittedCommand[], hints: unknown[]): Promise<unknown> | undefined {
     const reads: Promise<void>[] = []
     for (const [read, commands] of this.#reading.entries())
@@ -45,7 +48,7 @@ export class ReadAhead {
         hints[i] = decoded.at(-1)
       }
     } catch (error) {
-      // Applying the entry reports it, at its place in the log.
+      // The error is reported when the entry is applied, at its place in the log.
       if (!isAlthingError(error)) throw error
     }
     const read = this.#read(decoded)

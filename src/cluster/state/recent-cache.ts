@@ -1,4 +1,4 @@
-/** Keeps what was used recently, within a number of bytes. It drops the older half at once, so a hit needs no bookkeeping. */
+/** A cache with a byte limit and two generations. It drops the older one whole, so most hits need no bookkeeping. */
 export class RecentCache<Key, Value> {
   readonly #halfBytes: number
   readonly #bytesOf: (value: Value) => number

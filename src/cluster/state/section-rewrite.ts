@@ -1,4 +1,5 @@
-// The order of the keys on disk. An engine's iterators are asynchronous and cannot count, so the keys are listed in pages, and the pages in sections.
+// Keeps a store's keys on disk in order. An engine's iterators are asynchronous and cannot count, so the keys are
+// listed in pages, and the pages in sections. See `key-records.ts`.
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { KeyDirectory, SectionHandle } from './key-directory.ts'
 import { KeyList } from './key-list.ts'
@@ -6,30 +7,30 @@ import { type Page, pairBytes, readAddress, Section } from './key-section.ts'
 import { type Address, addressBytes, slotOf } from './key-segments.ts'
 import type { StoredVersions } from './stored-versions.ts'
 
-/** A page or a section that has shrunk below its `min` joins the next. */
+/** A page or a section that has shrunk below its `min` is merged with the next. */
 const pageKeys = { min: 16, max: 64 }
 const sectionPages = { min: 8, max: 32 }
 const noPatches = Buffer.alloc(0)
 
 export interface SectionRewriteOptions {
   readonly old: StoredVersions
-  /** Of the old sections, with this flush's updates. */
+  /** The patches of each old section, including this flush's updates. */
   readonly patches: readonly Buffer[]
   /** Marks the slots of the segments that are being emptied. */
   readonly victims: Uint8Array | undefined
   readonly additions: Cursor<readonly [ByteString, Address]>
   readonly removals: Pick<Cursor<unknown>, 'key' | 'isBefore' | 'take'>
-  /** Gets the sections. */
+  /** The new directory, to which the sections are added. */
   readonly directory: KeyDirectory
 }
 
-/** Writes the pages where a key is created or deleted, and their sections. */
+/** The part of a flush that rewrites the pages in which keys were created or deleted, and their sections. */
 export class SectionRewrite {
   readonly #options: SectionRewriteOptions
-  /** Keys that wait for their page, with the addresses of their versions. */
+  /** The keys that are not yet written to a page. `#rows` has the addresses of their versions. */
   readonly #keys: ByteString[] = []
   readonly #rows: Address[] = []
-  /** Pages that wait for their section. */
+  /** The pages that are not yet written to a section. */
   readonly #pages: Page[] = []
 
   constructor(options: SectionRewriteOptions) {
@@ -41,7 +42,7 @@ export class SectionRewrite {
     const { sections } = old.options.directory
     for (const [at, handle] of sections.entries()) {
       const end = sections[at + 1]?.firstKey
-      if (this.#pages.length > 0 || this.#isChangedBefore(end) || this.#isWorn(at, handle))
+      if (this.#pages.length > 0 || this.#isChangedBefore(end) || this.#needsRewrite(at, handle))
         yield* this.#rewrite(at, handle, end)
       else yield directory.add(handle, patches[at] as Buffer)
     }
@@ -55,10 +56,10 @@ export class SectionRewrite {
     return this.#keys.length > 0 || additions.isBefore(end) || removals.isBefore(end)
   }
 
-  /** It has many patches, or has to move. */
-  #isWorn(at: number, { keyCount, address }: SectionHandle): boolean {
+  /** Whether a section must be rewritten because it has many patches, or is in a segment that is being emptied. */
+  #needsRewrite(at: number, { keyCount, address }: SectionHandle): boolean {
     const { old, patches, victims } = this.#options
-    // The bounds differ, or even load would rewrite all sections in the same flush.
+    // The limit varies by section, or an even load would rewrite all of them in the same flush.
     if ((patches[at] as Buffer).length / pairBytes > keyCount / (10 + (at % 16))) return true
     if (victims === undefined) return false
     const section = old.section(at)
@@ -108,7 +109,7 @@ export class SectionRewrite {
     yield
   }
 
-  /** Keys that come in order leave their pages and sections full. */
+  /** Adds the new keys before `end`. Keys that are added in order fill their pages and sections completely. */
   *#addBefore(end: ByteString | undefined): Generator<void> {
     const { additions } = this.#options
     while (additions.isBefore(end)) {
@@ -161,7 +162,7 @@ function evenPart(count: number, max: number): number {
   return Math.ceil(count / Math.ceil(count / max))
 }
 
-/** Goes through items in the order of their keys. */
+/** Iterates over items in key order, and can peek at the next key. */
 export class Cursor<Item> {
   key: ByteString | undefined
   #item: Item | undefined
@@ -174,7 +175,7 @@ export class Cursor<Item> {
     this.take()
   }
 
-  /** Every key is before `undefined`. */
+  /** Whether the next key is before `end`. An `end` of `undefined` is after every key. */
   isBefore(end: ByteString | undefined): boolean {
     return this.key !== undefined && (end === undefined || this.key < end)
   }

@@ -9,32 +9,32 @@ import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import type { VersionHolder, VersionMap } from '../../core/model/version-map.ts'
 
-/** A model's keys, and what it would have to read all of them to find out. */
+/** A model's keys, with the summaries that would otherwise take a scan of all of them. */
 export interface ModelKeys {
   readonly versions: VersionMap
   readonly sums: KeySums
   readonly leased: LeasedKeys
 }
 
-/** What `DiskState` needs of a model: a store or a shard. */
+/** The interface through which `DiskState` saves and loads a model: a store or a shard. */
 export interface StateForm {
   keys(): ModelKeys & VersionHolder & { largeDeleteBytes: number }
-  /** Absent where snapshots have no history. */
+  /** Absent if the model's snapshots have no history. */
   history?(): History
-  /** The whole state, frozen. */
+  /** Freezes and serializes the whole state. */
   snapshot(): Iterable<Uint8Array>
-  /** The same without the keys, and without the events up to `movedRevision`, if it is given. */
+  /** Serializes the state without its keys, and without the events up to `movedRevision`, if given. */
   rest(movedRevision: number | undefined): Iterable<Uint8Array>
-  /** For either of them. */
+  /** Returns a reader for the output of either `snapshot` or `rest`. */
   reader(): StateReader
 }
 
-/** Works in steps. Throws `corrupt`. */
+/** Reads a serialized state in steps. Throws `corrupt`. */
 export interface StateReader {
   readonly keys: VersionHolder
   readonly history?: History
   add(chunk: Uint8Array): Generator<void, void, undefined>
-  /** Returns the call that gives the model this state. The arguments complete a `rest`. */
+  /** Returns a function that switches the model to this state. The arguments supply what `rest` left out. */
   finish(keys?: ModelKeys, history?: History): Generator<void, () => void, undefined>
 }
 
@@ -65,17 +65,17 @@ function storeReader(model: StoreModel): StateReader {
     keys: reader,
     history: reader.history,
     add: (chunk) => reader.add(chunk),
-    *finish(found, history = reader.history) {
+    *finish(storedKeys, history = reader.history) {
       const content = yield* reader.finish()
-      if (found === undefined) return () => model.adopt(content)
+      if (storedKeys === undefined) return () => model.adopt(content)
       const keys = {
         ...content.keys,
-        current: found.versions,
+        current: storedKeys.versions,
         history,
         compactRevision: history.compactRevision,
       }
-      const leaseTable = content.leaseTable.clone(found.leased)
-      return () => model.adopt({ ...content, keys, keySums: found.sums, leaseTable })
+      const leaseTable = content.leaseTable.clone(storedKeys.leased)
+      return () => model.adopt({ ...content, keys, keySums: storedKeys.sums, leaseTable })
     },
   }
 }

@@ -18,7 +18,7 @@ export interface StoredVersionsOptions {
   readonly values: EngineView
   readonly directory: KeyDirectory
   readonly sections: SectionCache
-  /** For values and pages together. */
+  /** The cache size for values and pages together. */
   readonly cacheBytes: number
   /** Reports a read that failed, and returns the error to throw. */
   unreadable(cause: unknown): AlthingError
@@ -27,30 +27,33 @@ export interface StoredVersionsOptions {
 interface MissingRecord {
   readonly address: Address
   readonly isVersion: boolean
-  /** Puts it into its cache. */
+  /** Puts the record into its cache. */
   keep(record: Buffer): void
 }
 
-/** A section, a page and a version. */
+/** A lookup reads at most three records: a section, a page and a version. */
 const lookupDepth = 3
 const absentSlots = 1_024
-/** So little is replaced before it leaves the young generation. */
+/** A cache this small is replaced before its entries leave the garbage collector's young generation. */
 const firstReadBytes = 256 * 1024
-/** A read counts as a key's second if its first was among up to so many. */
+/** A key counts as read before if that was within up to this many first reads. */
 const maxFirstReads = 32_768
 
-/** The versions in the engines, as one flush has left them. With its section in memory, a key nearly always takes one read, and an absent key none. */
+/**
+ * Reads a store's keys from disk, as of one flush. If its section is cached, a key nearly always takes one read, and
+ * an absent key none.
+ */
 export class StoredVersions implements FixedVersions {
   readonly options: StoredVersionsOptions
   readonly size: number
-  /** By the hash of the key. Newer versions of V8 intern each text that a map is asked for, which costs more than the lookup. */
+  /** Keyed by the key's hash, since newer versions of V8 intern each string that a map is asked for, which is slow. */
   readonly #versions: RecentCache<number, KeyValue>
-  /** Most keys are read only once. In the main cache, each would live just long enough to burden a full garbage collection. */
+  /** Most keys are read only once. In the main cache, they would live just long enough to burden a full collection. */
   readonly #firstReads: RecentCache<number, KeyValue>
   #readBefore = new ChangedKeys()
   #firstReadCount = 0
   readonly #pages: RecentCache<Address, KeyList>
-  /** A key is looked up several times in a row: by a prefetch, a comparison and a put. */
+  /** Recently missed keys. A key is looked up several times in a row: by a prefetch, a comparison and a put. */
   readonly #absent = Array.from<ByteString | undefined>({ length: absentSlots })
 
   constructor(options: StoredVersionsOptions) {
@@ -68,17 +71,17 @@ export class StoredVersions implements FixedVersions {
     if (this.#absent[hash & (absentSlots - 1)] === key) return undefined
     const cached = this.#cached(key, hash)
     if (cached !== undefined) return cached
-    const kv = this.#reading(() => this.#version(key, hash))
+    const kv = this.#reportingErrors(() => this.#version(key, hash))
     if (kv === undefined) this.#noteAbsent(key, hash)
-    else if (!isOnce) this.#keep(kv, hash)
+    else if (!isOnce) this.#cache(kv, hash)
     return kv
   }
 
   prefetch(keys: readonly ByteString[], values?: ValuesAre): Promise<void> | undefined {
     try {
-      return this.#prefetch(keys, values, lookupDepth)?.catch(leaveToGet)
+      return this.#prefetch(keys, values, lookupDepth)?.catch(ignorePrefetchError)
     } catch (error) {
-      return leaveToGet(error)
+      return ignorePrefetchError(error)
     }
   }
 
@@ -86,20 +89,20 @@ export class StoredVersions implements FixedVersions {
     const { directory } = this.options
     const at = directory.sectionOf(key)
     if (at < 0) return 0
-    return (directory.ranks[at] as number) + this.#reading(() => this.#rankIn(this.section(at), key))
+    return (directory.ranks[at] as number) + this.#reportingErrors(() => this.#rankIn(this.section(at), key))
   }
 
   keys(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): ByteString[] {
     const low = this.rank(from)
     const high = end === null ? this.size : this.rank(end)
-    return this.#reading(() =>
+    return this.#reportingErrors(() =>
       isDescending
         ? this.#between(Math.max(low, high - limit), high).reverse()
         : this.#between(low, Math.min(high, low + limit)),
     )
   }
 
-  /** For a flush, as are the next two. They throw `corrupt` without reporting it. */
+  /** Used by flushes, like the next two methods. They throw `corrupt` without reporting it. */
   record(address: Address): Buffer {
     return this.options.directory.segments.get(this.options.values, address)
   }
@@ -109,7 +112,7 @@ export class StoredVersions implements FixedVersions {
     return handle.cached ?? this.options.sections.add(handle, new Section(this.record(handle.address)))
   }
 
-  /** For an absent key: `noRow`, or the row of another. */
+  /** The key's row. For an absent key, it returns `noRow` or another key's row. */
   rowOf(section: Section, key: ByteString, hash = hashOf(key)): number {
     const row = section.find(section.firstKeys.floor(key), hash & fingerprintMask)
     return row === severalRows ? Math.min(this.#rankIn(section, key), section.keyCount - 1) : row
@@ -120,7 +123,7 @@ export class StoredVersions implements FixedVersions {
     return kv?.key === key ? kv : undefined
   }
 
-  #keep(kv: KeyValue, hash: number): void {
+  #cache(kv: KeyValue, hash: number): void {
     if (this.#readBefore.mayHave(hash)) return this.#versions.add(hash, kv)
     if (++this.#firstReadCount % maxFirstReads === 0) this.#readBefore = new ChangedKeys()
     this.#readBefore.add(hash)
@@ -137,7 +140,7 @@ export class StoredVersions implements FixedVersions {
     return decodeVersion(key, this.record(section.address(row, directory.patches[at] as Buffer)))
   }
 
-  /** Reads the next record that each key lacks, and goes on with the keys for which that was not the version. */
+  /** Reads the next uncached record for each key, and repeats for the keys that have not reached their version. */
   #prefetch(
     keys: readonly ByteString[],
     valuesAre: ValuesAre | undefined,
@@ -157,20 +160,20 @@ export class StoredVersions implements FixedVersions {
     if (reads.size === 0) return undefined
     const all = [...reads.values()]
     const names = all.map(({ address }) => directory.segments.nameOf(address))
-    const goOn = (records: FoundRecords): Promise<void> | undefined => {
+    const cacheAndContinue = (records: FoundRecords): Promise<void> | undefined => {
       for (const [i, { address, keep }] of all.entries())
         keep(directory.segments.checked(address, records[i]))
       return depth > 1 ? this.#prefetch(unfinished, valuesAre, depth - 1) : undefined
     }
     const records = values.getMany?.(names) ?? names.map((name) => values.get(name))
-    return 'then' in records ? records.then(goOn) : goOn(records)
+    return 'then' in records ? records.then(cacheAndContinue) : cacheAndContinue(records)
   }
 
   #missing(key: ByteString, valuesAre: ValuesAre | undefined): MissingRecord | undefined {
     const { directory, sections } = this.options
     const hash = hashOf(key)
     const cached = this.#cached(key, hash)
-    // A first read might be gone before the key is used.
+    // Promote it, since the cache of first reads might drop it before the key is used.
     if (cached !== undefined && this.#versions.get(hash) !== cached) this.#versions.add(hash, cached)
     const at = cached === undefined ? directory.sectionOf(key) : -1
     if (at < 0) return undefined
@@ -205,7 +208,7 @@ export class StoredVersions implements FixedVersions {
     return section.firstRow(page) + this.#page(section.pageAddress(page)).rank(key)
   }
 
-  /** The keys with ranks from `low` up to `high`. */
+  /** The keys with ranks from `low` up to, but excluding, `high`. */
   #between(low: number, high: number): ByteString[] {
     const { ranks } = this.options.directory
     const keys: ByteString[] = []
@@ -229,7 +232,7 @@ export class StoredVersions implements FixedVersions {
     return page
   }
 
-  #reading<T>(read: () => T): T {
+  #reportingErrors<T>(read: () => T): T {
     try {
       return read()
     } catch (cause) {
@@ -238,7 +241,7 @@ export class StoredVersions implements FixedVersions {
   }
 }
 
-/** The read that needs the record will meet the same failure, and report it. */
-function leaveToGet(error: unknown): undefined {
+/** Ignores a failed prefetch. The read that needs the record meets the same failure, and reports it. */
+function ignorePrefetchError(error: unknown): undefined {
   if (!isAlthingError(error)) throw error
 }

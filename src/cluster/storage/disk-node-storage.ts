@@ -26,15 +26,15 @@ interface Lock {
   release(): Promise<void>
 }
 
-/** What a folder is found to hold. */
-interface Found {
+/** The contents of a data folder after recovery. */
+interface RecoveredFolder {
   readonly recovered: RecoveredLog
   readonly snapshots: ReadonlyMap<GroupId, SnapshotMeta>
-  /** Groups whose log does not lead up to their snapshot. */
-  readonly startingAnew: readonly GroupId[]
+  /** The groups whose log does not reach their snapshot, and must restart after it. */
+  readonly restartingGroups: readonly GroupId[]
 }
 
-/** Takes the folder's lock and opens what is in it, or makes it. */
+/** Locks a node's data folder, and recovers its groups, or initializes it if it is empty. */
 export async function openDiskNode(
   world: World,
   directory: string,
@@ -73,7 +73,7 @@ async function openLocked(
   const found = await recover(world, directory, identity, snapshots)
   const { recovered } = found
   const space = new SpaceWatch(disk, directory, options.spaceLowBytes)
-  await space.look()
+  await space.measure()
   const log = await WriteAheadLog.open(dependencies, options, space, recovered)
   await folders.tidy(recovered.image)
   const node = new DiskNodeStorage({
@@ -89,7 +89,7 @@ async function openLocked(
     const snapshot = snapshots.get(id)
     const kept = recovered.image.retired.get(id)
     const opened = await node.openGroup(id, restoredState(image, snapshot, kept))
-    if (snapshot !== undefined && found.startingAnew.includes(id))
+    if (snapshot !== undefined && found.restartingGroups.includes(id))
       await opened.storage.resetTo(snapshot, image.log.hardState)
   }
   return node
@@ -100,7 +100,7 @@ async function recover(
   directory: string,
   identity: StorageIdentity,
   snapshots: ReadonlyMap<GroupId, SnapshotMeta>,
-): Promise<Found> {
+): Promise<RecoveredFolder> {
   const recovered = await recoverLog(world.disk, directory, identity, world.logger)
   if (recovered === undefined) throw corruptFile(directory, 0, 'the write-ahead log is missing')
   const { groups, removed, retired } = recovered.image
@@ -111,10 +111,10 @@ async function recover(
       0,
       `there is a snapshot of group ${unknown}, but the log knows no such group`,
     )
-  const startingAnew = [...groups.keys()].filter((id) =>
+  const restartingGroups = [...groups.keys()].filter((id) =>
     joinSnapshot(directory, recovered, id, snapshots.get(id)),
   )
-  return { recovered, snapshots, startingAnew }
+  return { recovered, snapshots, restartingGroups }
 }
 
 export interface DiskNodeParts {
@@ -127,12 +127,13 @@ export interface DiskNodeParts {
   readonly lock: Lock
 }
 
+/** A node's storage on disk: one write-ahead log for all groups, and a folder for each group's snapshots. */
 export class DiskNodeStorage implements NodeStorage {
   readonly identity: StorageIdentity
   readonly created: boolean
   readonly groups = new Map<GroupId, OpenedGroup>()
   readonly #parts: DiskNodeParts
-  /** Groups being made, retired or removed. */
+  /** The groups that are being created, retired or removed. */
   readonly #changing = new Set<GroupId>()
   #closing: Promise<void> | undefined
 
@@ -155,12 +156,12 @@ export class DiskNodeStorage implements NodeStorage {
   }
 
   lookAtSpace(): Promise<DiskSpace> {
-    return this.#parts.space.look()
+    return this.#parts.space.measure()
   }
 
   async createGroup(id: GroupId, initial: GroupBeginning): Promise<OpenedGroup> {
     checkGroupId(id)
-    this.#check()
+    this.#assertOpen()
     const { log, folders, latch } = this.#parts
     this.#checkUnchanging(id)
     checkNewGroup(id, this.groups, log.retired, log.wasRemoved(id))
@@ -173,21 +174,21 @@ export class DiskNodeStorage implements NodeStorage {
   }
 
   async retireGroup(id: GroupId, last: LogPosition): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     this.#checkUnchanging(id)
     const { log } = this.#parts
-    await this.#end(this.#copyOf(id), id, () => log.retire(id, last))
+    await this.#deleteGroup(this.#openedGroup(id), id, () => log.retire(id, last))
   }
 
   async removeGroup(id: GroupId): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     this.#checkUnchanging(id)
     const { log } = this.#parts
     if (!this.groups.has(id) && log.retired.has(id)) await this.#change(id, () => log.remove(id))
-    else await this.#end(this.#copyOf(id), id, () => log.remove(id))
+    else await this.#deleteGroup(this.#openedGroup(id), id, () => log.remove(id))
   }
 
-  /** Puts a group that the log knows among those that are ready. */
+  /** Opens the storage of a group that the log already has, and adds it to `groups`. */
   async openGroup(group: GroupId, restored: RestoredCopy): Promise<OpenedGroup> {
     const { log, folders, latch } = this.#parts
     const saved = (meta: SnapshotMeta): void => log.snapshotted(group, meta.index)
@@ -210,14 +211,14 @@ export class DiskNodeStorage implements NodeStorage {
     await this.#parts.lock.release()
   }
 
-  #copyOf(id: GroupId): OpenedGroup {
+  #openedGroup(id: GroupId): OpenedGroup {
     const opened = this.groups.get(id)
     if (opened === undefined) throw noSuchGroup(id)
     return opened
   }
 
-  /** The files last: without the record a restart needs them, with it a restart removes them. */
-  #end({ storage }: OpenedGroup, id: GroupId, record: () => Promise<void>): Promise<void> {
+  /** Logs the group's end before deleting its files. A restart needs them until then, and removes them afterwards. */
+  #deleteGroup({ storage }: OpenedGroup, id: GroupId, record: () => Promise<void>): Promise<void> {
     const { folders, latch } = this.#parts
     this.groups.delete(id)
     return this.#change(id, async () => {
@@ -241,13 +242,13 @@ export class DiskNodeStorage implements NodeStorage {
     throw refusal('conflict', `the replica of group ${id} on this node is still being created or removed`)
   }
 
-  #check(): void {
+  #assertOpen(): void {
     if (this.#closing !== undefined) throw closedError()
     this.#parts.latch.check()
   }
 }
 
-/** A folder is an entry of its parent: without a sync of that, a loss of power takes the folder and all that was synced in it. */
+/** Creates a folder, and syncs all its parents. Otherwise a power loss could take it, with all synced files in it. */
 export async function makeDirectoryDurably(disk: Disk, directory: string): Promise<void> {
   await disk.makeDirectory(directory)
   const parts = directory.split('/')
@@ -271,7 +272,7 @@ function decideIdentity(
   return identity
 }
 
-/** A folder without an identity may hold what a creation that was cut short has left, and no more. */
+/** A folder without an identity file may hold only what an interrupted creation left behind. */
 async function checkEmpty(
   world: World,
   directory: string,
@@ -290,7 +291,7 @@ function isFresh({ image, segments }: RecoveredLog): boolean {
   return segments.length === 1 && groups.size === 0 && removed.runs.length === 0 && retired.size === 0
 }
 
-/** Before the snapshot, for followers that are a little behind. A segment can hold twenty times as many. */
+/** The entries before the snapshot to restore, for lagging followers. A segment can hold twenty times as many. */
 const maxKeptEntries = 10_000
 
 function restoredState(

@@ -16,7 +16,7 @@ export interface RestoredCopy extends RestoredState {
   readonly initialConfiguration: GroupBeginning
 }
 
-/** JSON: a configuration, with model and protocol where they are named. */
+/** Encodes it as the JSON of a configuration, plus the model and the protocol if they are set. */
 export function encodeBeginning(beginning: GroupBeginning): Uint8Array {
   const configuration = encodeConfiguration(beginning)
   const { model, protocol } = beginning
@@ -24,14 +24,14 @@ export function encodeBeginning(beginning: GroupBeginning): Uint8Array {
   return bytesFromText(JSON.stringify({ ...JSON.parse(textFromBytes(configuration)), model, protocol }))
 }
 
-/** Throws `corrupt`. */
+/** The inverse of {@link encodeBeginning}. Throws `corrupt`. */
 export function decodeBeginning(bytes: Uint8Array): GroupBeginning {
   const configuration = decodeConfiguration(bytes)
   const { model, protocol } = JSON.parse(textFromBytes(bytes)) as Readonly<Record<string, unknown>>
   return {
     ...configuration,
     ...(typeof model === 'string' && { model }),
-    // One that this version does not know is refused when the copy is opened.
+    // An unknown protocol is refused later, when the replica is opened.
     ...(typeof protocol === 'string' && { protocol: protocol as GroupProtocol }),
   }
 }

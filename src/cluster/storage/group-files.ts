@@ -1,10 +1,7 @@
 import type { Disk } from '../../core/contracts/world.ts'
 import type { FailureLatch } from '../wal/failure-latch.ts'
 
-/**
- * A folder in which a group's model can keep files. They are deleted with the replica, and `*.tmp` files at
- * each start.
- */
+/** A folder for the files of a group's model. They are deleted with the replica, and `*.tmp` files at each start. */
 export class GroupFiles {
   readonly disk: Disk
   readonly directory: string
@@ -18,9 +15,7 @@ export class GroupFiles {
     this.latch = latch
   }
 
-  /**
-   * Sets a handler that must resolve before the folder is removed or released. Replaces any earlier handler.
-   */
+  /** Sets a handler that must resolve before the folder is removed or released. Replaces any earlier handler. */
   onClose(finish: () => Promise<void>): void {
     this.#finish = finish
   }

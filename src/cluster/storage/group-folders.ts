@@ -13,7 +13,7 @@ interface FolderOptions {
   readonly snapshotSuffix?: SnapshotSuffix
 }
 
-/** Where the groups of a node have their snapshots and other files: `groups/ID/`. */
+/** Manages the folders `groups/ID/`, in which a node keeps each group's snapshots and other files. */
 export class GroupFolders {
   readonly #disk: Disk
   readonly #directory: string
@@ -27,53 +27,53 @@ export class GroupFolders {
     this.#options = options
   }
 
-  /** The newest snapshot of every group that has one. Throws `corrupt`. Changes nothing but what an interrupted creation has left. */
+  /** Returns each group's newest snapshot, and removes temporary files. Throws `corrupt`. */
   async load(): Promise<Map<GroupId, SnapshotMeta>> {
-    const found = new Map<GroupId, SnapshotMeta>()
+    const snapshots = new Map<GroupId, SnapshotMeta>()
     for (const id of await this.#list()) {
       const path = this.#path(id)
       await removeTemporaries(this.#disk, path)
       const snapshot = await this.#store(path).load()
-      if (snapshot !== undefined) found.set(id, snapshot)
+      if (snapshot !== undefined) snapshots.set(id, snapshot)
     }
-    return found
+    return snapshots
   }
 
-  /** Removes the folders of groups that have no copy here any more. */
+  /** Removes the folders of groups that no longer have a replica here, and creates any missing ones. */
   async tidy({ groups, removed, retired }: NodeImage): Promise<void> {
     for (const id of await this.#list())
       if (removed.has(id) || (retired.has(id) && !groups.has(id))) await this.remove(id)
     for (const id of groups.keys()) await this.make(id)
   }
 
-  /** Durable when resolved: a folder that is there already may be in the system's cache only, since its maker was killed. */
+  /** Creates a folder durably. It syncs an existing one too, whose creator may have been killed before its sync. */
   async make(id: GroupId): Promise<void> {
-    const isThere = (await this.#disk.list(this.#root)).includes(String(id))
-    if (!isThere) await this.#disk.makeDirectory(this.#path(id))
+    const exists = (await this.#disk.list(this.#root)).includes(String(id))
+    if (!exists) await this.#disk.makeDirectory(this.#path(id))
     await this.#disk.syncDirectory(this.#root)
     await this.#disk.syncDirectory(this.#directory)
   }
 
-  /** Durable when resolved. */
+  /** Removes a group's folder durably. */
   async remove(id: GroupId): Promise<void> {
     const path = this.#path(id)
     for (const name of await this.#disk.list(path)) {
       if (isEngineFolder(name)) await removeEngineFolder(this.#disk, `${path}/${name}`)
       else await this.#disk.remove(`${path}/${name}`)
     }
-    // Before the folder goes: in one that is made again under its name they must not come back.
+    // Sync first, so that the files cannot reappear in a new folder of the same name after a crash.
     await this.#disk.syncDirectory(path)
     await this.#disk.remove(path)
     await this.#disk.syncDirectory(this.#root)
   }
 
-  /** The snapshots of a group that exists; `saved` is called for each that has become durable. */
+  /** Opens an existing group's snapshots. `saved` is called for each one that becomes durable. */
   async open(id: GroupId, saved: (meta: SnapshotMeta) => void): Promise<SnapshotStore> {
     const path = this.#path(id)
     const store = this.#store(path, saved)
     const { snapshotSuffix } = this.#options
     if (snapshotSuffix !== undefined) await this.#latch.guard(() => store.useSuffix(snapshotSuffix))
-    // The node before may have been killed between the renaming of a snapshot and this: the log must not be cut for a file that a loss of power takes away.
+    // The last process may have died before syncing a snapshot's rename. Sync it before the log relies on that file.
     await this.#latch.guard(() => this.#disk.syncDirectory(path))
     await store.load()
     return store

@@ -16,7 +16,7 @@ export interface GroupStorageOptions {
   readonly latch: FailureLatch
 }
 
-/** One group's share of a node's log, and its snapshots. */
+/** One group's storage on disk: its part of the node's shared write-ahead log, and its own snapshots. */
 export class GroupStorage implements RaftStorage {
   readonly #options: GroupStorageOptions
   #closing: Promise<void> | undefined
@@ -31,7 +31,7 @@ export class GroupStorage implements RaftStorage {
   }
 
   async compact(index: number): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     await this.#options.log.compact(this.#options.group, index)
   }
 
@@ -39,22 +39,22 @@ export class GroupStorage implements RaftStorage {
     meta: SnapshotMeta,
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   ): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     await this.#options.snapshots.save(meta, chunks)
   }
 
   async resetTo(meta: SnapshotMeta, hardState: HardState): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     await this.#options.log.reset(this.#options.group, meta.index, meta.term, hardState)
   }
 
   async openSnapshot(): Promise<SnapshotReader | undefined> {
-    this.#check()
+    this.#assertOpen()
     return this.#options.snapshots.open()
   }
 
   receiveSnapshot(meta: SnapshotMeta, transferId: number): SnapshotReceiver {
-    this.#check()
+    this.#assertOpen()
     return this.#options.snapshots.receive(meta, transferId)
   }
 
@@ -74,7 +74,7 @@ export class GroupStorage implements RaftStorage {
     await snapshots.close()
   }
 
-  #check(): void {
+  #assertOpen(): void {
     if (this.#closing !== undefined) throw closedError()
     this.#options.latch.check()
   }

@@ -9,7 +9,7 @@ import { checkIdentity, type StorageIdentity } from '../wal/identity.ts'
 import { RemovedGroups } from '../wal/removed-groups.ts'
 import { type RetiredGroup, retiredGroup } from '../wal/retired-groups.ts'
 
-/** A node's storage of which nothing survives the object. */
+/** A node's storage in memory, for `memory:` stores and tests. Nothing is durable. */
 export class MemoryNodeStorage implements NodeStorage {
   readonly identity: StorageIdentity
   readonly created = true

@@ -7,7 +7,7 @@ import { GroupFiles } from './group-files.ts'
 import type { RaftStorage } from './storage.ts'
 import { closedError, FailureLatch } from '../wal/failure-latch.ts'
 
-/** A group's storage without a disk: the log is what the raft machine has in memory, and only snapshots are kept. */
+/** A group's storage without a disk. It keeps only snapshots, since the protocol already has the log in memory. */
 export class MemoryStorage implements RaftStorage {
   readonly files = new GroupFiles(new MemoryFiles(), 'memory', new FailureLatch('memory'))
   readonly #snapshots = new SnapshotStore(this.files.disk, this.files.directory, this.files.latch)
@@ -18,40 +18,40 @@ export class MemoryStorage implements RaftStorage {
     this.#hardState = hardState
   }
 
-  /** As last appended. */
+  /** The term and vote from the last append. */
   get hardState(): HardState {
     return this.#hardState
   }
 
   async append(batch: { readonly hardState?: HardState; readonly entries: readonly Entry[] }): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     this.#hardState = batch.hardState ?? this.#hardState
   }
 
   async compact(): Promise<void> {
-    this.#check()
+    this.#assertOpen()
   }
 
   async saveSnapshot(
     meta: SnapshotMeta,
     chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   ): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     await this.#snapshots.save(meta, chunks)
   }
 
   async resetTo(_meta: SnapshotMeta, hardState: HardState): Promise<void> {
-    this.#check()
+    this.#assertOpen()
     this.#hardState = hardState
   }
 
   async openSnapshot(): Promise<SnapshotReader | undefined> {
-    this.#check()
+    this.#assertOpen()
     return this.#snapshots.open()
   }
 
   receiveSnapshot(meta: SnapshotMeta, transferId: number): SnapshotReceiver {
-    this.#check()
+    this.#assertOpen()
     return this.#snapshots.receive(meta, transferId)
   }
 
@@ -63,7 +63,7 @@ export class MemoryStorage implements RaftStorage {
     await this.#snapshots.close()
   }
 
-  #check(): void {
+  #assertOpen(): void {
     if (this.#isClosed) throw closedError()
   }
 }

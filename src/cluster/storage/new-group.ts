@@ -1,16 +1,17 @@
+// The rules for creating a group's storage, which the disk and the memory implementations share.
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { GroupBeginning, RestoredCopy } from './group-beginning.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import type { RetiredGroup } from '../wal/retired-groups.ts'
 
-/** Groups a node can hold, those that it keeps votes of included; each costs a few hundred bytes in every segment of the log. */
+/** The most groups on a node, including retired ones. Each costs a few hundred bytes in every log segment. */
 export const maxGroups = 10_000
 
 export function noSuchGroup(id: GroupId): AlthingError {
   return refusal('not-found', `this node has no group ${id}`)
 }
 
-/** Throws unless the group can be made on a node that has `groups`. */
+/** Throws if the group exists, was removed before, or would exceed the node's limit. */
 export function checkNewGroup(
   id: GroupId,
   groups: ReadonlyMap<GroupId, unknown>,
@@ -26,11 +27,14 @@ export function checkNewGroup(
     throw refusal('overloaded', `this node has reached its limit of ${maxGroups} groups`)
 }
 
-/** What a new copy starts from: nothing, or, where an earlier copy was retired, what is kept of that. */
-export function newCopy(initialConfiguration: GroupBeginning, kept: RetiredGroup | undefined): RestoredCopy {
-  if (kept === undefined) return { hardState: { term: 0, vote: 0 }, entries: [], initialConfiguration }
-  const { hardState, last } = kept
+/** A new replica's initial state: empty, except for the vote and the voting floor of a retired predecessor. */
+export function newCopy(
+  initialConfiguration: GroupBeginning,
+  retired: RetiredGroup | undefined,
+): RestoredCopy {
+  if (retired === undefined) return { hardState: { term: 0, vote: 0 }, entries: [], initialConfiguration }
+  const { hardState, last } = retired
   const { model, protocol } = initialConfiguration
-  // With an empty log it could elect itself by the list of the founders, long after the group has moved on.
+  // It starts without voters. With the founders' list, it could elect itself long after the group has moved on.
   return { hardState, entries: [], initialConfiguration: { voters: [], model, protocol }, votingFloor: last }
 }

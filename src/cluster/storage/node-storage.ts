@@ -45,10 +45,7 @@ export interface NodeStorage {
   readonly created: boolean
   /** The groups stored on this node, excluding retired and removed ones. */
   readonly groups: ReadonlyMap<GroupId, OpenedGroup>
-  /**
-   * The groups whose replica has been deleted from this node, but whose election term and vote are still kept
-   * here. The result is a copy.
-   */
+  /** A copy of the set of groups whose replica was deleted from this node, but whose term and vote are still kept. */
   readonly retired: ReadonlySet<GroupId>
   /** The last measured disk space. It is updated as the log grows, and by {@link NodeStorage.lookAtSpace}. */
   readonly space: DiskSpace
@@ -75,8 +72,11 @@ export interface NodeStorage {
 }
 
 /**
- * Opens, or makes, the storage in `directory` (of the world's data folder) and holds the folder's lock until closed. Rejects with `conflict` (another process or another node's data), `corrupt` (naming file and offset: nothing was changed), `not-found` (nothing is there, and no
- * identity was given), or `disk-failed`.
+ * Opens or creates a node's storage in `directory`, and locks the folder until it is closed. Rejects with:
+ * - `conflict` if another process has the folder, or it holds another node's data.
+ * - `corrupt`, with the file and offset. Nothing was changed.
+ * - `not-found` if the folder is empty and no identity was given.
+ * - `disk-failed`.
  */
 export async function openNodeStorage(
   world: World,
@@ -86,7 +86,7 @@ export async function openNodeStorage(
   return openDiskNode(world, directory, checkOptions(options))
 }
 
-/** The same without a disk: nothing survives the object. For `memory:` and for tests. */
+/** Creates a node's storage in memory, for `memory:` stores and tests. Nothing is durable. */
 export function createMemoryNodeStorage(
   identity: StorageIdentity = { clusterId: 'memory', nodeId: 1 },
 ): NodeStorage {

@@ -17,7 +17,7 @@ export interface RaftStorage {
    * failed permanently. The caller must limit pending data.
    */
   append(batch: { readonly hardState?: HardState; readonly entries: readonly Entry[] }): Promise<void>
-  /** Entries up to `index` are no longer needed (a snapshot at or after it is durable). Removes whole segments in the background; resolves when they are gone. */
+  /** Frees the entries up to `index`, which a durable snapshot covers. Resolves once whole segments are removed. */
   compact(index: number): Promise<void>
   /**
    * Writes a snapshot atomically and durably without blocking the event loop, then deletes older ones. An
@@ -29,7 +29,7 @@ export interface RaftStorage {
    * are kept only if the log contains the snapshot's last entry (Raft paper, figure 13, step 6).
    */
   resetTo(meta: SnapshotMeta, hardState: HardState): Promise<void>
-  /** Reader over the newest snapshot; `undefined` when there is none. Rejects with `corrupt`, naming file and offset. */
+  /** Opens the newest snapshot, if there is one. Rejects with `corrupt`, naming the file and offset. */
   openSnapshot(): Promise<SnapshotReader | undefined>
   /** Receives a snapshot from a peer into a temporary file. */
   receiveSnapshot(meta: SnapshotMeta, transferId: number): SnapshotReceiver

@@ -27,10 +27,10 @@ export abstract class CommandStore {
     this.control = { skipTo: (revision) => this.skipTo(revision), ...control }
   }
 
-  /** Validates the command, has it applied, and returns the model's reply. */
+  /** Validates and commits the command, and returns the model's reply. */
   protected abstract mutate(mutation: StoreMutation, options: CallOptions): Promise<StoreReply>
 
-  /** A transaction that only reads, from the node's own copy. */
+  /** Runs a read-only transaction on the local replica, without a quorum. */
   protected abstract readSerializable(txn: TxnMutation, options: CallOptions): Promise<TxnReply>
 
   /** Runs an atomic transaction: `then` if all its conditions hold, and `else` otherwise. */

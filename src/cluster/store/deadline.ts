@@ -1,3 +1,4 @@
+// The deadline, abort signal and outage handling that every store engine's calls share.
 import type { BurstTracker, PendingCall } from '../../core/admission/burst-tracker.ts'
 import { listenForAbort } from '../../core/base/listen-for-abort.ts'
 import {
@@ -11,37 +12,38 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isUnanswered, refuseSoon, type StoreHealth } from '../../core/contracts/store-health.ts'
 
-/** How long a call waits when the caller does not say. */
+/** The timeout of a call that does not set its own. */
 export const defaultTimeoutMs = 5_000
 
-/** The option `timeoutMs` of an engine, or its default. Throws `invalid-argument`. */
+/** Returns an engine's `timeoutMs` option, or the default. Throws `invalid-argument`. */
 export function checkTimeout({ timeoutMs = defaultTimeoutMs }: { readonly timeoutMs?: number }): number {
   if (Number.isFinite(timeoutMs) && timeoutMs > 0) return timeoutMs
   throw invalidArgument('timeoutMs', timeoutMs, 'a positive number of milliseconds')
 }
 
-/** Settles a call: the first of the two, once. */
+/** Settles a call. Only the first use of either method counts. */
 export interface Settle<T> {
   resolve(value: T): void
   reject(error: unknown): void
 }
 
+/** A call's time limit, with the hooks that {@link withDeadline} calls. */
 export interface Bound {
   readonly timeoutMs: number
-  /** The client's other calls, behind which this one may wait. */
+  /** Tracks the client's other calls. This call's deadline moves while those ahead of it are answered. */
   readonly bursts?: Pick<BurstTracker, 'begin'> | undefined
-  /** Hears of the call and its answer, and refuses it in a known outage. */
+  /** Is told of the call and its answer, and refuses the call during a known outage. */
   readonly health?: StoreHealth | undefined
   readonly isWrite?: boolean
-  /** What may have happened when the caller gives up. Asked at that moment. */
+  /** Called when the caller gives up, to learn whether the call may have taken effect. */
   outcome(): 'none' | 'unknown' | undefined
-  /** The caller gave up: stop what is under way. */
+  /** Called after the caller has given up, to stop the work in flight. */
   abandoned?(): void
-  /** What was the matter, when the time ran out. */
+  /** Returns the last attempt's error, to explain a timeout. */
   lastError?(this: void): AlthingError | undefined
 }
 
-/** Runs a callback-style call as a promise, with the caller's signal and a time limit. */
+/** Runs a callback-style call as a promise, which rejects on a timeout, an abort or a known outage. */
 export function withDeadline<T>(
   world: Pick<World, 'timers'>,
   options: CallOptions,
@@ -69,10 +71,10 @@ export function withDeadline<T>(
     const pending = bound.bursts?.begin(options)
     const timer = (pending ?? world.timers).after(bound.timeoutMs, onTimeout, true)
     let unlisten = signal && listenForAbort(signal, onAbort)
-    // Otherwise new calls would wait behind this one, in the batches of their blocks.
+    // Give up when an outage becomes known. Otherwise new calls would wait behind this one in their blocks' batches.
     const unfollow = health?.follow(() => {
-      const known = health.refusal(isWrite, options)
-      if (known !== undefined) giveUp(withOutcome(known, bound.outcome() ?? 'none'))
+      const knownOutage = health.refusal(isWrite, options)
+      if (knownOutage !== undefined) giveUp(withOutcome(knownOutage, bound.outcome() ?? 'none'))
     })
     const finish = (): void => {
       unfollow?.()

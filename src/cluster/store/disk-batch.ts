@@ -1,3 +1,4 @@
+// Builds a watcher's batch from history or keys on disk, in steps, so that a large one does not block the event loop.
 import { merged } from '../../core/base/merged.ts'
 import type { KeyValue, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
 import type { History } from '../../core/model/history.ts'
@@ -46,22 +47,22 @@ function* inSteps<Item>(
   items: Iterable<Item>,
   bytesOf: (item: Item) => number,
   batchOf: (items: readonly Item[]) => WatchBatch,
-  shown = (some: readonly Item[]): readonly Item[] => some,
+  project = (partItems: readonly Item[]): readonly Item[] => partItems,
 ): DiskBatch {
   const gathered: Item[] = []
   let part: Item[] = []
   let bytes = 0
   for (const item of items) {
-    // Only when more follows, so that the last part is never empty.
+    // Emit a part only when more items follow, so that the last part is never empty.
     if (bytes >= stepBytes) {
-      if (sink.parts === undefined) gathered.push(...shown(part))
-      yield sink.parts && batchOf(shown(part))
+      if (sink.parts === undefined) gathered.push(...project(part))
+      yield sink.parts && batchOf(project(part))
       part = []
       bytes = 0
     }
     part.push(item)
     bytes += bytesOf(item)
   }
-  gathered.push(...shown(part))
+  gathered.push(...project(part))
   return batchOf(gathered)
 }

@@ -5,10 +5,7 @@ import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group
 /** A callback that is called once, with either an error or a result. */
 export type Callback<T> = (error: AlthingError | undefined, value: T | undefined) => void
 
-/**
- * Receives the data that a replica streams to a client. Returning false from `push` pauses the stream until
- * {@link Feed.resume}.
- */
+/** Receives what a replica streams to a client. Returning false from `push` pauses it until {@link Feed.resume}. */
 export interface FeedSink<Part> {
   push(part: Part): boolean
 }
@@ -26,15 +23,9 @@ export interface GroupCopy {
   refuseGrowth(reason: string | undefined): void
   /** Stops the replica and its background work. */
   close(): void
-  /**
-   * Applies a command on the leader. Clients retry after a lost reply, so the model must deduplicate
-   * commands.
-   */
+  /** Applies a command on the leader. Clients retry after a lost reply, so the model must deduplicate commands. */
   command?(command: Uint8Array, done: Callback<Uint8Array>): void
-  /**
-   * Answers a query from the current state, which includes all acknowledged writes. Thrown errors go to the
-   * client.
-   */
+  /** Answers a query from the current state, which includes all acknowledged writes. Thrown errors go to the client. */
   read?(query: Uint8Array): Uint8Array
   /** Streams existing and future data to `sink`. Thrown errors go to the client. */
   follow?(query: Uint8Array, sink: FeedSink<Uint8Array>): Feed

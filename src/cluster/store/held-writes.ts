@@ -3,7 +3,7 @@ import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 const maxHeld = 50_000
 const maxHeldBytes = 64 * 1024 * 1024
 
-/** Commands that wait, in order, for a flush that has fallen behind. */
+/** Backpressure for a store on disk: commands wait here, in order, while its flush has fallen behind. */
 export class HeldWrites {
   #held: (() => void)[] = []
   #bytes = 0
@@ -12,7 +12,7 @@ export class HeldWrites {
     return this.#held.length === 0
   }
 
-  /** Returns what the command is to be refused with, if too many wait. */
+  /** Queues `go`. If too many commands wait, it returns the error with which to refuse this one instead. */
   hold(bytes: number, go: () => void): AlthingError | undefined {
     if (this.#held.length >= maxHeld || this.#bytes >= maxHeldBytes)
       return refusal('overloaded', 'writes are arriving faster than the disk can store them; retry later')

@@ -8,14 +8,14 @@ export interface HistoryKeeperOptions {
   readonly model: StoreModel
   readonly bounds: Partial<HistoryBounds>
   quotaBytes(): number
-  /** Whether the history can move to disk. Default: it cannot. */
+  /** Whether the history can move to disk. Default: false. */
   hasDisk?(): boolean
   isLeading(): boolean
-  /** Through the log like any command, so that all replicas forget the same. */
+  /** Compacts through the log, like any command, so that all replicas drop the same history. */
   compact(revision: number, done: () => void): void
 }
 
-/** Has the history compacted while this member leads, as its {@link HistoryPolicy} says. */
+/** Compacts a store's history while this member leads, whenever its {@link HistoryPolicy} says so. */
 export class HistoryKeeper {
   readonly #options: HistoryKeeperOptions
   readonly #policy: HistoryPolicy
@@ -30,7 +30,7 @@ export class HistoryKeeper {
   start(): void {
     this.#policy.restart()
     this.#isCompacting = false
-    this.look()
+    this.check()
   }
 
   stop(): void {
@@ -42,8 +42,8 @@ export class HistoryKeeper {
     this.#policy.noteBulk(revision, writes)
   }
 
-  /** To be called after changes. */
-  look(): void {
+  /** Starts a compaction if one is due. Call it after changes. */
+  check(): void {
     const { world, model, isLeading, compact } = this.#options
     if (!isLeading()) return
     const { stats, revision } = model
@@ -62,13 +62,13 @@ export class HistoryKeeper {
     })
   }
 
-  /** While there is a history, and only then: an idle store has no timer. */
+  /** The timer runs only while there is history, so that an idle store has none. */
   #arm(): void {
     const { lookEveryMs } = this.#policy
     if (this.#timer !== undefined || lookEveryMs === 0) return
     this.#timer = forUpkeep(this.#options.world).timers.after(lookEveryMs, () => {
       this.#timer = undefined
-      this.look()
+      this.check()
     })
   }
 }

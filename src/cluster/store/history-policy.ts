@@ -15,7 +15,7 @@ export interface HistoryBounds {
   readonly keepMs: number
 }
 
-/** With the defaults. Throws `invalid-argument`. */
+/** Fills in the defaults. Throws `invalid-argument`. */
 export function checkHistoryBounds(given: Partial<HistoryBounds>): HistoryBounds {
   const { keepRevisions = 25_000, keepMs = 3_600_000 } = given
   for (const [name, value] of Object.entries({ keepRevisions, keepMs }))
@@ -30,59 +30,59 @@ export interface HistoryState {
   readonly bytes: number
   readonly historyBytes: number
   readonly quotaBytes: number
-  /** The store cannot move its history to disk. */
+  /** True if the store cannot move its history to disk. */
   readonly isInMemoryOnly?: boolean
 }
 
-interface Moment {
+interface Sample {
   readonly atMs: number
   readonly revision: number
 }
 
-/** Moments noted within the time that history is kept: its age is known to within a part of so many. */
-const momentsKept = 32
+/** How many (time, revision) samples cover `keepMs`. That sets how exactly a revision's age is known. */
+const samplesKept = 32
 /** The share of the quota that history may take once the store is nearly full. */
 const historyShareWhenNearlyFull = 0.1
-/** A store that is only in memory keeps this much history, or as much as its keys take. */
+/** A store that cannot use the disk keeps this much history, or as much as its keys take if that is more. */
 const maxMemoryBytes = 192 * 1024 * 1024
-/** So many writes of bulk transactions count as one revision. Otherwise a busy queue would fill the quota with history. */
+/** This many writes of bulk transactions count as one revision, or a busy queue would fill the quota with history. */
 const bulkWritesPerRevision = 8
 
 /**
- * When the leader compacts, and to which revision. Pure: it is told the monotonic time and the state.
- *
- * By number: when half as many more have gathered than are to be kept. By age: the revision noted that long ago. By size: a store that is nearly full gives up
- * the older half of its history, again and again. Even a full one keeps a little: the workers that empty it read at a revision. So does a store whose
- * history has outgrown its memory, unless the user has set `keepRevisions`.
+ * Decides when a store's leader compacts the history, and to which revision. It does no I/O.
+ * - By number: once there are 1.5 times `keepRevisions`.
+ * - By age: up to the revision that was current `keepMs` ago.
+ * - By size: a nearly full store drops its history's older half, repeatedly. Some stays for readers at a revision.
+ * - By memory: likewise if the history has outgrown memory, unless the user has set `keepRevisions`.
  */
 export class HistoryPolicy {
   readonly #bounds: HistoryBounds
-  readonly #hasStatedLength: boolean
-  #moments: Moment[] = []
-  /** Bulk writes since the revision `from`. The history up to `due` has enough of them behind it. */
+  readonly #hasExplicitLimit: boolean
+  #samples: Sample[] = []
+  /** The bulk writes since revision `from`. The history up to `due` has enough of them after it to be compacted. */
   #bulk = { writes: 0, from: 0, due: 0 }
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
     this.#bounds = checkHistoryBounds(bounds)
-    this.#hasStatedLength = bounds.keepRevisions !== undefined
+    this.#hasExplicitLimit = bounds.keepRevisions !== undefined
   }
 
-  /** Time between two looks at the age of the history; 0: its age does not matter. */
+  /** How often to check the history's age, or 0 if age is not limited. */
   get lookEveryMs(): number {
-    return Math.ceil(this.#bounds.keepMs / momentsKept)
+    return Math.ceil(this.#bounds.keepMs / samplesKept)
   }
 
-  /** This node begins to lead: it knows nothing of when its revisions were made. */
+  /** Forgets the samples when this node becomes leader, since it does not know when earlier revisions were made. */
   restart(): void {
-    this.#moments = []
+    this.#samples = []
   }
 
-  /** Notes what revision there is now. To be called with each change, and whenever {@link lookEveryMs} has passed. */
+  /** Samples the current revision. Call it on each change, and every {@link lookEveryMs}. */
   note(revision: number, nowMs: number): void {
     if (this.#bounds.keepMs === 0) return
-    const last = this.#moments.at(-1)
+    const last = this.#samples.at(-1)
     if (last !== undefined && nowMs - last.atMs < this.lookEveryMs) return
-    this.#moments.push({ atMs: nowMs, revision })
+    this.#samples.push({ atMs: nowMs, revision })
   }
 
   noteBulk(revision: number, writes: number): void {
@@ -113,17 +113,17 @@ export class HistoryPolicy {
 
   #byAge(nowMs: number): number {
     let revision = 0
-    while (this.#moments.length > 0) {
-      const { atMs, revision: noted } = this.#moments[0] as Moment
+    while (this.#samples.length > 0) {
+      const { atMs, revision: noted } = this.#samples[0] as Sample
       if (nowMs - atMs < this.#bounds.keepMs) break
-      this.#moments.shift()
+      this.#samples.shift()
       revision = noted
     }
     return revision
   }
 
   #byMemory({ revision, revisionsKept, bytes, historyBytes, isInMemoryOnly }: HistoryState): number {
-    if (isInMemoryOnly !== true || this.#hasStatedLength) return 0
+    if (isInMemoryOnly !== true || this.#hasExplicitLimit) return 0
     const isTooMuch = historyBytes > Math.max(maxMemoryBytes, bytes - historyBytes)
     return isTooMuch ? revision - (revisionsKept >> 1) : 0
   }

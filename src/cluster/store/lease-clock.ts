@@ -5,22 +5,22 @@ import { Lessor } from '../../core/model/lessor.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import type { StoreChange } from '../../core/model/types.ts'
 
-/** One command expires at most so many leases, or a quarter as many again for each key on them, so that a pile-up does not stop the loop. */
+// The most leases that one command expires, so that a backlog does not block the event loop. Four keys count as one.
 const maxExpiriesPerCommand = 500
 const keysPerExpiry = 4
-/** After a full command: at most 25,000 leases end in a second, and most of the loop is left for others meanwhile. */
+/** The pause after a full command. At most 25,000 leases expire per second, which leaves time for other work. */
 const pauseAfterFullMs = 20
 const retryMs = 100
 
 export interface LeaseClockOptions {
   readonly world: World
   readonly model: StoreModel
-  /** Has the leases ended through the log. `done` is called once: whether that failed. */
+  /** Expires the leases through the log. `done` is called once, with whether that failed. */
   expire(leases: readonly LeaseId[], done: (failed: boolean) => void): void
   isLeading(): boolean
 }
 
-/** Measures the leases while this member leads, and has those expire whose time is over. */
+/** Times a store's leases while this member leads, and expires those that have run out. */
 export class LeaseClock {
   readonly #world: World
   readonly #options: LeaseClockOptions
@@ -34,7 +34,7 @@ export class LeaseClock {
     this.#world = options.world
   }
 
-  /** Every lease gets its whole time anew: a change of leader never ends one early. */
+  /** Gives every lease its full TTL again, so that a change of leader never ends one early. */
   start(): void {
     this.#lessor.promote(this.#options.model.leaseTtls(), this.#world.clock.monotonicMs())
     this.#isExpiring = false
@@ -55,7 +55,7 @@ export class LeaseClock {
     if (change.leasesGranted.length > 0) this.#arm()
   }
 
-  /** Starts the lease's time anew, or says why it cannot. */
+  /** Restarts a lease's TTL, or returns the reason why it cannot. */
   renew(lease: LeaseId): LeaseGrant | AlthingError {
     const nowMs = this.#world.clock.monotonicMs()
     const ttlMs = this.#lessor.renewed(lease, nowMs)
@@ -65,7 +65,7 @@ export class LeaseClock {
       : refusal('unavailable', `lease ${lease} cannot be renewed while it is expiring`)
   }
 
-  /** See `Store.extendLease`. A renewal cannot shorten a lease, so it is measured afresh. */
+  /** Implements `Store.extendLease`. A renewal cannot shorten a lease, so this registers it again. */
   extend(lease: LeaseId, extraMs: number): boolean {
     const nowMs = this.#world.clock.monotonicMs()
     const ttlMs = this.#lessor.renewed(lease, nowMs)

@@ -18,12 +18,12 @@ export interface LeasePage {
 }
 
 const maxLeases = 10_000
-/** Of the keys of a page, so that it fits in a frame and is made in a few milliseconds. */
+/** The most key bytes in a page, so that it fits in a frame and is built in a few milliseconds. */
 const maxKeyBytes = 2 * 1024 * 1024
-/** What a lease, or a key, takes beside the bytes of its key. */
+/** The bytes that a lease or a key takes in addition to the key itself. */
 const overheadBytes = 16
 
-/** One page as the model has it now. A lease with more keys than a page holds is shown with the first of them (`moreKeys`). */
+/** Returns a page of the current leases. A lease with too many keys for a page lists the first, with `moreKeys`. */
 export function pageOfLeases(
   model: StoreModel,
   { after = 0, limit = maxLeases }: LeasePageRequest,
@@ -37,12 +37,12 @@ export function pageOfLeases(
       more = true
       return false
     }
-    const shown = withinRoom(status, maxKeyBytes - bytes)
-    if (shown === undefined && leases.length > 0) {
+    const fits = bytesOf(status) <= maxKeyBytes - bytes
+    if (!fits && leases.length > 0) {
       more = true
       return false
     }
-    const lease = shown ?? cut(status)
+    const lease = fits ? status : withFirstKeys(status)
     bytes += bytesOf(lease)
     leases.push(lease)
     return true
@@ -50,11 +50,7 @@ export function pageOfLeases(
   return { leases, more }
 }
 
-function withinRoom(status: LeaseStatus, roomBytes: number): LeaseStatus | undefined {
-  return bytesOf(status) <= roomBytes ? status : undefined
-}
-
-function cut(status: LeaseStatus): LeaseStatus {
+function withFirstKeys(status: LeaseStatus): LeaseStatus {
   let bytes = overheadBytes
   const end = status.keys.findIndex((key) => {
     bytes += key.length + overheadBytes
@@ -69,16 +65,16 @@ function bytesOf({ keys }: LeaseStatus): number {
   return bytes
 }
 
-/** Reads page after page: all leases, or those from the lowest to the highest of `ids`. */
+/** Reads every page of leases, or only the pages from the lowest to the highest of `ids`. */
 export async function allLeases(
   page: (request: LeasePageRequest) => Promise<LeasePage>,
   ids?: readonly LeaseId[],
 ): Promise<readonly LeaseStatus[]> {
-  const few = fewLeases(ids)
-  const last = few?.at(-1) ?? Infinity
+  const sortedIds = fewLeases(ids)
+  const last = sortedIds?.at(-1) ?? Infinity
   const all: LeaseStatus[] = []
-  for (let after = (few?.[0] ?? 1) - 1; after < last; ) {
-    const { leases, more } = await page({ after, limit: few && Math.min(maxLeases, last - after) })
+  for (let after = (sortedIds?.[0] ?? 1) - 1; after < last; ) {
+    const { leases, more } = await page({ after, limit: sortedIds && Math.min(maxLeases, last - after) })
     for (const status of leases) all.push(status)
     if (!more) break
     after = leases.at(-1)?.lease ?? last

@@ -1,3 +1,5 @@
+// Copies what an embedded store returns. The model's keys and values are its state, so a caller that changed their
+// bytes would change the store without going through the log.
 import type {
   KeyValue,
   Operation,
@@ -9,10 +11,6 @@ import type {
 } from '../../core/contracts/store.ts'
 import { type TxnMutation, withOwnConditions } from '../../core/model/txn.ts'
 
-/**
- * What an embedded store hands out must be the caller's own: the model's keys and values are its state, and bytes that a caller changes would change the
- * store behind its log.
- */
 export function ownKeyValue(kv: KeyValue): KeyValue {
   const { key, createRevision, modRevision, version, lease } = kv
   return { key, value: new Uint8Array(kv.value), createRevision, modRevision, version, lease }
@@ -28,7 +26,7 @@ export function ownBatch(batch: WatchBatch): WatchBatch {
   return batch
 }
 
-/** A read-only transaction as it is now. Its caller may change the original before it is served. */
+/** Copies a read-only transaction, since its caller may change the original before it is served. */
 export function ownReads(txn: TxnMutation): TxnMutation {
   const { compare } = withOwnConditions(txn)
   return { type: 'txn', compare, then: txn.then.map(ownRange), else: txn.else.map(ownRange) }

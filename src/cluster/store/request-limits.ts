@@ -17,7 +17,7 @@ export interface RequestLimits {
   readonly txnBytesMax: number
 }
 
-/** `undefined` when nothing is tighter than the model's own limits. Throws `invalid-argument` for a limit that is no integer from 1 to the model's. */
+/** Validates configured limits. Returns `undefined` if none is tighter than the model's own. */
 export function requestLimits(given: Partial<RequestLimits>): RequestLimits | undefined {
   const { keyBytesMax, valueBytesMax, txnOperationsMax, txnBytesMax } = withDefaults(storeLimits, given)
   const limits = { keyBytesMax, valueBytesMax, txnOperationsMax, txnBytesMax }
@@ -30,12 +30,12 @@ export function requestLimits(given: Partial<RequestLimits>): RequestLimits | un
   return isTighter ? limits : undefined
 }
 
-/** `too-large` for a transaction over one of the limits, naming the field. It is well formed otherwise. */
+/** Returns a `too-large` error that names the field, if a well-formed transaction exceeds a limit. */
 export function checkRequest(
   txn: Pick<Extract<StoreCommand, { type: 'txn' }>, 'compare' | 'then' | 'else' | 'isBulk' | 'numberings'>,
   given: RequestLimits,
 ): AlthingError | undefined {
-  // A bulk holds a model's records for many callers. Its maker checks what each of them has sent.
+  // A bulk transaction holds the records of many callers. Its builder has checked each caller's part.
   if (txn.isBulk === true) return undefined
   const limits = txn.numberings === undefined ? given : widened(given)
   const lists = { compare: txn.compare, then: txn.then, else: txn.else } as const
@@ -57,7 +57,7 @@ export function checkRequest(
     : undefined
 }
 
-/** Only the limits that the operator has tightened hold for a wide transaction. */
+/** Returns the limits for a wide transaction: the larger `wideLimits`, except where the operator has set a limit. */
 function widened(given: RequestLimits): RequestLimits {
   const limits = { ...given }
   for (const name of Object.keys(wideLimits) as (keyof typeof wideLimits)[])

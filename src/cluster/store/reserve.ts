@@ -8,17 +8,17 @@ import type { KeyValue, Operation } from '../../core/contracts/store.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
 
-/** A small part of the 256 MiB that are free when a disk counts as almost full. */
+/** The write budget on a low disk: a small part of the 256 MiB that are still free. */
 const lowDiskBytes = 32 * 1024 * 1024
 
 type Lookup = (key: string) => KeyValue | undefined
 
-/** Admits transactions to the reserve of a full store or shard; see `store-reserve.ts`. */
+/** Decides which transactions may use the space that a full store or shard reserves. See `store-reserve.ts`. */
 export class Reserve {
   readonly #get: Lookup
   readonly #shareOf: ReserveShare
   #quotaBytes = 0
-  /** Where the reserve begins: at the quota, unless the store was found far above it, as after lowering the quota. */
+  /** Where the reserve begins: at the quota, unless the store was far above it, as after the quota was lowered. */
   #floorBytes = 0
   #lowDiskBytesLeft = lowDiskBytes
 
@@ -27,7 +27,7 @@ export class Reserve {
     this.#get = get
   }
 
-  /** `addedBytes`: this transaction and those in flight. */
+  /** `addedBytes` counts this transaction and the others in flight. */
   admits(txn: TxnMutation, usedBytes: number, addedBytes: number, quotaBytes: number): boolean {
     const reserveBytes = Math.max(reserveSize.minBytes, reserveSize.share * quotaBytes)
     if (quotaBytes !== this.#quotaBytes) {
@@ -40,7 +40,7 @@ export class Reserve {
     return share !== reserveShares.start && this.#shrinks(txn)
   }
 
-  /** Every write lengthens the log, so no work starts, and the rest has a fixed budget. */
+  /** On a low disk, every write lengthens the log. So no new work starts, and running work has a fixed budget. */
   admitsOnLowDisk(txn: TxnMutation, dataBytes: number): boolean {
     if (this.#shrinks(txn)) return true
     if (this.#shareOf(txn) < reserveShares.finish || dataBytes > this.#lowDiskBytesLeft) return false
@@ -52,14 +52,14 @@ export class Reserve {
     this.#lowDiskBytesLeft = lowDiskBytes
   }
 
-  /** A block deletes more than it puts. */
+  /** Whether a block's transaction deletes more bytes than it puts. */
   #shrinks(txn: TxnMutation): boolean {
     if (txn.else.some(isPut) || !txn.then.some(({ op }) => op === 'delete')) return false
     const puts = txn.then.filter(isPut)
     if (!puts.every(({ key }) => isBlockKey(key))) return false
     let growth = puts.reduce((sum, put) => sum + versionBytes(put), 0)
-    const deletes = txn.then.filter((each) => each.op === 'delete' && each.end === undefined)
-    for (const key of new Set([...puts, ...deletes].map((each) => each.key))) {
+    const deletes = txn.then.filter((operation) => operation.op === 'delete' && operation.end === undefined)
+    for (const key of new Set([...puts, ...deletes].map((operation) => operation.key))) {
       const kv = this.#get(key)
       if (kv !== undefined) growth -= versionBytes(kv)
     }

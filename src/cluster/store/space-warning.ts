@@ -1,21 +1,21 @@
 import type { Logger } from '../../core/contracts/world.ts'
 import type { StoreSpace } from './store-admission.ts'
 
-/** Says in the log when a store comes near its quota, reaches it, and has room again. */
+/** Logs when a store nears its quota, reaches it, or has room again. */
 export class SpaceWarning {
   readonly #logger: Logger
-  #said: StoreSpace['state'] = 'ok'
+  #loggedState: StoreSpace['state'] = 'ok'
 
   constructor(logger: Logger) {
     this.#logger = logger
   }
 
-  look(space: StoreSpace): void {
+  check(space: StoreSpace): void {
     const { state, bytes, quotaBytes, reason } = space
-    if (state === this.#said) return
-    // At the edge the size goes to and fro with each command: all is well again only some way below it.
-    if (state === 'ok' && bytes > calmShare * quotaBytes) return
-    this.#said = state
+    if (state === this.#loggedState) return
+    // Near the threshold, the state could flip with each command. So recovery is logged only well below it.
+    if (state === 'ok' && bytes > recoveredShare * quotaBytes) return
+    this.#loggedState = state
     const fields = { bytes, quotaBytes, reason }
     if (state === 'full')
       this.#logger.log('error', 'the store is full: only writes that free space are accepted', fields)
@@ -29,4 +29,5 @@ export class SpaceWarning {
   }
 }
 
-const calmShare = 0.75
+/** The share of the quota below which a store is reported to have room again. */
+const recoveredShare = 0.75

@@ -13,10 +13,7 @@ import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-res
 import { breaksSeal, sealedError, sealKey, sealsIn } from '../../core/contracts/seals.ts'
 import { blobsPrefix } from '../../core/contracts/file-marks.ts'
 
-/**
- * Limits that the leader enforces before a write enters the log. Nodes can safely have different values for a
- * while.
- */
+/** Limits that the leader enforces before a write enters the log. They may safely differ between nodes for a while. */
 export interface StoreBounds {
   /**
    * The maximum size of the store in bytes, unless `althing quota` has set another. Default: 8 GiB, or 2 GiB
@@ -29,10 +26,7 @@ export interface StoreBounds {
   readonly maxKeysPerLease: number
   /** Request size limits. They cannot exceed `storeLimits`. */
   readonly request: Partial<RequestLimits>
-  /**
-   * Decides which writes may use the space that a full store keeps in reserve, so that work in flight can
-   * still finish.
-   */
+  /** Decides which writes may use a full store's reserved space, so that work in flight can still finish. */
   readonly reserveShare?: ReserveShare
 }
 
@@ -45,14 +39,15 @@ export const storeBounds: StoreBounds = {
 
 const diskQuotaBytes = 8 * 1024 ** 3
 
-/** A smaller quota would not hold what one client can have under way. */
+/** A smaller quota could not hold the writes that one client may have in flight. */
 export const minQuotaBytes = 16 * 1024 * 1024
 const maxQuotaBytes = 2 ** 50
 
-/** Share of the quota from which on the store is called nearly full. */
+/** The share of the quota at which the store is nearly full. */
 export const softShare = 0.8
 
-/** History up to this share of the quota refuses no write. `HistoryPolicy` keeps it smaller, so a deletion frees its room at once. */
+// History up to this share of the quota is not counted against writes. `HistoryPolicy` keeps the history smaller, so
+// a delete frees its space at once.
 const freeHistoryShare = 1 / 8
 
 export interface StoreSpace {
@@ -60,10 +55,7 @@ export interface StoreSpace {
   readonly bytes: number
   /** The store's quota, in bytes. */
   readonly quotaBytes: number
-  /**
-   * How full the store is. It is `nearly-full` from 80% of its quota. When `full`, it rejects writes that
-   * need space.
-   */
+  /** The store is `nearly-full` from 80% of its quota. When `full`, it rejects writes that need space. */
   readonly state: 'ok' | 'nearly-full' | 'full'
   /** Why writes that need space are rejected, if the cause is not the quota. */
   readonly reason?: string
@@ -76,25 +68,27 @@ export function spaceOf(
   usedBytes = bytes,
 ): StoreSpace {
   const isFull = usedBytes >= quotaBytes || reason !== undefined
-  const state = isFull ? 'full' : bytes >= softShare * quotaBytes ? 'nearly-full' : 'ok'
-  return { bytes, quotaBytes, state, reason }
+  const stateWithRoom = bytes >= softShare * quotaBytes ? 'nearly-full' : 'ok'
+  return { bytes, quotaBytes, state: isFull ? 'full' : stateWithRoom, reason }
 }
 
 /**
- * Decides on the leader, before a command enters the log, whether the store may grow by it. A full store refuses puts, except those that its {@link Reserve} takes.
- * Leases have only their own bound: workers and clean-up need them. The puts of system keys, with which the cluster governs itself, are always let in.
- * On a disk that is almost full, only those of access control are: taking access away must stay possible, and may need a new token first.
+ * Decides on the leader, before a command enters the log, whether the store may grow by that command.
+ *
+ * A full store rejects puts, except those that its {@link Reserve} admits. It still grants leases up to their own
+ * limit, because workers and cleanup need them, and accepts puts of system keys, which the cluster runs on. On an
+ * almost full disk, only the access control keys are exempt, so that access can always be revoked.
  */
 export class StoreAdmission {
   readonly #model: StoreModel
   readonly #bounds: StoreBounds
   readonly #limits: RequestLimits | undefined
   readonly #reserve: Reserve
-  /** Whether the default for a store that can go to disk applies. */
+  /** Whether the larger default quota applies, because the store can move to disk. */
   readonly #hasDiskQuota: () => boolean
-  /** Of commands that are on their way through the log: what they add does not show in the model yet. */
-  #bytesUnderWay = 0
-  #refusedFor: string | undefined
+  /** The size of the commands that are proposed but not yet applied, which the model does not count yet. */
+  #bytesInFlight = 0
+  #refusalReason: string | undefined
 
   constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}, canUseDisk = (): boolean => false) {
     this.#model = model
@@ -113,16 +107,16 @@ export class StoreAdmission {
   }
 
   get space(): StoreSpace {
-    return spaceOf(this.#model.bytes, this.quotaBytes, this.#refusedFor, this.#usedBytes())
+    return spaceOf(this.#model.bytes, this.quotaBytes, this.#refusalReason, this.#usedBytes())
   }
 
-  /** Refuses growth for another reason than the quota (the disk is all but full), or, with `undefined`, no longer. */
+  /** Rejects growth for a reason other than the quota, such as an almost full disk. `undefined` ends that. */
   refuseGrowth(reason: string | undefined): void {
-    this.#refusedFor = reason
+    this.#refusalReason = reason
     if (reason === undefined) this.#reserve.diskRecovered()
   }
 
-  /** What the command is to be refused with; its outcome is none of this copy. */
+  /** Returns the error to reject the command with, or `undefined` to admit it. */
   refusal(command: StoreCommand, dataBytes: number): AlthingError | undefined {
     if (command.type !== 'txn' && command.type !== 'grantLease') return undefined
     if (this.#limits !== undefined && command.type === 'txn') {
@@ -131,16 +125,16 @@ export class StoreAdmission {
     }
     const problem =
       this.#sealProblem(command) ?? this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes)
-    // A repeat is answered with the reply of the first copy, and adds nothing.
+    // A retried command is answered with its first reply, and adds nothing.
     return problem === undefined || this.#model.isRepeat(command) ? undefined : problem
   }
 
   started(dataBytes: number): void {
-    this.#bytesUnderWay += dataBytes
+    this.#bytesInFlight += dataBytes
   }
 
   ended(dataBytes: number): void {
-    this.#bytesUnderWay -= dataBytes
+    this.#bytesInFlight -= dataBytes
   }
 
   #usedBytes(): number {
@@ -148,7 +142,7 @@ export class StoreAdmission {
     return bytes - Math.min(historyBytes, freeHistoryShare * this.quotaBytes)
   }
 
-  /** A cluster lists its blobs in keys. Their upkeep goes on under either seal. */
+  /** Rejects writes to a sealed store. A cluster lists its blobs in keys, whose upkeep continues under either seal. */
   #sealProblem(command: GrowingCommand): AlthingError | undefined {
     const kv = this.#model.get(sealKey)
     if (kv === undefined || command.type !== 'txn') return undefined
@@ -166,16 +160,16 @@ export class StoreAdmission {
     const { bytes, leaseCount } = this.#model
     const { quotaBytes } = this
     if (
-      this.#refusedFor !== undefined &&
+      this.#refusalReason !== undefined &&
       grows(command, accessPrefix) &&
       !this.#reserve.admitsOnLowDisk(command, dataBytes)
     )
-      return noSpace(this.#refusedFor, { bytes, quotaBytes })
-    const addedBytes = this.#bytesUnderWay + dataBytes
+      return noSpace(this.#refusalReason, { bytes, quotaBytes })
+    const addedBytes = this.#bytesInFlight + dataBytes
     if (bytes + addedBytes <= quotaBytes || !grows(command, systemPrefix)) return undefined
     const usedBytes = this.#usedBytes()
     if (usedBytes + addedBytes <= quotaBytes) return undefined
-    // Anybody gets a lease, so leases must not use the reserve up.
+    // Leases are always granted, so they must not use up the reserve.
     if (this.#reserve.admits(command, usedBytes - leaseCount * leaseBytes, addedBytes, quotaBytes))
       return undefined
     return noSpace(
@@ -219,7 +213,7 @@ function noSpace(message: string, details: Readonly<Record<string, number>>): Al
   return refusal('no-space', message, details)
 }
 
-/** With the defaults. Throws `invalid-argument`. */
+/** Validates the bounds, and fills in the defaults. */
 export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
   assertKnownOptions(given, [...Object.keys(storeBounds), 'reserveShare'])
   const bounds = withDefaults(storeBounds, given)
@@ -230,7 +224,6 @@ export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
   return bounds
 }
 
-/** Throws `invalid-argument`. */
 export function validateQuota(bytes: number): void {
   if (Number.isSafeInteger(bytes) && bytes >= minQuotaBytes && bytes <= maxQuotaBytes) return
   throw invalidArgument('quotaBytes', bytes, `an integer from ${minQuotaBytes} to ${maxQuotaBytes}`)
@@ -241,7 +234,7 @@ function validateBound(field: string, value: number, max: number): void {
   throw invalidArgument(field, value, `an integer from 1 to ${max}`)
 }
 
-/** A store's options, with the reserve for the blocks that it is opened with. */
+/** Returns a store's options with the reserve policy of the blocks that it is opened with. */
 export function withReserve<Options extends { readonly bounds?: Partial<StoreBounds> }>(
   options: Options,
   { reserveShare }: Pick<StoreBounds, 'reserveShare'>,

@@ -43,10 +43,7 @@ const readerStaysMs = 200
 
 export type Consistency = 'linearizable' | 'serializable'
 
-/**
- * Called once with the result of a write. A rejected command yields a reply with `ok: false`, and a
- * replication failure an error.
- */
+/** Called once with a write's result: a reply, with `ok: false` if rejected, or an error if replication failed. */
 export type MutationCallback = (error: AlthingError | undefined, reply: StoreReply | undefined) => void
 export interface StoreHostOptions extends Partial<HistoryBounds>, Partial<WatchHubBounds> {
   /** The clock, network and disk to run on. */
@@ -73,10 +70,7 @@ export interface StoreActivity {
   readonly writes: number
 }
 
-/**
- * One replica of a key-value store, with its watchers. As the leader, it also expires leases and enforces
- * limits.
- */
+/** One replica of a key-value store, with its watchers. As the leader, it also expires leases and enforces limits. */
 export class StoreHost implements GroupCopy {
   readonly group: ReplicatedGroup
   readonly model: StoreModel
@@ -87,7 +81,7 @@ export class StoreHost implements GroupCopy {
   readonly reserveShare: ReserveShare
   readonly #world: World
   readonly #replayedIndex: number
-  /** Absent where the store can only be in memory. */
+  /** Absent if the store can only be in memory. */
   readonly #disk: DiskState | undefined
   readonly #held = new HeldWrites()
   readonly #admission: StoreAdmission
@@ -97,15 +91,12 @@ export class StoreHost implements GroupCopy {
   readonly #spaceWarning: SpaceWarning
   readonly #systemListeners: ((events: readonly WatchEvent[] | undefined) => void)[] = []
   #onCheckpoint: ((index: number, hash: StateHash) => void) | undefined
-  #readMs = -Infinity
-  #hasNewsForNodes = false
+  #lastReadMs = -Infinity
+  #hasSystemChanges = false
   #reads = 0
   #writes = 0
 
-  /**
-   * Loads the snapshot without blocking the event loop, and creates the replica. Call `group.start()` to run
-   * it.
-   */
+  /** Loads the snapshot without blocking the event loop, and creates the replica. Call `group.start()` to run it. */
   static async open(start: CopyStart, options: StoreHostOptions): Promise<StoreHost> {
     const model = new StoreModel()
     const disk = DiskState.of(options.world, start, storeForm(model), options.cacheBytes)
@@ -145,7 +136,7 @@ export class StoreHost implements GroupCopy {
       applied: () => this.#applied(),
       replaced: () => {
         this.watches.replaced()
-        this.#tellSystemListeners(undefined)
+        this.#notifySystemListeners(undefined)
       },
     })
     const isLeading = (): boolean => this.group.isLeaderReady
@@ -188,10 +179,7 @@ export class StoreHost implements GroupCopy {
     this.#systemListeners.push(listener)
   }
 
-  /**
-   * Calls `handler` with the state hash at each checkpoint in the log, before the next entry is applied.
-   * Replaces any earlier handler.
-   */
+  /** Sets the one handler for the state hash at each checkpoint in the log. It runs before the next entry. */
   onCheckpoint(handler: (index: number, hash: StateHash) => void): void {
     this.#onCheckpoint = handler
   }
@@ -201,20 +189,17 @@ export class StoreHost implements GroupCopy {
     return { index: this.group.appliedIndex, ...this.model.stateHash() }
   }
 
-  /**
-   * Recomputes the state hash in the background, and resolves with whether it matches the incrementally
-   * maintained one.
-   */
+  /** Recomputes the state hash in the background, and resolves with whether it matches the incremental one. */
   async verifyStateHash(): Promise<boolean> {
     const expected = this.model.stateHash()
     const recomputed = this.model.recomputeStateHash()
-    let found: StateHash | undefined
+    let actual: StateHash | undefined
     const steps = (function* () {
-      found = yield* recomputed
+      actual = yield* recomputed
     })()
-    // The first step freezes the state, at once: no command can come between it and `expected`.
+    // The first step freezes the state synchronously, so no command can come between it and `expected`.
     await runInSlices(this.#world, steps, () => true)
-    return found?.hash === expected.hash && found.sessionsHash === expected.sessionsHash
+    return actual?.hash === expected.hash && actual.sessionsHash === expected.sessionsHash
   }
 
   get isOnDisk(): boolean {
@@ -240,13 +225,10 @@ export class StoreHost implements GroupCopy {
     return { reads: this.#reads, writes: this.#writes }
   }
 
-  /**
-   * Rejects writes that need space with `no-space` and this reason, regardless of the quota. Pass `undefined`
-   * to accept them again.
-   */
+  /** Rejects writes that need space with `no-space` and this reason, whatever the quota. `undefined` ends that. */
   refuseGrowth(reason: string | undefined): void {
     this.#admission.refuseGrowth(reason)
-    this.#spaceWarning.look(this.space)
+    this.#spaceWarning.check(this.space)
   }
 
   /** Sets the quota for all members, through the log. */
@@ -254,8 +236,7 @@ export class StoreHost implements GroupCopy {
     try {
       validateQuota(bytes)
     } catch (error) {
-      done(asAlthingError(error), undefined)
-      return
+      return done(asAlthingError(error), undefined)
     }
     const command: StoreCommand = { type: 'setQuota', bytes }
     this.mutate(encodeCommand(command), command, (error) => done(error, { quotaBytes: bytes }))
@@ -267,16 +248,11 @@ export class StoreHost implements GroupCopy {
    * `too-large` beyond the store's limits.
    */
   mutate(data: Uint8Array, command: StoreCommand, done: MutationCallback): void {
-    if (command.type === 'txn' && isReadOnly(command)) {
-      this.readInstead(command, done)
-      return
-    }
-    if (this.#held.isEmpty && !(this.#disk?.isBehind === true && this.group.isLeaderReady))
-      this.#propose(data, command, done)
-    else {
-      const refusal = this.#held.hold(data.byteLength, () => this.#propose(data, command, done))
-      if (refusal !== undefined) done(refusal, undefined)
-    }
+    if (command.type === 'txn' && isReadOnly(command)) return this.readInstead(command, done)
+    const mustWaitForDisk = !this.#held.isEmpty || (this.#disk?.isBehind === true && this.group.isLeaderReady)
+    if (!mustWaitForDisk) return this.#propose(data, command, done)
+    const refusal = this.#held.hold(data.byteLength, () => this.#propose(data, command, done))
+    if (refusal !== undefined) done(refusal, undefined)
   }
 
   #propose(data: Uint8Array, command: StoreCommand, done: MutationCallback): void {
@@ -300,10 +276,7 @@ export class StoreHost implements GroupCopy {
     this.#read(consistency, () => this.model.range(request), done, [request])
   }
 
-  /**
-   * Runs a read-only transaction on any member, without a log entry. Fails with `invalid-argument` if it
-   * writes.
-   */
+  /** Runs a read-only transaction on any member, without a log entry. Fails with `invalid-argument` if it writes. */
   readTxn(txn: TxnMutation, consistency: Consistency, done: Callback<TxnReply>): void {
     this.#read(consistency, () => this.model.readTxn(txn), done, txn.then)
   }
@@ -332,10 +305,7 @@ export class StoreHost implements GroupCopy {
     })
   }
 
-  /**
-   * Renews leases, with results in the same order. It runs only on the leader, which first confirms its
-   * leadership.
-   */
+  /** Renews leases, with results in the same order. It runs only on the leader, which first confirms its leadership. */
   keepLeasesAlive(leases: readonly LeaseId[], done: Callback<readonly (LeaseGrant | AlthingError)[]>): void {
     if (!this.group.isLeaderReady) {
       const notLeading = refusal('unavailable', 'this node is not the leader')
@@ -392,7 +362,8 @@ export class StoreHost implements GroupCopy {
       apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
       prefetch:
         disk && ((entries, hints) => (disk.isOnDisk ? this.#readAhead.committed(entries, hints) : undefined)),
-      mayLag: () => this.watches.size === 0 && this.#world.clock.monotonicMs() - this.#readMs > readerStaysMs,
+      mayLag: () =>
+        this.watches.size === 0 && this.#world.clock.monotonicMs() - this.#lastReadMs > readerStaysMs,
       snapshot: () => model.snapshot(),
       ...disk?.snapshots,
       // A checkpoint holds only the recent changes.
@@ -402,12 +373,12 @@ export class StoreHost implements GroupCopy {
   }
 
   #applied(): void {
-    this.#disk?.look()
-    this.#history.look()
-    this.#spaceWarning.look(this.space)
-    if (!this.#hasNewsForNodes) return
-    this.#hasNewsForNodes = false
-    // Every node acts on system keys, such as revoked permissions.
+    this.#disk?.check()
+    this.#history.check()
+    this.#spaceWarning.check(this.space)
+    if (!this.#hasSystemChanges) return
+    this.#hasSystemChanges = false
+    // Followers must learn of system keys at once, since every node acts on them, as on a revoked permission.
     this.group.updateFollowers?.()
   }
 
@@ -417,12 +388,12 @@ export class StoreHost implements GroupCopy {
     this.#held.release()
   }
 
-  /** A command of the member's own. */
+  /** Proposes a command that this member issues itself. */
   #run(command: StoreCommand, done: (failed: boolean) => void): void {
     this.mutate(encodeCommand(command), command, (error) => done(error !== undefined))
   }
 
-  /** @internal The reply is the one the log would have given, but that it is kept for no repeat: a repeated read does no harm. */
+  /** @internal Serves a read-only transaction without the log. Its reply is not kept, since a retry is harmless. */
   readInstead(txn: TxnMutation, done: MutationCallback): void {
     this.#whenReadable('linearizable', txn.then, (error) => {
       if (error !== undefined) {
@@ -464,13 +435,13 @@ export class StoreHost implements GroupCopy {
     this.#whenReadable(consistency, ranges, serve)
   }
 
-  /** On a slow disk, the first key of each range is read beforehand, while the loop goes on. */
+  /** Calls `serve` once the read is allowed. On a slow disk, it first prefetches the first key of each range. */
   #whenReadable(
     consistency: Consistency,
     ranges: readonly KeyRange[],
     serve: (error?: AlthingError) => void,
   ): void {
-    if (this.group.role !== 'leader') this.#readMs = this.#world.clock.monotonicMs()
+    if (this.group.role !== 'leader') this.#lastReadMs = this.#world.clock.monotonicMs()
     const disk = this.#disk
     const reading =
       ranges.length > 0 && disk?.isSlow === true ? disk.prefetch(ranges.map(({ key }) => key)) : undefined
@@ -483,8 +454,8 @@ export class StoreHost implements GroupCopy {
     else this.group.readBarrier(serve)
   }
 
-  #tellSystemListeners(events: readonly WatchEvent[] | undefined): void {
-    this.#hasNewsForNodes = true
+  #notifySystemListeners(events: readonly WatchEvent[] | undefined): void {
+    this.#hasSystemChanges = true
     for (const listener of this.#systemListeners) listener(events)
   }
 
@@ -493,7 +464,8 @@ export class StoreHost implements GroupCopy {
     return decode(data, index <= this.#replayedIndex ? 'views' : this.valuesAre)
   }
 
-  /** Bytes that are no command mean damage, and stop the node. Where a liar may have ordered them, all members pass them over alike. */
+  // Decodes an entry. An invalid one means damage, and stops the node, unless a Byzantine leader may have ordered it:
+  // then all members skip it alike.
   #decode(entry: CommittedCommand): StoreCommand | AlthingError {
     try {
       return this.#commandOf(entry)
@@ -509,7 +481,7 @@ export class StoreHost implements GroupCopy {
   #apply(entry: CommittedCommand, hint: StoreCommand | undefined): StoreReply {
     const command = hint ?? this.#decode(entry)
     if (isAlthingError(command)) return { ok: false, error: command.toJSON() }
-    // The hash would have to wait for the keys of a large delete, so this copy sits the comparison out.
+    // The hash would have to wait for a large delete's keys, so this replica skips the comparison.
     if (command.type === 'checkpoint' && !this.model.sums.isSettled)
       return { ok: true, type: 'checkpoint', revision: this.model.revision, hash: '', sessionsHash: '' }
     const { reply, change } = this.model.applyWithChange(command)
@@ -520,14 +492,14 @@ export class StoreHost implements GroupCopy {
       this.watches.publish(change)
       const { revision, removals } = change
       const events = removals ? [...this.model.history.events(systemKeys, revision, revision)] : change.events
-      if (touchesSystemKeys(events)) this.#tellSystemListeners(events)
+      if (touchesSystemKeys(events)) this.#notifySystemListeners(events)
     }
     if (reply.ok && reply.type === 'checkpoint') this.#onCheckpoint?.(entry.index, reply)
     return reply
   }
 }
 
-/** The copy of a group that holds a store. Throws `invalid-argument` for another. */
+/** Returns a group's replica as a store. Throws `invalid-argument` if the group is not a store. */
 export function storeOf(copy: GroupCopy): StoreHost {
   if (copy instanceof StoreHost) return copy
   throw refusal('invalid-argument', 'this group is not a key-value store')

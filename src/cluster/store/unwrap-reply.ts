@@ -2,7 +2,7 @@ import { assert } from '../../core/base/assert.ts'
 import { errorFromJson } from '../../core/contracts/errors.ts'
 import type { StoreReply } from '../../core/model/types.ts'
 
-/** The reply of a command of the given type, or the error that the model refused it with. */
+/** Returns a reply as the given type, or throws the error with which the model rejected the command. */
 export function unwrapReply<Type extends Extract<StoreReply, { ok: true }>['type']>(
   reply: StoreReply,
   type: Type,

@@ -1,3 +1,4 @@
+// The state that `WatchHub` keeps for each watcher and each watched range, and the batches that they share.
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { KeyRange, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
 import { eventRevision } from '../../core/model/key-space.ts'
@@ -10,9 +11,7 @@ export interface WatchSink {
    * batch object, so its encoding can be cached.
    */
   push(batch: WatchBatch): boolean
-  /**
-   * Receives a large batch in parts, so that it need not fit in memory. The last part goes to {@link push}.
-   */
+  /** Receives a large batch in parts, so that it need not fit in memory. The last part goes to {@link push}. */
   readonly parts?: {
     /** Receives part of a batch. Return false to pause the watcher. */
     push(part: WatchBatch): boolean
@@ -26,7 +25,7 @@ export interface WatchSink {
   readonly needs?: readonly KeyRange[]
 }
 
-/** A batch that is read from a frozen state on disk, in steps. It yields its parts to a sink that takes them, and returns the rest. */
+/** Reads a batch from disk in steps. It yields parts if the sink accepts them, and returns the remainder. */
 export type DiskBatch = Generator<WatchBatch | undefined, WatchBatch, undefined>
 
 export interface WatcherState {
@@ -34,11 +33,11 @@ export interface WatcherState {
   readonly wantsPrevious: boolean
   readonly progressMs: number
   readonly sink: WatchSink
-  /** Everything before has been pushed. May lag behind while the watcher is synced and nothing of its range changes. */
+  /** All earlier revisions have been pushed. It may lag while the watcher is synced and its range is unchanged. */
   nextRevision: number
-  /** It gets changes with its group. Otherwise it reads the history until it has caught up. */
+  /** A synced watcher receives changes with its group. Any other reads the history until it has caught up. */
   isSynced: boolean
-  /** It has been synced once. */
+  /** Whether the watcher has ever been synced. */
   wasSynced: boolean
   isPaused: boolean
   isCatchingUp: boolean
@@ -51,40 +50,40 @@ export interface WatcherState {
 export class WatchGroup {
   readonly range: KeyRange
   readonly watchers = new Set<WatcherState>()
-  /** The first revision with events of the range that have not been handed out; 0 when there is none. */
+  /** The first revision whose events in the range are not yet delivered, or 0 if there is none. */
   pendingFrom = 0
   round: WatchRound | undefined
-  /** What a watcher that caught up read last, for others that stand at the same place. */
+  /** The events that a catching-up watcher read last, kept for other watchers at the same revision. */
   history: SharedEvents | undefined
 
   constructor({ key, end }: KeyRange) {
     this.range = end === undefined ? { key } : { key, end }
   }
 
-  /** Each synced watcher has all that was published. */
+  /** Whether every synced watcher has received all published changes. */
   get isIdle(): boolean {
     return this.pendingFrom === 0 && this.round === undefined
   }
 
-  /** The first revision that some synced watcher may not have; `next` when there is none. */
+  /** Returns the first revision that a synced watcher may lack, or `next` if there is none. */
   undeliveredFrom(next: number): number {
     return this.round?.events.from ?? (this.pendingFrom === 0 ? next : this.pendingFrom)
   }
 }
 
-/** One walk over the synced watchers of a group with the same events for all. */
+/** One pass over a group's synced watchers, which delivers the same events to each. */
 export interface WatchRound {
   readonly events: SharedEvents
   readonly watchers: readonly WatcherState[]
   next: number
 }
 
-/** The events of a range from one revision to another, as the one batch that all watchers get who stand at the same place. */
+/** A range's events between two revisions. All watchers at the same revision receive the same batch object. */
 export class SharedEvents {
   readonly from: number
   readonly to: number
   readonly #events: readonly WatchEvent[]
-  #bare: WatchBatch | undefined
+  #withoutPrevious: WatchBatch | undefined
   #withPrevious: WatchBatch | undefined
 
   constructor(from: number, to: number, events: readonly WatchEvent[]) {
@@ -99,10 +98,10 @@ export class SharedEvents {
 
   batch(wantsPrevious: boolean): WatchBatch {
     if (wantsPrevious) return (this.#withPrevious ??= this.#batchOf(this.#events))
-    return (this.#bare ??= this.#batchOf(withoutPrevious(this.#events)))
+    return (this.#withoutPrevious ??= this.#batchOf(withoutPrevious(this.#events)))
   }
 
-  /** For a watcher that has the first of the revisions already; `undefined` when nothing is left. */
+  /** Returns the batch from `revision` on, or `undefined` if it has no such events. */
   batchFrom(revision: number, wantsPrevious: boolean): WatchBatch | undefined {
     if (revision <= this.from) return this.batch(wantsPrevious)
     const events = this.#events.filter((event) => eventRevision(event) >= revision)
@@ -115,12 +114,12 @@ export class SharedEvents {
   }
 }
 
-/** Revisions that are read from the history in one turn of the loop. */
+/** The most revisions to read from the history in one event loop turn. */
 const maxRevisions = 1_000
-/** Bytes of keys and values after which a batch from the history ends (with its last revision whole). */
+/** A batch from the history ends with the revision that takes it past this many bytes of keys and values. */
 const maxBytes = 1024 * 1024
 
-/** What the history has from `from` on, up to a bound. `from` must not be compacted. */
+/** Reads a limited batch of events from the history. Revision `from` must not be compacted. */
 export function readHistory(
   reader: StoreReader,
   range: KeyRange,

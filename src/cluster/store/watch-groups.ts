@@ -4,10 +4,7 @@ import type { KeyRange, WatchEvent } from '../../core/contracts/store.ts'
 import { eventKey } from '../../core/model/key-space.ts'
 import type { WatchGroup } from './watch-group.ts'
 
-/**
- * The groups of watchers, one to each range that is watched. Those that a key concerns are found in logarithmic time (plus their number): single keys in a map, ranges in
- * an interval tree.
- */
+/** Indexes watcher groups by their range, to find those that cover a key in logarithmic time. */
 export class WatchGroups {
   readonly #byKey = new Map<ByteString, WatchGroup>()
   readonly #byRange = new IntervalTree<ByteString, WatchGroup>()
@@ -27,19 +24,19 @@ export class WatchGroups {
     else this.#byRange.delete(key, end)
   }
 
-  /** The events of each group that one of them concerns, in their order. */
+  /** Distributes events to the groups whose ranges cover them, keeping their order. */
   concernedBy(events: readonly WatchEvent[]): Map<WatchGroup, WatchEvent[]> {
     const concerned = new Map<WatchGroup, WatchEvent[]>()
     for (const event of events) {
       const key = eventKey(event)
-      const found = (group: WatchGroup): void => {
-        const own = concerned.get(group)
-        if (own === undefined) concerned.set(group, [event])
-        else own.push(event)
+      const addEvent = (group: WatchGroup): void => {
+        const groupEvents = concerned.get(group)
+        if (groupEvents === undefined) concerned.set(group, [event])
+        else groupEvents.push(event)
       }
       const single = this.#byKey.get(key)
-      if (single !== undefined) found(single)
-      this.#byRange.stab(key, found)
+      if (single !== undefined) addEvent(single)
+      this.#byRange.stab(key, addEvent)
     }
     return concerned
   }

@@ -28,14 +28,12 @@ export interface Watcher {
 }
 
 export interface WatchHubBounds {
-  /**
-   * The maximum number of watchers on one replica. Further watches fail with `overloaded`. Default: 100,000.
-   */
+  /** The maximum number of watchers on one replica. Further watches fail with `overloaded`. Default: 100,000. */
   readonly watchersMax: number
 }
 
-/** Throws `invalid-argument`. */
-export function maxCheckWatchers({ watchersMax = 100_000 }: Partial<WatchHubBounds>): number {
+/** Validates `watchersMax`, and returns it or its default. */
+export function checkMaxWatchers({ watchersMax = 100_000 }: Partial<WatchHubBounds>): number {
   return wholeNumber('watchersMax', watchersMax, 1)
 }
 
@@ -47,15 +45,13 @@ export interface WatchStats {
   readonly setAside: number
   /** The number of times that a watcher was paused. */
   readonly setAsideTotal: number
-  /**
-   * The number of times that a watcher was sent its whole range, because the events it missed were compacted.
-   */
+  /** The number of times that a watcher was sent its whole range, because the events it missed were compacted. */
   readonly resyncsTotal: number
 }
 
-/** A group of no more watchers is served in the turn of the loop in which the change is applied. */
+/** A group of up to this many watchers is served in the event loop turn that applies the change. */
 const maxServedAtOnce = 64
-/** Watchers of a larger group that are served in one turn. */
+/** The number of a larger group's watchers to serve in one turn. */
 const servedPerTurn = 500
 const progressTickMs = 500
 const warnEveryMs = 10_000
@@ -71,7 +67,7 @@ export class WatchHub {
   readonly #maxWatchers: number
   readonly #isInTouch: () => boolean
   readonly #groups = new WatchGroups()
-  /** In the order of their turns. */
+  /** The watchers that are reading from disk, in the order of their turns. */
   readonly #reading = new Set<WatcherState>()
   #isReading = false
   #size = 0
@@ -80,11 +76,11 @@ export class WatchHub {
   #setAsideTotal = 0
   #resyncsTotal = 0
   #warnedMs = Number.NEGATIVE_INFINITY
-  #published: number
+  #publishedRevision: number
   #progressTimer: Timer | undefined
   #closed = false
 
-  /** `isInTouch`: whether the copy that is watched hears of changes. Progress is told only while it does. Default: it always does. */
+  /** `isInTouch` says whether this replica is receiving changes. Progress is reported only while it is. */
   constructor(
     world: World,
     reader: StoreReader,
@@ -92,9 +88,9 @@ export class WatchHub {
   ) {
     this.#world = world
     this.#reader = reader
-    this.#maxWatchers = maxCheckWatchers(options)
+    this.#maxWatchers = checkMaxWatchers(options)
     this.#isInTouch = options.isInTouch ?? (() => true)
-    this.#published = reader.revision
+    this.#publishedRevision = reader.revision
   }
 
   get size(): number {
@@ -111,10 +107,7 @@ export class WatchHub {
     }
   }
 
-  /**
-   * Adds a watcher. The caller must ensure that the replica is up to date. Throws `overloaded` at the watcher
-   * limit.
-   */
+  /** Adds a watcher. The caller must ensure that the replica is current. Throws `overloaded` at the watcher limit. */
   add(request: WatchRequest, sink: WatchSink): Watcher {
     validateWatch(request)
     if (this.#size >= this.#maxWatchers) {
@@ -127,7 +120,7 @@ export class WatchHub {
       wantsPrevious: request.previous ?? false,
       progressMs: request.progressMs ?? 0,
       sink,
-      nextRevision: request.fromRevision ?? this.#published + 1,
+      nextRevision: request.fromRevision ?? this.#publishedRevision + 1,
       isSynced: false,
       wasSynced: false,
       isPaused: false,
@@ -146,18 +139,18 @@ export class WatchHub {
 
   /** Delivers a change that has just been applied. */
   publish(change: StoreChange): void {
-    this.#published = change.revision
+    this.#publishedRevision = change.revision
     if (this.#size === 0) return
     const concerned = this.#groups.concernedBy(change.events)
     for (const group of change.removals === undefined ? [] : [...this.#groups]) {
       if (this.#nextOnDisk(group, change.revision) === undefined) continue
       concerned.delete(group)
-      this.#dissolve(group, group.undeliveredFrom(change.revision))
+      this.#unsync(group, group.undeliveredFrom(change.revision))
     }
     for (const [group, events] of concerned) {
       if (group.isIdle && group.watchers.size <= maxServedAtOnce) {
         const shared = new SharedEvents(change.revision, change.revision, events)
-        for (const watcher of group.watchers) this.#give(watcher, shared)
+        for (const watcher of group.watchers) this.#deliver(watcher, shared)
       } else {
         if (group.pendingFrom === 0) group.pendingFrom = change.revision
         if (group.round === undefined) this.#nextRound(group)
@@ -167,8 +160,8 @@ export class WatchHub {
 
   /** Makes the watchers catch up after a snapshot has replaced the replica's state. */
   replaced(): void {
-    const next = this.#published + 1
-    this.#published = this.#reader.revision
+    const next = this.#publishedRevision + 1
+    this.#publishedRevision = this.#reader.revision
     for (const group of [...this.#groups]) {
       const undelivered = group.undeliveredFrom(next)
       group.pendingFrom = 0
@@ -190,8 +183,8 @@ export class WatchHub {
   }
 
   #groupOf(range: KeyRange): WatchGroup {
-    const found = this.#groups.get(range)
-    if (found !== undefined) return found
+    const existing = this.#groups.get(range)
+    if (existing !== undefined) return existing
     const group = new WatchGroup(range)
     this.#groups.add(group)
     this.#ranges++
@@ -210,19 +203,19 @@ export class WatchHub {
     this.#ranges--
   }
 
-  /** Begins to hand out what is pending, in a turn of its own, so that all changes of this one go together. */
+  /** Schedules the delivery of pending events for the next turn, so that this turn's changes share a batch. */
   #nextRound(group: WatchGroup): void {
     const from = group.pendingFrom
-    const nothing = new SharedEvents(from, from - 1, [])
-    group.round = { events: nothing, watchers: [], next: 0 }
+    const placeholder = new SharedEvents(from, from - 1, [])
+    group.round = { events: placeholder, watchers: [], next: 0 }
     this.#world.timers.immediate(() => {
-      if (this.#closed || group.round?.events !== nothing) return
+      if (this.#closed || group.round?.events !== placeholder) return
       if (from <= this.#reader.compactRevision || this.#nextOnDisk(group, from) !== undefined) {
-        this.#dissolve(group, from)
+        this.#unsync(group, from)
         return
       }
-      const events = readHistory(this.#reader, group.range, from, this.#published)
-      group.pendingFrom = events.to < this.#published ? events.to + 1 : 0
+      const events = readHistory(this.#reader, group.range, from, this.#publishedRevision)
+      group.pendingFrom = events.to < this.#publishedRevision ? events.to + 1 : 0
       group.round = { events, watchers: [...group.watchers], next: 0 }
       this.#serveRound(group)
     })
@@ -232,7 +225,7 @@ export class WatchHub {
     const { round } = group
     if (round === undefined) return
     const end = Math.min(round.watchers.length, round.next + servedPerTurn)
-    while (round.next < end) this.#give(round.watchers[round.next++] as WatcherState, round.events)
+    while (round.next < end) this.#deliver(round.watchers[round.next++] as WatcherState, round.events)
     if (round.next < round.watchers.length) {
       this.#world.timers.immediate(() => {
         if (!this.#closed && group.round === round) this.#serveRound(group)
@@ -245,14 +238,14 @@ export class WatchHub {
 
   #nextOnDisk({ range }: WatchGroup, from: number): ReturnType<StoreReader['history']['nextOnDisk']> {
     const { history, versions } = this.#reader
-    const found = history.nextOnDisk(spanOf(range), from)
-    if (found === undefined || range.end !== undefined) return found
-    // Most single keys are those of locks, and have not changed.
-    return (versions.get(range.key)?.modRevision ?? from) < from ? undefined : found
+    const span = history.nextOnDisk(spanOf(range), from)
+    if (span === undefined || range.end !== undefined) return span
+    // Most single watched keys belong to locks, and have not changed.
+    return (versions.get(range.key)?.modRevision ?? from) < from ? undefined : span
   }
 
-  /** What is pending has been compacted, or is on disk: each watcher is on its own. */
-  #dissolve(group: WatchGroup, from: number): void {
+  /** Makes each watcher catch up separately, because the pending events are compacted or on disk. */
+  #unsync(group: WatchGroup, from: number): void {
     group.pendingFrom = 0
     group.round = undefined
     for (const watcher of group.watchers) {
@@ -263,8 +256,8 @@ export class WatchHub {
     }
   }
 
-  /** Gives a synced watcher what it does not have of the events. */
-  #give(watcher: WatcherState, events: SharedEvents): void {
+  /** Pushes to a synced watcher the events that it does not have yet. */
+  #deliver(watcher: WatcherState, events: SharedEvents): void {
     if (!watcher.isSynced || watcher.closed || watcher.nextRevision > events.to || events.isEmpty) return
     const batch = events.batchFrom(watcher.nextRevision, watcher.wantsPrevious)
     watcher.nextRevision = events.to + 1
@@ -278,7 +271,10 @@ export class WatchHub {
     this.#setAside++
     if (!watcher.isSynced) return
     this.#setAsideTotal++
-    watcher.nextRevision = Math.max(watcher.nextRevision, watcher.group.undeliveredFrom(this.#published + 1))
+    watcher.nextRevision = Math.max(
+      watcher.nextRevision,
+      watcher.group.undeliveredFrom(this.#publishedRevision + 1),
+    )
     watcher.isSynced = false
   }
 
@@ -292,7 +288,7 @@ export class WatchHub {
   #catchUp(watcher: WatcherState): void {
     if (watcher.isCatchingUp || watcher.isPaused || watcher.closed || this.#closed) return
     if (watcher.reading !== undefined) return this.#queue(watcher)
-    if (watcher.nextRevision > this.#published) {
+    if (watcher.nextRevision > this.#publishedRevision) {
       watcher.isSynced = true
       watcher.wasSynced = true
       return
@@ -316,13 +312,13 @@ export class WatchHub {
     const events = this.#historyFrom(
       watcher.group,
       watcher.nextRevision,
-      onDisk ? onDisk.from - 1 : this.#published,
+      onDisk ? onDisk.from - 1 : this.#publishedRevision,
     )
     watcher.nextRevision = events.to + 1
     if (!events.isEmpty) this.#push(watcher, events.batch(watcher.wantsPrevious))
   }
 
-  /** Clients that come back after an outage stand at the same place: they share what is read, for a turn of the loop. */
+  /** Reads the history. Clients that reconnect together are at the same revision, so they share it for one turn. */
   #historyFrom(group: WatchGroup, from: number, to: number): SharedEvents {
     if (group.history?.from === from) return group.history
     const events = readHistory(this.#reader, group.range, from, to)
@@ -364,7 +360,7 @@ export class WatchHub {
       } else if (value !== undefined) this.#push(watcher, value, parts)
     } catch (error) {
       if (!(error instanceof UnreadableKeys)) throw error
-      // The copy was replaced, so the batch begins again; or it is damaged, and has stopped.
+      // Either the replica's state was replaced, and the batch restarts, or it is damaged and has stopped.
       watcher.reading = undefined
       if (parts !== undefined || error.code !== 'unavailable') this.#remove(watcher)
       parts?.fail(refusal('unavailable', error.message))
@@ -413,29 +409,29 @@ export class WatchHub {
     if (this.#progressTimer !== undefined || this.#closed) return
     this.#progressTimer = onTicks(this.#world).after(progressTickMs, () => {
       this.#progressTimer = undefined
-      let wanted = false
-      for (const group of [...this.#groups]) wanted = this.#tellProgress(group) || wanted
-      if (wanted) this.#armProgress()
+      let isWanted = false
+      for (const group of [...this.#groups]) isWanted = this.#notifyProgress(group) || isWanted
+      if (isWanted) this.#armProgress()
     })
   }
 
-  /** Whether a watcher of the group wants to be told. */
-  #tellProgress(group: WatchGroup): boolean {
+  /** Sends the progress notifications that are due. Returns whether any watcher of the group wants them. */
+  #notifyProgress(group: WatchGroup): boolean {
     const nowMs = this.#world.clock.monotonicMs()
     const isInTouch = this.#isInTouch()
-    let wanted = false
+    let isWanted = false
     for (const watcher of group.watchers) {
       if (watcher.progressMs === 0) continue
-      wanted = true
-      // Only a synced watcher has everything up to the newest revision; one that is behind must not be told so.
+      isWanted = true
+      // Only a synced watcher has everything up to the newest revision.
       const isDue =
         isInTouch &&
         group.isIdle &&
         watcher.isSynced &&
-        watcher.nextRevision <= this.#published + 1 &&
+        watcher.nextRevision <= this.#publishedRevision + 1 &&
         nowMs - watcher.lastPushMs >= watcher.progressMs
-      if (isDue) this.#push(watcher, { kind: 'progress', revision: this.#published })
+      if (isDue) this.#push(watcher, { kind: 'progress', revision: this.#publishedRevision })
     }
-    return wanted
+    return isWanted
   }
 }

@@ -2,20 +2,20 @@ import { BoundedStream, type StreamSize } from '../../core/contracts/bounded-str
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue, Watch, WatchBatch } from '../../core/contracts/store.ts'
 
-/** Events, and bytes of them, held for a consumer past which its source is told to wait. */
+/** The source is paused once this many events, or `maxBytes`, are buffered for the consumer. */
 const maxEvents = 10_000
 const maxBytes = 16 * 1024 * 1024
-/** What an event or a key counts besides its key and value. */
+/** The bytes counted for an event or a key in addition to its key and value. */
 const overheadBytes = 64
 
 export interface WatchStreamSource {
-  /** The consumer has read what was held: more is welcome. */
+  /** Called when the consumer has read everything that was buffered. */
   resume(): void
-  /** Nobody listens any more. */
+  /** Called when the consumer has stopped listening. */
   stop(): void
 }
 
-/** The consumer's end of a watch. */
+/** The consumer's end of a watch: a bounded stream of batches that applies backpressure to its source. */
 export class WatchStream extends BoundedStream<WatchBatch> implements Watch {
   constructor(source: WatchStreamSource, signal?: AbortSignal) {
     super({
@@ -28,7 +28,7 @@ export class WatchStream extends BoundedStream<WatchBatch> implements Watch {
     })
   }
 
-  /** Ends the stream with an error, after what is held has been read. */
+  /** Ends the stream with an error, once the buffered batches have been read. */
   fail(error: AlthingError): void {
     this.end(error)
   }

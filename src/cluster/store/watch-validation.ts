@@ -3,7 +3,7 @@ import type { WatchRequest } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { validateKeyRange } from '../../core/model/validate.ts'
 
-/** Throws `invalid-argument` or `too-large`. */
+/** Throws `invalid-argument` or `too-large` for an invalid watch request. */
 export function validateWatch(request: WatchRequest): void {
   validateKeyRange(request, 'watch')
   const { fromRevision, progressMs } = request
@@ -13,7 +13,7 @@ export function validateWatch(request: WatchRequest): void {
   }
 }
 
-/** What a watch ends with at once: `Store.watch` itself never throws. */
+/** Returns the validation error, if any. `Store.watch` never throws, so the watch ends with it instead. */
 export function problemOfWatch(request: WatchRequest): AlthingError | undefined {
   try {
     validateWatch(request)

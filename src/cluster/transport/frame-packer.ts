@@ -1,7 +1,7 @@
 import { Packr } from 'msgpackr'
 
 const usualBytes = 64 * 1024
-/** The buffer shrinks after this many frames in a row that would have fit into a quarter of the usual one. */
+/** The buffer shrinks after this many consecutive frames of at most a quarter of `usualBytes`. */
 const maxSmallFrames = 256
 
 /**

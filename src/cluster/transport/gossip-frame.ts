@@ -4,13 +4,13 @@ import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 
 /**
- * What nodes tell each other besides raft's messages, as bytes whose form is not the transport's concern:
+ * Encodes the frames in which nodes gossip, apart from consensus. The message is opaque to the transport:
  *
  *     version 3   [3, from, to, bytes]
  */
 const gossipFrameVersion = 3
 
-/** An array of four, and the number of the version, in MessagePack. */
+/** The first bytes of a gossip frame: MessagePack's marker for an array of four, then the version. */
 const head = [0x94, gossipFrameVersion]
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
@@ -25,12 +25,12 @@ export function encodeGossipFrame({ from, to, message }: GossipFrame): Uint8Arra
   return packr.pack([gossipFrameVersion, from, to, message])
 }
 
-/** By its first bytes; whether it is well formed is for {@link decodeGossipFrame} to say. */
+/** Checks only the first bytes. {@link decodeGossipFrame} checks the rest. */
 export function isGossipFrame(bytes: Uint8Array): boolean {
   return bytes[0] === head[0] && bytes[1] === head[1]
 }
 
-/** Throws `corrupt`. */
+/** Throws `corrupt` for a malformed frame. */
 export function decodeGossipFrame(bytes: Uint8Array): GossipFrame {
   try {
     const [version, from, to, message]: unknown[] = packr.unpack(bytes)

@@ -7,27 +7,28 @@ import { fitToKeep } from '../replication/fit-to-keep.ts'
 import { type GroupId, isGroupId } from '../replication/group-id.ts'
 
 /**
- * Raft messages as bytes: frames between two nodes, each a MessagePack array that begins with the version of the form.
+ * Encodes the consensus messages between two nodes. A frame is a MessagePack array that starts with its version:
  *
  *     [2, from, to, [[group, type, term, ...body], ...]]       messages of any groups, in the order of their sending
  *
- * Entries are in the form that the write-ahead log holds, and a configuration is the data of an entry of kind `configuration`. `gossip-frame.ts` has the other kind of frame.
+ * Entries are encoded as in the write-ahead log, and a configuration as the data of a `configuration` entry. The
+ * other kind of frame is in `gossip-frame.ts`.
  */
 const frameVersion = 2
 
-/** The version of the messages and log entries that this node speaks, as its greeting says. */
+/** The version of the messages and log entries that this node speaks. It is sent in the handshake. */
 export const peerVersion = 7
-/** The version of the previous release. A node that speaks an older one is refused, so every member can apply every entry. */
+/** The previous release's version. Older nodes are rejected, so that every member can apply every entry. */
 export const minPeerVersion = 7
 
 const packr = new FramePacker()
 
-/** What stands in a place; a `snapshot` takes three: index, term and configuration. */
-type Kind = 'boolean' | 'integer' | 'bytes' | 'entries' | 'snapshot'
+/** The type of a field. A `snapshot` takes three array items: index, term and configuration. */
+type FieldKind = 'boolean' | 'integer' | 'bytes' | 'entries' | 'snapshot'
 type Head = Pick<Message, 'from' | 'to' | 'term'>
 type BodyOf<Type> = Exclude<keyof Extract<Message, { type: Type }>, keyof Head | 'type'>
 
-/** The body of each type of message, in the order of its places. The first type has the code 1, and so on. */
+/** The fields of each message type, in wire order. The first type has code 1, and so on. */
 const bodies = {
   requestVote: { preVote: 'boolean', lastLogIndex: 'integer', lastLogTerm: 'integer', transfer: 'boolean' },
   requestVoteReply: { preVote: 'boolean', granted: 'boolean' },
@@ -65,10 +66,10 @@ const bodies = {
   readIndex: { id: 'integer' },
   readIndexReply: { id: 'integer', index: 'integer' },
   protocol: { data: 'bytes' },
-} as const satisfies { readonly [Type in Message['type']]: Readonly<Record<BodyOf<Type>, Kind>> }
+} as const satisfies { readonly [Type in Message['type']]: Readonly<Record<BodyOf<Type>, FieldKind>> }
 
 const types = Object.keys(bodies) as readonly Message['type'][]
-const places = types.map((type) => Object.entries<Kind>(bodies[type]))
+const fieldsByType = types.map((type) => Object.entries<FieldKind>(bodies[type]))
 
 export interface GroupMessage {
   readonly group: GroupId
@@ -81,13 +82,13 @@ export interface PeerFrame {
   readonly messages: readonly GroupMessage[]
 }
 
-/** All messages go from one node to one other. */
+/** Encodes messages that all have the same sender and recipient. */
 export function encodeFrame({ from, to, messages }: PeerFrame): Uint8Array {
   const items = messages.map(itemOf)
   return packr.pack([frameVersion, from, to, items])
 }
 
-/** Throws `corrupt` on anything that {@link encodeFrame} does not make. */
+/** Throws `corrupt` for anything that {@link encodeFrame} cannot have produced. */
 export function decodeFrame(bytes: Uint8Array): PeerFrame {
   try {
     const fields = new FieldReader(packr.unpack(bytes))
@@ -105,7 +106,7 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
   }
 }
 
-/** About how many bytes the message takes in a frame; never fewer than it does. */
+/** Returns an upper bound on the message's size in a frame. */
 export function messageBytes(message: Message): number {
   switch (message.type) {
     case 'appendEntries':
@@ -123,13 +124,13 @@ export function messageBytes(message: Message): number {
   }
 }
 
-/** A dozen numbers of nine bytes, and what announces arrays and bytes. */
+/** Enough for a dozen nine-byte numbers, and the headers of arrays and byte strings. */
 const maxMessageHeadBytes = 128
 
 function itemOf({ group, message }: GroupMessage): unknown[] {
   const type = types.indexOf(message.type)
   const item: unknown[] = [group, type + 1, message.term]
-  for (const [name, kind] of places[type] as [string, Kind][]) {
+  for (const [name, kind] of fieldsByType[type] as [string, FieldKind][]) {
     const value = (message as unknown as Readonly<Record<string, unknown>>)[name]
     if (kind === 'entries') item.push((value as readonly Entry[]).map(encodeEntry))
     else if (kind === 'snapshot') {
@@ -147,7 +148,7 @@ function groupMessageFrom(fields: FieldReader, from: NodeId, to: NodeId): GroupM
   const type = types[code - 1]
   if (type === undefined) throw new Error(`unknown message type ${code} in a peer message`)
   const message: Record<string, unknown> = { type, from, to, term: fields.integer() }
-  for (const [name, kind] of places[code - 1] as [string, Kind][]) message[name] = fields[kind]()
+  for (const [name, kind] of fieldsByType[code - 1] as [string, FieldKind][]) message[name] = fields[kind]()
   fields.end()
   return { group, message: message as unknown as Message }
 }

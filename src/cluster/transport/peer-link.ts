@@ -7,40 +7,42 @@ import { encodeFrame, type GroupMessage, messageBytes } from './message-codec.ts
 export interface PeerLinkOptions {
   readonly world: World
   readonly self: NodeId
-  /** The first frame on the connection: it says who is calling. */
+  /** The handshake: the first frame on the connection, which identifies this node. */
   readonly hello: Uint8Array
-  /** Bytes waiting for the peer past which messages to it are dropped: raft sends again what matters (default 32 MiB). */
+  /** Messages are dropped while this many bytes are queued. The protocols resend what matters. Default: 32 MiB. */
   readonly maxQueuedBytes?: number
   /**
-   * When messages have been sent to the peer for so long and none has come from it, the connection to it is made anew: one to a machine that lost power hangs
-   * for minutes after that machine is back (default 3000).
+   * Reconnects if the peer stays silent this long after a message was sent to it. A connection to a machine that lost
+   * power would otherwise hang for minutes after the machine is back. Default: 3000.
    */
   readonly maxSilenceMs?: number
 }
 
+/** The callbacks through which a link reports the state of its connection. */
 export interface PeerLinkState {
-  /** What was under way may be lost. */
+  /** Called when messages in flight may have been lost. */
   broken(): void
-  /** The connection stands. */
   connected(): void
-  /** The peer has sent something on the connection that this side dialled: it says why it will not have us. */
+  /** Called when the peer replies on the outgoing connection, which it does only to reject this node. */
   answered(frame: Uint8Array): void
-  /** The peer's machine answers that nobody listens there any more. */
+  /** Called when the peer's host refuses the connection. */
   gone(): void
 }
 
-/** Between attempts to connect: doubling, with jitter. */
+/** The exponential backoff between connection attempts. */
 const reconnect = { minMs: 20, maxMs: 1_000 }
-/** A connection is replaced at the peer's call only from this age on, or two nodes would answer each other's calls for ever. */
+/** The peer's dialing replaces only a connection this old. Otherwise two nodes would redial each other forever. */
 const minReplaceAgeMs = 3_000
-/** Calls that are further apart have different causes. */
-const callsApartMs = 30_000
-/** Bytes of messages, about, past which a frame is sent without waiting for more. */
+/** Incoming connections that are further apart than this are treated as unrelated. */
+const unrelatedDialsMs = 30_000
+/** A frame of about this size is sent without waiting for more messages. */
 const frameBytesFull = 128 * 1024
 
 /**
- * The connection that this node dialled to one peer, made anew whenever it breaks. Messages that are sent by one piece of work share a frame: it leaves when the microtasks
- * of that work have run, which costs an append nothing; only what can wait is left to the end of the turn of the loop, where the timers of all groups have run.
+ * This node's outgoing connection to one peer, which reconnects whenever it breaks.
+ *
+ * Messages are batched into a frame that is sent in a microtask, which adds no latency to an append. Messages that
+ * can wait are sent at the end of the event loop turn, after the timers of all groups have run.
  */
 export class PeerLink {
   readonly address: string
@@ -52,17 +54,17 @@ export class PeerLink {
   #connection: Connection | undefined
   #retry: Timer | undefined
   #attempts = 0
-  /** Why there is no connection, as it was logged last. */
-  #toldReason: unknown
+  /** The last logged reason for failing to connect. */
+  #loggedReason: unknown
   #connectedMs = 0
-  #calledMs: number | undefined
+  #peerDialedMs: number | undefined
   #replaceAgeMs = minReplaceAgeMs
-  /** When the first message left since the last one came from the peer. */
+  /** When the oldest message was sent that the peer has not followed with one of its own. */
   #unansweredSinceMs: number | undefined
   #waiting: GroupMessage[] = []
   #waitingBytes = 0
-  #isFlushSoon = false
-  #isFlushLater = false
+  #hasMicrotaskFlush = false
+  #hasEndOfTurnFlush = false
 
   constructor(options: PeerLinkOptions, peer: NodeId, address: string, state: PeerLinkState) {
     this.#options = options
@@ -82,7 +84,7 @@ export class PeerLink {
 
   send(item: GroupMessage, canWait: boolean): void {
     const connection = this.#connection
-    if (connection === undefined || !this.#canTake(connection)) return
+    if (connection === undefined || !this.#canSend(connection)) return
     const bytes = messageBytes(item.message)
     if (this.#waitingBytes > 0 && this.#waitingBytes + bytes > frameBytesFull) this.#flush()
     this.#waiting.push(item)
@@ -90,20 +92,20 @@ export class PeerLink {
     this.#armFlush(canWait)
   }
 
-  /** One frame by itself. */
+  /** Sends a frame without batching. */
   sendFrame(frame: Uint8Array): void {
     const connection = this.#connection
-    if (connection !== undefined && this.#canTake(connection)) connection.send(frame)
+    if (connection !== undefined && this.#canSend(connection)) connection.send(frame)
   }
 
-  /** The peer has called: it is there now. An attempt under way may have begun before, and hang; it is not waited for, nor is the next one. */
+  /** Called when the peer has dialed this node, so it is up. Dials at once, since an earlier attempt may hang. */
   called(): void {
-    const beforeMs = this.#calledMs
+    const previousMs = this.#peerDialedMs
     const nowMs = this.#world.clock.monotonicMs()
-    this.#calledMs = nowMs
-    if (nowMs - (beforeMs ?? nowMs) > callsApartMs) this.#replaceAgeMs = minReplaceAgeMs
+    this.#peerDialedMs = nowMs
+    if (nowMs - (previousMs ?? nowMs) > unrelatedDialsMs) this.#replaceAgeMs = minReplaceAgeMs
     if (this.#connection !== undefined) {
-      if (beforeMs !== undefined && nowMs - this.#connectedMs >= this.#replaceAgeMs) this.#replace()
+      if (previousMs !== undefined && nowMs - this.#connectedMs >= this.#replaceAgeMs) this.#replace()
       return
     }
     this.#attempts = 0
@@ -112,7 +114,7 @@ export class PeerLink {
     void this.#dial()
   }
 
-  /** Something came from the peer. */
+  /** Called when a frame has arrived from the peer. */
   heard(): void {
     this.#unansweredSinceMs = undefined
   }
@@ -134,7 +136,7 @@ export class PeerLink {
     void this.#dial(this.#connection)
   }
 
-  #canTake(connection: Connection): boolean {
+  #canSend(connection: Connection): boolean {
     const { maxQueuedBytes = 32 * 1024 * 1024 } = this.#options
     if (connection.queuedBytes + this.#waitingBytes > maxQueuedBytes) return false
     if (!this.#isSilent()) return true
@@ -150,17 +152,17 @@ export class PeerLink {
   }
 
   #armFlush(canWait: boolean): void {
-    if (this.#isFlushSoon || (canWait && this.#isFlushLater)) return
+    if (this.#hasMicrotaskFlush || (canWait && this.#hasEndOfTurnFlush)) return
     if (canWait) {
-      this.#isFlushLater = true
+      this.#hasEndOfTurnFlush = true
       this.#world.timers.immediate(() => {
-        this.#isFlushLater = false
+        this.#hasEndOfTurnFlush = false
         this.#flush()
       })
     } else {
-      this.#isFlushSoon = true
+      this.#hasMicrotaskFlush = true
       void Promise.resolve().then(() => {
-        this.#isFlushSoon = false
+        this.#hasMicrotaskFlush = false
         this.#flush()
       })
     }
@@ -181,10 +183,7 @@ export class PeerLink {
     this.#world.logger.log(
       'error',
       'dropped a message to a peer, because it exceeds the maximum frame size',
-      {
-        peer: this.#peer,
-        bytes,
-      },
+      { peer: this.#peer, bytes },
     )
   }
 
@@ -210,14 +209,14 @@ export class PeerLink {
       replaced?.close()
       this.#connectedMs = this.#world.clock.monotonicMs()
       this.#log('connected to peer', { address: this.address })
-      // What raft believed to be in flight on the connection before may never have left.
+      // Messages that were in flight on the previous connection may never have been sent.
       this.#state.broken()
       this.#state.connected()
     } catch (error) {
       if (this.#connection !== undefined) return
       const { isRefused, reason } = (isAlthingError(error) && error.details) || {}
       if (isRefused === true) this.#state.gone()
-      else this.#tellOnce(reason)
+      else this.#warnOnce(reason)
       this.#retryLater()
     }
   }
@@ -233,20 +232,20 @@ export class PeerLink {
     if (this.#abort.signal.aborted) return
     const livedMs = this.#world.clock.monotonicMs() - this.#connectedMs
     if (livedMs < reconnect.maxMs) {
-      // One that will not have this node closes at once, again and again.
+      // A peer that rejects this node closes every connection at once, so back off.
       this.#retryLater()
       return
     }
     this.#attempts = 0
-    this.#toldReason = undefined
-    // At once: a process that has ended is known by it.
+    this.#loggedReason = undefined
+    // Dial at once: a refused connection shows quickly that the peer's process has ended.
     void this.#dial()
   }
 
-  /** A peer that is down is nothing new; one whose certificate is refused, or whose name is not known, needs somebody. */
-  #tellOnce(reason: unknown): void {
-    if (reason === undefined || reason === this.#toldReason) return
-    this.#toldReason = reason
+  /** Logs a reason that needs an operator, such as a rejected certificate or an unknown host name. */
+  #warnOnce(reason: unknown): void {
+    if (reason === undefined || reason === this.#loggedReason) return
+    this.#loggedReason = reason
     this.#world.logger.log('warn', 'cannot connect to another node of the cluster; retrying', {
       peer: this.#peer,
       address: this.address,

@@ -17,13 +17,13 @@ export interface Member {
 }
 
 export interface PeerTransportOptions extends PeerLinkOptions {
-  /** Those to dial at first; see {@link PeerTransport.setMembers}. */
+  /** The initial members. See {@link PeerTransport.setMembers}. */
   readonly members: readonly Member[]
-  /** Told of every message for a group that this node does not host. Called once for each message: what it does, it should do rarely. */
+  /** Called for every message to a group that this node does not host, so it should limit its own work. */
   readonly unknownGroup?: (group: GroupId, from: NodeId) => void
-  /** Told of what a peer's other parts tell this node's: see {@link PeerTransport.gossip}. */
+  /** Called with each gossip message from a peer. See {@link PeerTransport.gossip}. */
   readonly gossiped?: (from: NodeId, message: Uint8Array) => void
-  /** Told of a frame that a peer has sent in answer to this node's greeting: a refusal. */
+  /** Called with the frame in which a peer rejects this node's handshake. */
   readonly answered?: (peer: NodeId, frame: Uint8Array) => void
 }
 
@@ -37,7 +37,7 @@ export class PeerTransport {
   readonly #world: World
   readonly #links = new Map<NodeId, PeerLink>()
   readonly #accepted = new Map<NodeId, Connection>()
-  /** By what each peer's last greeting said. */
+  /** The protocol version from each peer's last handshake. */
   readonly #protocols = new Map<NodeId, number>()
   readonly #groups = new Map<GroupId, HostedGroup>()
   #blocked: ReadonlySet<NodeId> = new Set()
@@ -103,9 +103,9 @@ export class PeerTransport {
       return
     }
     this.#protocols.set(peer, protocol)
-    const before = this.#accepted.get(peer)
+    const previous = this.#accepted.get(peer)
     this.#accepted.set(peer, connection)
-    before?.close()
+    previous?.close()
     connection.handle({
       isBulk: true,
       frame: (frame) => this.#receive(peer, connection, frame),
@@ -156,7 +156,7 @@ export class PeerTransport {
     if (this.#isStarted) link.start()
   }
 
-  /** One of the two connections with `peer` was made: perhaps both stand now. */
+  /** Called when either connection with `peer` opens. Notifies the groups once both are open. */
   #connected(peer: NodeId): void {
     if (!this.isConnected(peer) || !this.#accepted.has(peer)) return
     for (const group of [...this.#groups.values()]) group.handler?.reachable(peer)
@@ -172,7 +172,7 @@ export class PeerTransport {
     if (this.#blocked.has(to)) return
     const link = this.#links.get(to)
     if (link !== undefined) link.send(item, canWait)
-    // A member may leave while messages to it are on their way here.
+    // The member may have left since the message was created.
     else
       this.#world.logger.log(
         'debug',
@@ -201,7 +201,7 @@ export class PeerTransport {
     if (this.#isClosed) return
     const hosted = this.#groups.get(group)
     if (hosted === undefined) this.#options.unknownGroup?.(group, message.from)
-    // Until its raft machine has started, the group is as good as not reached.
+    // Messages are dropped until the group's protocol has started.
     else hosted.handler?.receive(message)
   }
 
@@ -222,6 +222,7 @@ interface HostedGroupCalls {
   closed(): void
 }
 
+/** One group's view of the node's transport. */
 class HostedGroup implements GroupTransport {
   handler: GroupTransportHandler | undefined
   readonly #id: GroupId

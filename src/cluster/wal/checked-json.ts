@@ -1,4 +1,4 @@
-// A small JSON file of a data folder. In every release it has a `format`, and ends with the checksum of the rest.
+// Encodes a data folder's small JSON files. In every release, they have a `format` and end with a checksum.
 import { crc32 } from 'node:zlib'
 import { bytesFromText } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
@@ -10,18 +10,18 @@ export function encodeCheckedJson(format: number, fields: object): Uint8Array {
   return bytesFromText(`${body.slice(0, -1)},"checksum":"${checksum}"}\n`)
 }
 
-/** `undefined` if the file is damaged. Throws `incompatible-peer` for a format above `format`. */
+/** Returns `undefined` if the file is damaged. Throws `incompatible-peer` if its format is newer than `format`. */
 export function decodeCheckedJson<Fields>(
   path: string,
   bytes: Uint8Array,
   format: number,
 ): Fields | undefined {
   const {
-    format: found = 0,
+    format: fileFormat = 0,
     checksum: _,
     ...fields
   } = objectFromBytes<{ format: number; checksum: string }>(bytes) ?? {}
-  if (!Buffer.from(encodeCheckedJson(found, fields)).equals(bytes)) return undefined
-  refuseNewerFormat(path, found, format)
-  return found === format ? (fields as Fields) : undefined
+  if (!Buffer.from(encodeCheckedJson(fileFormat, fields)).equals(bytes)) return undefined
+  refuseNewerFormat(path, fileFormat, format)
+  return fileFormat === format ? (fields as Fields) : undefined
 }

@@ -51,10 +51,7 @@ export class FailureLatch {
       throw new AlthingError(
         'no-space',
         `there is no room for a new file in ${this.#directory}: free disk space`,
-        {
-          outcome: 'none',
-          cause: error,
-        },
+        { outcome: 'none', cause: error },
       )
     }
   }
@@ -76,7 +73,7 @@ export function closedError(): AlthingError {
   return refusal('closed', 'the storage is closed')
 }
 
-/** `corrupt` in its one form: file, offset, reason, and the way out. */
+/** Builds the `corrupt` error for a damaged file: its path, the offset, the reason, and how to recover. */
 export function corruptFile(path: string, offset: number | undefined, reason: string): AlthingError {
   return new AlthingError(
     'corrupt',
@@ -86,7 +83,7 @@ export function corruptFile(path: string, offset: number | undefined, reason: st
   )
 }
 
-/** Names the file when a decoder below has found its bytes malformed. */
+/** Runs `decode`, and adds the file and offset to any `corrupt` error that it throws. */
 export function inFile<T>(path: string, offset: number, decode: () => T): T {
   try {
     return decode()

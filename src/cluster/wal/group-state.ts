@@ -6,20 +6,20 @@ import type { GroupImage } from './node-image.ts'
 import type { RemovedGroups } from './removed-groups.ts'
 import type { RetiredGroup } from './retired-groups.ts'
 
-/** What the log knows of a group while it is written. */
+/** What the write-ahead log tracks about each group while it is open. */
 export interface GroupState {
   readonly group: GroupId
   readonly initialConfiguration: GroupBeginning
   hardState: HardState
-  /** One more than the last index of the log, or more after a reset, of which the log does not know what it has dropped. */
+  /** The index after the group's last entry. After a reset it may be higher, since the dropped entries are unknown. */
   nextIndex: number
-  /** Entries up to here are not needed. */
+  /** Entries up to this index are no longer needed. */
   compactedIndex: number
-  /** Of the newest snapshot that is durable; 0 for none. */
+  /** The index of the newest durable snapshot, or 0 if there is none. */
   snapshotIndex: number
-  /** The segment at whose start the group was last told that it holds others back. */
+  /** The segment that was current when `pinned` was last called. */
   toldAtSequence: number
-  /** Told so. */
+  /** Tells the group that it keeps old segments from being removed. */
   pinned: () => void
 }
 
@@ -48,7 +48,7 @@ export function groupStateOf(group: GroupId, { log, initialConfiguration }: Grou
   }
 }
 
-/** Takes note of an item that is about to be written. */
+/** Updates the state for an item that is about to be written. */
 export function noteItem(state: GroupState, item: Item): void {
   switch (item.type) {
     case 'hardState':
@@ -62,16 +62,16 @@ export function noteItem(state: GroupState, item: Item): void {
   }
 }
 
-/** What a segment begins with, so that those before it can be removed. */
+/** Returns the items that begin a segment. They restate everything, so that earlier segments can be removed. */
 export function startItems(
   groups: ReadonlyMap<GroupId, GroupState>,
   removed: RemovedGroups,
   retired: ReadonlyMap<GroupId, RetiredGroup>,
 ): Item[] {
-  const going = [...groups.values()].map(({ group, nextIndex, hardState, initialConfiguration }): Item => {
+  const live = [...groups.values()].map(({ group, nextIndex, hardState, initialConfiguration }): Item => {
     return { type: 'group', group, start: { nextIndex, hardState, initialConfiguration } }
   })
   const gone = removed.runs.map(({ first, last }): Item => ({ type: 'gone', group: first, last }))
   const kept = [...retired].map(([group, kept]): Item => ({ type: 'retired', group, kept }))
-  return [...going, ...gone, ...kept]
+  return [...live, ...gone, ...kept]
 }

@@ -14,9 +14,7 @@ export interface StorageIdentity {
   readonly clusterId: string
   /** The member's id, a positive integer. A member that loses its folder must rejoin with a new id. */
   readonly nodeId: NodeId
-  /**
-   * A random id that distinguishes this folder from a recreated one. An existing folder may lack it.
-   */
+  /** A random id that distinguishes this folder from a recreated one. An existing folder may lack it. */
   readonly storageId?: string
 }
 
@@ -31,7 +29,7 @@ export function checkIdentity(identity: StorageIdentity): void {
   wholeNumber('nodeId', identity.nodeId, 1)
 }
 
-/** `undefined` when the folder has none. Throws `corrupt` or `incompatible-peer`. */
+/** Returns `undefined` if the folder has no identity file. Throws `corrupt` or `incompatible-peer`. */
 export async function readIdentity(disk: Disk, directory: string): Promise<StorageIdentity | undefined> {
   if (!(await disk.list(directory)).includes(fileName)) return undefined
   const path = `${directory}/${fileName}`
@@ -41,19 +39,19 @@ export async function readIdentity(disk: Disk, directory: string): Promise<Stora
   return identity
 }
 
-/** Durable when resolved. */
+/** Resolves once the file is durable. */
 export function writeIdentity(disk: Disk, directory: string, identity: StorageIdentity): Promise<void> {
   return replaceFile(disk, `${directory}/${fileName}`, encode(identity))
 }
 
-/** Throws `conflict` unless the folder is that of `wanted`; which storage it is makes no difference. */
-export function matchIdentity(directory: string, found: StorageIdentity, wanted: StorageIdentity): void {
-  if (found.clusterId === wanted.clusterId && found.nodeId === wanted.nodeId) return
+/** Throws `conflict` unless the folder belongs to the wanted cluster and node. The storage id is ignored. */
+export function matchIdentity(directory: string, actual: StorageIdentity, wanted: StorageIdentity): void {
+  if (actual.clusterId === wanted.clusterId && actual.nodeId === wanted.nodeId) return
   throw refusal(
     'conflict',
-    `${directory} holds the data of node ${found.nodeId} of cluster "${found.clusterId}", not of node ${wanted.nodeId} of ` +
+    `${directory} holds the data of node ${actual.nodeId} of cluster "${actual.clusterId}", not of node ${wanted.nodeId} of ` +
       `cluster "${wanted.clusterId}". Give this node a folder of its own`,
-    { ...found },
+    { ...actual },
   )
 }
 

@@ -1,3 +1,4 @@
+// The items in the records of the write-ahead log, and their binary encoding.
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Entry, HardState } from '../../protocols/raft/types.ts'
 import {
@@ -12,31 +13,31 @@ import { type GroupId, isGroupId } from '../replication/group-id.ts'
 import type { RetiredGroup } from './retired-groups.ts'
 import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
 
-/** What a log goes on from where the segments before it are gone. */
+/** A group's state at the start of a segment, from which recovery continues if earlier segments are gone. */
 export interface GroupStart {
-  /** Every entry before this one that is still in the log stands in an earlier segment, or a snapshot stands for it. */
+  /** Every earlier entry is in an earlier segment, or is covered by a snapshot. */
   readonly nextIndex: number
   readonly hardState: HardState
-  /** As given when the group was made. */
+  /** The configuration that the group was created with. */
   readonly initialConfiguration: GroupBeginning
 }
 
 /**
- * What a record's payload consists of: items, one after the other, in the order in which they take effect. Each begins with its type (u8) and its group (u32).
+ * A record's payload is a sequence of items, which take effect in order. Each begins with a u8 type and a u32 group.
  *
  *     1 hard state  u53 term, u53 vote
  *     2 entry       u32 length, entry (see entry-codec.ts)
  *     3 reset       u53 index, u53 term: the log starts after this snapshot
  *     4 created     u32 length, initial configuration (see group-beginning.ts)
- *     5 removed     nothing more: its number is not used again
- *     8 retired     u53 term, u53 vote, u53 index, u53 term of the entry there: the copy is gone but for its hard state and where its log ended
+ *     5 removed     no fields: the group's id is never reused
+ *     8 retired     u53 term, u53 vote, u53 index, u53 term: the hard state and last entry of a departed replica
  *
- * And in the first record of a segment only, which says all that must be known where the segments before it are gone:
+ * A segment's first record restates what recovery needs if earlier segments are gone. Only that record has:
  *
  *     6 group       u53 next index, u53 term, u53 vote, u32 length, initial configuration
- *     7 gone        u32 last: the groups from that number to this one were removed
+ *     7 gone        u32 last: the groups from the item's group to `last` were removed
  *
- * There `retired` says what is kept of copies that are gone, also of a group that has a new copy.
+ * It also repeats the `retired` items, even for a group that has a new replica.
  */
 export type Item =
   | { readonly type: 'hardState'; readonly group: GroupId; readonly hardState: HardState }
@@ -58,7 +59,7 @@ const tags = {
   gone: 7,
   retired: 8,
 } as const
-/** Type and group. */
+/** The size of an item's type and group. */
 const headBytes = 5
 const pairBytes = 16
 
@@ -115,7 +116,7 @@ export function writeItem(target: Buffer, offset: number, item: Item): number {
   }
 }
 
-/** Data of entries are views into `payload`. Throws `corrupt` when the payload is not a sequence of items. */
+/** Parses a record's payload. Entries are views into it. Throws `corrupt` if it is malformed. */
 export function readItems(payload: Buffer): Item[] {
   const reader = new ItemReader(payload)
   const items: Item[] = []
@@ -197,7 +198,7 @@ class ItemReader {
     return readUint53(this.#payload, this.#take(8))
   }
 
-  /** A view: what its length before it says. */
+  /** Reads length-prefixed bytes, as a view. */
   bytes(): Buffer {
     const length = this.u32()
     const from = this.#take(length)

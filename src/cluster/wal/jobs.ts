@@ -2,7 +2,7 @@ import type { Deferred } from '../../core/base/deferred.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import { type Item, itemBytes } from './items.ts'
 
-/** Items that enter the log together; `done` only with the last piece of a large append. */
+/** Items that are written to the log in one record. Only the last job of a large append has `done`. */
 export interface Job {
   readonly group: GroupId
   readonly items: readonly Item[]
@@ -10,7 +10,7 @@ export interface Job {
   readonly done?: Deferred<void>
 }
 
-/** None for no items. A piece has one item at least, and takes no more than `maxBytes` with more. */
+/** Splits items into jobs of at most `maxBytes`. A larger item gets a job of its own. */
 export function splitIntoJobs(group: GroupId, items: readonly Item[], maxBytes: number): Job[] {
   const jobs: Job[] = []
   let gathered: Item[] = []

@@ -3,7 +3,7 @@ import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.
 import { isFitToKeep } from '../replication/fit-to-keep.ts'
 import type { Item } from './items.ts'
 
-/** One group's log as the items of the segments, applied in their order, make it. Pure: what recovery decides, it decides here. */
+/** Rebuilds one group's log during recovery, by applying the segments' items in order. It does no I/O. */
 export class LogImage {
   #hardState: HardState
   #entries: Entry[] = []
@@ -12,7 +12,7 @@ export class LogImage {
   #maxNextIndex: number
   readonly #hasIndependentSlots: boolean
 
-  /** `nextIndex`, `hardState`: from the first record of the oldest segment. `protocol`: the group's; default raft. */
+  /** `nextIndex` and `hardState` come from the first record of the oldest segment. */
   constructor(nextIndex: number, hardState: HardState, protocol: string = 'raft') {
     this.#hasIndependentSlots =
       isConsensusProtocol(protocol) && protocolCapabilities[protocol].independentSlots
@@ -29,7 +29,7 @@ export class LogImage {
     return this.#entries
   }
 
-  /** Copies where that frees much: one view would keep its whole segment in memory. */
+  /** Returns the entries from `index` on. They are copied if views would keep much more of a segment in memory. */
   entriesFrom(index: number): readonly Entry[] {
     const skipped = Math.max(0, index - this.firstIndex)
     const entries = this.#entries.slice(skipped)
@@ -41,17 +41,17 @@ export class LogImage {
     return this.#nextIndex
   }
 
-  /** As the log reckons it while it is written, without knowing what a reset has dropped: see `GroupState.nextIndex`. */
+  /** The next index as the writer computes it, without knowing what a reset dropped. See `GroupState.nextIndex`. */
   get maxNextIndex(): number {
     return this.#maxNextIndex
   }
 
-  /** The lowest index that is in the log, or would be. */
+  /** The index of the first entry, or of the next one if the log is empty. */
   get firstIndex(): number {
     return this.#entries[0]?.index ?? this.#nextIndex
   }
 
-  /** A text says why the item cannot follow what came before it. */
+  /** Applies an item, or returns why it cannot follow the earlier ones. */
   apply(item: Extract<Item, { type: 'hardState' | 'entry' | 'reset' }>): string | undefined {
     switch (item.type) {
       case 'hardState':
@@ -68,13 +68,13 @@ export class LogImage {
   }
 
   /**
-   * Fits the log to the newest snapshot. `dropped`: the log did not lead up to the snapshot (the node died between receiving it and
-   * writing so into the log), and now starts after it. A text says what is missing.
+   * Aligns the log with the newest snapshot, or returns a description of what is missing. `dropped` means that the
+   * log did not lead up to the snapshot, because the node crashed before logging the reset, and now starts after it.
    */
   join(snapshot: SnapshotMeta | undefined): { readonly dropped: boolean } | string {
     const snapshotIndex = snapshot?.index ?? 0
     if (snapshotIndex < this.#resetIndex) return `the snapshot of index ${this.#resetIndex} or a later one`
-    const firstIndex = this.#entries[0]?.index ?? this.#nextIndex
+    const { firstIndex } = this
     if (firstIndex > snapshotIndex + 1) return `the entries ${snapshotIndex + 1}..${firstIndex - 1}`
     if (snapshot === undefined) return { dropped: false }
     const isFresh = this.#entries.length === 0 && this.#nextIndex === snapshot.index + 1
@@ -82,7 +82,7 @@ export class LogImage {
   }
 
   #append(entry: Entry): string | undefined {
-    // Of a log whose beginning has gone with its segment nobody knows what a reset kept. Whoever needs what is missing finds so in `join`.
+    // If the log's start was removed with its segment, what a reset kept is unknown. `join` detects any real gap.
     const mayBegin = this.#entries.length === 0 && entry.index <= this.#maxNextIndex
     if (entry.index > this.#nextIndex && !mayBegin) {
       return `entry ${entry.index} follows, but ${this.#nextIndex} should be the next`
@@ -95,7 +95,8 @@ export class LogImage {
     return undefined
   }
 
-  /** Keeps the entries when the snapshot's last entry is among them (paper figure 13, step 6), or any entry of its index where slots are independent; drops them all otherwise. */
+  // Keeps the entries if they include the snapshot's last entry (Raft paper, figure 13, step 6), or any entry at its
+  // index if slots are independent. Otherwise drops them all. Returns whether they were kept.
   #startAfter(index: number, term: number): boolean {
     const firstIndex = this.#entries[0]?.index
     const last = firstIndex === undefined ? undefined : this.#entries[index - firstIndex]

@@ -12,11 +12,11 @@ export interface GroupImage {
   readonly initialConfiguration: GroupBeginning
 }
 
-/** All groups as the items of the segments, applied in their order, make them. Pure: what recovery decides, it decides here and in {@link LogImage}. */
+/** Rebuilds all groups of a node during recovery, by applying the segments' items in order. It does no I/O. */
 export class NodeImage {
   readonly groups = new Map<GroupId, GroupImage>()
   readonly removed = new RemovedGroups()
-  /** What is kept of copies that were retired, also where the group has a new copy. */
+  /** The state kept from retired replicas, even of groups that have a new replica. */
   readonly retired = new Map<GroupId, RetiredGroup>()
 
   start(group: GroupId, { nextIndex, hardState, initialConfiguration }: GroupStart): void {
@@ -26,7 +26,7 @@ export class NodeImage {
     })
   }
 
-  /** The first record of the oldest segment. A text says what is wrong. */
+  /** Applies the first record of the oldest segment. Returns a description of any problem. */
   begin(items: readonly Item[]): string | undefined {
     for (const item of items) {
       if (item.type === 'group') this.start(item.group, item.start)
@@ -37,7 +37,7 @@ export class NodeImage {
     return undefined
   }
 
-  /** The first record of a later segment must say what the segments before it have made. A text says what differs. */
+  /** Checks a later segment's first record against the state so far. Returns a description of any difference. */
   compare(items: readonly Item[]): string | undefined {
     const groups = items.filter((item) => item.type === 'group')
     if (groups.length !== this.groups.size)
@@ -52,7 +52,7 @@ export class NodeImage {
     return this.#compareRetired(items.filter((item) => item.type === 'retired'))
   }
 
-  /** A text says why the item cannot follow what came before it. */
+  /** Applies an item, or returns why it cannot follow the earlier ones. */
   apply(item: Item): string | undefined {
     switch (item.type) {
       case 'created':
@@ -89,8 +89,8 @@ export class NodeImage {
   #retire(group: GroupId, kept: RetiredGroup): string | undefined {
     const image = this.groups.get(group)
     if (image === undefined) return `group ${group}, which is retired, does not exist`
-    const before = this.retired.get(group)
-    if (before !== undefined && isBehind(kept.last.index, kept.last.term, before.last))
+    const previous = this.retired.get(group)
+    if (previous !== undefined && isBehind(kept.last.index, kept.last.term, previous.last))
       return `group ${group} is retired at an earlier end of its log than the last time`
     this.groups.delete(group)
     this.retired.set(group, kept)
@@ -116,10 +116,10 @@ export class NodeImage {
 
 function compareHardState(
   group: GroupId,
-  does: string,
+  verb: string,
   stated: HardState,
   { term, vote }: HardState,
 ): string | undefined {
   if (stated.term === term && stated.vote === vote) return undefined
-  return `group ${group} ${does} with term ${stated.term} and vote ${stated.vote}, not with ${term} and ${vote}`
+  return `group ${group} ${verb} with term ${stated.term} and vote ${stated.vote}, not with ${term} and ${vote}`
 }

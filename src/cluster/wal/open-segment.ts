@@ -4,11 +4,11 @@ import { alignUp } from './record.ts'
 import { encodeMark, encodeSeal, markOffset, sealOffset } from './segment-header.ts'
 import type { SpaceWatch } from './space-watch.ts'
 
-/** Zeros are laid in pieces of this size, so far ahead of the records at least: a sync that need not allocate blocks takes half the time. */
+/** Zeros are written ahead of the records in steps of this size. A sync that allocates no blocks is twice as fast. */
 export const fillStepBytes = 1024 * 1024
-/** In a log that grows, so far ahead: room to go on for a while when the disk is found full. */
+/** The furthest that zeros are written ahead. This is the room that remains when the disk turns out to be full. */
 const maxFillAheadBytes = 4 * 1024 * 1024
-/** After the disk was full it is asked again when so much more has been written. */
+/** After a full disk, filling is retried once this many more bytes have been written. */
 const retryBytes = 64 * 1024
 
 export interface OpenSegmentOptions {
@@ -20,20 +20,18 @@ export interface OpenSegmentOptions {
   readonly sizeBytes: number
   /** Where the next record goes. */
   readonly offset: number
-  /** Up to here the file has its place on the disk. */
+  /** The offset up to which the file's blocks are allocated. */
   readonly filledTo: number
-  /** What the mark in the file says. */
+  /** The file's high-water mark: everything from this offset on is zero. See `segment-header.ts`. */
   readonly mark: number
 }
 
-/** The segment that records are added to. */
+/** The last segment of the write-ahead log, to which records are appended. */
 export class OpenSegment {
   readonly #options: OpenSegmentOptions
   readonly #file: DiskFile
-  /**
-   * Zeros go through a file of their own: the system reports the failure of an earlier write once to each, so a failed fill can be borne without ever hiding
-   * that of a record.
-   */
+  // Zeros use their own file descriptor. The system reports a failed write once to each descriptor, so a failed fill
+  // can be tolerated without hiding a failed record.
   #fillFile: DiskFile | undefined
   #offset: number
   #filledTo: number
@@ -61,7 +59,7 @@ export class OpenSegment {
     return this.#offset > this.#options.sizeBytes / 2
   }
 
-  /** Durable when resolved. */
+  /** Appends a record, and resolves once it is durable. */
   async write(record: Buffer): Promise<void> {
     const end = this.#offset + record.length
     if (end > this.#filledTo || end > this.#mark) await this.#reserve(end)
@@ -70,7 +68,7 @@ export class OpenSegment {
     this.#fillAhead()
   }
 
-  /** The next segment exists; nothing is added to this one. */
+  /** Seals and closes this segment. The next one must already exist. */
   async finish(crc: number): Promise<void> {
     while (this.#fill !== undefined) await this.#fill
     await this.#file.writeDurably(sealOffset, [encodeSeal({ endOffset: this.#offset, crc })])
@@ -83,9 +81,9 @@ export class OpenSegment {
     await this.#file.close()
   }
 
-  /** No zeros may be on their way to where a record is written, and no record may stand behind the mark. */
+  /** Makes room for a record. It must not overlap a fill in flight, or end beyond the mark. */
   async #reserve(end: number): Promise<void> {
-    // One that ends may have begun the next.
+    // A fill that ends may start the next.
     while (this.#fill !== undefined) await this.#fill
     this.#options.latch.check()
     const filled = alignUp(end, 4096)
@@ -106,23 +104,23 @@ export class OpenSegment {
     if (this.#filledTo - this.#offset > ahead - fillStepBytes / 2) return
     const to = Math.min(this.#filledTo + fillStepBytes, sizeBytes)
     if (to <= this.#filledTo) return
-    this.#fill = this.#layZeros(this.#filledTo, to).then(
+    this.#fill = this.#writeZeros(this.#filledTo, to).then(
       () => {
         this.#fill = undefined
-        space.met('segment', false)
-        void space.look()
+        space.recordAllocation('segment', false)
+        void space.measure()
         this.#fillAhead()
       },
       (error: unknown) => {
         this.#fill = undefined
         this.#retryAt = this.#offset + retryBytes
-        if (isDiskFull(error)) space.met('segment', true)
+        if (isDiskFull(error)) space.recordAllocation('segment', true)
         else latch.fail(error)
       },
     )
   }
 
-  async #layZeros(from: number, to: number): Promise<void> {
+  async #writeZeros(from: number, to: number): Promise<void> {
     const { disk, path } = this.#options
     this.#fillFile ??= await disk.open(path)
     await this.#fillFile.writeDurably(from, [Buffer.alloc(to - from)])

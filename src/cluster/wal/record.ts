@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib'
 
 /**
- * A record: what one durable write puts into a segment. Because the next write starts only after this one is durable, a record
- * that was torn by a crash is the last thing in the log, and whatever is followed by something else was once whole.
+ * The record format of the write-ahead log. A record is one durable write. The next write starts only after this one
+ * is durable, so a record torn by a crash is the last in the log, and any record with a successor was once whole.
  *
  *     0   u32  length of the payload, > 0
  *     4   u32  CRC-32 of the stored payload, continued from the record before (over segments too)
@@ -13,9 +13,9 @@ import { crc32 } from 'node:zlib'
  *     16  ...  payload, its last byte 0xff
  *     ...      zeros to the next multiple of 16
  *
- * Three properties tell a torn record from a damaged one. The header lies within one sector, so a crash leaves it whole or
- * zero. No sector inside a whole record is zero, nor one bit away from it: that is what the mask is for. And the
- * last byte is not zero, nor one bit away from it.
+ * Three properties distinguish a torn record from a damaged one. The header is within one sector, so a crash leaves
+ * it whole or zero. The mask ensures that no sector inside a whole record is zero, or one bit away from zero. The
+ * same holds for the last byte.
  */
 export const recordHeaderBytes = 16
 export const recordAlignment = 16
@@ -27,18 +27,18 @@ export interface RecordHeader {
   readonly length: number
   readonly crc: number
   readonly mask: number
-  /** The payload has sectors near every byte value, so a zero sector in it proves nothing. */
+  /** Whether every mask would make some sector nearly zero, so that a zero sector does not prove a torn write. */
   readonly unmaskable: boolean
 }
 
-/** Bytes that a record of this payload takes in the segment, padding included. */
+/** Returns the size of a record with this payload, including its header and padding. */
 export function recordBytes(payloadLength: number): number {
   return alignUp(recordHeaderBytes + payloadLength, recordAlignment)
 }
 
 /**
- * Completes a record in place: `record` holds the payload from byte 16 on, terminated; `fileOffset` is where the record will stand. Returns
- * its checksum, from which the next record's is continued.
+ * Completes a record in place, and returns its checksum, which the next record's checksum continues. `record` must
+ * hold the terminated payload from byte 16 on. `fileOffset` is where it will be written.
  */
 export function sealRecord(
   record: Buffer,
@@ -60,7 +60,7 @@ export function sealRecord(
   return crc
 }
 
-/** `undefined` when the sixteen bytes are not a record's header. */
+/** Returns `undefined` if the 16 bytes at `offset` are not a valid header. */
 export function readRecordHeader(bytes: Buffer, offset: number): RecordHeader | undefined {
   if (offset + recordHeaderBytes > bytes.length) return undefined
   const length = bytes.readUInt32LE(offset)
@@ -74,7 +74,7 @@ export function readRecordHeader(bytes: Buffer, offset: number): RecordHeader | 
   }
 }
 
-/** A copy of the payload in clear, without its terminator. */
+/** Returns an unmasked copy of the payload, without its terminator. */
 export function payloadOf(stored: Buffer, mask: number): Buffer {
   const payload = Buffer.from(stored)
   if (mask > 0) applyMask(payload, mask)
@@ -103,7 +103,7 @@ export function hasZeroSector(bytes: Buffer, from: number, to: number): boolean 
   return false
 }
 
-/** Smallest mask under which no inner sector comes near zero; -1 when there is none. */
+/** Returns the smallest mask that leaves no inner sector nearly zero, or -1 if there is none. */
 function chooseMask(record: Buffer, end: number, fileOffset: number): number {
   let used: Set<number> | undefined
   const first = alignUp(fileOffset + 1, sectorBytes) - fileOffset
@@ -116,7 +116,7 @@ function chooseMask(record: Buffer, end: number, fileOffset: number): number {
   return -1
 }
 
-/** The byte of which the sector consists, but for one bit at most; -1 when it is not of that kind. */
+/** Returns the byte value that fills the sector, apart from at most one bit, or -1 if there is none. */
 function nearUniformValue(record: Buffer, at: number): number {
   const first = record[at] as number
   const value = first === record[at + 1] ? first : (record[at + 2] as number)

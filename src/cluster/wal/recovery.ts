@@ -1,3 +1,4 @@
+// Reads the write-ahead log at startup: checks every segment, rebuilds the groups' logs, and cuts off a torn tail.
 import { asBuffer } from '../../core/base/bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Disk, DiskFile, Logger } from '../../core/contracts/world.ts'
@@ -21,17 +22,17 @@ import {
 } from './segment-header.ts'
 import { type ScanEnd, scanRecords } from './segment-scan.ts'
 
-/** A segment that is read no more until it is removed. */
+/** What is remembered of a segment, to decide when it can be removed. */
 export interface SegmentSummary {
   readonly sequence: number
-  /** Highest index of an entry in it, of every group that has one. */
+  /** The highest entry index in the segment, for each group that has entries in it. */
   readonly indexMax: Map<GroupId, number>
 }
 
 /** What the segments of a folder hold, and where the next record goes. */
 export interface RecoveredLog {
   readonly image: NodeImage
-  /** Ascending; the last one is being written. */
+  /** The segments, oldest first. The last one is being written. */
   readonly segments: readonly SegmentSummary[]
   readonly sizeBytes: number
   readonly endOffset: number
@@ -47,8 +48,8 @@ interface ReadSegment {
 }
 
 /**
- * Reads every segment, oldest first. Throws `corrupt` for anything but a torn end of the last one; that is cut, after a copy has been kept.
- * Until all segments are known to be whole nothing is written.
+ * Reads every segment, oldest first. A torn end of the last one is backed up and cut off. Any other damage throws
+ * `corrupt`. Nothing is written until all segments have been checked.
  */
 export async function recoverLog(
   disk: Disk,
@@ -74,7 +75,7 @@ export async function recoverLog(
     segments.push(segment)
   }
   const last = segments.at(-1) as ReadSegment
-  // Also where a seal was read: it may be in the system's cache only (see `renewSegment`).
+  // Rewrite the seal even if one was read, since it may be only in the page cache. See `renewSegment`.
   const finished = segments.at(-2)
   if (finished !== undefined) await sealSegment(disk, directory, finished)
   if (last.end.kind === 'torn') await cutTail(disk, directory, last, lastBytes, logger)
@@ -87,7 +88,7 @@ export async function recoverLog(
   }
 }
 
-/** Fits the group's log to its snapshot, or throws `corrupt` naming what is missing. Returns whether the log must be told that it starts anew. */
+/** Aligns a group's log with its snapshot, or throws `corrupt`. Returns whether a reset must be written to the log. */
 export function joinSnapshot(
   directory: string,
   recovered: RecoveredLog,
@@ -102,7 +103,7 @@ export function joinSnapshot(
   throw corruptFile(path, 0, `group ${group} is missing data that precedes this segment: ${joined}`)
 }
 
-/** The bytes of the file that may be other than zero. */
+/** Reads a segment's header, and its bytes up to the mark, after which it holds only zeros. */
 async function readSegmentFile(
   disk: Disk,
   path: string,
@@ -146,12 +147,12 @@ function checkHeader(
   return header
 }
 
-function checkFollows(path: string, header: SegmentHeader, before: ReadSegment | undefined): void {
-  if (before === undefined) return
-  if (header.sequence !== before.header.sequence + 1) {
-    throw corruptFile(path, 0, `segment ${before.header.sequence + 1}, which comes before it, is missing`)
+function checkFollows(path: string, header: SegmentHeader, previous: ReadSegment | undefined): void {
+  if (previous === undefined) return
+  if (header.sequence !== previous.header.sequence + 1) {
+    throw corruptFile(path, 0, `segment ${previous.header.sequence + 1}, which comes before it, is missing`)
   }
-  if (header.previousCrc !== before.end.crc) {
+  if (header.previousCrc !== previous.end.crc) {
     throw corruptFile(path, 36, 'the segment before it does not end with the record that this one continues')
   }
 }
@@ -161,11 +162,11 @@ function readSegment(
   bytes: Buffer,
   header: SegmentHeader,
   image: NodeImage,
-  before: readonly SegmentSummary[],
+  earlier: readonly SegmentSummary[],
 ): ReadSegment {
   const summary: SegmentSummary = { sequence: header.sequence, indexMax: new Map() }
-  const summaries = [...before, summary]
-  const isFirst = before.length === 0
+  const summaries = [...earlier, summary]
+  const isFirst = earlier.length === 0
   const end = scanRecords(bytes, recordsOffset, header.previousCrc, ({ offset, payload }) => {
     const items = inFile(path, offset, () => readItems(payload))
     const problem =
@@ -176,7 +177,7 @@ function readSegment(
   return { header, end, summary }
 }
 
-/** The first record of a segment, which it has had since it got its name. */
+/** Reads a segment's first record, which was durable before the file got its name. */
 function readStart(items: readonly Item[], image: NodeImage, isFirst: boolean): string | undefined {
   return isFirst ? image.begin(items) : image.compare(items)
 }
@@ -199,7 +200,7 @@ export function noteEntry({ indexMax }: SegmentSummary, group: GroupId, index: n
   if (index > (indexMax.get(group) ?? 0)) indexMax.set(group, index)
 }
 
-/** A later copy of the group begins anew: it needs none of these segments for what an earlier copy has in them. */
+/** Releases the segments from a departed replica's entries. A later replica of the group starts with an empty log. */
 export function forgetEntries(summaries: readonly SegmentSummary[], group: GroupId): void {
   for (const { indexMax } of summaries) indexMax.delete(group)
 }
@@ -260,24 +261,18 @@ async function cutTail(
   logger.log(
     'warn',
     'discarded an incomplete record at the end of the write-ahead log; this is expected after a crash',
-    {
-      file: path,
-      offset,
-      copy: copyPath,
-    },
+    { file: path, offset, copy: copyPath },
   )
 }
 
-/** An earlier start may have kept the copy already, and then have died while it cut. */
+/** Backs up a torn segment, unless an earlier start did so and then crashed while cutting it. */
 async function keepCopy(disk: Disk, directory: string, path: string, bytes: Buffer): Promise<void> {
   const name = path.slice(directory.length + 1)
   if ((await disk.list(directory)).includes(name)) return
-  await replaceFile(disk, `${directory}/${name}`, bytes)
+  await replaceFile(disk, path, bytes)
 }
 
-/**
- * The payload from its end, then the header: wherever a crash stops this, what is left is still known as a torn record.
- */
+/** Zeroes the payload from its end, then the header. After a crash at any point, the record still reads as torn. */
 async function overwriteWithZeros(file: DiskFile, from: number, to: number): Promise<void> {
   const step = 1024 * 1024
   const headerEnd = Math.min(from + recordHeaderBytes, to)

@@ -1,8 +1,8 @@
 import type { GroupId } from '../replication/group-id.ts'
 
-/** The numbers of groups that were removed, for all time. Held as runs: numbers are given in order, so those of removed groups are mostly neighbours. */
+/** The ids of all groups that were ever removed. Ids are assigned in order, so they are stored as ranges. */
 export class RemovedGroups {
-  /** Disjoint, not touching, ascending. */
+  /** The ranges in ascending order. They neither overlap nor touch. */
   #runs: { readonly first: GroupId; readonly last: GroupId }[] = []
 
   get runs(): readonly { readonly first: GroupId; readonly last: GroupId }[] {

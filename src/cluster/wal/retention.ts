@@ -4,12 +4,12 @@ import type { SegmentSummary } from './recovery.ts'
 import { segmentPath } from './segment-files.ts'
 import type { WalDependencies } from './write-ahead-log.ts'
 
-/** With more segments than this, a group that needs the oldest one is told that it holds them back. */
+/** Beyond this many segments, the groups that need the oldest are asked to release it. */
 const maxPinnedSegments = 4
-/** Groups that may be told at once: each answers with a snapshot. */
-const maxTold = 16
+/** The most groups to ask at once, since each responds by taking a snapshot. */
+const maxAsked = 16
 
-/** Which segments there are, who needs the oldest, and its removal when nobody does. */
+/** Tracks the segments of the write-ahead log, and removes the oldest once no group needs its entries. */
 export class Retention {
   readonly segments: SegmentSummary[]
   readonly #dependencies: WalDependencies
@@ -30,19 +30,19 @@ export class Retention {
     return this.segments.at(-1) as SegmentSummary
   }
 
-  /** Removes the oldest segments that no group needs. Never the one that is being written. */
+  /** Removes the oldest segments that no group needs, but never the one that is being written. */
   release(): Promise<void> {
     this.#removing = this.#removing.then(() => this.#dependencies.latch.guard(() => this.#remove()))
-    // The next call waits on this promise too, but need not be made for the failure to be handled.
+    // Avoids an unhandled rejection if no later call waits on this promise.
     this.#removing.catch(() => undefined)
     return this.#removing
   }
 
-  /** A segment has been started. Where too many are kept, whoever needs the oldest is asked to do without it. */
+  /** Called when a segment is started. If there are too many, asks the groups that need the oldest to release it. */
   async check(): Promise<void> {
     if (this.segments.length <= maxPinnedSegments) return
-    await this.#doWithoutSnapshotted()
-    this.#tell()
+    await this.#releaseSnapshotted()
+    this.#askHolders()
   }
 
   async settle(): Promise<void> {
@@ -56,14 +56,14 @@ export class Retention {
       if (this.#holders(oldest).length > 0) break
       this.segments.shift()
       await disk.remove(segmentPath(directory, oldest.sequence))
-      // One by one, so that a crash never leaves a gap between segments.
+      // Sync each removal, so that a crash never leaves a gap between segments.
       await disk.syncDirectory(directory)
     }
-    if (this.segments.length > maxPinnedSegments) this.#tell()
+    if (this.segments.length > maxPinnedSegments) this.#askHolders()
   }
 
-  /** Entries that are kept only for followers that are a little behind: those get the snapshot instead. */
-  async #doWithoutSnapshotted(): Promise<void> {
+  /** Releases entries that a snapshot covers. They were kept for lagging followers, which get the snapshot instead. */
+  async #releaseSnapshotted(): Promise<void> {
     const oldest = this.segments[0] as SegmentSummary
     let hasFreed = false
     for (const state of this.#holders(oldest)) {
@@ -75,15 +75,15 @@ export class Retention {
     if (hasFreed) await this.release().catch(() => undefined)
   }
 
-  /** Those that were told longest ago first; the others when one of them has answered. */
-  #tell(): void {
-    const now = this.last.sequence
+  /** Asks up to `maxAsked` groups to release the oldest segment, starting with those asked longest ago. */
+  #askHolders(): void {
+    const currentSequence = this.last.sequence
     const holders = this.#holders(this.segments[0] as SegmentSummary)
-    const waiting = holders.filter((state) => state.toldAtSequence < now)
-    const room = maxTold - (holders.length - waiting.length)
+    const waiting = holders.filter((state) => state.toldAtSequence < currentSequence)
+    const room = maxAsked - (holders.length - waiting.length)
     waiting.sort((a, b) => a.toldAtSequence - b.toldAtSequence)
     for (const state of waiting.slice(0, Math.max(room, 0))) {
-      state.toldAtSequence = now
+      state.toldAtSequence = currentSequence
       state.pinned()
     }
   }
@@ -98,7 +98,7 @@ export class Retention {
   }
 }
 
-/** The last index of the group for which the segment is kept: an entry that was overwritten since is not needed. */
+/** Returns the group's last index for which the segment is needed. Entries truncated since then do not count. */
 function neededIndex({ indexMax }: SegmentSummary, { group, nextIndex }: GroupState): number {
   return Math.min(indexMax.get(group) ?? 0, nextIndex - 1)
 }

@@ -1,21 +1,24 @@
 import { isBehind } from '../../protocols/raft/log-position.ts'
 import type { HardState, LogPosition } from '../../protocols/raft/types.ts'
 
-/** What is kept of a group whose copy has left the node: with it a later copy answers in every election as the one that left would have. */
+/** The state kept when a replica leaves this node, so that a later replica votes as the departed one would have. */
 export interface RetiredGroup {
   readonly hardState: HardState
-  /** Where the log ended; of the logs of several copies, the one that is most up-to-date. */
+  /** The position of the last log entry. After several replicas, it is the most up-to-date of their positions. */
   readonly last: LogPosition
 }
 
-/** `before`: what was kept when an earlier copy left. */
+/** Builds the state to keep. `previous` is what was kept when an earlier replica left. */
 export function retiredGroup(
   hardState: HardState,
   { index, term }: LogPosition,
-  before: RetiredGroup | undefined,
+  previous: RetiredGroup | undefined,
 ): RetiredGroup {
   const last = { index, term }
-  return { hardState, last: before !== undefined && isBehind(index, term, before.last) ? before.last : last }
+  return {
+    hardState,
+    last: previous !== undefined && isBehind(index, term, previous.last) ? previous.last : last,
+  }
 }
 
 export function isSameRetired(a: RetiredGroup, b: RetiredGroup): boolean {

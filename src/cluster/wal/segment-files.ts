@@ -1,3 +1,4 @@
+// Names, lists, creates and rewrites the segment files of the write-ahead log.
 import type { Disk, DiskFile } from '../../core/contracts/world.ts'
 import { encodeMark, markOffset } from './segment-header.ts'
 
@@ -7,7 +8,7 @@ export function segmentPath(directory: string, sequence: number): string {
   return `${directory}/wal-${String(sequence).padStart(10, '0')}.log`
 }
 
-/** Sequences of the segments in the folder, ascending. */
+/** Returns the sequence numbers of the folder's segments, in ascending order. */
 export async function listSegments(disk: Disk, directory: string): Promise<number[]> {
   const names = await disk.list(directory)
   return names
@@ -16,12 +17,12 @@ export async function listSegments(disk: Disk, directory: string): Promise<numbe
     .sort((a, b) => a - b)
 }
 
-/** Where the file of the next segment is made ready. */
+/** Returns the path at which the next segment's file is prepared. */
 export function sparePath(directory: string): string {
   return `${directory}/wal-spare.tmp`
 }
 
-/** A file of zeros, of full size. Durable with its first use. */
+/** Creates a sparse file of zeros. It becomes durable with its first write. */
 export async function createZeros(disk: Disk, path: string, sizeBytes: number): Promise<DiskFile> {
   const file = await disk.open(path, { create: true })
   try {
@@ -34,7 +35,7 @@ export async function createZeros(disk: Disk, path: string, sizeBytes: number): 
   }
 }
 
-/** Writes what the segment begins with (header, mark, first record) and gives the file its name, durably, in this order: a segment with a name is whole. */
+/** Durably writes a segment's header, mark and first record, then names the file. So a named segment is whole. */
 export async function nameSegment(
   disk: Disk,
   directory: string,
@@ -50,9 +51,10 @@ export async function nameSegment(
 const copyBytes = 1024 * 1024
 
 /**
- * Puts a copy of the segment's content up to `endOffset`, and zeros after it, in its place; it counts once the folder is synced. What was read from the
- * segment may be in the system's cache only: a process that was killed had not synced it yet, or a sync of it failed, and then every later sync
- * of that file reports success without it (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020).
+ * Replaces a segment with a fresh copy of its content up to `endOffset`. The caller must sync the folder.
+ *
+ * What recovery read may be only in the page cache: a killed process had not synced it, or a sync failed, after which
+ * later syncs falsely report success (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020).
  */
 export async function renewSegment(
   disk: Disk,
@@ -84,7 +86,7 @@ export async function renewSegment(
   }
 }
 
-/** What an interrupted creation left. Never part of the log. */
+/** Removes the temporary files that a crash left behind. They are never part of the log. */
 export async function removeTemporaries(disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
     if (name.endsWith('.tmp')) await disk.remove(`${directory}/${name}`)

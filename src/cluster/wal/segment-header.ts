@@ -5,7 +5,7 @@ import { recordTerminator, sectorBytes } from './record.ts'
 import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
 
 /**
- * The first three sectors of a segment. Sector 0, written before the segment gets its name, says whose it is and what came before it:
+ * The first three sectors of a write-ahead log segment. Sector 0, the header, is written before the file is named:
  *
  *     0   8 bytes  "ALTHWAL" and a zero       40  20 bytes 0
  *     8   u32      format version, 2          60  u53  node id
@@ -15,11 +15,11 @@ import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
  *     36  u32      CRC of the last record     508 u32  CRC-32 of bytes 0..507
  *                  before it
  *
- * Sector 1 is zero until the segment is finished; the seal then says that a segment follows, so the loss of the newest file is seen:
+ * Sector 1, the seal, is zero until the next segment exists. It lets recovery detect the loss of the newest file:
  *
  *     0 "SEAL"    4 u32 CRC of the last record    8 u53 end of the records    16 u32 CRC-32 of bytes 0..15    20 u8 0xff
  *
- * Sector 2, the mark, says where the file ends that has ever been written to: at and after it are zeros. So a start need not read them.
+ * Sector 2, the mark, holds an offset from which the file is all zeros, so that recovery need not read further:
  *
  *     0 "MARK"    4 u53 offset    12 u32 CRC-32 of bytes 0..11
  */
@@ -37,7 +37,7 @@ export interface SegmentSeal {
 }
 
 const walFormatVersion = 2
-/** Where the first record stands. */
+/** The offset of the first record. */
 export const recordsOffset = 3 * sectorBytes
 export const sealOffset = sectorBytes
 export const markOffset = 2 * sectorBytes
@@ -62,7 +62,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   return bytes
 }
 
-/** A text says what is wrong. Throws `incompatible-peer` for a later format. */
+/** Returns the header, or a description of what is wrong. Throws `incompatible-peer` for a newer format. */
 export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
   if (bytes.length < recordsOffset) return 'the file is shorter than its header'
   if (bytes.compare(magic, 0, 8, 0, 8) !== 0) return 'the file does not start with "ALTHWAL"'
@@ -90,17 +90,17 @@ export function encodeSeal(seal: SegmentSeal): Buffer {
   return bytes
 }
 
-/** `'torn'`: its writing had begun (so the next segment exists) but was cut short by a crash. */
+/** Decodes the seal. `'torn'` means that a crash interrupted its write, so the next segment exists. */
 export function decodeSeal(segment: Buffer): SegmentSeal | 'none' | 'torn' | 'damaged' {
   const bytes = segment.subarray(sealOffset, sealOffset + sectorBytes)
   if (bytes.every((byte) => byte === 0)) return 'none'
   if (bytes[20] === 0) return 'torn'
-  const whole =
+  const isWhole =
     bytes.compare(sealMagic, 0, 4, 0, 4) === 0 &&
     crc32(bytes.subarray(0, 16)) === bytes.readUInt32LE(16) &&
     bytes[20] === recordTerminator &&
     bytes.subarray(sealBytes).every((byte) => byte === 0)
-  return whole ? { crc: bytes.readUInt32LE(4), endOffset: readUint53(bytes, 8) } : 'damaged'
+  return isWhole ? { crc: bytes.readUInt32LE(4), endOffset: readUint53(bytes, 8) } : 'damaged'
 }
 
 export function encodeMark(offset: number): Buffer {
@@ -111,7 +111,7 @@ export function encodeMark(offset: number): Buffer {
   return bytes
 }
 
-/** `undefined` when it cannot be read (torn, or damaged): then all of the file must be. Nothing that it says is missed for that. */
+/** Returns `undefined` if the mark is torn or damaged. Recovery then reads the whole file, so nothing is lost. */
 export function decodeMark(segment: Buffer): number | undefined {
   const bytes = segment.subarray(markOffset, markOffset + markBytes)
   if (bytes.length < markBytes || bytes.compare(markMagic, 0, 4, 0, 4) !== 0) return undefined

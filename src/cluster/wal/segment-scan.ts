@@ -1,3 +1,4 @@
+// Scans the records of a write-ahead log segment, and tells a write torn by a crash from damage. See `record.ts`.
 import { crc32 } from 'node:zlib'
 import {
   alignUp,
@@ -11,7 +12,6 @@ import {
   sectorBytes,
 } from './record.ts'
 
-/** A whole record: where it stands and what it holds. */
 export interface ScannedRecord {
   readonly offset: number
   readonly payload: Buffer
@@ -19,11 +19,11 @@ export interface ScannedRecord {
 
 /** How the records of a segment end. */
 export type ScanEnd =
-  /** Zeros only from `offset` on. */
+  /** The segment holds only zeros from `offset` on. */
   | { readonly kind: 'end'; readonly offset: number; readonly crc: number }
-  /** At `offset` a write was under way when the node died; it was never acknowledged. Only the last segment may end so. */
+  /** A crash interrupted the write at `offset`, so it was never acknowledged. Only the last segment may end so. */
   | { readonly kind: 'torn'; readonly offset: number; readonly crc: number }
-  /** What stands at `offset` was once whole. */
+  /** The record at `offset` was once whole, and has been damaged. */
   | { readonly kind: 'corrupt'; readonly offset: number; readonly reason: string }
 
 type Verdict =
@@ -31,7 +31,7 @@ type Verdict =
   | { readonly kind: 'end' | 'torn' }
   | { readonly kind: 'corrupt'; readonly reason: string }
 
-/** Gives each whole record from `from` on to `visit`, in order, until the records end. Reads `bytes` (the whole file), changes nothing. */
+/** Calls `visit` with each whole record from offset `from` on. `bytes` starts at the beginning of the file. */
 export function scanRecords(
   bytes: Buffer,
   from: number,
@@ -41,7 +41,7 @@ export function scanRecords(
   let offset = from
   let crc = previousCrc
   for (;;) {
-    const verdict = judge(bytes, offset, crc)
+    const verdict = classify(bytes, offset, crc)
     switch (verdict.kind) {
       case 'corrupt':
         return { kind: 'corrupt', offset, reason: verdict.reason }
@@ -59,12 +59,12 @@ export function scanRecords(
   }
 }
 
-function judge(bytes: Buffer, offset: number, previousCrc: number): Verdict {
+function classify(bytes: Buffer, offset: number, previousCrc: number): Verdict {
   const headerEnd = Math.min(offset + recordHeaderBytes, bytes.length)
-  if (isZero(bytes, offset, headerEnd)) return judgeZeroHeader(bytes, offset)
+  if (isZero(bytes, offset, headerEnd)) return classifyZeroHeader(bytes, offset)
   const header = readRecordHeader(bytes, offset)
   if (header === undefined) {
-    // A write that was cut inside its first sixteen bytes has left nothing behind them.
+    // A write that was torn within its header has left nothing after it.
     if (isZero(bytes, headerEnd, bytes.length)) return { kind: 'torn' }
     return corrupt('the header of the record has a checksum mismatch')
   }
@@ -75,10 +75,10 @@ function judge(bytes: Buffer, offset: number, previousCrc: number): Verdict {
     if (!isZero(bytes, end, next)) return corrupt('the padding after the record is not zero')
     return { kind: 'record', header, next }
   }
-  return judgeBadPayload(bytes, offset, end, header)
+  return classifyBadPayload(bytes, offset, end, header)
 }
 
-function judgeZeroHeader(bytes: Buffer, offset: number): Verdict {
+function classifyZeroHeader(bytes: Buffer, offset: number): Verdict {
   if (isZero(bytes, offset, bytes.length)) return { kind: 'end' }
   const sectorEnd = Math.min(alignUp(offset + 1, sectorBytes), bytes.length)
   if (!isZero(bytes, offset, sectorEnd)) {
@@ -92,11 +92,11 @@ function judgeZeroHeader(bytes: Buffer, offset: number): Verdict {
   return { kind: 'torn' }
 }
 
-function judgeBadPayload(bytes: Buffer, offset: number, end: number, header: RecordHeader): Verdict {
+function classifyBadPayload(bytes: Buffer, offset: number, end: number, header: RecordHeader): Verdict {
   if (!isZero(bytes, end, bytes.length))
     return corrupt('the record has a checksum mismatch, and is not the last')
-  const cutShort = bytes[end - 1] === 0 || (!header.unmaskable && hasZeroSector(bytes, offset, end))
-  return cutShort ? { kind: 'torn' } : corrupt('the record has a checksum mismatch')
+  const isTorn = bytes[end - 1] === 0 || (!header.unmaskable && hasZeroSector(bytes, offset, end))
+  return isTorn ? { kind: 'torn' } : corrupt('the record has a checksum mismatch')
 }
 
 function corrupt(reason: string): Verdict {

@@ -1,19 +1,19 @@
 import type { Disk } from '../../core/contracts/world.ts'
 import type { DiskSpace } from '../storage/node-storage.ts'
 
-/** Where the log wants room before it is needed: ahead of the records, and for the next segment. */
+/** Where the log allocates space in advance: ahead of the current segment's records, or for the next segment. */
 export type RoomAhead = 'segment' | 'spare'
 
-/** Knows whether the disk has room, so that the node can refuse what grows before the log itself meets the end. */
+/** Tracks whether the disk has room, so that the node can reject growth before the log itself runs out of space. */
 export class SpaceWatch {
   readonly #disk: Disk
   readonly #directory: string
   readonly #lowBytes: number
-  readonly #refused = new Set<RoomAhead>()
+  readonly #failedAllocations = new Set<RoomAhead>()
   #freeBytes: number | undefined
   #isLow = false
   #handler: (space: DiskSpace) => void = () => {}
-  #looking: Promise<DiskSpace> | undefined
+  #measuring: Promise<DiskSpace> | undefined
 
   constructor(disk: Disk, directory: string, lowBytes: number) {
     this.#disk = disk
@@ -30,42 +30,43 @@ export class SpaceWatch {
     this.#handler = handler
   }
 
-  /** The disk has given room that was asked for ahead of its use, or was full. */
-  met(ahead: RoomAhead, isFull: boolean): void {
-    if (isFull) this.#refused.add(ahead)
-    else this.#refused.delete(ahead)
-    this.#judge()
+  /** Records whether an advance allocation found the disk full. */
+  recordAllocation(ahead: RoomAhead, isFull: boolean): void {
+    if (isFull) this.#failedAllocations.add(ahead)
+    else this.#failedAllocations.delete(ahead)
+    this.#updateIsLow()
   }
 
-  /** Looks that are asked for while one is under way share it. A system that cannot say is not low on that account. */
-  look(): Promise<DiskSpace> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined
+  /** Measures the free space. Concurrent calls share a measurement. A disk that cannot report it is not low. */
+  measure(): Promise<DiskSpace> {
+    this.#measuring ??= this.#readFreeBytes().finally(() => {
+      this.#measuring = undefined
     })
-    return this.#looking
+    return this.#measuring
   }
 
-  async #look(): Promise<DiskSpace> {
-    const found = await this.#disk.freeBytes(this.#directory).then(
+  async #readFreeBytes(): Promise<DiskSpace> {
+    const measured = await this.#disk.freeBytes(this.#directory).then(
       (freeBytes) => ({ freeBytes }),
       () => undefined,
     )
-    this.#freeBytes = found?.freeBytes
-    // A log that rests asks for no more room: what it was refused before says nothing any more.
-    if (found !== undefined && (found.freeBytes ?? this.#enoughBytes) >= this.#enoughBytes)
-      this.#refused.clear()
-    this.#judge()
+    this.#freeBytes = measured?.freeBytes
+    // An idle log allocates nothing, so earlier failures must be cleared here.
+    if (measured !== undefined && (measured.freeBytes ?? this.#enoughBytes) >= this.#enoughBytes)
+      this.#failedAllocations.clear()
+    this.#updateIsLow()
     return this.space
   }
 
-  /** Back to normal only with some more than the bound, so that a disk at it does not change to and fro. */
+  /** The free space at which a low disk counts as recovered. The margin keeps the state from flapping. */
   get #enoughBytes(): number {
     return this.#lowBytes * 1.25
   }
 
-  #judge(): void {
+  #updateIsLow(): void {
     const bound = this.#isLow ? this.#enoughBytes : this.#lowBytes
-    const isLow = this.#refused.size > 0 || (this.#freeBytes !== undefined && this.#freeBytes < bound)
+    const isLow =
+      this.#failedAllocations.size > 0 || (this.#freeBytes !== undefined && this.#freeBytes < bound)
     if (isLow === this.#isLow) return
     this.#isLow = isLow
     this.#handler(this.space)

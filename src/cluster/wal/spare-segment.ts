@@ -4,16 +4,16 @@ import { createZeros, sparePath } from './segment-files.ts'
 import type { SpaceWatch } from './space-watch.ts'
 import type { WalDependencies } from './write-ahead-log.ts'
 
-/** Zeros that are laid into the spare file: so much of the next segment has its place on the disk. */
-const maxLaidBytes = 1024 * 1024
+/** The number of zero bytes written to the spare file, to allocate its first blocks. */
+const maxAllocatedBytes = 1024 * 1024
 
 export interface Spare {
   readonly file: DiskFile
-  /** Up to here the zeros are on the disk, not a hole. */
+  /** The offset up to which the file's blocks are allocated. */
   readonly filledTo: number
 }
 
-/** The file of the next segment, made ready while the present one has room: so a full disk is met while nothing waits for it. */
+/** Prepares the next segment's file in advance, so that a full disk is noticed while no write is waiting. */
 export class SpareSegment {
   readonly #dependencies: WalDependencies
   readonly #space: SpaceWatch
@@ -26,27 +26,27 @@ export class SpareSegment {
     this.#sizeBytes = sizeBytes
   }
 
-  /** In the background. A disk that is full is reported and may be asked again; any other failure is the storage's. */
+  /** Prepares the file in the background. A full disk is reported and can be retried. Other errors are fatal. */
   prepare(): void {
     this.#preparing ??= this.#prepare().then(
       (spare) => {
-        this.#space.met('spare', false)
+        this.#space.recordAllocation('spare', false)
         return spare
       },
       (error: unknown) => {
         this.#preparing = undefined
-        if (isDiskFull(error)) this.#space.met('spare', true)
+        if (isDiskFull(error)) this.#space.recordAllocation('spare', true)
         else this.#dependencies.latch.fail(error)
         return undefined
       },
     )
   }
 
-  /** What was prepared, or made now; of the size wanted. */
+  /** Returns the prepared file, or creates it now, with at least the given size. */
   async take(sizeBytes: number): Promise<Spare> {
     const prepared = (await this.#preparing) ?? (await this.#prepare())
     this.#preparing = undefined
-    this.#space.met('spare', false)
+    this.#space.recordAllocation('spare', false)
     if (sizeBytes > this.#sizeBytes) await prepared.file.truncate(sizeBytes)
     return prepared
   }
@@ -60,7 +60,7 @@ export class SpareSegment {
 
   async #prepare(): Promise<Spare> {
     const { disk, directory } = this.#dependencies
-    const filledTo = Math.min(this.#sizeBytes, maxLaidBytes)
+    const filledTo = Math.min(this.#sizeBytes, maxAllocatedBytes)
     try {
       const file = await createZeros(disk, sparePath(directory), this.#sizeBytes)
       try {

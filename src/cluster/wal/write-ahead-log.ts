@@ -21,7 +21,7 @@ import type { SpaceWatch } from './space-watch.ts'
 import { SpareSegment } from './spare-segment.ts'
 
 export interface WalOptions {
-  /** Size of a segment (default 64 MiB, at least 4 KiB). A larger record gets a segment of its own size. */
+  /** The size of a segment, at least 4 KiB. A larger record gets a segment of its own size. Default: 64 MiB. */
   readonly segmentBytes: number
   /** The maximum bytes in one group commit, which always includes at least one entry. Default: 4 MiB. */
   readonly groupBytesMax: number
@@ -39,8 +39,8 @@ export interface WalDependencies {
 type EndItem = Extract<Item, { type: 'removed' | 'retired' }>
 
 /**
- * The write-ahead log of one node, shared by its groups: one durable write at a time, each taking all that waits, of whatever group (group commit). The caller bounds what
- * waits: raft's limits on uncommitted bytes and on bytes in flight do.
+ * A node's write-ahead log, shared by all its groups. It makes one durable write at a time, which includes the
+ * waiting items of every group (group commit). The protocols' limits on uncommitted bytes bound the queue.
  */
 export class WriteAheadLog {
   readonly #dependencies: WalDependencies
@@ -76,7 +76,7 @@ export class WriteAheadLog {
     this.#retention = new Retention(dependencies, recovered.segments, this.#groups)
   }
 
-  /** Makes the first segment of a new log; `recoverLog` then finds it. */
+  /** Creates the first segment of a new log, for `recoverLog` to find. */
   static async create(dependencies: WalDependencies, options: WalOptions): Promise<void> {
     const { disk, directory, identity } = dependencies
     const { record } = sealedRecord([], recordsOffset, 0)
@@ -132,17 +132,17 @@ export class WriteAheadLog {
     ])
   }
 
-  /** With the hard state that was kept, if an earlier copy was retired. */
+  /** Creates a group. It inherits the hard state of a retired replica, if there is one. */
   create(group: GroupId, initialConfiguration: GroupBeginning): Promise<void> {
     return this.#submit(group, [{ type: 'created', group, initialConfiguration }])
   }
 
-  /** Nothing is appended to the group from now on. It may be retired, too. */
+  /** Removes a live or retired group permanently. */
   remove(group: GroupId): Promise<void> {
     return this.#end({ type: 'removed', group })
   }
 
-  /** All that was appended to the group is durable, and nothing is appended until it is created again. `last`: where its log ends. */
+  /** Retires a group's replica, whose log ends at `last`. All its appends must be durable, and none may follow. */
   async retire(group: GroupId, last: LogPosition): Promise<void> {
     const state = this.#groups.get(group)
     assert(state !== undefined, 'the log has no such group', { group })
@@ -150,7 +150,7 @@ export class WriteAheadLog {
     await this.#end({ type: 'retired', group, kept })
   }
 
-  /** What is kept of copies that were retired, also where the group has a new copy. */
+  /** The state kept from retired replicas, even of groups that have a new replica. */
   get retired(): ReadonlyMap<GroupId, RetiredGroup> {
     return this.#retired
   }
@@ -159,14 +159,14 @@ export class WriteAheadLog {
     return this.#removed.has(group)
   }
 
-  /** The group's entries up to `index` are not needed: resolves when the segments that nobody needs any more are gone. */
+  /** Releases the group's entries up to `index`. Resolves once the segments that no group needs are removed. */
   compact(group: GroupId, index: number): Promise<void> {
     const state = this.#groups.get(group)
     if (state !== undefined) state.compactedIndex = Math.max(state.compactedIndex, index)
     return this.#retention.release()
   }
 
-  /** A snapshot of the group is durable. */
+  /** Records that a snapshot of the group is durable. */
   snapshotted(group: GroupId, index: number): void {
     const state = this.#groups.get(group)
     if (state !== undefined) state.snapshotIndex = Math.max(state.snapshotIndex, index)
@@ -178,12 +178,12 @@ export class WriteAheadLog {
     if (state !== undefined) state.pinned = handler
   }
 
-  /** Waits for what was appended. */
+  /** Waits for the pending appends. */
   async settle(): Promise<void> {
     await this.#writing
   }
 
-  /** Waits for what was appended. Idempotent. */
+  /** Waits for the pending appends, and closes the files. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
@@ -209,7 +209,7 @@ export class WriteAheadLog {
     }
     const done = createDeferred<void>()
     for (const job of jobs) this.#queue.push(job === last ? { ...job, done } : job)
-    // One turn of the microtask queue later, so that all appends of the caller's turn are one write.
+    // Start in a microtask, so that all of the caller's synchronous appends share one write.
     this.#writing ??= Promise.resolve().then(() => this.#writeAll())
     return done.promise
   }
@@ -269,7 +269,7 @@ export class WriteAheadLog {
     return at
   }
 
-  /** `undefined` for a group that is retired and is now removed. */
+  /** Returns a group's state, or creates it. Returns `undefined` for the removal of a retired group. */
   #stateFor(group: GroupId, first: Item | undefined): GroupState | undefined {
     const kept = this.#retired.get(group)
     if (first?.type === 'created') {
@@ -282,7 +282,7 @@ export class WriteAheadLog {
     return state
   }
 
-  /** Only once its end is durable: until then a restart finds the group, and needs every segment that it had. */
+  /** Drops a group's state once its end is durable. Until then, a restart needs all of the group's segments. */
   #forget(item: EndItem): void {
     this.#groups.delete(item.group)
     forgetEntries(this.#retention.segments, item.group)
@@ -294,7 +294,7 @@ export class WriteAheadLog {
     this.#removed.add(item.group)
   }
 
-  /** The next segment exists, with all that it needs to stand alone, before the seal says so; recovery accepts a crash at any point in between. */
+  /** Creates a self-contained next segment, then seals the current one. Recovery tolerates a crash in between. */
   async #startSegment(recordLength: number): Promise<void> {
     const { disk, directory, identity, latch } = this.#dependencies
     const sequence = this.#retention.last.sequence + 1
@@ -320,7 +320,7 @@ export class WriteAheadLog {
     })
     this.#crc = crc
     this.#retention.segments.push({ sequence, indexMax: new Map() })
-    void this.#space.look()
+    void this.#space.measure()
     void this.#retention.check()
   }
 }

@@ -14,11 +14,11 @@ import { checked, checksumBytes, lostVersion, readerOf } from '../key-records.ts
 
 export interface FirstFormat {
   readonly flushes: number
-  /** All versions in the order of their keys. */
+  /** All versions, in key order. */
   readonly pages: Iterable<readonly KeyValue[]>
 }
 
-/** `undefined` for another format. Throws `corrupt`. */
+/** Returns `undefined` if the files have another format. Throws `corrupt`. */
 export function readFirstFormat(values: EngineView, index: EngineView): FirstFormat | undefined {
   const head = readHead(index)
   if (head.uint() !== 1) return undefined
@@ -44,7 +44,7 @@ function* pagesOf(values: EngineView, index: EngineView, partIds: readonly numbe
   }
 }
 
-/** A flush that was cut short also leaves values that fail. Its repetition replaces them before anyone reads them. */
+/** An interrupted flush also leaves values that fail their checksum. Its repetition replaces them before any read. */
 function versionOf(values: EngineView, index: EngineView, key: ByteString): KeyValue {
   const record = values.get(`v${key}`)
   const checksum = index.get(`c${key}`)
