@@ -35,7 +35,7 @@ export const shardMutations: readonly Mutation[] = [
   {
     name: 'shard-handed-over-without-last-changes',
     file: 'blocks/shards/server/transfer-keys.ts',
-    find: 'while (!standsStill && this.#revision < revision) await this.#catchUp()',
+    find: 'while (!freezesKeys && this.#revision < revision) await this.#catchUp()',
     replace: '',
     source: 'the source takes writes until the handover',
     expected: [...history, ...sessions, 'nothing-lost', 'lease-never-early'],

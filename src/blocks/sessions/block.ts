@@ -3,6 +3,7 @@ import type { ServerModule } from '../late-parts.ts'
 import { sessionInventory } from './session-inventory.ts'
 import { sessionRequirements, SessionService } from './session-service.ts'
 
+/** Declares the sessions block: its service, permissions, stored data, operations and metrics. */
 export const sessions = {
   services: {
     /** WebSocket sessions that survive reconnects and move between workers. */

@@ -10,16 +10,16 @@ import {
 } from './session-protocol.ts'
 import type { WorkerSocket } from './session-types.ts'
 
-/** So long a client may take to say what it wants. */
+/** The time that a client has to send its `open` frame. */
 const openTimeoutMs = 10_000
 
-/** What takes the frames of a connection once its session is known. */
+/** Receives a connection's frames once its session is known. */
 export interface LinkHandler {
   frame(frame: Exclude<ClientFrame, OpenFrame>): void
   closed(code: number): void
 }
 
-/** One connection of a client: checks what comes in, and never throws. */
+/** The worker's end of one client WebSocket. It validates incoming frames, and never throws. */
 export class ClientLink {
   readonly #socket: WorkerSocket
   readonly #world: World
@@ -29,7 +29,7 @@ export class ClientLink {
   #isClosed = false
   heardMs: number
   spokenMs: number
-  /** The request that opened the connection. */
+  /** The trace context of the request that opened the connection. */
   readonly opener: TraceContext | undefined
 
   /** `open` is called once, with the first frame. */
@@ -46,7 +46,7 @@ export class ClientLink {
     this.#timer = world.timers.after(openTimeoutMs, () =>
       this.close('refused', 'the client sent no `open` frame in time'),
     )
-    socket.addEventListener('message', ({ data }) => this.#hear(data, open))
+    socket.addEventListener('message', ({ data }) => this.#onMessage(data, open))
     socket.addEventListener('close', ({ code }) => this.#end(code))
     socket.addEventListener('error', () => {})
   }
@@ -65,7 +65,7 @@ export class ClientLink {
     try {
       this.#socket.send(typeof frame === 'string' ? frame : JSON.stringify(frame))
     } catch {
-      // It is closing: what was sent is kept until the client has it.
+      // The socket is closing. The session keeps each message until the client acknowledges it.
     }
   }
 
@@ -79,7 +79,7 @@ export class ClientLink {
     }
   }
 
-  /** The client is not heard any more. */
+  /** Terminates the connection of a client that has gone silent. */
   drop(): void {
     if (this.#isClosed) return
     this.#end(1006)
@@ -87,7 +87,7 @@ export class ClientLink {
     else this.#socket.terminate()
   }
 
-  #hear(data: unknown, open: (frame: OpenFrame) => void): void {
+  #onMessage(data: unknown, open: (frame: OpenFrame) => void): void {
     if (this.#isClosed) return
     const frame = clientFrameFrom(data)
     if (frame === undefined) return this.close('refused', 'the frame is not valid in the session protocol')

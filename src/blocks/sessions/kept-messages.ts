@@ -7,10 +7,10 @@ export interface KeptMessagesLimits {
   readonly characters: number
 }
 
-/** The messages of one side that the other has not received yet, numbered from 1. */
+/** One side's outgoing messages, numbered from 1. Each is kept for resending until the other side acknowledges it. */
 export class KeptMessages {
   readonly #limits: KeptMessagesLimits
-  /** As JSON: the last one is number `last`. */
+  /** The unacknowledged messages, as JSON. The final one has the number `last`. */
   #kept: string[]
   #last: number
   #characters: number
@@ -19,14 +19,14 @@ export class KeptMessages {
     this.#limits = limits
     this.#last = last
     this.#kept = [...kept]
-    this.#characters = kept.reduce((sum, each) => sum + each.length, 0)
+    this.#characters = kept.reduce((sum, text) => sum + text.length, 0)
   }
 
   get last(): number {
     return this.#last
   }
 
-  /** The number of the last one that was received. */
+  /** The number of the last acknowledged message. */
   get received(): number {
     return this.#last - this.#kept.length
   }
@@ -35,12 +35,12 @@ export class KeptMessages {
     return this.#characters
   }
 
-  /** Those that are kept, as JSON. */
+  /** The unacknowledged messages, as JSON. */
   get all(): readonly string[] {
     return this.#kept
   }
 
-  /** Throws `invalid-argument` or `too-large` for what is no message, and `overloaded` when too many are kept. */
+  /** Throws `invalid-argument` or `too-large` for a bad message, and `overloaded` if the buffer is full. */
   add(data: unknown): void {
     const text = jsonOf(data)
     if (text.length > maxMessageCharacters)
@@ -59,7 +59,7 @@ export class KeptMessages {
     this.#last++
   }
 
-  /** The other side has all up to `number`. False when there is no such message. */
+  /** Drops the messages up to `number`. Returns false if no such message was ever added. */
   acknowledge(number: number): boolean {
     if (number > this.#last) return false
     const count = number - this.received
@@ -68,7 +68,7 @@ export class KeptMessages {
     return true
   }
 
-  /** Message `number`, which must be one that is kept. */
+  /** Returns the frame for a message that is still kept. */
   frame(number: number): string {
     return messageFrame(number, this.textOf(number))
   }
@@ -79,7 +79,7 @@ export class KeptMessages {
 }
 
 function jsonOf(data: unknown): string {
-  // Plain JSON, since the other side may be any program. A part that JSON would lose is refused.
+  // The other side may be any program, so only plain JSON is sent. A value that JSON would alter is rejected.
   const text = storedJson('data', data, 'quiet')
   if (text === '') throw invalidArgument('data', data, 'a value that JSON can hold')
   return text

@@ -12,7 +12,7 @@ import type { Ownership, SessionRecord } from './session-store.ts'
 import type { Session } from './session-types.ts'
 import { receiveTraced } from './traced-message.ts'
 
-/** What a session needs of the worker that has it. */
+/** What a session needs from the worker that owns it. */
 export interface SessionKeeper<State> {
   readonly world: World
   readonly name: string
@@ -21,15 +21,15 @@ export interface SessionKeeper<State> {
   readonly spreadMs: number
   readonly quietMs: number
   receive(session: Session<State>, data: unknown): unknown
-  /** Of a durable session. False when another has it now. */
+  /** Saves a durable session. Resolves with false if another worker may own it now. */
   save(session: LiveSession<State>, record: SessionRecord): Promise<boolean>
-  /** The client or the program wants no more of it. */
+  /** Called when the client or the application ends the session. */
   ended(session: LiveSession<State>): void
-  /** Another has it now. */
+  /** Called when another worker may own the session. */
   lost(session: LiveSession<State>): void
 }
 
-interface Waiting {
+interface WaitingMessage {
   readonly number: number
   readonly data: unknown
   readonly characters: number
@@ -38,33 +38,34 @@ interface Waiting {
 const maxUnreceivedCharacters = 262_144
 
 /**
- * A session in the memory of its worker. Messages have their effects one after the other, each once: its number goes on with the state, wherever that goes.
+ * A session in its worker's memory. Messages are handled one at a time, and each takes effect once, because the
+ * number of the last one moves with the state.
  *
- *     client's message ─▶ waiting ─▶ receive() ─▶ (durable: saved) ─▶ the client is told that it was received
- *     send() ─▶ kept ─▶ (durable: saved) ─▶ the client; dropped when it says that it has it
+ *     client's message ─▶ waiting ─▶ receive() ─▶ (durable: saved) ─▶ acknowledged
+ *     send() ─▶ kept ─▶ (durable: saved) ─▶ sent ─▶ dropped once the client acknowledges it
  */
 export class LiveSession<State> implements Session<State> {
   readonly id: string
   readonly user: string | undefined
   state: State
   ownership: Ownership
-  /** Monotonic time since which no client is connected. */
+  /** The monotonic time at which the last client disconnected. */
   aloneSinceMs: number
-  /** Monotonic time of the last record in the store. */
+  /** The monotonic time at which the session was last saved. */
   savedMs: number
   readonly #secret: string
   readonly #keeper: SessionKeeper<State>
   readonly #gone = new LazySignal()
   readonly #kept: KeptMessages
-  readonly #waiting: Waiting[] = []
+  readonly #waiting: WaitingMessage[] = []
   #waitingCharacters = 0
-  /** The number of the client's last message that had its effect. */
+  /** The number of the last client message that was handled. */
   #received: number
-  /** Of which the client may be told, as it will not have to send it again. */
-  #safe: number
+  /** The number up to which client messages may be acknowledged. A durable session must save them first. */
+  #acknowledgeable: number
   /** Messages whose handler threw, while the client may still await their acknowledgement. */
   #failed: readonly number[] | undefined
-  /** Numbers of messages to the client: the last that may go out, and the last that did on this connection. */
+  /** The number of the last message that may go to the client. `#sent` is the last that did on this connection. */
   #released: number
   #sent: number
   #link: ClientLink | undefined
@@ -85,7 +86,7 @@ export class LiveSession<State> implements Session<State> {
     this.ownership = ownership
     this.user = record.user
     this.state = record.state as State
-    this.#received = this.#safe = record.received
+    this.#received = this.#acknowledgeable = record.received
     this.#failed = record.failed
     const limits = { messages: keeper.maxPending, characters: maxUnreceivedCharacters }
     this.#kept = new KeptMessages(limits, record.sent, record.messages)
@@ -129,28 +130,28 @@ export class LiveSession<State> implements Session<State> {
     if (this.isHere) this.#keeper.ended(this)
   }
 
-  /** A client has come, or has come back: it and the worker tell each other what they have. */
+  /** Attaches a new or returning client. Each side learns which messages the other has, and resends the rest. */
   connect(link: ClientLink, received: number, isNew: boolean): void {
     if (link.isClosed) return
     if (received > this.#released || !this.#kept.acknowledge(received))
       return link.close('refused', 'the client acknowledged a message that was never sent')
     this.#link?.close('replaced', 'the session continues on another connection')
     this.#link = link
-    link.attach({ frame: (frame) => this.#hear(frame), closed: (code) => this.#left(link, code) })
+    link.attach({ frame: (frame) => this.#onFrame(frame), closed: (code) => this.#onDisconnect(link, code) })
     const { spreadMs, quietMs } = this.#keeper
-    const progress = { received: this.#safe, failed: this.#failed }
+    const progress = { received: this.#acknowledgeable, failed: this.#failed }
     link.send({ type: 'opened', session: this.#secret, isNew, ...progress, spreadMs, quietMs })
     this.#sent = this.#kept.received
     this.#release(this.#released)
   }
 
-  /** Tells the client what was received; also that the worker is there. */
-  tell(): void {
+  /** Acknowledges the client's messages. This also serves as the worker's heartbeat. */
+  sendReceived(): void {
     const { spreadMs } = this.#keeper
-    this.#link?.send({ type: 'received', number: this.#safe, spreadMs, failed: this.#failed })
+    this.#link?.send({ type: 'received', number: this.#acknowledgeable, spreadMs, failed: this.#failed })
   }
 
-  /** Takes no more messages once the one at work is done. False when that takes longer than `timeoutMs`: then it goes on. */
+  /** Pauses message handling, and waits for the running handler. On a timeout, resumes and returns false. */
   async hold(timeoutMs: number): Promise<boolean> {
     this.#isHeld = true
     if (this.#working !== undefined) await settledWithin(this.#keeper.world, this.#working, timeoutMs)
@@ -159,7 +160,7 @@ export class LiveSession<State> implements Session<State> {
     return false
   }
 
-  /** Takes no more messages. Returns the end of the one being handled, if there is one. */
+  /** Pauses message handling. Returns a promise for the running handler, if there is one. */
   stopTaking(): Promise<unknown> | undefined {
     this.#isHeld = true
     return this.#working
@@ -170,40 +171,40 @@ export class LiveSession<State> implements Session<State> {
     this.#work()
   }
 
-  /** All that the next owner needs. Only right while no message is at work. */
+  /** Returns everything that the next owner needs. It is consistent only while no handler is running. */
   record(): SessionRecord {
     const { user, state, epoch } = this
     const { last, all } = this.#kept
     return { user, state, received: this.#received, sent: last, messages: all, epoch, failed: this.#failed }
   }
 
-  /** It is here no more. Its client is still connected. */
+  /** Marks the session as no longer on this worker. Its client stays connected until {@link dismiss}. */
   leave(reason: string): void {
     this.#gone.abort(
       refusal('closed', `the session is no longer on this worker: ${reason}`, { session: this.id }),
     )
   }
 
-  /** After {@link leave}. */
+  /** Closes the client's connection, after {@link leave}. */
   dismiss(why: 'moved' | 'ended', reason: string): void {
     // A durable session holds messages back until they are saved, but one that has ended saves nothing more.
     if (why === 'ended') this.#release(this.#kept.last)
     this.#link?.close(why, reason)
   }
 
-  /** The number of the client's last message that came: the one at work is still the first of those that wait. */
+  /** The number of the last client message that arrived. The one being handled is still in `#waiting`. */
   get #arrived(): number {
     return this.#received + this.#waiting.length
   }
 
-  #hear(frame: MessageFrame | ReceivedFrame): void {
+  #onFrame(frame: MessageFrame | ReceivedFrame): void {
     if (frame.type === 'received') {
       if (frame.number > this.#sent || !this.#kept.acknowledge(frame.number))
         this.#link?.close('refused', 'the client acknowledged a message that was never sent')
       return
     }
     const { number, data } = frame
-    // Sent again, as the client could not know that it came.
+    // A duplicate: the client resent it, not knowing that it had arrived.
     if (number <= this.#arrived) return
     const characters = jsonLength(data)
     if (characters === undefined) return this.#link?.close('refused', 'a message is nested too deeply')
@@ -216,14 +217,14 @@ export class LiveSession<State> implements Session<State> {
     this.#work()
   }
 
-  #left(link: ClientLink, code: number): void {
+  #onDisconnect(link: ClientLink, code: number): void {
     if (this.#link !== link) return
     this.#link = undefined
     this.aloneSinceMs = this.#keeper.world.clock.monotonicMs()
     if (code === 1000) this.end()
   }
 
-  /** Messages to the client may go out up to this one. */
+  /** Allows the messages up to `number` to go to the client, and sends them if it is connected. */
   #release(number: number): void {
     this.#released = number
     const link = this.#link
@@ -231,7 +232,7 @@ export class LiveSession<State> implements Session<State> {
     while (this.#sent < number) link.send(this.#kept.frame(++this.#sent))
   }
 
-  /** State or messages are to be saved. */
+  /** Schedules a save of the state and messages. */
   change(): void {
     this.#isChanged = true
     this.#work()
@@ -239,9 +240,9 @@ export class LiveSession<State> implements Session<State> {
 
   #work(): void {
     if (this.#working !== undefined || !this.#mayWork) return
-    // Not before this turn is over: who sends while a message is at work comes here again.
+    // Start in a microtask, so that `#working` is set before a handler calls `send`, which comes here again.
     this.#working = Promise.resolve()
-      .then(() => this.#doAll())
+      .then(() => this.#handleWaiting())
       .finally(() => {
         this.#working = undefined
         if (this.#hasWork) this.#work()
@@ -256,22 +257,22 @@ export class LiveSession<State> implements Session<State> {
     return this.#mayWork && (this.#waiting.length > 0 || this.#isChanged)
   }
 
-  async #doAll(): Promise<void> {
+  async #handleWaiting(): Promise<void> {
     const { isDurable } = this.#keeper
     while (this.#hasWork) {
       for (let next = this.#waiting[0]; next !== undefined && this.#mayWork; next = this.#waiting[0]) {
-        // After a pause, another worker may have the session before the lease's timer says so.
+        // After a process pause, the lease may have expired before its timer has fired.
         if (isDurable && !this.ownership.share.isValid) return this.#keeper.lost(this)
         await this.#receive(next)
         if (isDurable) continue
-        this.#safe = this.#received
-        this.tell()
+        this.#acknowledgeable = this.#received
+        this.sendReceived()
       }
       if (isDurable && this.isHere) await this.#save()
     }
   }
 
-  async #receive(message: Waiting): Promise<void> {
+  async #receive(message: WaitingMessage): Promise<void> {
     const { world, name } = this.#keeper
     const { number, data } = message
     try {
@@ -295,13 +296,13 @@ export class LiveSession<State> implements Session<State> {
     const { sent, received } = record
     if (!(await this.#keeper.save(this, record))) return this.#keeper.lost(this)
     this.savedMs = this.#keeper.world.clock.monotonicMs()
-    this.#safe = received
-    this.tell()
+    this.#acknowledgeable = received
+    this.sendReceived()
     this.#release(sent)
   }
 }
 
-/** `undefined` for a value that `JSON.parse` could read, but that is too deep to be written. */
+/** Returns a value's length as JSON, or `undefined` if it is nested too deeply to be serialized. */
 function jsonLength(data: unknown): number | undefined {
   try {
     return exactJson(data).length

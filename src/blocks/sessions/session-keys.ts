@@ -8,7 +8,7 @@ export const ownersPrefix = `${root}owners/`
 const recordsPrefix = `${root}records/`
 const requestsPrefix = `${root}requests/`
 
-/** Where the sessions of one name are in the store. */
+/** Builds the store keys for the sessions with one name. */
 export class SessionKeys {
   readonly #name: string
 
@@ -20,22 +20,22 @@ export class SessionKeys {
     return prefixRange(`${ownersPrefix}${this.#name}/`)
   }
 
-  /** Who has it: on the worker's lease. Its create revision is the epoch. */
+  /** The key that names a session's owner. It is on the worker's lease, and its create revision is the epoch. */
   owner(id: string): ByteString {
     return this.owners.key + id
   }
 
-  /** What it is, for the next owner. */
+  /** The key of a session's saved record, which the next owner reads. */
   record(id: string): ByteString {
     return `${recordsPrefix}${this.#name}/${id}`
   }
 
-  /** The parts of a record that one value cannot hold. The record's key then has their number. */
+  /** The keys for the parts of a record that is too large for one value. The record's key then holds their count. */
   parts(id: string): KeySpan {
     return prefixRange(`${this.record(id)}/`)
   }
 
-  /** Sessions that a worker is asked to give up. */
+  /** The keys that ask a worker to hand sessions over. */
   requests(worker: string): KeySpan {
     return prefixRange(`${requestsPrefix}${this.#name}/${worker}/`)
   }
@@ -44,13 +44,13 @@ export class SessionKeys {
     return this.requests(worker).key + id
   }
 
-  /** The worker is asked to give up all that it has. No id is empty. */
+  /** The key that asks a worker to hand over all its sessions. It cannot collide, since no session id is empty. */
   requestForAll(worker: string): ByteString {
     return this.requests(worker).key
   }
 }
 
-/** A session's secret leaves no trace in the store, and none in logs. */
+/** Derives a session's id by hashing its secret, so that the secret never appears in the store or in logs. */
 export function sessionIdOf(secret: string): string {
   return createHash('sha256').update(secret).digest('hex').slice(0, 32)
 }

@@ -1,3 +1,4 @@
+// The operator commands for sessions, served by the CLI and the HTTP API.
 import { z } from 'zod'
 import { formatTable } from '../../core/base/format-table.ts'
 import { type Describes, operationsOn } from '../../core/block/operation.ts'
@@ -44,7 +45,7 @@ export const operations = {
     show: (counts) =>
       counts.length === 0
         ? 'there are no sessions\n'
-        : formatTable([['NAME', 'SESSIONS'], ...counts.map((each) => [each.name, each.sessions])]),
+        : formatTable([['NAME', 'SESSIONS'], ...counts.map((count) => [count.name, count.sessions])]),
   }),
   show: read({
     http: 'GET /sessions/{name}',

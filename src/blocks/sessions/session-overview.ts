@@ -31,10 +31,10 @@ export interface SessionWorker {
 
 const pageSize = 1_000
 
-/** So long a request to hand a session over stands. */
+/** The time for which a handover request stays in the store. */
 const requestMs = 60_000
 
-/** The sessions of all workers, as operators see and move them. */
+/** Lists and moves the sessions of all workers, for operators. */
 export class SessionOverview {
   readonly #store: Store
 
@@ -42,21 +42,21 @@ export class SessionOverview {
     this.#store = store
   }
 
-  /** How many sessions of each name workers have now. */
+  /** Lists each session name, with the number of sessions that workers hold now. */
   list(options: CallOptions = {}): Listing<SessionCount> {
     return listing(async () => {
       options = callOptions(options)
       const counts: SessionCount[] = []
       for (const segment of await storedSegments(this.#store, ownersPrefix, options)) {
-        const own = prefixRange(`${ownersPrefix}${segment}/`)
-        const { count } = await this.#store.range({ ...own, countOnly: true }, options)
+        const owners = prefixRange(`${ownersPrefix}${segment}/`)
+        const { count } = await this.#store.range({ ...owners, countOnly: true }, options)
         counts.push({ name: nameOfSegment(segment), sessions: count })
       }
       return counts
     })
   }
 
-  /** In the order of their ids, from after `after`. */
+  /** Lists the sessions with one name in the order of their ids, starting after the id `after`. */
   sessions(
     name: string,
     page: { readonly limit: number; readonly after?: string | undefined },
@@ -72,12 +72,12 @@ export class SessionOverview {
     }
     return pagedListing(
       () => read(page.after),
-      (found) => found,
-      (found) => (found.length === 0 || found.length < page.limit ? undefined : read(found.at(-1)?.id)),
+      (shown) => shown,
+      (shown) => (shown.length === 0 || shown.length < page.limit ? undefined : read(shown.at(-1)?.id)),
     )
   }
 
-  /** Those that have sessions of this name, the one with the most first. Reads all of them. */
+  /** Lists the workers that hold sessions with this name, busiest first. This reads all the sessions. */
   workers(name: string, options?: CallOptions): Listing<SessionWorker> {
     return listing(async () => {
       const counts = new Map<string, { worker: string; program: string; sessions: number }>()
@@ -92,25 +92,21 @@ export class SessionOverview {
     })
   }
 
-  /** Asks a worker to hand over all sessions that it has, over 10 s. It may get new ones. Rejects with `not-found`. */
+  /** Asks a worker to hand over its current sessions within 10 s. Rejects with `not-found` if it has none. */
   async moveAll(name: string, worker: string, options?: CallOptions): Promise<SessionWorker> {
     options = callOptions(options)
     const workers = await this.workers(name, options)
-    const found = workers.find((each) => each.worker === worker)
-    if (found === undefined)
-      throw refusal(
-        'not-found',
-        `no worker "${worker}" has sessions of "${name}"${didYouMean(
-          worker,
-          workers.map((each) => each.worker),
-        )}`,
-        { name, worker },
-      )
+    const target = workers.find((each) => each.worker === worker)
+    if (target === undefined) {
+      const workerIds = workers.map((each) => each.worker)
+      const message = `no worker "${worker}" has sessions of "${name}"${didYouMean(worker, workerIds)}`
+      throw refusal('not-found', message, { name, worker })
+    }
     await this.#request(new SessionKeys(name).requestForAll(worker), options)
-    return found
+    return target
   }
 
-  /** Asks its worker to hand it over: it goes to the worker that its client reaches next. Rejects with `not-found`. */
+  /** Moves a session to the worker that its client reaches next. Rejects with `not-found` if no worker has it. */
   async move(name: string, id: string, options?: CallOptions): Promise<ShownSession> {
     options = callOptions(options)
     const keys = new SessionKeys(name)

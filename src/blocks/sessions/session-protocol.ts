@@ -1,5 +1,5 @@
 /**
- * How a client and a worker talk over a WebSocket. Each text frame is a JSON object with a `type`. The client speaks first.
+ * The protocol between a session's client and its worker. Each WebSocket text frame is a JSON object with a `type`.
  *
  *     client                                        worker
  *     open { version, session?, received } ───────▶
@@ -7,7 +7,8 @@
  *     message { number, data }             ◀──────▶ message { number, data }
  *     received { number }                  ◀──────▶ received { number, spreadMs, failed? }
  *
- * Both sides number their messages from 1, keep them until the other has `received` them, and send the rest again on the next connection.
+ * Both sides number their messages from 1, keep them until the other side has acknowledged them with `received`, and
+ * resend the rest on the next connection.
  */
 import { parseExactJson } from '../../core/base/exact-json.ts'
 
@@ -15,30 +16,30 @@ export const protocolVersion = 1
 
 export const maxMessageCharacters = 65_536
 
-/** So much may be on its way without having been received: a client waits then, and a worker closes the connection of one that does not. */
+/** The limits on a client's unacknowledged messages. A worker disconnects a client that exceeds them. */
 export const maxInFlight = { messages: 100, characters: 262_144 } as const
 
-/** What a frame has around its message. */
+/** The largest message, with room for the frame's other fields. */
 const maxFrameCharacters = maxMessageCharacters + 256
 
-/** Why a connection was closed. Both sides know them; the client tries again after any other code. */
+/** The WebSocket close codes of the protocol. After any other code but 1008, the client reconnects. */
 export const closeCodes = {
-  /** The session has ended, by the wish of the side that closed. */
+  /** The side that closed has ended the session. */
   ended: 1000,
-  /** The other side sent what the protocol does not allow. */
+  /** The other side violated the protocol. */
   refused: 4008,
-  /** The session goes on over a newer connection. */
+  /** The session continues on a newer connection. */
   replaced: 4009,
-  /** Another worker has the session, or can have it: connect again at once. */
+  /** Another worker has the session, or can take it. The client reconnects at once. */
   moved: 4012,
-  /** The session cannot be had now: try again later. */
+  /** The session cannot be opened now. The client retries later. */
   busy: 4013,
 } as const
 
 export interface OpenFrame {
   readonly type: 'open'
   readonly version: number
-  /** The secret of the session that is to go on. */
+  /** The secret of the session to resume. */
   readonly session?: string
   /** The number of the last message that the client has. */
   readonly received: number
@@ -47,12 +48,12 @@ export interface OpenFrame {
 export interface OpenedFrame {
   readonly type: 'opened'
   readonly session: string
-  /** The session that was asked for is lost, or none was asked for. */
+  /** True if no session was requested, or the requested one is lost. */
   readonly isNew: boolean
   readonly received: number
-  /** After a connection that broke, clients come back at a random moment within this time. */
+  /** After a broken connection, the client reconnects at a random moment within this time. */
   readonly spreadMs: number
-  /** Either side sends something at least three times within this time, and takes the other for dead after it. */
+  /** Each side sends at least three frames within this time, and disconnects after this much silence. */
   readonly quietMs: number
   readonly failed?: readonly number[] | undefined
 }
@@ -74,25 +75,25 @@ export interface ReceivedFrame {
 export type ClientFrame = OpenFrame | MessageFrame | ReceivedFrame
 export type WorkerFrame = OpenedFrame | MessageFrame | ReceivedFrame
 
-/** `undefined` when it is none that a client may send. */
+/** Parses a frame from a client. Returns `undefined` if it is invalid. */
 export function clientFrameFrom(text: unknown): ClientFrame | undefined {
   const frame = frameFrom(text)
-  if (frame?.type !== 'open') return isShared(frame) ? frame : undefined
+  if (frame?.type !== 'open') return isMessageOrReceived(frame) ? frame : undefined
   const { version, session, received } = frame as Partial<OpenFrame>
   const isSession = session === undefined || (typeof session === 'string' && session.length <= 256)
   return version === protocolVersion && isSession && isNumber(received) ? (frame as OpenFrame) : undefined
 }
 
-/** `undefined` when it is none that a worker may send. */
+/** Parses a frame from a worker. Returns `undefined` if it is invalid. */
 export function workerFrameFrom(text: unknown): WorkerFrame | undefined {
   const frame = frameFrom(text)
-  if (frame?.type !== 'opened') return isShared(frame) ? frame : undefined
+  if (frame?.type !== 'opened') return isMessageOrReceived(frame) ? frame : undefined
   const { session, received, spreadMs, quietMs } = frame as Partial<OpenedFrame>
-  const isWhole = typeof session === 'string' && isNumber(received) && isNumber(spreadMs) && isNumber(quietMs)
-  return isWhole ? (frame as OpenedFrame) : undefined
+  const isValid = typeof session === 'string' && isNumber(received) && isNumber(spreadMs) && isNumber(quietMs)
+  return isValid ? (frame as OpenedFrame) : undefined
 }
 
-/** `data`: JSON already. */
+/** Builds a `message` frame from `data` that is already JSON. */
 export function messageFrame(number: number, data: string): string {
   return `{"type":"message","number":${number},"data":${data}}`
 }
@@ -107,7 +108,9 @@ function frameFrom(text: unknown): { readonly type?: unknown } | undefined {
   }
 }
 
-function isShared(frame: { readonly type?: unknown } | undefined): frame is MessageFrame | ReceivedFrame {
+function isMessageOrReceived(
+  frame: { readonly type?: unknown } | undefined,
+): frame is MessageFrame | ReceivedFrame {
   if (frame?.type !== 'message' && frame?.type !== 'received') return false
   const { number } = frame as Partial<MessageFrame>
   return isNumber(number) && (frame.type === 'received' || (number > 0 && 'data' in frame))

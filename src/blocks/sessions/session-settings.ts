@@ -19,7 +19,7 @@ export interface SessionSettings {
   readonly maxSessions: number
 }
 
-/** Throws `invalid-argument`. */
+/** Validates the options of `sessions.open()`, and fills in the defaults. */
 export function sessionSettings<State>(options: SessionsOptions<State>): SessionSettings {
   assertKnownOptions(options, [...Object.keys(sessionDefaults), 'state', 'receive', 'arrive'])
   const { state, receive, arrive } = options

@@ -17,17 +17,17 @@ import { followRange } from '../../core/block/range-follower.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import type { SessionKeys } from './session-keys.ts'
 
-/** What a session is while no worker has it in memory. */
+/** A session's saved form, from which any worker can resume it. */
 export interface SessionRecord {
   readonly user?: string
   readonly state: unknown
-  /** The number of the last message of the client that has had its effect on the state. */
+  /** The number of the last client message that the state reflects. */
   readonly received: number
-  /** The number of the last message to the client, and those that it may not have, as JSON. */
+  /** The number of the last message to the client. `messages` holds the unacknowledged ones, as JSON. */
   readonly sent: number
   readonly messages: readonly string[]
   readonly failed?: readonly number[] | undefined
-  /** Of the worker that wrote it. */
+  /** The epoch of the worker that wrote the record. */
   readonly epoch: number
 }
 
@@ -37,7 +37,7 @@ export interface OwnerEntry extends ProcessRecord {
   readonly sinceMs: number
 }
 
-/** A session in the hands of this worker. */
+/** This worker's claim on a session. */
 export interface Ownership {
   readonly fence: Fence
   readonly share: LeaseShare
@@ -59,12 +59,13 @@ export interface SessionStoreParts extends StoreParts {
 }
 
 const backoff = { minMs: 20, maxMs: 500 }
-/** Clients can make a state grow, and must not fill the store with it. */
+/** The largest record that is saved. Clients can make a state grow, and must not be able to fill the store. */
 const maxMovedBytes = 32 * 1024 * 1024
 
 /**
- * Who has a session, and what it is while nobody has. There is one record or one owner, and a transaction makes the one of the other, so that no two workers ever go on from the same state. A durable
- * session has a record beside its owner, who alone can change it.
+ * Stores each session's owner, and its record while it has no owner. One transaction replaces the record with an
+ * owner, or the reverse, so two workers never resume from the same state. A durable session keeps its record while it
+ * is owned, and only the owner can change it.
  */
 export class SessionStore {
   readonly #parts: SessionStoreParts
@@ -79,18 +80,18 @@ export class SessionStore {
     const [owner, record] = (await store.txn({ then: reads }, { signal })).replies.map((reply) =>
       reply.op === 'range' ? reply.kvs[0] : undefined,
     )
-    // The key of a record in parts holds only their number.
+    // The key of a record that is stored in parts holds only their count.
     if (owner !== undefined || record === undefined || record.value.length > 4)
-      return { ...placed('owner', owner), ...placed('record', record) }
+      return { ...decodeAs('owner', owner), ...decodeAs('record', record) }
     const { kvs } = await readWholeRange(store, keys.parts(id), { signal })
     if (kvs.length === Number(textFromBytes(record.value)))
-      return placed('record', { ...record, value: Buffer.concat(kvs.map(({ value }) => value)) })
-    // Another worker has taken it, or a part has expired.
+      return decodeAs('record', { ...record, value: Buffer.concat(kvs.map(({ value }) => value)) })
+    // Parts are missing. Either another worker has taken the session, or a part has expired.
     const compare = [writtenAt(record.key, record.modRevision)]
     return (await store.txn({ compare }, { signal })).succeeded ? {} : await this.read(id, signal)
   }
 
-  /** A new session. Rejects when the store cannot be reached. */
+  /** Claims a new session. Rejects if the store is unreachable. */
   async begin(id: string, user: string | undefined, record: SessionRecord | undefined): Promise<Ownership> {
     const writes = record === undefined ? [] : [await this.#put(id, recordBytes(record))]
     const owned = await this.#own(id, user, [], writes)
@@ -99,7 +100,7 @@ export class SessionStore {
     return owned
   }
 
-  /** `undefined` when another worker was faster. */
+  /** Claims a session from its record. Returns `undefined` if another worker was faster. */
   async take(
     id: string,
     from: NonNullable<SessionPlace['record']>,
@@ -110,12 +111,12 @@ export class SessionStore {
     return await this.#own(id, from.entry.user, [writtenAt(key, modRevision)], taken)
   }
 
-  /** After the lease was lost while the session lived on in memory. Nobody can have taken it, as there was no record. */
+  /** Reclaims a non-durable session after its lease was lost. Without a record, nobody else can have taken it. */
   async regain(id: string, user: string | undefined): Promise<Ownership | undefined> {
     return await this.#own(id, user, [], [])
   }
 
-  /** False when the session is not this worker's any more. */
+  /** Saves a durable session. Returns false if this worker no longer owns it. */
   async save(id: string, ownership: Ownership, record: SessionRecord): Promise<boolean> {
     try {
       const value = recordBytes(record)
@@ -139,7 +140,7 @@ export class SessionStore {
     await this.#txn(async () => ({ compare, then: [await this.#put(id, kv.value)] }))
   }
 
-  /** Leaves the session to whoever takes it first. False when it was not this worker's any more. */
+  /** Saves a session and gives it up, for any worker to take. Returns false if this worker no longer owned it. */
   async release(id: string, { fence, share }: Ownership, record: SessionRecord): Promise<boolean> {
     const { keys, worker } = this.#parts
     let isClean = false
@@ -156,20 +157,20 @@ export class SessionStore {
       }))
       isClean = reply.succeeded
       if (isClean) return true
-      // An earlier try may have done it.
+      // An earlier attempt may have succeeded.
       const [kv] = kvsOf(reply)
       return kv !== undefined && equalBytes(kv.value, value)
     } catch (error) {
       if (isUnstorable(error)) await this.end(id, { fence, share })
       throw error
     } finally {
-      // The owner's key may still be there: it is taken away later.
+      // Unless the release was clean, the owner key may still exist. An abandoned share deletes it later.
       if (isClean) share.giveBack()
       else share.abandon()
     }
   }
 
-  /** Ends it for good. What cannot be deleted now ends with its lease. */
+  /** Deletes a session. Keys that cannot be deleted now expire with their leases. */
   async end(id: string, { fence, share }: Ownership): Promise<void> {
     const { store, keys } = this.#parts
     const deleted: Operation[] = [fence.key, keys.record(id)].map((key) => ({ op: 'delete', key }))
@@ -181,7 +182,7 @@ export class SessionStore {
     }
   }
 
-  /** Asks the owner for the session, and waits until it is another's or nobody's. */
+  /** Asks the owner to hand a session over, and waits until that owner no longer has it. */
   async ask(
     id: string,
     { entry, kv }: NonNullable<SessionPlace['owner']>,
@@ -193,14 +194,14 @@ export class SessionStore {
       { then: [{ op: 'put', key: keys.request(entry.worker, id), value: new Uint8Array(), lease }] },
       { signal },
     )
-    const over = new AbortController()
+    const handedOver = new AbortController()
     await followRange({
       store,
       world,
       range: { key: kv.key, end: `${kv.key}\u0000` },
-      signal: anySignal([signal, over.signal]),
+      signal: anySignal([signal, handedOver.signal]),
       onState: ({ kvs }) => {
-        if (kvs.get(kv.key)?.createRevision !== kv.createRevision) over.abort()
+        if (kvs.get(kv.key)?.createRevision !== kv.createRevision) handedOver.abort()
       },
     })
   }
@@ -214,7 +215,7 @@ export class SessionStore {
     const { world, keys, owners, worker, program, ttlMs } = this.#parts
     const key = keys.owner(id)
     const share = await owners.take(ttlMs)
-    // By the last field it is known again when an answer was lost.
+    // The random `claim` lets this worker recognize its own write if the reply is lost.
     const entry = {
       worker,
       program,
@@ -261,7 +262,7 @@ export class SessionStore {
     return { op: 'put', key: keys.record(id), value, lease: await records.leaseFor(2 * keepMs, 1) }
   }
 
-  /** Until the store has answered, for as long as an owner can be sure of what it has. */
+  /** Retries a transaction for up to one lease TTL, beyond which this worker cannot be sure of its ownership. */
   async #txn(request: () => Promise<TxnRequest>): Promise<TxnReply> {
     const { store, world, records, ttlMs } = this.#parts
     return await retry(world, async () => await store.txn(await request()), {
@@ -276,17 +277,17 @@ export class SessionStore {
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Encodes a record. Throws `invalid-argument` if its state cannot be stored. */
 function recordBytes(record: SessionRecord): Uint8Array {
   return bytesFromText(resultJson('state', record, valueDialects.lossless))
 }
 
-/** Such a session must end. From an older record, its client would repeat the same message and fail again, for ever. */
+/** Whether the state can never be saved. The session must then end, or its client would resend and fail forever. */
 function isUnstorable(error: unknown): boolean {
   return isAlthingError(error, 'too-large') || isAlthingError(error, 'invalid-argument')
 }
 
-function placed<Name extends 'owner' | 'record'>(name: Name, kv: KeyValue | undefined): SessionPlace {
+function decodeAs<Name extends 'owner' | 'record'>(name: Name, kv: KeyValue | undefined): SessionPlace {
   const entry = kv === undefined ? undefined : objectFromBytes(kv.value, 'lossless')
   return entry === undefined ? {} : { [name]: { entry, kv } }
 }

@@ -1,9 +1,7 @@
 import type { HttpHeaders } from '../../core/contracts/http.ts'
 import type { Duration } from '../../core/base/duration.ts'
 
-/**
- * The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it.
- */
+/** The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it. */
 export interface WorkerSocket {
   /** Sends a text message. */
   send(text: string): void
@@ -87,10 +85,7 @@ export interface Sessions<State = unknown> extends Iterable<Session<State>>, Asy
   readonly name: string
   /** The number of sessions on this worker. */
   readonly size: number
-  /**
-   * Starts or resumes a session on a WebSocket. Call it as soon as the socket opens, before any message can
-   * arrive.
-   */
+  /** Starts or resumes a session on a WebSocket. Call it as soon as the socket opens, before any message can arrive. */
   accept(socket: WorkerSocket, options?: AcceptOptions): void
   /**
    * Stops accepting sessions, and hands the current ones to other workers, each once its handler has ended. Returns

@@ -2,20 +2,20 @@ import { type TraceContext, traceContextIn } from '../../core/contracts/trace-co
 import { currentTrace, isTraced, samples, traceOperation } from '../../core/contracts/tracing.ts'
 import type { AcceptOptions } from './session-types.ts'
 
-/** Where the request that opens a connection stands in its trace: as its headers say, else as this process knows. */
+/** Returns the trace context of the request that opens a connection: from its headers, or else the current one. */
 export function openerOf(request: AcceptOptions['request']): TraceContext | undefined {
   return (request === undefined ? undefined : traceContextIn(request.headers)) ?? currentTrace()
 }
 
 export interface SessionMessage {
-  /** Name of the sessions. */
+  /** The name that the sessions were opened with. */
   readonly name: string
   readonly session: string
   readonly number: number
   readonly opener: TraceContext | undefined
 }
 
-/** A connection may last for days: each message begins a trace of its own, with a link to the request that opened the connection. */
+/** Runs `receive` in a new trace that links to the opening request, since a connection may last for days. */
 export function receiveTraced(message: SessionMessage, receive: () => unknown): unknown {
   const isSampled = samples()
   if (!isSampled && !isTraced()) return receive()

@@ -36,20 +36,20 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 export interface WorkerSessionsParts extends LeaseParts {
   readonly program: string
   readonly ttlMs: number
-  /** Forgets it: it is closed. */
+  /** Removes a closed handle from its service. */
   leave(closed: object): void
 }
 
 const quietMs = 30_000
-/** So long a hand-over waits for a message that is at work. */
-const timeoutMs = 5_000
-/** Sessions that are handed over, or told to the store, at the same time. */
+/** The time that a handover waits for a running message handler. */
+const handlerTimeoutMs = 5_000
+/** The most sessions to hand over or reclaim concurrently. */
 const maxAtOnce = 64
 const retryMs = 500
-/** So long sessions leave one after the other. */
-const overMsDefault = 10_000
+/** The default time over which a drain spreads its handovers. */
+const defaultDrainMs = 10_000
 
-/** The sessions of one name in one process. */
+/** Hosts the sessions with one name in this process: it accepts clients, and takes over and hands over sessions. */
 export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<State> {
   readonly name: string
   readonly world: World
@@ -62,12 +62,12 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   readonly #keys: SessionKeys
   readonly #store: SessionStore
   readonly #live = new Map<string, LiveSession<State>>()
-  /** Sessions that are on their way to here. */
-  readonly #coming = new Map<string, Promise<LiveSession<State> | undefined>>()
+  /** Sessions that are being created, or taken over from another worker. */
+  readonly #arriving = new Map<string, Promise<LiveSession<State> | undefined>>()
   readonly #leaving = new Map<LiveSession<State>, Promise<boolean>>()
-  /** Sessions whose lease was lost, and that nobody else can have: they go on, and are told to the store again. */
+  /** Non-durable sessions whose lease was lost. Nobody else can take them, so they continue and are reclaimed. */
   readonly #lapsed = new Set<LiveSession<State>>()
-  readonly #over = sharedAbortController()
+  readonly #closing = sharedAbortController()
   #upkeep: Timer | undefined
   #isDraining = false
   #budget: ShutdownBudget | undefined
@@ -94,8 +94,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       ttlMs,
       keepMs: this.#settings.keepMs,
     })
-    void this.#hearRequests()
-    detached(() => this.#keepUp())
+    void this.#watchRequests()
+    detached(() => this.#scheduleUpkeep())
   }
 
   get size(): number {
@@ -110,7 +110,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return this.#settings.maxPending
   }
 
-  /** A thousand clients a second come back after a crash. */
+  /** One millisecond per session, so that about 1,000 clients reconnect per second after a crash. */
   get spreadMs(): number {
     return this.#live.size
   }
@@ -122,7 +122,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   accept(socket: WorkerSocket, options: AcceptOptions = {}): void {
     assertKnownOptions(options, ['user', 'request'])
     const { user, request } = options
-    // It is compared when a client returns, and an object would never be the same.
+    // The user is compared with `===` when a client returns, so an object would never match.
     if (typeof user === 'object' && user !== null)
       throw invalidArgument('user', 'an object', "the user's id, as a string")
     const opener = openerOf(request)
@@ -131,10 +131,10 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async drain(options: DrainOptions = {}): Promise<{ readonly moved: number; readonly lost: number }> {
     assertKnownOptions(options, ['over'])
-    const { over = overMsDefault } = options
+    const { over = defaultDrainMs } = options
     const overMs = durationArgument('over', over)
     this.#isDraining = true
-    await Promise.allSettled(this.#coming.values())
+    await Promise.allSettled(this.#arriving.values())
     return await this.#handAllOver(overMs, true)
   }
 
@@ -148,8 +148,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   async #drainWithin(budget: ShutdownBudget): Promise<void> {
     this.#isDraining = true
     this.#budget = budget
-    await Promise.allSettled(this.#coming.values())
-    await this.#handAllOver(Math.min(overMsDefault, budget.leftMs / 2), true)
+    await Promise.allSettled(this.#arriving.values())
+    await this.#handAllOver(Math.min(defaultDrainMs, budget.leftMs / 2), true)
   }
 
   async #handAllOver(
@@ -163,10 +163,10 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (await this.#handOver(session)) moved++
     }
     const slow: Promise<void>[] = []
-    await this.#each(sessions, async (session, at) => {
+    await this.#forEachLimited(sessions, async (session, at) => {
       const dueMs = startMs + (overMs * at) / sessions.length
       const leftMs = dueMs - this.world.clock.monotonicMs()
-      if (leftMs > 0) await pause(this.world, leftMs, this.#over.signal, true)
+      if (leftMs > 0) await pause(this.world, leftMs, this.#closing.signal, true)
       const handling = awaitsHandlers ? session.stopTaking() : undefined
       if (handling === undefined) return await move(session)
       // A slow handler must not hold up the other sessions.
@@ -232,15 +232,15 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   get #isFull(): boolean {
-    return this.#live.size + this.#coming.size >= this.#settings.maxSessions
+    return this.#live.size + this.#arriving.size >= this.#settings.maxSessions
   }
 
   async #close(): Promise<void> {
     this.#isDraining = true
-    await Promise.allSettled(this.#coming.values())
+    await Promise.allSettled(this.#arriving.values())
     await this.#handAllOver(0, false)
     this.#upkeep?.cancel()
-    this.#over.abort()
+    this.#closing.abort()
     for (const session of this.#live.values()) this.lost(session)
     this.#parts.leave(this)
   }
@@ -254,11 +254,11 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (this.#isDraining) return link.close('moved', 'this worker is about to stop')
       if (this.#isFull) return link.close('busy', 'this worker is full')
       const secret = Buffer.from(this.world.random.bytes(32)).toString('base64url')
-      const begun = await this.#come(secret, () => this.#begin(secret, user))
+      const begun = await this.#arrive(secret, () => this.#begin(secret, user))
       if (link.isClosed) begun.end()
       else begun.connect(link, 0, true)
     } catch (error) {
-      if (!this.#over.signal.aborted)
+      if (!this.#closing.signal.aborted)
         this.#warn(
           'could not open a WebSocket session; closing the connection so that the client retries',
           error,
@@ -267,16 +267,16 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     }
   }
 
-  async #come<Found extends LiveSession<State> | undefined>(
+  async #arrive<Found extends LiveSession<State> | undefined>(
     key: string,
     find: () => Promise<Found>,
   ): Promise<Found> {
-    const coming = (this.#coming.get(key) as Promise<Found> | undefined) ?? find()
-    this.#coming.set(key, coming)
+    const arriving = (this.#arriving.get(key) as Promise<Found> | undefined) ?? find()
+    this.#arriving.set(key, arriving)
     try {
-      return await coming
+      return await arriving
     } finally {
-      this.#coming.delete(key)
+      this.#arriving.delete(key)
     }
   }
 
@@ -287,13 +287,13 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return this.#add(secret, id, ownership, record)
   }
 
-  /** The session if it is here or can be had; `undefined` when there is none of this user. Rejects when it cannot be had now. */
+  /** Finds the user's session, taking it over if necessary. Rejects if it exists but is unavailable now. */
   async #find(secret: string, user: string | undefined): Promise<LiveSession<State> | undefined> {
     const id = sessionIdOf(secret)
-    const here = this.#live.get(id)
-    if (here !== undefined) return here.user === user ? here : undefined
+    const local = this.#live.get(id)
+    if (local !== undefined) return local.user === user ? local : undefined
     if (this.#isDraining) return undefined
-    return await this.#come(JSON.stringify([id, user]), () => this.#fetch(secret, id, user))
+    return await this.#arrive(JSON.stringify([id, user]), () => this.#fetch(secret, id, user))
   }
 
   async #fetch(
@@ -304,8 +304,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const timedOut = () =>
       refusal('timeout', 'the worker that owns the session did not hand it over in time', { session: id })
     const limit = new WaitLimit()
-      .endWith(this.#over.signal)
-      .endAfter(this.world, this.#parts.ttlMs + 2 * timeoutMs, timedOut)
+      .endWith(this.#closing.signal)
+      .endAfter(this.world, this.#parts.ttlMs + 2 * handlerTimeoutMs, timedOut)
     try {
       for (;;) {
         limit.throwIfEnded()
@@ -334,7 +334,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return session
   }
 
-  /** Another may have a durable session as soon as its lease has ended. Any other is in the memory of this worker alone. */
+  /** Handles a lost lease. Another worker may then take a durable session, but any other exists only here. */
   #guard(session: LiveSession<State>): void {
     const { ownership } = session
     ownership.share.onLost(() => {
@@ -347,9 +347,9 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async #regainLapsed(): Promise<void> {
     while (this.#lapsed.size > 0) {
-      await pause(this.world, retryMs, this.#over.signal)
-      if (this.#over.signal.aborted) return
-      await this.#each([...this.#lapsed], (session) => this.#regain(session))
+      await pause(this.world, retryMs, this.#closing.signal)
+      if (this.#closing.signal.aborted) return
+      await this.#forEachLimited([...this.#lapsed], (session) => this.#regain(session))
     }
   }
 
@@ -372,24 +372,24 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     }
   }
 
-  async #hearRequests(): Promise<void> {
+  async #watchRequests(): Promise<void> {
     const range = this.#keys.requests(this.#worker)
     const allKey = this.#keys.requestForAll(this.#worker)
-    let heardForAll: number | undefined
+    let handledForAll: number | undefined
     await followRange({
       store: this.#parts.store,
       world: this.world,
       range,
-      signal: this.#over.signal,
+      signal: this.#closing.signal,
       survivesDenial: true,
       onState: ({ kvs }) => {
         const forAll = kvs.get(allKey)?.modRevision
-        if (forAll !== undefined && forAll !== heardForAll) void this.#handAllOver(overMsDefault, true)
-        heardForAll = forAll
+        if (forAll !== undefined && forAll !== handledForAll) void this.#handAllOver(defaultDrainMs, true)
+        handledForAll = forAll
         for (const key of kvs.keys()) {
           const session = this.#live.get(key.slice(range.key.length))
           if (session === undefined) continue
-          // Its client is back, at another worker.
+          // The session's client has reconnected to another worker.
           session.aloneSinceMs = this.world.clock.monotonicMs()
           void this.#handOver(session)
         }
@@ -402,7 +402,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     )
   }
 
-  /** True when the next owner can have it. */
+  /** Resolves with whether the next owner can take the session. */
   async #handOver(session: LiveSession<State>): Promise<boolean> {
     const leaving = this.#leaving.get(session) ?? this.#release(session)
     this.#leaving.set(session, leaving)
@@ -415,7 +415,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async #release(session: LiveSession<State>): Promise<boolean> {
     const { id } = session
-    if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : timeoutMs))) {
+    if (!(await session.hold(this.#budget?.expired.aborted === true ? 0 : handlerTimeoutMs))) {
       this.#warn(
         'could not hand over a session, because one of its messages is still being handled',
         undefined,
@@ -424,7 +424,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       return false
     }
     const isRegained = () => !this.#lapsed.has(session)
-    await pollUntil(this.world, isRegained, { everyMs: retryMs / 5, timeoutMs: timeoutMs })
+    await pollUntil(this.world, isRegained, { everyMs: retryMs / 5, timeoutMs: handlerTimeoutMs })
     if (!session.isHere) return true
     const record = session.record()
     this.#forget(session, 'it moves to another worker')
@@ -445,12 +445,12 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     session.leave(reason)
   }
 
-  #keepUp(): void {
+  #scheduleUpkeep(): void {
     const everyMs = Math.min(quietMs, this.#settings.keepMs) / 3
     this.#upkeep = forUpkeep(this.world).timers.after(everyMs, () => {
       const nowMs = this.world.clock.monotonicMs()
       for (const session of this.#live.values()) this.#check(session, nowMs)
-      this.#keepUp()
+      this.#scheduleUpkeep()
     })
   }
 
@@ -459,7 +459,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const { keepMs } = this.#settings
     if (link === undefined && nowMs - session.aloneSinceMs > keepMs) return session.end()
     if (link !== undefined && nowMs - link.heardMs > quietMs) link.drop()
-    else if (link !== undefined && nowMs - link.spokenMs > quietMs / 4) session.tell()
+    else if (link !== undefined && nowMs - link.spokenMs > quietMs / 4) session.sendReceived()
     if (!this.isDurable || nowMs - session.savedMs <= keepMs) return
     if (!session.isWorking) return session.change()
     this.#store.extend(session.id, session.ownership).then(
@@ -469,8 +469,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     )
   }
 
-  /** A few at a time. `act` must not reject. */
-  async #each(
+  /** Runs `act` on the sessions with limited concurrency. `act` must not reject. */
+  async #forEachLimited(
     sessions: readonly LiveSession<State>[],
     act: (session: LiveSession<State>, at: number) => Promise<void>,
   ): Promise<void> {

@@ -8,9 +8,10 @@ import type { BlockBackup } from '../../server/backup/block-backup.ts'
 import { shardBackup } from './server/shard-backup.ts'
 import { shardFindings } from './server/shard-findings.ts'
 
+/** Declares the shards block: its service, client adapters, node plugin, backup, operations and metrics. */
 export const shards = {
   services: {
-    /** Stores that are divided over many groups of a cluster, and sessions for reading them. */
+    /** Stores that are divided over many replication groups of a cluster, and sessions for reading them. */
     shards: {
       needs: () => shardRequirements,
       create: (parts) => new ShardService(parts),

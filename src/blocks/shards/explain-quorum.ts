@@ -28,14 +28,14 @@ export interface QuorumExplanation {
   readonly text: string
 }
 
-const maxCopies = 9
+const maxReplicas = 9
 
 /**
  * Explains the consistency and fault tolerance of `n` replicas with read quorum `r` and write quorum `w`.
  * Throws `invalid-argument` for impossible numbers.
  */
 export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoice): QuorumExplanation {
-  wholeNumber('n', n, 1, maxCopies)
+  wholeNumber('n', n, 1, maxReplicas)
   wholeNumber('r', r, 1, n)
   wholeNumber('w', w, 1, n)
   oneOf('onPartition', onPartition, partitionPolicies)
@@ -62,7 +62,7 @@ export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoi
   return { readsSeeWrites: r + w > n && !isSloppy, readsSurvive, writesSurvive, lostDisksSurvived, text }
 }
 
-function survive(copies: number): string {
-  if (copies === 0) return 'stop when a replica is down'
-  return `continue with ${copies} ${copies === 1 ? 'replica' : 'replicas'} down`
+function survive(replicas: number): string {
+  if (replicas === 0) return 'stop when a replica is down'
+  return `continue with ${replicas} ${replicas === 1 ? 'replica' : 'replicas'} down`
 }

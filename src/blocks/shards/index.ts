@@ -1,4 +1,5 @@
-/** Sharded stores: operators' calls, sessions, and what a quorum gives. Programs get the service as `althing.shards`, and a store from `open('althing://…?shards=NAME')`. */
+// Sharded stores: admin calls, sessions and quorum explanations. Programs get the service as `althing.shards`, and a
+// store from `open('althing://…?shards=NAME')`.
 export type * from '../../core/contracts/shards.ts'
 export { explainQuorum, type QuorumChoice, type QuorumExplanation } from './explain-quorum.ts'
 export { openShardedStore } from '../open-sharded-store.ts'

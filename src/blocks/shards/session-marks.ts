@@ -1,7 +1,7 @@
 import type { StoreSession, TxnReply } from '../../core/contracts/store.ts'
 import type { MappedShard, ShardMap, TxnPart } from './model/shard-map.ts'
 
-/** What an ordered store keeps in a session: the greatest revision that it has seen, that of each shard, and the handovers that its map must know of. */
+/** An ordered store's part of a session: the greatest revision seen, overall and per shard, and the handover count. */
 export class SessionMarks {
   readonly #session: StoreSession
   readonly #time: string
@@ -21,7 +21,7 @@ export class SessionMarks {
     return this.#session.get(this.#handovers)
   }
 
-  /** What the session did with keys that have come to the shard since was before they came. */
+  /** The revision that a replica must have. `since` covers what the session did with keys before they moved here. */
   floorAt({ id, since }: MappedShard): number {
     return Math.max(since, this.#session.get(`s${id}`))
   }
@@ -34,7 +34,9 @@ export class SessionMarks {
   }
 }
 
-/** A key that was found tells only of its own last change, so other copies need not be as far as this one. An eventual read may find changes above its revision. */
+// Returns the revision that a reply has shown to the session. A get that finds its key shows only that key's
+// revision, so other replicas need not be as current as this one. An eventual read may show changes above its own
+// revision.
 function revisionSeen({ txn }: TxnPart, { revision, replies }: TxnReply): number {
   let newest = 0
   for (const reply of replies)

@@ -1,3 +1,4 @@
+// The operator commands for sharded stores, served by the CLI and the HTTP API.
 import { suggestingName } from '../../core/block/unknown-name.ts'
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
@@ -28,7 +29,7 @@ const oneOf = <const Values extends readonly string[]>(values: Values, about: st
 
 const name = text(40).describe('name of the sharded store')
 const shard = wholeFrom(1).describe('the id of a shard')
-const copies = (about: string) => wholeFrom(1).optional().describe(about)
+const replicaCount = (about: string) => wholeFrom(1).optional().describe(about)
 const tuning = {
   onPartition: oneOf(partitionPolicies, 'what an isolated replica serves during a network partition'),
   splitCallsPerSecond: wholeFrom(0)
@@ -53,7 +54,7 @@ function tuningOf<Given extends { readonly splitSize: string | undefined }>({ sp
   return { ...given, splitBytes: splitSize === '0' ? 0 : byteCount('splitSize', splitSize) }
 }
 
-/** A service for each call: a node serves many callers at one desk, each with its own rights. */
+/** Runs `work` with its own service, since a node serves many callers, each with its own permissions. */
 async function serve<T>(
   { store, world }: OperationContext,
   work: (shards: ShardService) => Promise<T>,
@@ -79,7 +80,7 @@ async function begin(context: OperationContext, name: string, work: (shards: Sha
   return { begun: true } as const
 }
 
-const underWay = (what: string, store: string): string =>
+const inProgress = (what: string, store: string): string =>
   textLines([what, `to wait until that is done: althing shards wait ${store}`])
 
 const { read, change } = operationsOn((context) => context)
@@ -111,12 +112,12 @@ export const operations = {
         .optional()
         .describe('for range partitioning, the keys at which the shards are split'),
       replication: oneOf(replications, 'replication mode'),
-      replicas: copies('number of replicas of each shard'),
-      minInSync: copies(
+      replicas: replicaCount('number of replicas of each shard'),
+      minInSync: replicaCount(
         'with primary-backup or chain replication, refuse writes if fewer replicas than this are in sync',
       ),
-      r: copies('for quorum replication, the number of replicas that a read waits for'),
-      w: copies('for quorum replication, the number of replicas that a write waits for'),
+      r: replicaCount('for quorum replication, the number of replicas that a read waits for'),
+      w: replicaCount('for quorum replication, the number of replicas that a write waits for'),
       conflicts: oneOf(conflictPolicies, 'for quorum and multi-primary, how to resolve concurrent writes'),
       ...tuning,
     },
@@ -155,8 +156,8 @@ export const operations = {
       serveStore(context, name, async (shards) => ({
         shard: await shards.split(name, shard, { ...call, ...choice }),
       })),
-    show: (made, { name, shard }) =>
-      underWay(`the new shard ${made.shard} takes keys of shard ${shard}`, name),
+    show: (created, { name, shard }) =>
+      inProgress(`the new shard ${created.shard} takes keys of shard ${shard}`, name),
   }),
   merge: change({
     summary: 'merge a shard into another',
@@ -164,7 +165,7 @@ export const operations = {
     answer: begun,
     run: (context, { name, shard, into }, call) =>
       begin(context, name, (shards) => shards.merge(name, shard, into, call)),
-    show: (_, { name, shard, into }) => underWay(`shard ${into} takes all keys of shard ${shard}`, name),
+    show: (_, { name, shard, into }) => inProgress(`shard ${into} takes all keys of shard ${shard}`, name),
   }),
   grow: change({
     summary: 'add a shard to a consistent-hash store, taking some keys from each existing shard',
@@ -172,7 +173,7 @@ export const operations = {
     answer: newShard,
     run: (context, { name }, call) =>
       serveStore(context, name, async (shards) => ({ shard: await shards.grow(name, call) })),
-    show: ({ shard }, { name }) => underWay(`the new shard ${shard} takes keys of all others`, name),
+    show: ({ shard }, { name }) => inProgress(`the new shard ${shard} takes keys of all others`, name),
   }),
   assign: change({
     summary: 'assign a directory to a shard, in a store partitioned by directory',
@@ -186,7 +187,8 @@ export const operations = {
     answer: begun,
     run: (context, { name, directory, shard }, call) =>
       begin(context, name, (shards) => shards.assign(name, directory, shard, call)),
-    show: (_, { name, directory, shard }) => underWay(`shard ${shard} takes the keys of ${directory}`, name),
+    show: (_, { name, directory, shard }) =>
+      inProgress(`shard ${shard} takes the keys of ${directory}`, name),
   }),
   move: change({
     summary: 'move the replicas of a shard to other nodes',
@@ -200,7 +202,7 @@ export const operations = {
     answer: begun,
     run: (context, { name, shard, nodes }, call) =>
       begin(context, name, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
-    show: (_, { name, shard, nodes }) => underWay(`shard ${shard} moves to nodes ${nodes}`, name),
+    show: (_, { name, shard, nodes }) => inProgress(`shard ${shard} moves to nodes ${nodes}`, name),
   }),
   wait: read({
     summary: "wait for a store's key transfers and replica moves to finish",
@@ -227,7 +229,7 @@ export const operations = {
     show: (_, { name }) => textLines([`removed sharded store ${name}`]),
   }),
   explain: read({
-    // Not below /shards, where it would hide a store of that name.
+    // The path is not under /shards, where it would hide a store of that name.
     http: 'GET /quorum',
     summary: 'explain the guarantees of N replicas with read quorum R and write quorum W',
     input: {

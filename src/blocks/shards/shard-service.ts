@@ -21,8 +21,8 @@ import { Session } from '../../core/store/session.ts'
 /** The engine features that sharded stores need. */
 export const shardRequirements: Requirements = { recipe: 'shards', uses: 'openShards', needs: [] }
 
-const waitMsDefault = 300_000
-const lookEveryMs = 200
+const defaultWaitMs = 300_000
+const pollEveryMs = 200
 
 /**
  * Manages a cluster's sharded stores. Available as `althing.shards`. Changes continue in the background; use
@@ -66,57 +66,53 @@ export class ShardService extends Service implements ShardAdmin {
 
   /** Creates a sharded store. Returns `false` if it exists, or throws `conflict` if its settings differ. */
   create(shards: NewShards, options: CallOptions = {}): Promise<boolean> {
-    return this.#ask(options, (admin, call) => admin.create(shards, call))
+    return this.#withAdmin(options, (admin, call) => admin.create(shards, call))
   }
 
   /** Lists the settings of all sharded stores. */
   list(options: CallOptions = {}): Listing<ShardSettings> {
-    return listing(async () => await this.#ask(options, (admin, call) => admin.list(call)))
+    return listing(async () => await this.#withAdmin(options, (admin, call) => admin.list(call)))
   }
 
   /** Returns the status of a store's shards and replicas. Throws `not-found` for an unknown store. */
   async describe(name: string, options: CallOptions = {}): Promise<ShardsStatus> {
     checkShardsName(name)
-    return await this.#ask(options, (admin, call) => admin.describe(name, call))
+    return await this.#withAdmin(options, (admin, call) => admin.describe(name, call))
   }
 
   /** Changes the given settings of a store. Throws `not-found` for an unknown store. */
   configure(name: string, tuning: ShardTuning, options: CallOptions = {}): Promise<void> {
-    return this.#ask(options, (admin, call) => admin.configure(name, tuning, call))
+    return this.#withAdmin(options, (admin, call) => admin.configure(name, tuning, call))
   }
 
   /** Starts splitting a shard, and returns the new shard's ID. Throws `conflict` during another transfer. */
   split(name: string, shard: number, options: SplitOptions = {}): Promise<number> {
-    return this.#ask(options, (admin, call) => admin.split(name, shard, call), ['at', 'replication'])
+    return this.#withAdmin(options, (admin, call) => admin.split(name, shard, call), ['at', 'replication'])
   }
 
-  /**
-   * Adds a shard to a `consistent-hash` store, and returns its ID. Throws `conflict` during another transfer.
-   */
+  /** Adds a shard to a `consistent-hash` store, and returns its ID. Throws `conflict` during another transfer. */
   grow(name: string, options: CallOptions = {}): Promise<number> {
-    return this.#ask(options, (admin, call) => admin.grow(name, call))
+    return this.#withAdmin(options, (admin, call) => admin.grow(name, call))
   }
 
-  /**
-   * Starts moving all keys of `shard` to `into`, then removes it. Throws `conflict` during another transfer.
-   */
+  /** Starts moving all keys of `shard` to `into`, then removes it. Throws `conflict` during another transfer. */
   merge(name: string, shard: number, into: number, options: CallOptions = {}): Promise<void> {
-    return this.#ask(options, (admin, call) => admin.merge(name, shard, into, call))
+    return this.#withAdmin(options, (admin, call) => admin.merge(name, shard, into, call))
   }
 
   /** Moves the keys whose first segment is `directory` to a shard. The store must use `by: 'directory'`. */
   assign(name: string, directory: string, shard: number, options: CallOptions = {}): Promise<void> {
-    return this.#ask(options, (admin, call) => admin.assign(name, directory, shard, call))
+    return this.#withAdmin(options, (admin, call) => admin.assign(name, directory, shard, call))
   }
 
   /** Starts moving a shard's replicas to these nodes. The first is the preferred leader. */
   move(name: string, shard: number, nodes: readonly number[], options: CallOptions = {}): Promise<void> {
-    return this.#ask(options, (admin, call) => admin.move(name, shard, nodes, call))
+    return this.#withAdmin(options, (admin, call) => admin.move(name, shard, nodes, call))
   }
 
   /** Deletes a sharded store and all its keys. Throws `not-found` for an unknown store. */
   remove(name: string, options: CallOptions = {}): Promise<void> {
-    return this.#ask(options, (admin, call) => admin.remove(name, call))
+    return this.#withAdmin(options, (admin, call) => admin.remove(name, call))
   }
 
   /**
@@ -124,24 +120,27 @@ export class ShardService extends Service implements ShardAdmin {
    * @throws `timeout` after `timeoutMs` (default: 5 minutes). The work continues regardless.
    */
   wait(name: string, options: CallOptions = {}): Promise<ShardsStatus> {
-    return this.#ask(options, async (admin, { signal, timeoutMs = waitMsDefault }) => {
+    return this.#withAdmin(options, async (admin, { signal, timeoutMs = defaultWaitMs }) => {
       if (!(typeof timeoutMs === 'number' && timeoutMs > 0))
         throw invalidArgument('timeoutMs', timeoutMs, 'a number > 0')
       const endMs = this.world.clock.monotonicMs() + timeoutMs
       for (;;) {
-        const found = await admin
+        const statusOrProblem = await admin
           .describe(name, { signal })
-          .then((status) => unfinishedIn(status) ?? status, passingProblem)
-        if (typeof found !== 'string') return found
+          .then((status) => unfinishedIn(status) ?? status, transientProblem)
+        if (typeof statusOrProblem !== 'string') return statusOrProblem
         if (this.world.clock.monotonicMs() >= endMs)
-          throw new AlthingError('timeout', `timed out after ${formatDurationMs(timeoutMs)}, ${found}`)
-        await pause(this.world, lookEveryMs, signal, true)
+          throw new AlthingError(
+            'timeout',
+            `timed out after ${formatDurationMs(timeoutMs)}, ${statusOrProblem}`,
+          )
+        await pause(this.world, pollEveryMs, signal, true)
         if (signal.aborted) throw abortedError(signal)
       }
     })
   }
 
-  async #ask<T, Options extends CallOptions>(
+  async #withAdmin<T, Options extends CallOptions>(
     options: Options,
     work: (admin: ShardAdmin, call: Options & { readonly signal: AbortSignal }) => Promise<T>,
     moreOptions: readonly string[] = [],
@@ -175,8 +174,8 @@ function unfinishedIn({ transfers: [transfer], shards }: ShardsStatus): string |
   return moving && `the replicas of shard ${moving.id} are still moving`
 }
 
-/** A wait outlasts an election. */
-function passingProblem(error: unknown): string {
+/** Returns a retryable error's message, so that a wait outlasts an election. Rethrows any other error. */
+function transientProblem(error: unknown): string {
   if (error instanceof AlthingError && error.retryable) return error.message
   throw error
 }

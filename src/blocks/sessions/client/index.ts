@@ -1,4 +1,4 @@
-/** For browsers and other clients: no other package, and nothing of Node.js. */
+// The session client, for browsers and other runtimes. It imports no other package, and nothing from Node.js.
 export {
   SessionCloseEvent,
   SessionConnectionEvent,

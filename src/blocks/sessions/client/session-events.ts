@@ -18,9 +18,7 @@ export class SessionConnectionEvent extends Event {
   }
 }
 
-/**
- * Fired when a new session replaces a lost one, because its worker crashed or the client was away too long.
- */
+/** Fired when a new session replaces a lost one, because its worker crashed or the client was away too long. */
 export class SessionRestartEvent extends Event {
   /** Sent messages that were never acknowledged. They may or may not have arrived, and are not resent. */
   readonly unreceived: readonly unknown[]

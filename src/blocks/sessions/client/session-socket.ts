@@ -20,9 +20,7 @@ import {
   SessionRestartEvent,
 } from './session-events.ts'
 
-/**
- * The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it.
- */
+/** The subset of the WebSocket API that sessions use. The sockets of `ws`, Deno, Bun and browsers provide it. */
 export interface PlainSocket {
   /** Sends a text message. */
   send(text: string): void
@@ -63,10 +61,10 @@ interface SessionSocketEvents {
   readonly close: SessionCloseEvent
 }
 
-/** Messages that wait for a connection, or for the worker to have them. */
+/** The limits on messages that the worker has not acknowledged, whether sent or still buffered. */
 const maxUnreceived = { messages: 1_000, characters: 1_048_576 } as const
-const pauses = { minMs: 200, maxMs: 10_000 }
-/** A worker may have to wait for the end of the one before it. */
+const reconnectBackoff = { minMs: 200, maxMs: 10_000 }
+/** Opening can be slow, since a worker may have to wait for the previous owner's lease to expire. */
 const openTimeoutMs = 30_000
 const closeTimeoutMs = 10_000
 const receivedAfterMs = 50
@@ -98,9 +96,7 @@ export class SessionSocket extends EventTarget {
   onmessage: ((event: SessionMessageEvent) => void) | null = null
   /** Fired when the underlying connection drops or returns. The session continues without losing messages. */
   onconnection: ((event: SessionConnectionEvent) => void) | null = null
-  /**
-   * Fired when a new session replaces a lost one, because its worker crashed or the client was away too long.
-   */
+  /** Fired when a new session replaces a lost one, because its worker crashed or the client was away too long. */
   onrestart: ((event: SessionRestartEvent) => void) | null = null
   /** Fired for a message on which the server's `receive` threw. It is not sent again. */
   onfailure: ((event: SessionMessageEvent) => void) | null = null
@@ -109,28 +105,26 @@ export class SessionSocket extends EventTarget {
   readonly #url: string | (() => string | Promise<string>)
   readonly #options: SessionSocketOptions
   readonly #surroundings: ClientSurroundings
-  /** As of WebSockets: 0 to 3. */
+  /** As in WebSocket: 0 opening, 1 open, 2 closing, 3 closed. */
   #readyState = 0
   #socket: PlainSocket | undefined
   #isConnected = false
   #session: string | undefined
   #kept = new KeptMessages(maxUnreceived)
-  /** The last message that went out on this connection. */
+  /** The number of the last message sent on this connection. */
   #sent = 0
   #received = 0
-  #toldReceived = 0
+  #reportedReceived = 0
   #spreadMs = 0
   #failures = 0
-  /** Heartbeats since the worker was heard. */
-  #silence = 0
+  /** The number of heartbeats since the last frame from the worker. */
+  #silentBeats = 0
   #heartbeat: Timer | undefined
-  #telling: Timer | undefined
-  #next: Timer | undefined
-  #closing: Timer | undefined
+  #receivedTimer: Timer | undefined
+  #reconnectTimer: Timer | undefined
+  #closeTimer: Timer | undefined
 
-  /**
-   * Connects to `url`. Pass a function to compute the URL before each connection, such as to refresh a token.
-   */
+  /** Connects to `url`. Pass a function to compute the URL before each connection, such as to refresh a token. */
   constructor(
     url: string | (() => string | Promise<string>),
     options: SessionSocketOptions = {},
@@ -183,7 +177,7 @@ export class SessionSocket extends EventTarget {
     this.#readyState = 2
     const { timers } = this.#surroundings
     this.#endUnlessConnected()
-    // As with WebSockets, who listens from now on hears it.
+    // As with WebSocket, the event is asynchronous, so a listener that is added after `close()` receives it.
     timers.after(0, () => {
       if (this.#session === undefined && this.#kept.characters === 0) this.#end(closeCodes.ended, '')
       else this.#pump()
@@ -198,10 +192,10 @@ export class SessionSocket extends EventTarget {
     super.addEventListener(type, listener as (event: Event) => void, options)
   }
 
-  /** A connected worker may take any time for the last messages. The heartbeat notices a dead one. */
+  // Times out a close only while disconnected. A connected worker may be slow, and the heartbeat detects a dead one.
   #endUnlessConnected(): void {
-    this.#closing?.cancel()
-    this.#closing = this.#surroundings.timers.after(closeTimeoutMs, () => {
+    this.#closeTimer?.cancel()
+    this.#closeTimer = this.#surroundings.timers.after(closeTimeoutMs, () => {
       if (!this.#isConnected) this.#end(1006, 'no answer')
     })
   }
@@ -214,7 +208,7 @@ export class SessionSocket extends EventTarget {
         this.#options.WebSocket ?? (webSocketClass() as NonNullable<SessionSocketOptions['WebSocket']>)
       this.#use(new Socket(url, this.#options.protocols))
     } catch (error) {
-      // What is no URL will not become one.
+      // A fixed URL that is invalid will never work, so do not retry.
       if (typeof this.#url === 'string') return this.#end(closeCodes.refused, String(error))
       this.#lost(1006)
     }
@@ -222,44 +216,37 @@ export class SessionSocket extends EventTarget {
 
   #use(socket: PlainSocket): void {
     this.#socket = socket
-    this.#silence = 0
+    this.#silentBeats = 0
     this.#beat(openTimeoutMs)
-    const whileUsed =
-      <Given extends unknown[]>(act: (...given: Given) => void) =>
-      (...given: Given): void => {
-        if (this.#socket === socket) act(...given)
-      }
-    const open = (): OpenFrame => ({
+    const isCurrent = (): boolean => this.#socket === socket
+    const openFrame = (): OpenFrame => ({
       type: 'open',
       version: protocolVersion,
       session: this.#session,
       received: this.#received,
     })
-    socket.addEventListener(
-      'open',
-      whileUsed(() => socket.send(JSON.stringify(open()))),
-    )
-    socket.addEventListener(
-      'message',
-      whileUsed(({ data }) => this.#hear(data)),
-    )
+    socket.addEventListener('open', () => {
+      if (isCurrent()) socket.send(JSON.stringify(openFrame()))
+    })
+    socket.addEventListener('message', ({ data }) => {
+      if (isCurrent()) this.#onFrame(data)
+    })
     socket.addEventListener('error', () => {})
-    socket.addEventListener(
-      'close',
-      whileUsed(({ code, reason }) => this.#closed(code, reason)),
-    )
+    socket.addEventListener('close', ({ code, reason }) => {
+      if (isCurrent()) this.#closed(code, reason)
+    })
   }
 
-  #hear(text: unknown): void {
+  #onFrame(text: unknown): void {
     const frame = workerFrameFrom(text)
     if (frame === undefined) return this.#end(closeCodes.refused, 'the other side speaks another protocol')
-    this.#silence = 0
+    this.#silentBeats = 0
     if (frame.type === 'opened') return this.#opened(frame)
     if (frame.type === 'received') return this.#acknowledged(frame)
     if (frame.number <= this.#received) return
     if (frame.number > this.#received + 1) return this.#drop()
     this.#received = frame.number
-    this.#telling ??= this.#surroundings.timers.after(receivedAfterMs, () => this.#tell())
+    this.#receivedTimer ??= this.#surroundings.timers.after(receivedAfterMs, () => this.#sendReceived())
     this.#emit(new SessionMessageEvent(frame.data), this.onmessage)
   }
 
@@ -273,7 +260,7 @@ export class SessionSocket extends EventTarget {
     this.#session = session
     this.#failures = 0
     this.#spreadMs = spreadMs
-    this.#toldReceived = this.#received
+    this.#reportedReceived = this.#received
     const failures = this.#acknowledge(received, failed)
     this.#sent = this.#kept.received
     this.#beat(quietMs / 3)
@@ -301,7 +288,7 @@ export class SessionSocket extends EventTarget {
     return texts.map((text) => new SessionMessageEvent(parseExactJson(text), 'failure'))
   }
 
-  /** Sends what may be sent now. */
+  /** Sends the buffered messages that fit in the in-flight window, and finishes a pending close. */
   #pump(): void {
     if (!this.#isConnected) return
     const kept = this.#kept
@@ -311,29 +298,29 @@ export class SessionSocket extends EventTarget {
       characters += kept.textOf(number).length
       if (number <= this.#sent) continue
       this.#sent = number
-      // The worker needs room for its reply. A quick dialogue would fill its buffer before the delayed acknowledgement.
-      this.#tell()
+      // Acknowledge first, or a fast exchange would fill the worker's buffer and leave no room for its reply.
+      this.#sendReceived()
       this.#socket?.send(kept.frame(number))
     }
     if (this.#readyState === 2 && kept.characters === 0) this.#end(closeCodes.ended, '')
   }
 
-  #tell(): void {
-    this.#telling?.cancel()
-    this.#telling = undefined
-    if (!this.#isConnected || this.#toldReceived === this.#received) return
-    this.#toldReceived = this.#received
+  #sendReceived(): void {
+    this.#receivedTimer?.cancel()
+    this.#receivedTimer = undefined
+    if (!this.#isConnected || this.#reportedReceived === this.#received) return
+    this.#reportedReceived = this.#received
     this.#socket?.send(JSON.stringify({ type: 'received', number: this.#received } satisfies ReceivedFrame))
   }
 
-  /** A worker that is not heard three times in a row is taken for dead. */
+  /** Sends heartbeats, and drops the connection after three without a frame from the worker. */
   #beat(everyMs: number): void {
     this.#heartbeat?.cancel()
     this.#heartbeat = this.#surroundings.timers.after(everyMs, () => {
-      this.#silence++
-      if (this.#silence > (this.#isConnected ? 3 : 0)) return this.#drop()
-      this.#toldReceived = -1
-      this.#tell()
+      this.#silentBeats++
+      if (this.#silentBeats > (this.#isConnected ? 3 : 0)) return this.#drop()
+      this.#reportedReceived = -1
+      this.#sendReceived()
       this.#beat(everyMs)
     })
   }
@@ -351,22 +338,22 @@ export class SessionSocket extends EventTarget {
     else this.#lost(code)
   }
 
-  /** Comes back at once where another worker has the session; else at a random moment, and ever later. */
+  /** Schedules a reconnect: at once if the session has moved, and otherwise with jitter and backoff. */
   #lost(code: number): void {
     if (this.#readyState === 3) return
     if (this.#readyState === 2 && this.#isConnected) this.#endUnlessConnected()
     this.#disconnected()
     const { timers, random } = this.#surroundings
     const spreadMs = code === closeCodes.moved ? 0 : random.float() * this.#spreadMs
-    const pauseMs = this.#failures === 0 ? 0 : backoffMs(random, pauses, this.#failures - 1)
+    const pauseMs = this.#failures === 0 ? 0 : backoffMs(random, reconnectBackoff, this.#failures - 1)
     this.#failures++
-    this.#next = timers.after(spreadMs + pauseMs, () => void this.#connect())
+    this.#reconnectTimer = timers.after(spreadMs + pauseMs, () => void this.#connect())
   }
 
   #disconnected(): void {
     this.#heartbeat?.cancel()
-    this.#telling?.cancel()
-    this.#telling = undefined
+    this.#receivedTimer?.cancel()
+    this.#receivedTimer = undefined
     const wasConnected = this.#isConnected
     this.#isConnected = false
     if (wasConnected) this.#emit(new SessionConnectionEvent(false), this.onconnection)
@@ -375,8 +362,8 @@ export class SessionSocket extends EventTarget {
   #end(code: number, reason: string): void {
     if (this.#readyState === 3) return
     this.#readyState = 3
-    this.#closing?.cancel()
-    this.#next?.cancel()
+    this.#closeTimer?.cancel()
+    this.#reconnectTimer?.cancel()
     const socket = this.#socket
     this.#socket = undefined
     socket?.close(code === closeCodes.ended ? code : undefined)

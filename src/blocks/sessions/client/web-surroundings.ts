@@ -1,4 +1,4 @@
-/** What a client in a browser, or in any JavaScript runtime, has around it. Imports nothing of Node.js. */
+/** The timers and randomness that the client uses in a browser, or in any other JavaScript runtime. */
 export const webSurroundings = {
   timers: {
     after: (delayMs: number, callback: () => void): { cancel(): void } => {
@@ -9,7 +9,7 @@ export const webSurroundings = {
   random: { float: (): number => Math.random() },
 }
 
-/** The runtime's own class, where it has one. */
+/** Returns the runtime's global `WebSocket` class, if it has one. */
 export function webSocketClass():
   | (new (
       url: string,

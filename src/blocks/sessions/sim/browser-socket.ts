@@ -3,7 +3,7 @@ import type { World } from '../../../core/contracts/world.ts'
 import type { WorkerSocket } from '../session-types.ts'
 import type { WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
 
-/** Where a browser's connection may lead. */
+/** A simulated server that a browser can connect to. */
 export interface SocketServer {
   readonly world: World
   accept(socket: WorkerSocket): void
@@ -11,7 +11,7 @@ export interface SocketServer {
 
 type Listener = (event: never) => void
 
-/** One end of a simulated WebSocket: what it is told goes to its listeners. */
+/** One end of a simulated WebSocket. */
 class SocketEnd {
   readonly #listeners = new Map<string, Listener[]>()
   readonly #send: (text: string) => void
@@ -34,12 +34,12 @@ class SocketEnd {
     this.#listeners.set(type, [...(this.#listeners.get(type) ?? []), listener])
   }
 
-  tell(type: string, event: object = {}): void {
+  emit(type: string, event: object = {}): void {
     for (const listener of this.#listeners.get(type) ?? []) listener(event as never)
   }
 }
 
-/** A WebSocket from a browser to one of the servers, which may break at any moment: what is on its way then is lost. */
+/** A simulated WebSocket from a browser to a server. It may break at any moment, losing the frames in flight. */
 export class BrowserSocket {
   readonly client: PlainSocket
   readonly server: SocketServer | undefined
@@ -54,11 +54,11 @@ export class BrowserSocket {
     this.server = server
     this.#delayMs = delayMs
     this.#clientEnd = new SocketEnd(
-      (text) => this.#toServer(() => this.#serverEnd.tell('message', { data: text })),
+      (text) => this.#toServer(() => this.#serverEnd.emit('message', { data: text })),
       (code, reason) => this.#end(code, reason),
     )
     this.#serverEnd = new SocketEnd(
-      (text) => this.#toClient(() => this.#clientEnd.tell('message', { data: text })),
+      (text) => this.#toClient(() => this.#clientEnd.emit('message', { data: text })),
       (code, reason) => this.#end(code, reason),
     )
     this.client = this.#clientEnd
@@ -66,20 +66,20 @@ export class BrowserSocket {
     else
       this.#toServer(() => {
         server.accept(this.#serverEnd)
-        this.#toClient(() => this.#clientEnd.tell('open'))
+        this.#toClient(() => this.#clientEnd.emit('open'))
       })
   }
 
-  /** Both ends learn of it. */
+  /** Breaks the connection, and notifies both ends. */
   break(): void {
     this.#end(1006, '')
   }
 
-  /** What was sent before arrives before. */
+  /** Closes both ends, after the frames that were already sent. */
   #end(code: number, reason: string): void {
     const event = { code, reason }
-    this.#toServer(() => this.#serverEnd.tell('close', event))
-    this.#toClient(() => this.#clientEnd.tell('close', event))
+    this.#toServer(() => this.#serverEnd.emit('close', event))
+    this.#toClient(() => this.#clientEnd.emit('close', event))
     this.#isOver = true
   }
 
@@ -87,7 +87,7 @@ export class BrowserSocket {
     if (!this.#isOver) this.#stage.after(this.#delayMs, act)
   }
 
-  /** In its process, if that still lives. */
+  /** Runs `act` in the server's process, if that is still alive. */
   #toServer(act: () => void): void {
     const { server } = this
     if (this.#isOver || server === undefined) return

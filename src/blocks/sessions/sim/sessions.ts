@@ -12,7 +12,7 @@ import {
   type WorkloadStage,
 } from '../../../testing/recipe-simulation/workload.ts'
 
-/** The state of a session: the last number that its client sent, which grows by one with each message. */
+/** A session's state: the last number that its client sent. Each message carries the next number. */
 interface Counted {
   last: number
 }
@@ -28,15 +28,15 @@ interface Worker {
 
 const clientsOfKind = 3
 const keepMs = 15_000
-/** A client that was away for so long may find its session gone. */
+/** A client that was disconnected this long may find its session gone. */
 const maxAwayMs = 10_000
 
-/** Workers come, drain and die, while clients outside count up: no number may be lost, or have its effect twice. */
+/** Simulates workers that start, drain and die while clients count up. No number may be lost or handled twice. */
 class SessionWorkload extends Workload<Worker> {
   readonly leavesNothingUnder = ['/althing/sessions/']
   readonly counts = { moved: 0, lost: 0, breaks: 0, begunAnew: 0, reconnected: 0 }
   readonly clients: CountingClient[] = []
-  /** Who has each session, by what it says itself. */
+  /** The owner of each session, as reported by its `arrive` handler. */
   readonly #owners = new Map<string, { readonly session: LiveSession<Counted>; readonly user: User }>()
   #successor: CountingClient | undefined
 
@@ -87,7 +87,7 @@ class SessionWorkload extends Workload<Worker> {
     this.#successor?.lose(process)
   }
 
-  /** Any worker will do. */
+  /** Picks a random worker for a client to connect to. */
   place(kind: Kind, random: SeededRandom): (SocketServer & { readonly user?: string }) | undefined {
     const workers = [...this.present.keys()].filter((each) => each.kind === kind)
     if (workers.length === 0) return undefined
@@ -124,15 +124,15 @@ class SessionWorkload extends Workload<Worker> {
     await sessions.close()
   }
 
-  /** The store lets one worker at a time change a durable session; any other is in one memory at a time. */
+  /** Checks for two owners. A durable session may linger on a worker whose lease has ended, but a plain one may not. */
   #arrived(user: User, kind: Kind, session: LiveSession<Counted>): void {
-    const before = this.#owners.get(session.id)
+    const previous = this.#owners.get(session.id)
     const isStillThere =
-      (kind === 'plain' || before?.session.ownership.share.isValid === true) && before?.session.isHere
+      (kind === 'plain' || previous?.session.ownership.share.isValid === true) && previous?.session.isHere
     if (isStillThere === true)
       user.observations.violated(
         'one-owner',
-        `${user.name} and ${before?.user.name} have session ${session.id}`,
+        `${user.name} and ${previous?.user.name} have session ${session.id}`,
       )
     this.#owners.set(session.id, { session, user })
   }
@@ -161,7 +161,7 @@ class CountingClient {
   readonly #kind: Kind
   readonly #name: string
   #connection: BrowserSocket | undefined
-  #with = ''
+  #serverName = ''
   #sent = 0
   #awaySinceMs = 0
 
@@ -175,7 +175,7 @@ class CountingClient {
     this.#socket = new SessionSocket(
       'ws://workers',
       {
-        // Called with `new`, a function that returns an object gives that.
+        // A function that returns an object can be called with `new`.
         WebSocket: function Connect() {
           return connect()
         } as unknown as new () => BrowserSocket['client'],
@@ -185,7 +185,7 @@ class CountingClient {
         random: this.#random,
       },
     )
-    this.#socket.addEventListener('message', ({ data }) => this.#hear(data as number))
+    this.#socket.addEventListener('message', ({ data }) => this.#onAnswer(data as number))
     this.#socket.addEventListener('connection', ({ isConnected }) => {
       if (isConnected) workload.counts.reconnected++
       else this.#awaySinceMs = stage.nowMs()
@@ -198,19 +198,19 @@ class CountingClient {
   }
 
   isWith(process: string): boolean {
-    return this.#socket.isConnected && this.#with.startsWith(`${process}.`)
+    return this.#socket.isConnected && this.#serverName.startsWith(`${process}.`)
   }
 
-  /** The process at the other end has died. */
+  /** Breaks the connection if it leads to the process that has died. */
   lose(process: string): void {
-    if (this.#with.startsWith(`${process}.`)) this.#connection?.break()
+    if (this.#serverName.startsWith(`${process}.`)) this.#connection?.break()
   }
 
   count(): void {
     this.#socket.send(++this.#sent)
   }
 
-  /** Until all answers are there once it is asked to stop. */
+  /** Keeps counting until it is asked to stop, and closes once every number has been answered. */
   goOn(isStopping: () => boolean): void {
     const { thinkMsMean } = this.#stage.configuration
     this.#stage.after(this.#random.exponential(thinkMsMean), () => {
@@ -229,12 +229,12 @@ class CountingClient {
 
   #connect(): BrowserSocket['client'] {
     const server = this.#workload.place(this.#kind, this.#random)
-    this.#with = server?.user ?? ''
+    this.#serverName = server?.user ?? ''
     this.#connection = new BrowserSocket(this.#stage, server, this.#random.integer(1, 40))
     return this.#connection.client
   }
 
-  #hear(number: number): void {
+  #onAnswer(number: number): void {
     if (number !== this.answered + 1)
       this.#violated('messages-once', `heard ${number} after ${this.answered}`)
     this.answered = number
@@ -243,8 +243,8 @@ class CountingClient {
 
   #restarted(): void {
     const awayMs = this.#stage.nowMs() - this.#awaySinceMs
-    const mayBe = this.#kind === 'plain' && this.#stage.configuration.faultPlan.size > 0
-    if (!mayBe && awayMs < maxAwayMs)
+    const mayRestart = this.#kind === 'plain' && this.#stage.configuration.faultPlan.size > 0
+    if (!mayRestart && awayMs < maxAwayMs)
       this.#violated('session-goes-on', `had to start a new session after ${awayMs} ms`)
     this.#workload.counts.begunAnew++
     this.#sent = this.answered = 0
@@ -259,8 +259,8 @@ function serviceOf(user: User): SessionService {
   return new SessionService({ ...user, ttl: user.configuration.ttlMs })
 }
 
-async function until(user: User, isSo: () => boolean): Promise<void> {
-  while (!isSo()) await pause(user.world, 20)
+async function until(user: User, condition: () => boolean): Promise<void> {
+  while (!condition()) await pause(user.world, 20)
 }
 
 export const createWorkload: CreateWorkload = (stage) => new SessionWorkload(stage)

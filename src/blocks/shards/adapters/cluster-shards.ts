@@ -16,12 +16,12 @@ import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import type { ShardPlace } from '../server/shard-calls.ts'
 import type { ShardLink } from './shard-link.ts'
 
-/** A copy that takes longer to say how it is counts as one that does not answer. */
+/** A replica that takes longer to report its status is shown without one. */
 const reportTimeoutMs = 1_500
-/** Fewer calls a second make no shard hot, however idle the others are. */
+/** A shard with fewer calls per second is never hot, however idle the others are. */
 const minHotCalls = 100
 
-/** {@link ShardAdmin} on a cluster. */
+/** Implements {@link ShardAdmin} through a cluster's admin operations. */
 export class ClusterShards implements ShardAdmin {
   readonly #link: ShardLink
 
@@ -47,7 +47,7 @@ export class ClusterShards implements ShardAdmin {
       replication,
       holds: describeSpans(settings.by, spans),
       isMoving: places[i]?.isMoving === true,
-      ...summed(copies[i] ?? []),
+      ...totalsOf(copies[i] ?? []),
     }))
     const isShown = (_: unknown, i: number): boolean => {
       const { id = 0, spans = [] } = map.shards[i] ?? {}
@@ -101,12 +101,12 @@ export class ClusterShards implements ShardAdmin {
   }
 }
 
-/** Without the fields that are undefined. */
+/** Drops the fields that are `undefined`. */
 function plain(fields: object): Plain {
   return typeof fields === 'object' && fields !== null ? withDefaults({}, fields) : fields
 }
 
-function summed(
+function totalsOf(
   copies: readonly CopyStatus[],
 ): Pick<ShardStatus, 'copies' | 'keys' | 'bytes' | 'callsPerSecond'> {
   const reports = copies.flatMap(({ report }) => report ?? [])

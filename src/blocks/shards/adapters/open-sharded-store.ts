@@ -13,7 +13,7 @@ import { shardLink } from './shard-adapters.ts'
 import { connectCluster } from '../../../engines/cluster/cluster-store.ts'
 import type { EngineAdapters, ShardedStoreOptions } from '../../../engines/engine-adapters.ts'
 
-/** `openShardedStore` with the given adapters. */
+/** Connects to a sharded store, and creates it unless `mustExist` is set. This implements `openShardedStore`. */
 export async function connectShards(
   world: World,
   { shards, mustExist = false, ...options }: ShardedStoreOptions,

@@ -1,3 +1,4 @@
+// Loads the shard clients lazily, so that a program without shards does not import them.
 import type { ShardLink } from './shard-link.ts'
 import { lateModule } from '../../../core/base/late-module.ts'
 import type { ClientParts } from '../../../cluster/client/client-adapters.ts'

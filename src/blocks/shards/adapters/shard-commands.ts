@@ -10,8 +10,8 @@ import { decodeStoreReply } from '../../../core/model/wire.ts'
 import type { TimedCall } from './timed-call.ts'
 
 /**
- * A client's requests to ordered shards. It has a session with each, so a command is applied once. A command that may have been applied is repeated at the same shard,
- * wherever its keys are by then: only that shard knows.
+ * Sends a client's requests to ordered shards, with a session on each so that a command is applied once. A command
+ * that may have been applied is retried at the same shard, even if its keys have moved, since only that shard knows.
  */
 export class ShardCommands {
   readonly #link: ShardLink
@@ -24,12 +24,12 @@ export class ShardCommands {
     this.#random = random
   }
 
-  /** Not to be guessed. */
+  /** Returns an unguessable id. */
   secret(): string {
     return Buffer.from(this.#random.bytes(12)).toString('base64url')
   }
 
-  /** A request that does no harm when it is repeated. */
+  /** Sends a request that is safe to repeat. */
   ask(
     shard: number,
     request: ShardRequest,
@@ -42,7 +42,7 @@ export class ShardCommands {
     return this.#link.ask(shard, encodeShardRequest(request), { signal, timeoutMs, kind, to, work })
   }
 
-  /** Has a command applied once. A refusal that the shard has kept for it has the outcome `none`. */
+  /** Applies a command exactly once. If the shard rejects it, the error has the outcome `none`. */
   async once(
     shard: number,
     call: TimedCall,
@@ -57,12 +57,19 @@ export class ShardCommands {
         const request = encodeShardRequest(command)
         const work = command.type === 'finish' ? 'finishing' : 'new'
         const { signal, timeoutMs } = call.queuedOptions
-        const how = { signal, timeoutMs, kind: 'change', to: 'leader', check: refuseExpired, work } as const
-        return txnReplyOf(await this.#link.ask(shard, request, how))
+        const shardCall = {
+          signal,
+          timeoutMs,
+          kind: 'change',
+          to: 'leader',
+          check: refuseExpired,
+          work,
+        } as const
+        return txnReplyOf(await this.#link.ask(shard, request, shardCall))
       } catch (error) {
         if (!isAlthingError(error, 'session-expired')) throw error
         if (this.#stamps.get(shard) === stamps) this.#stamps.delete(shard)
-        // A session that was not used for long is evicted. The one copy of the command was refused, so it may go out in a new one.
+        // An idle session is evicted. If the only attempt was rejected, the command can be retried in a new session.
         if (error.outcome !== 'none' || !isFirst) throw error
       } finally {
         stamps.settle(stamp)
@@ -88,12 +95,12 @@ export class ShardCommands {
   }
 }
 
-/** Throws what the shard refused. */
+/** Decodes a transaction's reply, or throws the error with which the shard rejected it. */
 export function txnReplyOf(answer: unknown): TxnReply {
   return unwrapReply(decodeStoreReply(answer), 'txn').reply
 }
 
-/** This refusal comes without a look at earlier attempts, so the link must say what its outcome is. */
+/** Throws `session-expired`, for which the shard does not check earlier attempts. The link then sets the outcome. */
 function refuseExpired(answer: unknown): void {
   if (!Array.isArray(answer) || answer[0] !== 'error') return
   const reply = decodeStoreReply(answer)

@@ -13,10 +13,7 @@ import { type PlacedMap, type ShardPlace, shardVerbs, shardMethod } from '../ser
 import type { ReserveShare } from '../../../core/contracts/store-reserve.ts'
 
 export interface ShardCall extends CallOptions {
-  /**
-   * Determines retries: a `change` is safe to resend, but a `change-once` is not resent if it may have been
-   * applied.
-   */
+  /** A `change` is safe to resend. A `change-once` is not resent if it may have been applied. */
   readonly kind: 'read' | 'change' | 'change-once'
   readonly to: 'leader' | 'nearest'
   /**
@@ -24,16 +21,13 @@ export interface ShardCall extends CallOptions {
    * first. Requests with neither are retried.
    */
   readonly work?: 'new' | 'finishing' | undefined
-  /**
-   * Inspects a reply, and throws if the shard rejected the call without checking whether an earlier attempt
-   * had already been applied.
-   */
+  /** Throws if a reply is a rejection for which the shard did not check whether an earlier attempt was applied. */
   readonly check?: (answer: unknown) => void
 }
 
-interface Copies {
+interface ShardLocation {
   addresses: readonly string[]
-  /** Where it was last said to be led, or the next to try. */
+  /** The address of the last known leader, or of the next replica to try. */
   leader: string | undefined
 }
 
@@ -47,7 +41,7 @@ export class ShardLink {
   readonly #pool: EndpointPool
   readonly #reserveShare: ReserveShare | undefined
   readonly #windows = new Map<number, CallWindow>()
-  readonly #shards = new Map<number, Copies>()
+  readonly #shards = new Map<number, ShardLocation>()
 
   constructor(world: World, pool: EndpointPool, timeoutMs: number, reserveShare?: ReserveShare) {
     this.#reserveShare = reserveShare
@@ -66,10 +60,7 @@ export class ShardLink {
     return this.#pool.isClosed
   }
 
-  /**
-   * Returns a store's shard map at `version` or later, falling back to the newest. Rejects with `not-found`
-   * if the store does not exist.
-   */
+  /** Returns a store's map at `version` or later, or else the newest. Rejects with `not-found` for an unknown store. */
   async map(name: string, version: number, options: CallOptions = {}): Promise<PlacedMap> {
     const placed = JSON.parse(String(await this.#read([shardVerbs.map, name, version], options))) as PlacedMap
     this.learn(placed.places)
@@ -141,7 +132,7 @@ export class ShardLink {
     try {
       return await this.#call(attempts, call, call.check)
     } catch (error) {
-      // The refusal of the last attempt says nothing of an earlier one.
+      // The last attempt's rejection says nothing about earlier attempts.
       throw isMutation && mayBeApplied ? withOutcome(asAlthingError(error), 'unknown') : error
     }
   }
@@ -158,7 +149,7 @@ export class ShardLink {
     return this.#windows.get(shard) as CallWindow
   }
 
-  /** The shards that the busy node leads share the cut by their calls in flight. */
+  /** Narrows the windows of the shards that an overloaded node leads, in proportion to their calls in flight. */
   #narrow(excess: number, address: string): void {
     const led = [...this.#windows].filter(
       ([shard]) => this.#pool.isAlone || this.#shards.get(shard)?.leader === address,
@@ -167,26 +158,26 @@ export class ShardLink {
     for (const [, window] of led) window.narrow((excess * window.running) / running)
   }
 
-  /** Each copy is tried once before any is tried again. */
+  /** Returns the nearest replica that has not failed yet, so that each is tried once before any is retried. */
   #nearest(shard: number, failed: string[]): string | undefined {
     const { addresses = [] } = this.#shards.get(shard) ?? {}
     if (addresses.every((address) => failed.includes(address))) {
-      // All may have left the cluster. Then any node tells the new ones.
+      // All replicas may have left the cluster, so ask any node, which will name the new ones.
       failed.length = 0
       return undefined
     }
-    const left = failed.length === 0 ? addresses : addresses.filter((address) => !failed.includes(address))
-    return this.#pool.nearestOf(left)
+    const untried = failed.length === 0 ? addresses : addresses.filter((address) => !failed.includes(address))
+    return this.#pool.nearestOf(untried)
   }
 
-  /** `asked`: the supposed leader that failed. */
+  /** Updates a shard's location from an error. `asked` is the presumed leader that failed. */
   #redirect(shard: number, asked: string | undefined, { details }: AlthingError): void {
     const known = this.#shards.get(shard) ?? { addresses: [], leader: undefined }
     this.#shards.set(shard, known)
     const { ask, copies } = details ?? {}
     if (Array.isArray(copies)) known.addresses = copies.map(String)
     if (typeof ask === 'string') known.leader = ask
-    // Many calls fail together, and only the first moves on. After the last copy any node is asked: all of them may have moved.
+    // Of calls that fail together, only the first advances. After the last replica, any node is asked.
     else if (known.leader === asked) known.leader = known.addresses[known.addresses.indexOf(asked ?? '') + 1]
   }
 
@@ -204,7 +195,7 @@ export class ShardLink {
       return answer
     }
     const timeoutMs = options.timeoutMs ?? this.timeoutMs
-    // A lone node holds every shard, and may listen elsewhere than its log says: `althing dev` with another port.
+    // A single node holds every shard, and may not listen where its log says, as with `althing dev` on a new port.
     const at = (): string | undefined => (this.#pool.isAlone ? undefined : request.at?.())
     const { method, body, isMutation, isLocal, isOnce, isNewWork, isFinishing, noticed } = request
     const call = {

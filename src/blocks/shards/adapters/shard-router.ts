@@ -8,7 +8,7 @@ import type { ShardLink } from './shard-link.ts'
 import { positionOf } from '../model/division.ts'
 import { ShardFinder, type ShardMap } from '../model/shard-map.ts'
 
-/** A client's map of one sharded store. It may be out of date: a shard refuses keys that are not its own, and the client then fetches the map again. */
+/** A client's map of one sharded store. If it is stale, a shard rejects the request, and the client refreshes it. */
 export class ShardRouter {
   readonly link: ShardLink
   #finder: ShardFinder
@@ -39,7 +39,7 @@ export class ShardRouter {
     return this.#finder.of(range).map(({ id }) => id)
   }
 
-  /** Fetches a newer map, if there is one. All who ask meanwhile share the one request. Rejects with `not-found` when the store was removed. */
+  /** Fetches a newer map, if any. Concurrent calls share a request. Rejects with `not-found` for a removed store. */
   async refresh({ signal }: CallOptions = {}): Promise<void> {
     this.#refreshing ??= detached(() => this.#fetch(this.map.version + 1)).finally(
       () => (this.#refreshing = undefined),
@@ -47,7 +47,7 @@ export class ShardRouter {
     await untilAborted(this.#refreshing, signal)
   }
 
-  /** Fetches the map as it is now. */
+  /** Fetches the latest map. */
   catchUp(options: CallOptions): Promise<void> {
     return this.#fetch(Number.MAX_SAFE_INTEGER, options)
   }

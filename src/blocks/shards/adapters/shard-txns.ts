@@ -13,35 +13,35 @@ import type { TimedCall } from './timed-call.ts'
 import { TwoPhaseTxn } from './two-phase-txn.ts'
 import type { TxnPart } from '../model/shard-map.ts'
 
-/** A token comes from outside. One that is further ahead of this client is checked before it may move a clock. */
-const trustedLead = 65_536
+/** Session tokens are untrusted. One that is further ahead of this client is verified before it moves a clock. */
+const maxUnverifiedLead = 65_536
 
 const noStamp = { session: 0, sequence: 0, acknowledged: 0 }
-const nothing: TxnMutation = { type: 'txn', compare: [], then: [], else: [] }
+const emptyTxn: TxnMutation = { type: 'txn', compare: [], then: [], else: [] }
 
-interface Need {
+interface ReadNeed {
   readonly freshness: Freshness
   readonly floor: number
   readonly to: 'leader' | 'nearest'
   readonly maxStalenessMs?: number | undefined
 }
 
-const newest: Need = { freshness: 'linearizable', floor: 0, to: 'leader' }
+const newest: ReadNeed = { freshness: 'linearizable', floor: 0, to: 'leader' }
 
-/** Runs checked transactions and reads on the shards of an ordered store, again where the map has changed or a lock was in the way. */
+/** Runs validated transactions and reads on an ordered store's shards. It retries after a map change or a lock. */
 export class ShardTxns {
   readonly #router: ShardRouter
   readonly #commands: ShardCommands
-  readonly #own: SessionMarks
+  readonly #defaultMarks: SessionMarks
   #seen = 0
 
   constructor(router: ShardRouter, commands: ShardCommands) {
     this.#router = router
     this.#commands = commands
-    this.#own = new SessionMarks(new Session(), router.map)
+    this.#defaultMarks = new SessionMarks(new Session(), router.map)
   }
 
-  /** The greatest revision that this client has been told. Its changes get greater ones. */
+  /** The greatest revision that this client has seen. Its writes get greater ones. */
   get seen(): number {
     return this.#seen
   }
@@ -52,9 +52,9 @@ export class ShardTxns {
 
   async run(txn: TxnMutation, options: ReadOptions, call: TimedCall): Promise<TxnReply> {
     const marks =
-      options.session === undefined ? this.#own : new SessionMarks(options.session, this.#router.map)
+      options.session === undefined ? this.#defaultMarks : new SessionMarks(options.session, this.#router.map)
     if (marks.handovers > this.#router.map.handovers) await call.join(this.#router.catchUp(call.options))
-    if (marks.time > this.#seen + trustedLead && !(await this.hasReached(marks.time, call)))
+    if (marks.time > this.#seen + maxUnverifiedLead && !(await this.hasReached(marks.time, call)))
       throw invalidArgument(
         'session',
         marks.time,
@@ -63,13 +63,13 @@ export class ShardTxns {
     const needsLeader = (options.consistency ?? 'linearizable') === 'linearizable'
     return await this.#attempts(txn, call, marks, needsLeader, (parts, isRetry) => {
       const after = Math.max(this.#seen, marks.time)
-      const isAlone = parts.length === 1
+      const isSingleShard = parts.length === 1
       const { consistency = 'linearizable' } = options
-      const needsOneMoment =
+      const needsSnapshot =
         txn.compare.length > 0 || ['linearizable', 'sequential', 'causal'].includes(consistency)
-      if (isReadOnly(txn) && (isAlone || !needsOneMoment))
+      if (isReadOnly(txn) && (isSingleShard || !needsSnapshot))
         return Promise.all(parts.map((part) => this.#read(part, needOf(part, options, marks), call)))
-      if (!isAlone) return new TwoPhaseTxn(this.#commands, call, parts).run(after, isRetry)
+      if (!isSingleShard) return new TwoPhaseTxn(this.#commands, call, parts).run(after, isRetry)
       const { id, epoch } = (parts[0] as TxnPart).shard
       return this.#commands
         .once(id, call, (stamp) => ({ type: 'txn', after, epoch, txn: stamped(txn, stamp), ended: [] }))
@@ -80,8 +80,8 @@ export class ShardTxns {
   /** Reads at an earlier revision, without locks. Rejects with `future-revision` or `compacted`. */
   async readAt(txn: TxnMutation, revision: number, call: TimedCall): Promise<TxnReply> {
     await this.assertReached(revision, call)
-    const need: Need = { freshness: 'reach-floor', floor: revision, to: 'leader' }
-    return await this.#attempts(txn, call, this.#own, true, (parts) =>
+    const need: ReadNeed = { freshness: 'reach-floor', floor: revision, to: 'leader' }
+    return await this.#attempts(txn, call, this.#defaultMarks, true, (parts) =>
       Promise.all(parts.map((part) => this.#read(part, need, call))),
     )
   }
@@ -90,15 +90,15 @@ export class ShardTxns {
     if (!(await this.hasReached(revision, call))) throw futureRevision(revision, this.#seen)
   }
 
-  /** Whether some shard has come that far. */
+  /** Whether any shard's clock has reached the revision. */
   async hasReached(revision: number, call: TimedCall): Promise<boolean> {
     if (revision <= this.#seen) return true
     await call.join(this.#router.catchUp(call.options))
     const clocks = this.#router.map.shards.map(async (shard) => {
-      this.saw((await this.#read({ shard, txn: nothing }, newest, call)).revision)
+      this.saw((await this.#read({ shard, txn: emptyTxn }, newest, call)).revision)
       if (revision > this.#seen) throw futureRevision(revision, this.#seen)
     })
-    // The first shard that is far enough will do: another may be away.
+    // One shard that has reached the revision is enough, and another may be down.
     return await Promise.any(clocks).then(
       () => true,
       ({ errors }: AggregateError) => {
@@ -125,14 +125,14 @@ export class ShardTxns {
         replies = await attempt(parts, isRetry)
       } catch (error) {
         window?.leave()
-        await this.#mend(error, map.version, call)
+        await this.#prepareRetry(error, map.version, call)
         continue
       }
       window?.leave()
       for (const [i, reply] of replies.entries()) {
         this.saw(reply.revision)
         marks.saw(map, parts[i] as TxnPart, reply)
-        if (marks !== this.#own) this.#own.saw(map, parts[i] as TxnPart, reply)
+        if (marks !== this.#defaultMarks) this.#defaultMarks.saw(map, parts[i] as TxnPart, reply)
       }
       const first = replies[0] as TxnReply
       if (parts.length === 1) return first
@@ -141,8 +141,8 @@ export class ShardTxns {
     }
   }
 
-  /** Returns when another attempt may do better, and throws otherwise. */
-  async #mend(error: unknown, version: number, call: TimedCall): Promise<void> {
+  /** Prepares a retry, by refreshing the map or backing off. Rethrows an error that a retry cannot fix. */
+  async #prepareRetry(error: unknown, version: number, call: TimedCall): Promise<void> {
     const hindrance = hindranceOf(error)
     const isRemoved = isAlthingError(error, 'not-found')
     if ((hindrance === undefined && !isRemoved) || (error as AlthingError).outcome === 'unknown') throw error
@@ -151,7 +151,7 @@ export class ShardTxns {
     if (!isOutdated || this.#router.map.version === version) await call.pause(error as AlthingError)
   }
 
-  async #read(part: TxnPart, need: Need, call: TimedCall): Promise<TxnReply> {
+  async #read(part: TxnPart, need: ReadNeed, call: TimedCall): Promise<TxnReply> {
     const { id, epoch } = part.shard
     const { freshness, floor, to } = need
     const maxStalenessMs = need.maxStalenessMs === undefined ? 0 : Math.floor(need.maxStalenessMs) + 1
@@ -172,11 +172,14 @@ export class ShardTxns {
   }
 }
 
-/**
- * Revisions are Lamport times, so they put all writes in one order that agrees with every session. A sequential read takes its place in that order: no earlier than the
- * session's time, which the shard must have reached. For a causal read it is enough that the copy has all there is.
- */
-function needOf({ shard }: TxnPart, { consistency, maxStalenessMs }: ReadOptions, marks: SessionMarks): Need {
+// Returns the freshness that a read needs. Revisions are Lamport times, so they order all writes consistently with
+// every session. A sequential read needs the shard's clock to have reached the session's time. For a causal read, it
+// is also enough that the replica has all the shard's writes.
+function needOf(
+  { shard }: TxnPart,
+  { consistency, maxStalenessMs }: ReadOptions,
+  marks: SessionMarks,
+): ReadNeed {
   switch (consistency) {
     case 'sequential':
       return { freshness: 'reach-floor', floor: marks.time, to: 'nearest', maxStalenessMs }

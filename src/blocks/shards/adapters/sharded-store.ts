@@ -51,7 +51,7 @@ import { ShardTxns } from './shard-txns.ts'
 import { ShardedWatch } from './sharded-watch.ts'
 import { TimedCall } from './timed-call.ts'
 
-/** The keys of a lease go a little after the lease, shard by shard. */
+/** Lease expiry is coarser than in a single store, since each shard deletes a lease's keys separately. */
 export const shardedCapabilities: StoreCapabilities = {
   ...clusterCapabilities,
   leaseExpiryResolutionMs: 300,
@@ -61,7 +61,7 @@ export const shardedCapabilities: StoreCapabilities = {
 /** A listing locks its range on each shard. Thousands at once would hold those locks until they expire. */
 const maxListings = 512
 
-/** {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
+/** A {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
 export class ShardedStore implements Store {
   readonly capabilities = shardedCapabilities
   readonly hasRole: boolean
@@ -75,7 +75,7 @@ export class ShardedStore implements Store {
   readonly #commands: ShardCommands
   readonly #txns: ShardTxns
   readonly #watches = new Set<ShardedWatch>()
-  /** By the shards that they read, so a shard that is down delays no others. */
+  /** Limits concurrent listings for each set of shards, so that a shard that is down delays no others. */
   readonly #listings = new Map<string, EntryGate>()
 
   constructor(world: World, router: ShardRouter, home: ClusterStore) {
@@ -89,22 +89,22 @@ export class ShardedStore implements Store {
     this.#txns = new ShardTxns(router, this.#commands)
   }
 
-  /** `host:port` of the nodes that are known. */
+  /** The known nodes, as `host:port`. */
   get addresses(): readonly string[] {
     return this.#home.addresses
   }
 
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
     validateRange(request)
-    const txn = reading(clientRange(request))
+    const txn = rangeTxn(clientRange(request))
     const call = this.#begin(options, true)
-    const { revision, replies } = await (request.revision === undefined
-      ? request.end === undefined || options.timeoutMs !== undefined
-        ? this.#txns.run(txn, options, call)
-        : this.#list(txn, options)
-      : this.#txns.readAt(txn, request.revision, call))
-    const { kvs, count, more } = replies[0] as Extract<OperationReply, { op: 'range' }>
-    return { revision, kvs, count, more }
+    let reply: TxnReply
+    if (request.revision !== undefined) reply = await this.#txns.readAt(txn, request.revision, call)
+    else if (request.end !== undefined && options.timeoutMs === undefined)
+      reply = await this.#list(txn, options)
+    else reply = await this.#txns.run(txn, options, call)
+    const { kvs, count, more } = reply.replies[0] as Extract<OperationReply, { op: 'range' }>
+    return { revision: reply.revision, kvs, count, more }
   }
 
   async txn(request: TxnRequest, options: ReadOptions & WriteOptions = {}): Promise<TxnReply> {
@@ -148,14 +148,14 @@ export class ShardedStore implements Store {
   async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
     const call = this.#begin(options, true)
     const statuses = await this.#home.leases({ ...options, ...call.options })
-    const held = new Map<LeaseId, ByteString[]>()
+    const keysByLease = new Map<LeaseId, ByteString[]>()
     for (const answer of await this.#askAll({ type: 'leaseKeys' }, call))
       for (const [lease, keys] of answer as [LeaseId, ByteString[]][])
-        held.set(lease, [...(held.get(lease) ?? []), ...keys])
+        keysByLease.set(lease, [...(keysByLease.get(lease) ?? []), ...keys])
     return statuses.map(({ lease, ttlMs, remainingMs }) => ({
       lease,
       ttlMs,
-      keys: held.get(lease)?.sort() ?? [],
+      keys: keysByLease.get(lease)?.sort() ?? [],
       ...(remainingMs !== undefined && { remainingMs }),
     }))
   }
@@ -222,7 +222,7 @@ export class ShardedStore implements Store {
     return new TimedCall(this.#world, options, this.#router.link.timeoutMs, this.#router.link.bursts)
   }
 
-  /** The timeout starts when the listing gets its turn. */
+  /** Reads a range through its shards' gate. The timeout starts when the listing gets its turn. */
   #list(txn: TxnMutation, options: ReadOptions): Promise<TxnReply> {
     const run = (): Promise<TxnReply> => this.#txns.run(txn, options, this.#begin(options, true))
     const shards = divide(this.#router.finder, txn).map(({ shard }) => shard.id)
@@ -239,12 +239,12 @@ export class ShardedStore implements Store {
     return untilAborted(listed, options.signal)
   }
 
-  /** The past does not change, so it is read first, for both branches. */
+  // Runs a transaction that reads earlier revisions. These cannot change, so they are read first, for both branches.
   async #withPastReads(txn: TxnMutation, options: ReadOptions, call: TimedCall): Promise<TxnReply> {
     const past = new Map<Operation, OperationReply>()
     for (const operation of [...txn.then, ...txn.else]) {
       if (operation.op !== 'range' || operation.revision === undefined) continue
-      const { replies } = await this.#txns.readAt(reading(operation), operation.revision, call)
+      const { replies } = await this.#txns.readAt(rangeTxn(operation), operation.revision, call)
       past.set(operation, replies[0] as OperationReply)
     }
     const present = (branch: readonly Operation[]): Operation[] => branch.filter((each) => !past.has(each))
@@ -253,15 +253,15 @@ export class ShardedStore implements Store {
       options,
       call,
     )
-    const rest = reply.replies.values()
+    const presentReplies = reply.replies.values()
     const branch = reply.succeeded ? txn.then : txn.else
     return {
       ...reply,
-      replies: branch.map((each) => past.get(each) ?? (rest.next().value as OperationReply)),
+      replies: branch.map((each) => past.get(each) ?? (presentReplies.next().value as OperationReply)),
     }
   }
 
-  /** All shards of the newest map. About leases, all are asked again if keys changed hands meanwhile. */
+  /** Sends a request to every shard. A lease request is repeated if keys moved between shards meanwhile. */
   async #askAll(request: ShardRequest, call: TimedCall): Promise<unknown[]> {
     await call.join(this.#router.catchUp(call.options))
     const ask = async (shard: number): Promise<unknown[]> => {
@@ -284,7 +284,7 @@ export class ShardedStore implements Store {
   }
 }
 
-function reading({ key, end, limit, order, keysOnly, countOnly, revision }: RangeRequest): TxnMutation {
+function rangeTxn({ key, end, limit, order, keysOnly, countOnly, revision }: RangeRequest): TxnMutation {
   return {
     type: 'txn',
     compare: [],
@@ -293,7 +293,7 @@ function reading({ key, end, limit, order, keysOnly, countOnly, revision }: Rang
   }
 }
 
-/** What was checked is what is sent, whatever the caller does with its objects meanwhile. */
+/** Copies a validated transaction, since the caller may change its objects before they are sent. */
 function ownCopy({ compare, then, else: otherwise }: TxnMutation): TxnMutation {
   const copy = <Item extends object>(item: Item): Item =>
     'value' in item && item.value instanceof Uint8Array

@@ -23,33 +23,34 @@ export interface ShardedWatchOptions {
   readonly router: ShardRouter
   readonly commands: ShardCommands
   range(request: RangeRequest, signal: AbortSignal): Promise<RangeReply>
-  /** Tells the client of a revision, and answers with the greatest that it has seen. */
+  /** Reports a revision to the client, and returns the greatest that the client has seen. */
   saw(revision: number): number
   ended(): void
 }
 
-/** What one shard has changed in the range. */
+/** One shard's changes to the watched range. */
 interface Feed {
   readonly shard: number
   epoch: number
-  /** The shard holds a part of the range. Of any other only the past is wanted. */
+  /** Whether the shard holds part of the range now. From a former owner, only past changes are read. */
   isOwner: boolean
-  /** All up to here is in `events`, or was delivered. */
+  /** All changes up to this revision are in `events`, or were delivered. */
   revision: number
   events: WatchEvent[]
-  /** No owner, and all of its past is here. */
+  /** Whether the shard is a former owner whose changes have all been read. */
   isDrained: boolean
   heardAtMs: number
-  /** The requests under way: one that waits for events, and one that makes the shard reach a revision. */
+  /** The requests in flight: one that waits for events, and one that advances the shard's clock. */
   readonly asking: { wait: boolean; reach: boolean }
 }
 
 const waitMs = 1_000
-const againMs = 50
+const retryMs = 50
 
 /**
- * A watch over the shards of a range. Every change is made on exactly one shard, so it follows all that hold or have held a part. It delivers a revision once all of them
- * have passed it, and moves the clocks of the idle ones. It trusts a shard's word only under a map that knows of the shard's last handover.
+ * Watches a range across shards. Each change is made on exactly one shard, so the watch follows every current and
+ * former owner. It delivers a revision once all have passed it, and advances the clocks of idle shards. It accepts a
+ * shard's answer only if its own map includes that shard's last handover.
  */
 export class ShardedWatch {
   readonly stream: WatchStream
@@ -60,8 +61,8 @@ export class ShardedWatch {
   readonly #feeds = new Map<number, Feed>()
   #finder: ShardFinder
   #delivered = 0
-  /** All feeds are to reach this. */
-  #wanted = 0
+  /** The revision that all feeds should reach. */
+  #targetRevision = 0
   #reportedAtMs = 0
 
   constructor(options: ShardedWatchOptions, request: WatchRequest) {
@@ -77,10 +78,10 @@ export class ShardedWatch {
   }
 
   start(): void {
-    void this.#persist(async (signal) => {
+    void this.#retry(async (signal) => {
       const { fromRevision } = this.#request
       const finder = this.#options.router.finder
-      // An empty read shows that the caller may read the range, and makes its shards agree on a revision.
+      // A count-only read checks the caller's permission, and makes the range's shards agree on a revision.
       const revision =
         fromRevision === undefined
           ? (await this.#options.range({ ...this.#range, countOnly: true }, signal)).revision
@@ -92,7 +93,7 @@ export class ShardedWatch {
     })
   }
 
-  /** `mayHaveMissed`: the range may have been on shards that this watch has never followed. */
+  /** Updates the feeds for a map. `mayHaveMissed` means that the range may have been on shards without a feed. */
   #follow(finder: ShardFinder, mayHaveMissed: boolean): void {
     const { map } = (this.#finder = finder)
     const owners = finder.of(this.#range)
@@ -124,7 +125,7 @@ export class ShardedWatch {
     return feed
   }
 
-  /** Delivers what all feeds have passed, and asks for more. */
+  /** Delivers the events that all feeds have passed, and requests more. */
   #pump(): void {
     if (this.stream.isEnded || this.#feeds.size === 0) return
     this.#deliver()
@@ -133,7 +134,7 @@ export class ShardedWatch {
     for (const feed of this.#feeds.values()) {
       if (feed.events.length > 0) continue
       if (feed.isDrained) this.#feeds.delete(feed.shard)
-      else this.#ask(feed, feed.isOwner && feed.revision < this.#wanted ? 'reach' : 'wait')
+      else this.#ask(feed, feed.isOwner && feed.revision < this.#targetRevision ? 'reach' : 'wait')
     }
   }
 
@@ -154,9 +155,9 @@ export class ShardedWatch {
     feed.asking[how] = true
     const { commands, router, world } = this.#options
     const { previous = false, progressMs = waitMs } = this.#request
-    void this.#persist(async (signal) => {
+    void this.#retry(async (signal) => {
       if (this.#feeds.get(feed.shard) !== feed) return
-      const until = how === 'reach' ? this.#wanted : 0
+      const until = how === 'reach' ? this.#targetRevision : 0
       const request = { range: this.#range, after: feed.revision, until, epoch: feed.epoch, previous }
       const wait = feed.isOwner ? Math.ceil(progressMs / Math.ceil(progressMs / waitMs)) : 0
       const changes = await commands
@@ -167,7 +168,7 @@ export class ShardedWatch {
       if (changes.epoch === feed.epoch) this.#take(feed, changes)
       else if (router.finder === this.#finder) {
         await router.refresh({ signal })
-        if (shardIn(router.map, feed.shard)?.epoch !== changes.epoch) await pause(world, againMs, signal)
+        if (shardIn(router.map, feed.shard)?.epoch !== changes.epoch) await pause(world, retryMs, signal)
       }
       feed.asking[how] = false
       if (this.#feeds.get(feed.shard) !== feed || router.finder === this.#finder) this.#pump()
@@ -176,20 +177,20 @@ export class ShardedWatch {
   }
 
   #take(feed: Feed, { events, revision, more }: ShardChanges): void {
-    // Two requests may bring the same events.
+    // Two requests may return the same events.
     for (const event of events) if (eventRevision(event) > feed.revision) feed.events.push(event)
     feed.revision = Math.max(feed.revision, revision)
     feed.heardAtMs = this.#options.world.clock.monotonicMs()
     feed.isDrained ||= !feed.isOwner && !more
     const last = events.at(-1)
     if (last === undefined) return
-    this.#wanted = Math.max(this.#wanted, eventRevision(last))
-    this.#options.saw(this.#wanted)
+    this.#targetRevision = Math.max(this.#targetRevision, eventRevision(last))
+    this.#options.saw(this.#targetRevision)
   }
 
   #resync(): void {
     this.#feeds.clear()
-    void this.#persist(async (signal) => {
+    void this.#retry(async (signal) => {
       const finder = this.#options.router.finder
       const range = (request: RangeRequest) => this.#options.range(request, signal)
       const { revision, kvs } = await readWholeRange({ range }, this.#range)
@@ -205,7 +206,7 @@ export class ShardedWatch {
     })
   }
 
-  /** Progress tells that the store still answers, so it needs word from every feed. */
+  /** Progress means that the store is still answering, so it is reported only after every feed has answered. */
   #reportProgress(): void {
     const { progressMs = Number.POSITIVE_INFINITY } = this.#request
     const nowMs = this.#options.world.clock.monotonicMs()
@@ -214,13 +215,13 @@ export class ShardedWatch {
     if (feeds.some(({ heardAtMs, isDrained }) => heardAtMs <= this.#reportedAtMs && !isDrained)) return
     this.#reportedAtMs = nowMs
     this.stream.push({ kind: 'progress', revision: this.#delivered })
-    // A feed that begins in the future has not told of that revision.
-    const told = feeds.map(({ revision }) => (revision > this.#delivered ? revision : 0))
-    this.#wanted = this.#options.saw(Math.max(this.#wanted, ...told))
+    // A watch that starts at a future revision must not report that revision as seen.
+    const reached = feeds.map(({ revision }) => (revision > this.#delivered ? revision : 0))
+    this.#targetRevision = this.#options.saw(Math.max(this.#targetRevision, ...reached))
   }
 
-  /** Again and again, until it succeeds, the watch ends, or it fails for good. */
-  async #persist(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  /** Retries `work` until it succeeds, fails permanently, or the watch ends. */
+  async #retry(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.#stopped
     while (!signal.aborted) {
       try {
@@ -228,13 +229,13 @@ export class ShardedWatch {
       } catch (cause) {
         const error = asAlthingError(cause)
         if (lastingWatchFailures.has(error.code) || error.code === 'internal') return this.stream.fail(error)
-        await pause(this.#options.world, againMs, signal)
+        await pause(this.#options.world, retryMs, signal)
       }
     }
   }
 }
 
-/** The changes are no longer kept, or their shard is no more. */
+/** Ignores the errors that call for a resync: the changes are compacted, or their shard no longer exists. */
 function unlessForgotten(error: AlthingError): undefined {
   if (error.code !== 'compacted' && error.code !== 'not-found') throw error
 }

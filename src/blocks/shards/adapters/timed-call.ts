@@ -8,7 +8,7 @@ import { defaultTimeoutMs, withDeadline } from '../../../cluster/store/deadline.
 
 const backoff = { minMs: 2, maxMs: 100 }
 
-/** One call of a user, whose requests share its time limit and its signal. */
+/** One user call, whose requests to shards share its deadline and its signal. */
 export class TimedCall {
   readonly #world: World
   readonly #signal: AbortSignal | undefined
@@ -26,30 +26,30 @@ export class TimedCall {
     this.#bursts = timeoutMs === undefined ? bursts : undefined
   }
 
-  /** A default timeout moves with a burst, until the call first has to retry. */
+  /** The deadline. A default timeout is extended while a burst is being answered, until the call first retries. */
   get endMs(): number {
     const movedMs = this.#pauses === 0 ? this.#bursts?.lastAnswerMs(Infinity) : undefined
     return (this.#endMs = Math.max(this.#endMs, (movedMs ?? -Infinity) + this.#timeoutMs))
   }
 
-  /** For a request that may wait behind a burst. */
+  /** The options for a request that may be queued behind a burst of calls. */
   get queuedOptions(): CallOptions {
     const { options } = this
     const mayWait = this.#bursts?.isBusy === true && options.timeoutMs > this.#timeoutMs / 2
     return mayWait ? { signal: options.signal } : options
   }
 
-  /** For its next request. */
+  /** The options for the next request: the signal and the remaining time. */
   get options(): { readonly signal: AbortSignal | undefined; readonly timeoutMs: number } {
     return { signal: this.#signal, timeoutMs: this.endMs - this.#world.clock.monotonicMs() }
   }
 
-  /** For work that should be done even if the caller has given up. */
+  /** Returns a call without the signal, for work that should finish even if the caller gives up. */
   detached(): TimedCall {
     return new TimedCall(this.#world, {}, Math.max(defaultTimeoutMs, this.options.timeoutMs))
   }
 
-  /** Waits for something that others wait for too, and that changes nothing. */
+  /** Waits for a shared promise within this call's limits. The outcome of a timeout or an abort is `none`. */
   join<T>(shared: Promise<T>): Promise<T> {
     const { options } = this
     shared.catch(() => {})
@@ -58,7 +58,7 @@ export class TimedCall {
     })
   }
 
-  /** Before the next attempt, after one that changed nothing. Rejects with `timeout` when there is no time for it. */
+  /** Backs off after an attempt that changed nothing. Rejects with `timeout` if no time would be left. */
   async pause(cause: AlthingError): Promise<void> {
     const delayMs = backoffMs(this.#world.random, backoff, this.#pauses++)
     if (delayMs >= this.options.timeoutMs) {

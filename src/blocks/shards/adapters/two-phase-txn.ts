@@ -8,19 +8,20 @@ import type { TimedCall } from './timed-call.ts'
 import type { TxnPart } from '../model/shard-map.ts'
 
 /**
- * One attempt at a transaction across shards: two-phase commit over two-phase locking, so the store stays strictly serializable.
+ * One attempt at a cross-shard transaction. Two-phase commit with two-phase locking keeps it strictly serializable.
  *
- *     prepare   every shard locks its keys, and tells whether its comparisons hold, and its time
- *     finish    first at the primary, the shard with the lowest id: that is the decision. Then at the others
+ *     prepare   every shard locks its keys, and returns its clock and whether its comparisons hold
+ *     finish    the primary (the shard with the lowest id) records the decision, then the others apply it
  *
- * The client coordinates, but keeps nothing that others need. If it dies, the keeper asks the primary, which aborts unless it has decided.
+ * The client coordinates, but holds no state that others need. If it dies, `ShardKeeper` asks the primary, which
+ * aborts unless it has decided.
  */
 export class TwoPhaseTxn {
   readonly #commands: ShardCommands
   readonly #call: TimedCall
   readonly #parts: readonly TxnPart[]
   readonly #primary: TxnPart
-  /** Shards that may hold locks. */
+  /** The shards that may hold locks for this transaction. */
   readonly #locked = new Set<number>()
   #id = ''
 
@@ -32,8 +33,9 @@ export class TwoPhaseTxn {
   }
 
   /**
-   * Resolves with the reply of each part. `inTurn`: it takes the locks one shard after the other, and waits for them; that is slower, but free of deadlocks and of
-   * endless retries. Otherwise it asks all at once, and fails at the first lock. A failure with a hindrance has changed nothing.
+   * Resolves with each part's reply. With `inTurn`, it locks the shards one by one and waits for their locks, which
+   * is slower but cannot deadlock or starve. Otherwise it asks all at once, and fails on any conflict. A failure with
+   * a `Hindrance` has changed nothing.
    */
   async run(after: number, inTurn: boolean): Promise<TxnReply[]> {
     let votes: TxnReply[]
@@ -54,13 +56,13 @@ export class TwoPhaseTxn {
   async #prepareAll(after: number): Promise<TxnReply[]> {
     const others = this.#parts.slice(1)
     let votes: Promise<TxnReply>[] = []
-    // The others need the id, which is known when the primary's request has its stamp.
+    // The other shards need the transaction id, which is known once the primary's request has its stamp.
     const first = this.#prepare(this.#primary, after, false, () => {
       votes = others.map((part) => this.#prepare(part, after, false))
       for (const vote of votes) vote.catch(() => {})
     })
     await Promise.allSettled([first])
-    // An abort must not overtake a request that is still under way.
+    // An abort must not overtake a request that is still in flight.
     await Promise.allSettled(votes)
     return await Promise.all([first, ...votes])
   }
@@ -78,18 +80,18 @@ export class TwoPhaseTxn {
     return votes
   }
 
-  async #prepare(part: TxnPart, after: number, mayWait: boolean, named?: () => void): Promise<TxnReply> {
+  async #prepare(part: TxnPart, after: number, mayWait: boolean, onStamped?: () => void): Promise<TxnReply> {
     const { id: shard, epoch } = part.shard
     const primary = this.#primary.shard.id
-    let isNamed = false
+    let isStamped = false
     try {
       return await this.#commands.once(shard, this.#call, (stamp) => {
-        // The others may have been given the id of the session that has expired.
-        if (isNamed && named !== undefined) throw hindered('gone')
-        isNamed = true
+        // The primary's session expired, and the other shards may already have an id from it.
+        if (isStamped && onStamped !== undefined) throw hindered('gone')
+        isStamped = true
         if (shard === primary) this.#id = txnId(stamp, this.#commands.secret())
         this.#locked.add(shard)
-        named?.()
+        onStamped?.()
         const txn = stamped(part.txn, stamp)
         return { type: 'prepare', after, epoch, txn, ended: [], id: this.#id, primary, mayWait }
       })
@@ -109,9 +111,11 @@ export class TwoPhaseTxn {
       if (asAlthingError(error).outcome === 'none') this.#abort()
       throw error
     }
-    // It is decided: the locks should go, whether or not the caller waits.
-    const patient = this.#call.detached()
-    const finished = Promise.all(others.map((part) => this.#finish(part, revision, succeeded, [], patient)))
+    // The commit is decided, so the locks must be released whether or not the caller keeps waiting.
+    const detachedCall = this.#call.detached()
+    const finished = Promise.all(
+      others.map((part) => this.#finish(part, revision, succeeded, [], detachedCall)),
+    )
     finished
       .then(() => this.#commands.ask(this.#primary.shard.id, { type: 'forget', id: this.#id }, {}))
       .catch(() => {})
@@ -120,16 +124,16 @@ export class TwoPhaseTxn {
     } catch (cause) {
       const { code, message } = asAlthingError(cause)
       const problem = `the transaction is committed, but not all of its shards have answered: ${message}`
-      const isOwn = code === 'aborted' || code === 'closed'
-      throw new AlthingError(isOwn ? code : 'timeout', problem, { outcome: 'unknown', cause })
+      const keepsCode = code === 'aborted' || code === 'closed'
+      throw new AlthingError(keepsCode ? code : 'timeout', problem, { outcome: 'unknown', cause })
     }
   }
 
-  /** Nothing is written, so nothing is decided. A shard that still had the locks has read what they protected. */
+  /** Finishes a read-only transaction, which needs no decision. A shard that still has its locks reads under them. */
   async #release(revision: number, succeeded: boolean): Promise<TxnReply[]> {
-    const patient = this.#call.detached()
+    const detachedCall = this.#call.detached()
     const finished = Promise.all(
-      this.#parts.map((part) => this.#finish(part, revision, succeeded, [], patient)),
+      this.#parts.map((part) => this.#finish(part, revision, succeeded, [], detachedCall)),
     )
     return await this.#call.join(finished).catch((error: unknown) => {
       throw withOutcome(asAlthingError(error), 'none')
@@ -154,7 +158,7 @@ export class TwoPhaseTxn {
     }))
   }
 
-  /** Only this client could decide to commit, and it has not. What does not arrive is left to the keeper. */
+  /** Aborts, which is safe since only this client could decide to commit. The cluster cleans up after a lost abort. */
   #abort(): void {
     for (const shard of this.#locked) {
       const isPrimary = shard === this.#primary.shard.id

@@ -5,13 +5,14 @@ import type { KeyRange } from '../../../core/contracts/store.ts'
 import type { Position } from './spans.ts'
 
 /**
- * The four divisions are four ways to give a key a position; a shard holds a set of positions. Stored data depends on every line of this file.
+ * Maps keys to positions, of which each shard owns a set. Stored data depends on every line of this file.
  *
  *     range                    the key itself
  *     hash, consistent-hash    four bytes: the hash of the key, or of its `{tag}`
  *     directory                the hash of its first segment, and then that segment
  *
- * The keys of one block stay together, and those of one lock, semaphore, election, queue or topic: their recipes compare revisions among them.
+ * The keys of one block share a position, as do those of one lock, semaphore, election, queue or topic, because their
+ * recipes compare revisions among those keys.
  */
 const blockPrefix =
   /^\/althing\/(?:(?:locks|semaphores|elections|queues|topics)\/[^/]*|(?!(?:locks|semaphores|elections|queues|topics)\/)[^/]*)\//
@@ -26,7 +27,7 @@ export function positionOf(by: Division, key: ByteString): Position {
   return hashPosition(hashOf(prefix.endsWith('}') ? prefix.slice(prefix.indexOf('{') + 1, -1) : prefix))
 }
 
-/** The one position of all keys that a range can hold; `undefined` where they may have several. */
+/** Returns the position that all keys of a range share, or `undefined` if they may have different ones. */
 export function onePositionOf(by: Division, { key, end }: KeyRange): Position | undefined {
   if (end === undefined || (end !== null && end <= `${key}\0`)) return positionOf(by, key)
   const prefix = decidingPrefix(by, key)
@@ -34,7 +35,7 @@ export function onePositionOf(by: Division, { key, end }: KeyRange): Position | 
   return isInside ? positionOf(by, key) : undefined
 }
 
-/** `acme` and `/acme` are one directory. */
+/** Returns a directory's position. `acme` and `/acme` are the same directory. */
 export function directoryPosition(directory: ByteString): Position {
   const name = directory.startsWith('/') ? directory.slice(1) : directory
   return hashPosition(hashOf(name)) + name
@@ -44,7 +45,7 @@ export function hashPosition(hash: number): Position {
   return String.fromCharCode(hash >>> 24, (hash >>> 16) & 255, (hash >>> 8) & 255, hash & 255)
 }
 
-/** The hash with which a position begins; `null` is the end of all. */
+/** Returns the hash that a position starts with. `null` is the end of the position space. */
 export function hashAt(position: Position | null): number {
   if (position === null) return maxHashes
   let hash = 0
@@ -56,7 +57,7 @@ export function hashOf(bytes: ByteString): number {
   return textHash(bytes) >>> 0
 }
 
-/** The beginning of the key that decides its position, whatever follows; `undefined` where the whole key does. */
+/** Returns the prefix that alone decides the key's position, or `undefined` if the whole key does. */
 function decidingPrefix(by: Division, key: ByteString): ByteString | undefined {
   if (key.startsWith('/althing/')) return blockPrefix.exec(key)?.[0]
   if (by === 'range') return undefined

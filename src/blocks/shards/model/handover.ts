@@ -6,28 +6,29 @@ import type { RequestOf } from './shard-requests.ts'
 import { union, without } from './spans.ts'
 
 /**
- * A shard's end of the transfer that it took part in last.
+ * A shard's state in its latest key transfer. The shard keeper drives a transfer through these commands:
  *
  *     target   receive, sweep what an earlier attempt left, stage the keys and their later changes
- *     source   handOver: from here on it refuses the keys, and tells at which revision
+ *     source   handOver: it rejects the keys from now on, and returns the revision
  *     target   stage the last changes, takeOver: it serves the keys, with greater revisions
  *     source   sweep
  *
- * Two keepers may run at once, and any step may come twice or late. So each step names its transfer, and at the target its attempt and number.
+ * Two keepers may run at once, and any step may arrive twice or late. So each step names its transfer, and at the
+ * target also its attempt and its step number.
  */
 export interface TransferState {
   readonly id: number
   readonly attempt: number
   readonly step: number
-  /** It waits for the prepared transactions to end, and prepares no more. */
+  /** Whether the shard is waiting for its prepared transactions to end. It prepares no new ones meanwhile. */
   readonly isClosing: boolean
-  /** At which the spans changed; 0: not yet. */
+  /** The revision at which the spans changed, or 0 if they have not yet. */
   readonly revision: number
 }
 
 export const noTransfer: TransferState = { id: 0, attempt: 0, step: 0, isClosing: false, revision: 0 }
 
-/** Keys that one `sweep` looks at. */
+/** The number of keys that one `sweep` examines. */
 const sweepKeys = 4_096
 
 interface Shard {
@@ -37,7 +38,7 @@ interface Shard {
   readonly prepared: { readonly size: number }
 }
 
-/** Answers with the number of the new attempt; or with 0, where the keys were taken over already. */
+/** Starts a new attempt at the target, and returns its number, or 0 if the keys were already taken over. */
 export function receive(shard: Shard, { transfer }: RequestOf<'receive'>): number {
   const { revision, attempt } = enter(shard, transfer)
   if (revision > 0) return 0
@@ -45,7 +46,7 @@ export function receive(shard: Shard, { transfer }: RequestOf<'receive'>): numbe
   return attempt + 1
 }
 
-/** Removes keys that are not this shard's. Answers with the key to go on from, or `null` at the end. The source sweeps with attempt 0. */
+/** Removes a page of keys that the shard does not own. Returns the next key, or `null`. The source uses attempt 0. */
 export function sweep(shard: Shard, { transfer, attempt, from }: RequestOf<'sweep'>): ByteString | null {
   const { keys } = shard
   if (inAttempt(shard, transfer, attempt).step > 0) throw hindered('superseded')
@@ -57,6 +58,7 @@ export function sweep(shard: Shard, { transfer, attempt, from }: RequestOf<'swee
   return next
 }
 
+/** Applies a numbered batch of the moving keys at the target, which does not serve them yet. */
 export function stage(shard: Shard, { transfer, attempt, step, events }: RequestOf<'stage'>): null {
   const { keys } = shard
   const state = inAttempt(shard, transfer, attempt)
@@ -71,7 +73,7 @@ export function stage(shard: Shard, { transfer, attempt, step, events }: Request
   return null
 }
 
-/** Answers with the revision of the handover; 0 while transactions are prepared. */
+/** Gives up the spans at the source. Returns the handover's revision, or 0 while transactions are prepared. */
 export function handOver(shard: Shard, { transfer, spans }: RequestOf<'handOver'>): number {
   enter(shard, transfer)
   if (!close(shard, shard.clock)) return shard.transfer.revision
@@ -85,7 +87,7 @@ export function handOver(shard: Shard, { transfer, spans }: RequestOf<'handOver'
   return shard.transfer.revision
 }
 
-/** Answers as {@link handOver}. */
+/** Starts serving the spans at the target. Returns a revision, like {@link handOver}. */
 export function takeOver(
   shard: Shard,
   { transfer, attempt, spans, revision }: RequestOf<'takeOver'>,
@@ -104,7 +106,7 @@ export function takeOver(
   return shard.transfer.revision
 }
 
-/** Whether the spans change now. A prepared transaction was divided by the old ones, so none may be left. */
+/** Whether the spans may change now. Prepared transactions were divided by the old spans, so they must end first. */
 function close(shard: Shard, revision: number): boolean {
   if (shard.transfer.revision > 0) return false
   const isClosing = shard.prepared.size > 0

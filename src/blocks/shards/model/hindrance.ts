@@ -8,9 +8,10 @@ const problems = {
   superseded: 'a newer attempt has taken over the key transfer',
 } as const
 
-/** Why a shard has turned a request down that its caller can mend by itself. */
+/** A reason for which a shard rejects a request, and from which the caller can recover by itself. */
 export type Hindrance = keyof typeof problems
 
+/** Creates the retryable `conflict` error for a hindrance. */
 export function hindered(hindrance: Hindrance): AlthingError {
   return retryableConflict(problems[hindrance], { hindrance })
 }

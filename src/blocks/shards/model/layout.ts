@@ -1,12 +1,13 @@
+// Computes which positions each shard owns, for a new store or a split, and describes them for operators.
 import { textFromByteString } from '../../../core/base/bytes.ts'
 import type { Division } from '../../../core/contracts/shards.ts'
 import { hashAt, maxHashes, hashOf, hashPosition } from './division.ts'
 import { intervalsOf, type Position, type Spans, union } from './spans.ts'
 
-/** Points of each shard on the ring: with so many, most shards hold within an eighth of the mean. */
+/** The points per shard on the ring. With this many, most shards are within an eighth of the mean size. */
 const virtualNodes = 64
 
-/** The spans of each shard of a new store. `boundaries`: of a division by range, rising. */
+/** Returns each shard's spans in a new store. `boundaries` are the ascending cuts of a division by range. */
 export function firstSpans(by: Division, ids: readonly number[], boundaries: readonly Position[]): Spans[] {
   if (by === 'consistent-hash') return ringSpans(ids)
   const cuts =
@@ -16,7 +17,7 @@ export function firstSpans(by: Division, ids: readonly number[], boundaries: rea
   return ids.map((_, i) => ['', ...cuts].slice(i, i + 2))
 }
 
-/** Each shard has the arcs that end at its points (Karger and others, 1997). So one more shard takes from all, and nothing else moves. */
+/** Consistent hashing (Karger et al., 1997): a shard owns the arcs that end at its points on the ring. */
 export function ringSpans(ids: readonly number[]): Spans[] {
   const owners = new Map<Position, number>()
   for (const id of ids)
@@ -31,19 +32,19 @@ export function ringSpans(ids: readonly number[]): Spans[] {
   return ids.map((id) => spans.get(id) ?? [])
 }
 
-/** The position that leaves half of the hashes on each side; `undefined` where there are too few. */
+/** Returns the position that divides the spans' hashes in half, or `undefined` if there are too few. */
 export function middleOf(spans: Spans): Position | undefined {
-  let left = Math.floor(hashesIn(spans) / 2)
-  if (left === 0) return undefined
+  let remaining = Math.floor(hashesIn(spans) / 2)
+  if (remaining === 0) return undefined
   for (const { from, to } of intervalsOf(spans)) {
     const size = hashAt(to) - hashAt(from)
-    if (left < size) return hashPosition(hashAt(from) + left)
-    left -= size
+    if (remaining < size) return hashPosition(hashAt(from) + remaining)
+    remaining -= size
   }
   return undefined
 }
 
-/** For people. */
+/** Describes spans in words, for operators. */
 export function describeSpans(by: Division, spans: Spans): string {
   const intervals = intervalsOf(spans)
   if (intervals.length === 0) return 'nothing'

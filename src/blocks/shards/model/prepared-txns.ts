@@ -4,23 +4,23 @@ import type { TxnMutation } from '../../../core/model/txn.ts'
 import type { SessionStamp } from '../../../core/model/types.ts'
 import type { StampedTxn } from './shard-requests.ts'
 
-/** What a transaction may read and write, whichever branch it takes. */
+/** The ranges that a transaction may read and write, whichever branch it takes. */
 export interface Footprint {
   readonly reads: readonly KeyRange[]
   readonly writes: readonly KeyRange[]
 }
 
-/** This shard's part of a transaction across shards. It holds its footprint until it is finished or aborted. */
+/** This shard's part of a cross-shard transaction. Its footprint stays locked until it is finished or aborted. */
 export interface PreparedTxn {
   readonly id: string
-  /** The shard that keeps the decision. */
+  /** The shard that records the decision. */
   readonly primary: number
-  /** What it writes gets a revision above this one. */
+  /** The transaction's writes get a revision above this one. */
   readonly revision: number
   readonly txn: StampedTxn
 }
 
-/** Kept by the primary until the others have applied it. No decision means aborted. */
+/** A commit decision, which the primary keeps until the other shards have applied it. No decision means abort. */
 export interface Decision {
   readonly id: string
   readonly revision: number
@@ -28,7 +28,10 @@ export interface Decision {
   readonly others: readonly number[]
 }
 
-/** It begins with the stamp of the primary's `prepare`, so that an abort can refuse one that comes late. Only its client and the keeper know the rest. */
+/**
+ * Builds a transaction id. The stamp of the primary's `prepare` lets an abort reject that command if it arrives late.
+ * The secret is known only to the client and the cluster.
+ */
 export function txnId({ session, sequence }: SessionStamp, secret: string): string {
   return `${session}.${sequence}.${secret}`
 }
@@ -50,7 +53,7 @@ export function footprintOf(txn: TxnMutation): Footprint {
   return { reads, writes }
 }
 
-/** The locks of a shard. */
+/** A shard's prepared transactions, which act as its lock table. */
 export class PreparedTxns {
   readonly #all = new Map<string, { readonly prepared: PreparedTxn; readonly footprint: Footprint }>()
 
@@ -67,9 +70,9 @@ export class PreparedTxns {
   }
 
   take(id: string): PreparedTxn | undefined {
-    const found = this.#all.get(id)
+    const entry = this.#all.get(id)
     this.#all.delete(id)
-    return found?.prepared
+    return entry?.prepared
   }
 
   block(wanted: Footprint): boolean {
@@ -77,7 +80,7 @@ export class PreparedTxns {
     return false
   }
 
-  /** No prepared transaction will change the range at this revision or before. */
+  /** Returns the revision up to which no prepared transaction can change the range. */
   settledRevision(range: KeyRange): number {
     let revision = Number.POSITIVE_INFINITY
     for (const { prepared, footprint } of this.#all.values())
@@ -86,7 +89,7 @@ export class PreparedTxns {
   }
 }
 
-/** One writes what the other reads or writes. */
+/** Whether one footprint writes what the other reads or writes. */
 export function conflict(a: Footprint, b: Footprint): boolean {
   return overlap(a.writes, b.reads) || overlap(a.writes, b.writes) || overlap(a.reads, b.writes)
 }

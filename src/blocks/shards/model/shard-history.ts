@@ -4,7 +4,7 @@ import { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from '../
 
 const maxBytes = 32 * 1024 * 1024
 
-/** The latest changes of a shard, by revision. It is in no snapshot, so copies differ in it, and no command may depend on it. */
+/** A shard's recent changes, by revision. It is in no snapshot and differs between replicas, so commands ignore it. */
 export class ShardHistory {
   #events: WatchEvent[] = []
   #bytes = 0
@@ -14,12 +14,12 @@ export class ShardHistory {
     this.#floor = floor
   }
 
-  /** All changes after this revision are here. */
+  /** The history holds all changes after this revision. */
   get floor(): number {
     return this.#floor
   }
 
-  /** A transaction across shards may commit below the newest revision; its keys were locked, so each key's own changes stay in order. */
+  /** Inserts an event. A cross-shard commit may be below the newest revision, but locks keep each key in order. */
   add(event: WatchEvent): void {
     const revision = eventRevision(event)
     if (revision <= this.#floor) return
@@ -37,7 +37,7 @@ export class ShardHistory {
     for (const event of this.#events.splice(0, this.#indexAfter(revision))) this.#bytes -= bytesOfEvent(event)
   }
 
-  /** Of the keys of `range`, oldest first. */
+  /** Yields the range's events after `revision`, oldest first. */
   *after(revision: number, range: KeyRange): Generator<WatchEvent, void, undefined> {
     const end = rangeEnd(range)
     for (let i = this.#indexAfter(revision); i < this.#events.length; i++) {

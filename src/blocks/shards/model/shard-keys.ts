@@ -25,26 +25,26 @@ import { holds, type Spans } from './spans.ts'
 export interface Ownership {
   readonly by: Division
   readonly spans: Spans
-  /** See `MappedShard`. */
+  /** See `MappedShard` for this and `since`. */
   readonly epoch: number
   readonly since: number
-  /** The tree may have keys outside the spans: on their way in, or not yet swept out. */
+  /** Whether the shard may hold keys outside its spans, which are staged for a transfer or not yet swept. */
   readonly hasStrangers: boolean
 }
 
-/** A delete that is not read ends the shard's history, so a shard reads this many times as much as a store. */
+/** A large delete truncates a shard's history, so its threshold is this many times that of a store. */
 const largeDeleteFactor = 32
 
-/** The keys of a shard, with the members that the store's transactions need. Keys outside its spans are invisible. */
+/** A shard's keys, in the shape that the store's transaction code needs. Keys outside its spans are invisible. */
 export class ShardKeys {
   versions: VersionMap = new BTree<ByteString, KeyValue>()
-  /** Only its size is kept. */
+  /** A shard uses only the total size, and no hash. */
   sums = new KeySums()
   leased = new LeasedKeys()
   largeDeleteBytes = Infinity
   readonly history: ShardHistory
   ownership: Ownership
-  /** What `put` and `delete` give their changes. */
+  /** The revision that `put` and `delete` give their changes. */
   revision = 0
 
   constructor(ownership: Ownership, historyFloor: number) {
@@ -98,7 +98,7 @@ export class ShardKeys {
     return previous
   }
 
-  /** As in a store. The history then begins after this revision, as it does after any change that is too large for it. */
+  /** Deletes many keys without reading them, as a store does. The history then starts after this revision. */
   deleteLarge(span: KeySpan, names?: readonly ByteString[]): number {
     const { versions } = this
     if (!(versions instanceof LayeredVersions)) return 0
@@ -121,14 +121,14 @@ export class ShardKeys {
     return count
   }
 
-  /** Without an event: the key comes from another shard, or from a snapshot. */
+  /** Stores a key from another shard or from a snapshot, without recording an event. */
   place(kv: KeyValue): void {
     this.#uncount(this.versions.set(kv.key, kv))
     this.sums.addBytes(versionBytes(kv))
     this.leased.move(kv.key, 0, kv.lease)
   }
 
-  /** Without an event. */
+  /** Removes a key without recording an event. */
   remove(key: ByteString): KeyValue | undefined {
     const previous = this.versions.delete(key)
     this.#uncount(previous)
@@ -141,7 +141,7 @@ export class ShardKeys {
     return kvs
   }
 
-  /** The shard's own keys as they are now. It may go on while they are read. */
+  /** Returns the shard's own keys as of now. The shard may change while they are read. */
   freeze(): Iterable<KeyValue> {
     const frozen = new ShardKeys(this.ownership, 0)
     const versions = this.versions.clone()
@@ -150,7 +150,7 @@ export class ShardKeys {
     })()
   }
 
-  /** Throws `compacted`. The caller sees to it that the revision is not in the future. */
+  /** Throws `compacted` if the revision is too old. The caller must ensure that it is not in the future. */
   assertReadable(revision: number): void {
     const oldest = Math.max(this.history.floor, this.ownership.since)
     if (revision < oldest) throw compacted(revision, oldest)
@@ -162,7 +162,7 @@ export class ShardKeys {
     return { revision: this.revision, kvs, count, more }
   }
 
-  /** Strangers are passed over by their names, so their values are not read. Counting then takes a walk. */
+  /** Returns a view without the keys that this shard does not own. Their values are not read, but a count must scan. */
   #visible(versions: VersionMap): VersionReader {
     if (!this.ownership.hasStrangers) return versions
     const scan =

@@ -37,10 +37,7 @@ export interface ShardMap {
   readonly transfers: readonly Transfer[]
   /** The number of transfers that have changed which shard owns which keys. */
   readonly handovers: number
-  /**
-   * The revision up to which the change history may be incomplete, because a shard that held some of it no
-   * longer exists.
-   */
+  /** The history may be incomplete up to this revision, because a shard that held some of it no longer exists. */
   readonly forgottenRevision: number
 }
 
@@ -48,7 +45,7 @@ export function shardIn(map: ShardMap, id: number): MappedShard | undefined {
   return map.shards.find((shard) => shard.id === id)
 }
 
-/** The map once the target of a transfer serves its spans, from `revision` on. */
+/** Returns the map after a transfer's target has taken over its spans at `revision`. */
 export function handedOver(map: ShardMap, { id, from, to, spans }: Transfer, revision: number): ShardMap {
   const shards = map.shards.map((shard) => {
     if (shard.id === from) return { ...shard, spans: without(shard.spans, spans), epoch: id }
@@ -59,7 +56,7 @@ export function handedOver(map: ShardMap, { id, from, to, spans }: Transfer, rev
   return { ...map, shards, handovers: map.handovers + 1 }
 }
 
-/** Finds the shards of keys in one version of a map. */
+/** Finds the shards that own keys, in one version of a map. */
 export class ShardFinder {
   readonly map: ShardMap
   readonly #starts: readonly Position[]
@@ -78,7 +75,7 @@ export class ShardFinder {
     return this.#owners[this.#indexOf(position)] as MappedShard
   }
 
-  /** All that may hold a key of the range, in the order of their ids. */
+  /** Returns the shards that may hold a key of the range, in the order of their ids. */
   of(range: KeyRange): readonly MappedShard[] {
     const { by } = this.map.settings
     const position = onePositionOf(by, range)
@@ -96,7 +93,7 @@ export class ShardFinder {
   }
 }
 
-/** What one shard does of a transaction. */
+/** One shard's part of a transaction. */
 export interface TxnPart {
   readonly shard: MappedShard
   readonly txn: TxnMutation

@@ -21,23 +21,24 @@ import { ShardKeys } from './shard-keys.ts'
 import type { RequestOf, ShardCommand } from './shard-requests.ts'
 import { holds } from './spans.ts'
 
-/** Transactions that are prepared, or decided and not yet forgotten. Beyond it `prepare` is refused with `overloaded`. */
+/** The most transactions that may be prepared, or decided and not yet forgotten. `prepare` fails beyond it. */
 const maxOpenTxns = 4_096
 
-/** Leases live in group 1; the leader has looked there before it proposed. */
-const leasesBut = (ended: readonly number[]): TxnLeases => ({
+/** Treats all leases but `ended` as alive. They live in group 1, which the leader checked before proposing. */
+const leasesExcept = (ended: readonly number[]): TxnLeases => ({
   has: (id) => !ended.includes(id),
   move: () => {},
 })
-const anyLease = leasesBut([])
+const anyLease = leasesExcept([])
 
 /**
- * One shard of an ordered store, as a deterministic state machine. Its revisions are the times of a Lamport clock: a change gets one above all that its caller has seen,
- * and above all of this shard. A transaction across shards gets one above the clocks of all its shards, and locks its keys until then.
+ * One shard of an ordered store, as a deterministic state machine. Its revisions are Lamport times: a change gets one
+ * above the shard's clock and above everything that its caller has seen. A cross-shard transaction locks its keys,
+ * then commits above the clocks of all its shards.
  */
 export class ShardModel {
   keys = new ShardKeys({ by: 'hash', spans: [], epoch: 0, since: 0, hasStrangers: false }, 0)
-  /** 0 until `begin`. */
+  /** The Lamport clock. It is 0 until the `begin` command. */
   clock = 0
   transfer = noTransfer
   readonly prepared = new PreparedTxns()
@@ -48,7 +49,7 @@ export class ShardModel {
     this.sessions = new SessionTable(storeModelLimits, sessions)
   }
 
-  /** Answers with plain values for the wire, or with the `AlthingError` for which nothing was changed. */
+  /** Applies a command. Returns its reply as wire values, or the `AlthingError` that rejected it without effect. */
   apply(command: ShardCommand): unknown {
     try {
       return this.#apply(command)
@@ -58,12 +59,12 @@ export class ShardModel {
     }
   }
 
-  /** Every change of the range up to this revision has been applied. */
+  /** Returns the revision up to which every change to the range has been applied. */
   settledRevision(range: KeyRange): number {
     return Math.min(this.clock, this.prepared.settledRevision(range))
   }
 
-  /** Whether the keys are this shard's, and a wider range was divided by the map that holds now. */
+  /** Whether this shard owns the keys. A range with several positions must have been routed in the current epoch. */
   serves({ reads, writes }: Footprint, epoch: number): boolean {
     const { ownership } = this.keys
     const isServed = (range: KeyRange): boolean => {
@@ -73,7 +74,7 @@ export class ShardModel {
     return reads.every(isServed) && writes.every(isServed)
   }
 
-  /** A transaction that only reads, whatever is locked. */
+  /** Runs a read-only transaction, ignoring locks. */
   read(txn: TxnMutation, revision: number): TxnReply {
     const succeeded = evaluateCompares(this.keys, txn.compare)
     const branch = succeeded ? txn.then : txn.else
@@ -123,7 +124,7 @@ export class ShardModel {
     return null
   }
 
-  /** A refusal is kept like any reply: a copy of the command that comes late, when the keys are back or free, must not be applied then. */
+  /** Runs a command once. A rejection is kept too, or a late duplicate could succeed once the keys are free. */
   #once(stamp: SessionStamp, work: () => TxnReply): unknown {
     const answered = stamp.session === 0 ? undefined : this.sessions.admit(stamp)
     if (answered !== undefined) return encodeStoreReply(answered)
@@ -139,7 +140,7 @@ export class ShardModel {
   }
 
   #admit(txn: TxnMutation, epoch: number): void {
-    // History differs between copies.
+    // The history differs between replicas, so a command must not read it.
     if (txn.then.some(readsThePast) || txn.else.some(readsThePast))
       throw invalidArgument('revision', 'given', 'left out in a command to a shard')
     const footprint = footprintOf(txn)
@@ -151,7 +152,7 @@ export class ShardModel {
     this.#admit(txn, epoch)
     const succeeded = evaluateCompares(this.keys, txn.compare)
     const branch = succeeded ? txn.then : txn.else
-    const budget = checkBranch(this.keys, leasesBut(ended), branch)
+    const budget = checkBranch(this.keys, leasesExcept(ended), branch)
     this.clock = Math.max(this.clock, after)
     this.keys.revision = this.clock + 1
     const replies = applyBranch(this.keys, anyLease, branch, budget)
@@ -165,9 +166,9 @@ export class ShardModel {
     if (this.transfer.isClosing) throw hindered('locked')
     if (this.prepared.size + this.decisions.size >= maxOpenTxns)
       throw refusal('overloaded', `the shard is at its limit of ${maxOpenTxns} open cross-shard transactions`)
-    // Now, because `finish` must not fail.
-    checkBranch(this.keys, leasesBut(ended), txn.then)
-    checkBranch(this.keys, leasesBut(ended), txn.else)
+    // Check both branches now, because `finish` must not fail.
+    checkBranch(this.keys, leasesExcept(ended), txn.then)
+    checkBranch(this.keys, leasesExcept(ended), txn.else)
     const revision = Math.max(this.clock, after)
     this.prepared.add({ id, primary, revision, txn })
     return { revision, succeeded: evaluateCompares(this.keys, txn.compare), replies: [] }
@@ -189,7 +190,7 @@ export class ShardModel {
     if (decision !== undefined) return decision
     this.prepared.take(id)
     if (!isPrimary) return null
-    // Its `prepare` may be under way still. If that were applied, its client could commit what the others have been told is aborted.
+    // Reject a `prepare` that is still in flight, or its client could commit what other shards have aborted.
     const stamp = stampOfTxn(id)
     const answered = this.sessions.admit(stamp)
     if (answered === undefined) this.sessions.keep(stamp, { ok: false, error: hindered('gone').toJSON() })
@@ -198,7 +199,7 @@ export class ShardModel {
     return null
   }
 
-  /** Answers with the clock. */
+  /** Deletes the keys of ended leases, and returns the clock. */
   #endLeases({ leases, after }: RequestOf<'endLeases'>): number {
     const keys = leases.flatMap((lease) => this.keys.keysOf(lease))
     if (this.prepared.block({ reads: [], writes: keys.map((key) => ({ key })) })) throw hindered('locked')

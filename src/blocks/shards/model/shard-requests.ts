@@ -1,3 +1,4 @@
+// The requests to an ordered shard, and their encoding. Each type's fields are declared once, in wire order.
 import { type Division, divisions } from '../../../core/contracts/shards.ts'
 import type { RangeRequest, WatchEvent } from '../../../core/contracts/store.ts'
 import { decodeCommand, encodeMutation } from '../../../core/model/codec.ts'
@@ -9,24 +10,27 @@ import type { Spans } from './spans.ts'
 
 export type StampedTxn = TxnMutation & SessionStamp
 
-/** Field by field: on Node.js 20 a spread that adds fields takes microseconds. */
+/** Adds a session stamp. It copies field by field, since a spread that adds fields takes microseconds on Node.js 20. */
 export function stamped({ compare, then, else: otherwise }: TxnMutation, stamp: SessionStamp): StampedTxn {
   const { session, sequence, acknowledged } = stamp
   return { type: 'txn', compare, then, else: otherwise, session, sequence, acknowledged }
 }
 
-/** How new the copy that answers a read must be. `floor`: see `read` below. */
+/** How up to date a replica must be to answer a read. For the floor, see `read` below. */
 const freshnesses = ['linearizable', 'reach-floor', 'floor-or-newest', 'any'] as const
 export type Freshness = (typeof freshnesses)[number]
 
-interface Kind<Value> {
+interface FieldCodec<Value> {
   encode(value: Value): unknown
   decode(value: unknown, name: string): Value
 }
 
-const plain = <Value>(decode: Kind<Value>['decode']): Kind<Value> => ({ encode: (value) => value, decode })
+const plain = <Value>(decode: FieldCodec<Value>['decode']): FieldCodec<Value> => ({
+  encode: (value) => value,
+  decode,
+})
 
-function among<Value extends string>(values: readonly Value[]): Kind<Value> {
+function among<Value extends string>(values: readonly Value[]): FieldCodec<Value> {
   return plain((value, name) => {
     if (values.includes(value as Value)) return value as Value
     throw wire.malformed(name, value)
@@ -42,12 +46,12 @@ const name = plain((value, what) => {
   throw wire.malformed(what, value)
 })
 const spans = plain<Spans>((value, what) => wire.list(value, what).map((each) => wire.byteString(each, what)))
-const range: Kind<RangeRequest> = { encode: wire.encodeRangeRequest, decode: wire.decodeRangeRequest }
-const events: Kind<readonly WatchEvent[]> = {
+const range: FieldCodec<RangeRequest> = { encode: wire.encodeRangeRequest, decode: wire.decodeRangeRequest }
+const events: FieldCodec<readonly WatchEvent[]> = {
   encode: (list) => list.map(wire.encodeWatchEvent),
   decode: (value, what) => wire.list(value, what).map(wire.decodeWatchEvent),
 }
-const txn: Kind<StampedTxn> = {
+const txn: FieldCodec<StampedTxn> = {
   encode: (value) => encodeMutation(value, value),
   decode(value, what) {
     const command = decodeCommand(wire.bytes(value, what))
@@ -58,28 +62,28 @@ const txn: Kind<StampedTxn> = {
 }
 const stamp = { session: uint, sequence: uint, acknowledged: uint }
 
-/**
- * What goes into the log of a shard, as `[type, ...fields]`. Logs are read by later versions: a form never changes. `after`: the revision that the caller has seen; a change
- * gets a greater one. `ended`: those of its leases that the leader has not found in group 1. `epoch`: of the shard in the map by which the caller divided its ranges.
- */
-const commandForms = {
-  /** By the first leader. */
+// The commands in a shard's log, stored as `[type, ...fields]`. Later releases read them, so a format never changes.
+// - `after` is the revision that the caller has seen. A change gets a greater one.
+// - `ended` lists the transaction's leases that the leader did not find in group 1.
+// - `epoch` is the shard's epoch in the map that the caller routed by.
+const commandFormats = {
+  /** Initializes the shard. Its first leader proposes this. */
   begin: { by: among<Division>(divisions), spans },
-  /** Answers with a session, as the store's `openSession`. */
+  /** Opens a client session, like the store's `openSession`. */
   open: { owner: name },
   txn: { after: uint, epoch: uint, txn, ended: uints },
-  /** Locks this shard's part of a transaction across shards. The reply tells whether its comparisons hold, and the shard's time. */
+  /** Locks this shard's part of a cross-shard transaction. Returns the clock, and whether its comparisons hold. */
   prepare: { after: uint, epoch: uint, txn, ended: uints, id: name, primary: uint, mayWait: flag },
-  /** Applies a branch at `revision`. With `others`, at the primary, this is the decision, which is kept for them. */
+  /** Applies a branch at `revision`. At the primary, this is the decision, which is kept for the `others`. */
   finish: { ...stamp, id: name, revision: uint, succeeded: flag, others: uints },
-  /** Answers with the decision, if there is one; else the transaction will never be applied here. */
+  /** Returns the commit decision, if there is one. Otherwise the transaction will never be applied here. */
   abort: { id: name, isPrimary: flag },
   forget: { id: name },
-  /** No change will be made at this revision or before, but by transactions that are prepared. */
+  /** Advances the clock, so that only prepared transactions can still write at or before this revision. */
   advance: { revision: uint },
   endLeases: { after: uint, leases: uints },
   compact: { revision: uint },
-  /** The steps of a transfer: see `handover.ts`. */
+  /** The steps of a transfer. See `handover.ts`. */
   receive: { transfer: uint },
   sweep: { transfer: uint, attempt: uint, from: key },
   stage: { transfer: uint, attempt: uint, step: uint, events },
@@ -87,50 +91,50 @@ const commandForms = {
   takeOver: { transfer: uint, attempt: uint, spans, revision: uint },
 } as const
 
-/** What a copy answers without the log. */
-const queryForms = {
-  /** `floor`: the copy must have every change up to that revision. `maxStalenessMs`: one more than the bound; 0 for none. */
+/** The queries, which a replica answers without the log. */
+const queryFormats = {
+  /** The replica must have every change up to `floor`. `maxStalenessMs` is the bound plus one, or 0 for none. */
   read: { epoch: uint, txn, freshness: among(freshnesses), floor: uint, maxStalenessMs: uint },
-  /** The changes after a revision, as soon as there are some, or once all up to `until` are known. */
+  /** Returns the changes after a revision, as soon as there are any or all up to `until` are known. */
   events: { range, after: uint, until: uint, epoch: uint, previous: flag, waitMs: uint },
   leaseKeys: {},
-  /** For the keeper. */
+  /** The shard keeper's queries, for moving keys and for deciding on splits. */
   scan: { spans, from: key },
   changes: { spans, after: uint },
   survey: {},
   middle: {},
 } as const
 
-type Formed<Forms> = {
+type RequestsOf<Forms> = {
   [Type in keyof Forms]: { readonly type: Type } & {
-    readonly [Name in keyof Forms[Type]]: Forms[Type][Name] extends Kind<infer Value> ? Value : never
+    readonly [Name in keyof Forms[Type]]: Forms[Type][Name] extends FieldCodec<infer Value> ? Value : never
   }
 }[keyof Forms]
 
-export type ShardCommand = Formed<typeof commandForms>
-export type ShardRequest = ShardCommand | Formed<typeof queryForms>
+export type ShardCommand = RequestsOf<typeof commandFormats>
+export type ShardRequest = ShardCommand | RequestsOf<typeof queryFormats>
 export type RequestOf<Type extends ShardRequest['type']> = Extract<ShardRequest, { type: Type }>
 
 const fieldsByType = new Map(
-  Object.entries({ ...commandForms, ...queryForms }).map(([type, form]) => [
+  Object.entries({ ...commandFormats, ...queryFormats }).map(([type, format]) => [
     type,
-    Object.entries(form) as [string, Kind<unknown>][],
+    Object.entries(format) as [string, FieldCodec<unknown>][],
   ]),
 )
 
 export function isCommand(request: ShardRequest): request is ShardCommand {
-  return Object.hasOwn(commandForms, request.type)
+  return Object.hasOwn(commandFormats, request.type)
 }
 
-/** Plain values for MessagePack. */
+/** Returns plain values for MessagePack. */
 export function encodeShardRequest(request: ShardRequest): unknown[] {
   const values = request as unknown as Readonly<Record<string, unknown>>
   const encoded: unknown[] = [request.type]
-  for (const [field, kind] of fieldsByType.get(request.type) ?? []) encoded.push(kind.encode(values[field]))
+  for (const [field, codec] of fieldsByType.get(request.type) ?? []) encoded.push(codec.encode(values[field]))
   return encoded
 }
 
-/** Throws `corrupt`, or what `validateMutation` throws. */
+/** Throws `corrupt` for a malformed request, and whatever `validateMutation` throws for an invalid transaction. */
 export function decodeShardRequest(value: unknown): ShardRequest {
   const parts = wire.list(value, 'a request to a shard')
   const [type] = parts
@@ -138,6 +142,6 @@ export function decodeShardRequest(value: unknown): ShardRequest {
   if (fields === undefined || parts.length !== fields.length + 1)
     throw wire.malformed('a request to a shard', type)
   const request: Record<string, unknown> = { type }
-  for (const [i, [field, kind]] of fields.entries()) request[field] = kind.decode(parts[i + 1], field)
+  for (const [i, [field, codec]] of fields.entries()) request[field] = codec.decode(parts[i + 1], field)
   return request as unknown as ShardRequest
 }

@@ -1,3 +1,4 @@
+// Validates the settings of a sharded store, and fills in their defaults.
 import { oneOf } from '../../../core/contracts/one-of.ts'
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
@@ -21,17 +22,16 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { positionOf } from './division.ts'
 import type { Position } from './spans.ts'
 
-/** A store begins with at most so many shards: they are made in one transaction. */
+/** The most shards that a new store can have, since they are created in one transaction. */
 const maxFirstShards = 120
 export const maxShards = 256
 
-/** Throws `invalid-argument`. */
 export function checkShardsName(name: unknown): string {
   if (typeof name === 'string' && /^[a-z0-9][a-z0-9._-]{0,39}$/.test(name)) return name
   throw invalidArgument('name', name, "1 to 40 of a-z, 0-9, '.', '_' and '-', the first a letter or digit")
 }
 
-/** With the defaults filled in. Throws `invalid-argument`. */
+/** Returns a new store's settings and layout. Throws `invalid-argument` for invalid ones. */
 export function checkNewShards(given: NewShards): {
   readonly settings: ShardSettings
   readonly count: number
@@ -65,30 +65,30 @@ export function checkNewShards(given: NewShards): {
   return { settings, count, boundaries }
 }
 
-/** Throws `invalid-argument`. */
+/** Returns the settings with `tuning` applied. Throws `invalid-argument` for an invalid value. */
 export function tuned(settings: ShardSettings, tuning: ShardTuning): ShardSettings {
   onlyFields(tuning, tunableSettings)
-  const { leaderRegion: regionBefore, ...before } = settings
+  const { leaderRegion: currentRegion, ...current } = settings
   const isFixed = isConvergent(settings.replication)
   const policies = partitionPolicies.filter((policy) => isFixed || policy !== 'continue')
   const bound = (name: 'splitCallsPerSecond' | 'splitBytes'): number => {
-    const value = wholeNumber(name, tuning[name] ?? before[name], 0)
+    const value = wholeNumber(name, tuning[name] ?? current[name], 0)
     if (isFixed && value > 0)
-      throw invalidArgument(name, value, `0: ${before.replication} shards are not split`)
+      throw invalidArgument(name, value, `0: ${current.replication} shards are not split`)
     return value
   }
-  const leaderRegion = tuning.leaderRegion ?? regionBefore ?? ''
+  const leaderRegion = tuning.leaderRegion ?? currentRegion ?? ''
   if (leaderRegion !== '' && leaderRegion !== writersRegion) checkRegion('leaderRegion', leaderRegion)
   return {
-    ...before,
-    onPartition: oneOf('onPartition', tuning.onPartition ?? before.onPartition, policies),
+    ...current,
+    onPartition: oneOf('onPartition', tuning.onPartition ?? current.onPartition, policies),
     splitCallsPerSecond: bound('splitCallsPerSecond'),
     splitBytes: bound('splitBytes'),
     ...(leaderRegion === '' ? {} : { leaderRegion }),
   }
 }
 
-/** Throws `conflict` where a setting is given that the store does not have and cannot get. Shards are split and settings tuned, so those are not compared. */
+/** Throws `conflict` if `given` differs from the existing store in a setting that cannot be changed. */
 export function assertSameShards(existing: ShardSettings, given: NewShards): void {
   const name = fixedSettings.find((each) => given[each] !== undefined && given[each] !== existing[each])
   if (name === undefined) return
@@ -96,7 +96,7 @@ export function assertSameShards(existing: ShardSettings, given: NewShards): voi
   throw refusal('conflict', problem)
 }
 
-/** Where a division by range can be cut for this key. Throws `invalid-argument`. */
+/** Returns the position at which a division by range is cut for a key. Throws `invalid-argument` for a bad key. */
 export function boundaryAt(field: string, key: unknown): Position {
   const bytes = typeof key === 'string' ? byteStringFromText(key) : ''
   if (bytes !== '' && bytes.length <= storeLimits.keyBytesMax) return positionOf('range', bytes)
@@ -105,15 +105,15 @@ export function boundaryAt(field: string, key: unknown): Position {
 
 function styleSettings(given: NewShards, replication: Replication, replicas: number): Partial<ShardSettings> {
   const majority = Math.floor(replicas / 2) + 1
-  const copies = (name: 'minInSync' | 'r' | 'w', otherwise: number): number =>
+  const replicaCount = (name: 'minInSync' | 'r' | 'w', otherwise: number): number =>
     wholeNumber(name, given[name] ?? otherwise, 1, replicas)
   const settings = {
     ...(isConvergent(replication) && {
       conflicts: oneOf('conflicts', given.conflicts ?? 'last-writer-wins', conflictPolicies),
     }),
-    ...(replication === 'quorum' && { r: copies('r', majority), w: copies('w', majority) }),
+    ...(replication === 'quorum' && { r: replicaCount('r', majority), w: replicaCount('w', majority) }),
     ...((replication === 'primary-backup' || replication === 'chain') && {
-      minInSync: copies('minInSync', Math.min(2, replicas)),
+      minInSync: replicaCount('minInSync', Math.min(2, replicas)),
     }),
   }
   for (const name of ['conflicts', 'minInSync', 'r', 'w'] as const)

@@ -20,11 +20,12 @@ import { ShardModel } from './shard-model.ts'
 import type { StampedTxn } from './shard-requests.ts'
 import { refuseNewerFormat } from '../../../core/contracts/newer-format.ts'
 
-/** A snapshot is a row of MessagePack values, each behind its length in four bytes: the head, each session, and the keys in lists. */
+// A shard's snapshot is a sequence of MessagePack values, each after its 4-byte length: the head, each session, and
+// then lists of keys.
 const format = 1
 const chunkBytes = 128 * 1024
 
-/** For the log too. What it reads holds on to no larger buffer. */
+/** Encodes snapshots and log entries. Decoded bytes are copies, so they do not keep a larger buffer alive. */
 export const shardPackr = new Packr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
 
 interface Head {
@@ -42,7 +43,7 @@ interface Head {
 
 type StoredSession = Omit<Session, 'replies'> & { readonly replies: readonly [number, unknown][] }
 
-/** Of the state as it is now; the model may go on while the chunks are read. */
+/** Serializes the current state. The model may change while the chunks are read. */
 export function shardSnapshot(model: ShardModel, versions = model.keys.versions): Iterable<Uint8Array> {
   const { sessions, nextSession, uses } = model.sessions.freeze()
   const tree = versions.clone()
@@ -61,7 +62,7 @@ export function shardSnapshot(model: ShardModel, versions = model.keys.versions)
   return chunksOf(head, sessions.values(), tree.values())
 }
 
-/** In steps of a few milliseconds. Throws `corrupt`. */
+/** Restores a model in steps of a few milliseconds. Throws `corrupt`. */
 export function* restoreShard(chunks: Iterable<Uint8Array>): Generator<void, ShardModel, undefined> {
   const reader = new ShardReader()
   for (const chunk of chunks) yield* reader.add(chunk)
@@ -70,14 +71,14 @@ export function* restoreShard(chunks: Iterable<Uint8Array>): Generator<void, Sha
 
 /** Reads a snapshot chunk by chunk. Throws `corrupt`. */
 export class ShardReader {
-  /** Those read so far. */
+  /** The keys read so far. */
   readonly keys = new ShardModel().keys
   readonly #sessions = new BTree<number, Session>()
   #head: Head | undefined
   #unread: Buffer = Buffer.alloc(0)
   #hasKeyList = false;
 
-  /** In steps of a few milliseconds. */
+  /** Reads a chunk, in steps of a few milliseconds. */
   *add(chunk: Uint8Array): Generator<void, void, undefined> {
     let bytes = Buffer.concat([this.#unread, chunk])
     while (bytes.length >= 4 && bytes.length >= 4 + bytes.readUInt32LE()) {
@@ -89,8 +90,8 @@ export class ShardReader {
     this.#unread = bytes
   }
 
-  /** `found` are the keys of a snapshot that was written without them. */
-  finish(found?: Pick<ShardKeys, 'versions' | 'sums' | 'leased'>): ShardModel {
+  /** Returns the model. `storedKeys` supplies the keys of a snapshot that was written without them. */
+  finish(storedKeys?: Pick<ShardKeys, 'versions' | 'sums' | 'leased'>): ShardModel {
     const { keys } = this
     const head = this.#head
     if (head === undefined || !this.#hasKeyList || this.#unread.length > 0) throw corrupt('is truncated')
@@ -98,7 +99,7 @@ export class ShardReader {
     const model = new ShardModel({ sessions: this.#sessions, nextSession: head.nextSession, uses: head.uses })
     model.clock = head.clock
     model.transfer = head.transfer
-    model.keys = Object.assign(keys, found, { ownership: head.ownership })
+    model.keys = Object.assign(keys, storedKeys, { ownership: head.ownership })
     keys.history.forget(head.clock)
     for (const each of head.prepared)
       model.prepared.add({ ...each, txn: decodeCommand(each.txn) as StampedTxn })
@@ -129,7 +130,7 @@ export function snapshotWithoutKeys(model: ShardModel): Iterable<Uint8Array> {
   return shardSnapshot(model, none)
 }
 
-/** A model that goes on from this state by itself. It shares the versions. */
+/** Returns an independent model with the same state. The two share their key versions, which are immutable. */
 export function forkShard(model: ShardModel): ShardModel {
   const { versions, sums, leased } = model.keys
   const reader = new ShardReader()

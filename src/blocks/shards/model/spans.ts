@@ -26,7 +26,7 @@ export function common(a: Spans, b: Spans): Spans {
   return combine(a, b, (inA, inB) => inA && inB)
 }
 
-/** `to` is `null` for the one without an end. */
+/** Returns the spans as intervals. `to` is `null` for an interval without an end. */
 export function intervalsOf(spans: Spans): { readonly from: Position; readonly to: Position | null }[] {
   return spans.flatMap((from, i) => (i % 2 === 0 ? [{ from, to: spans[i + 1] ?? null }] : []))
 }

@@ -1,3 +1,4 @@
+// Formats the status of sharded stores as text, for the `althing shards` commands.
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { formatTable } from '../../../core/base/format-table.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
@@ -19,7 +20,7 @@ export function formatStores(stores: readonly ShardsStatus[]): string {
 }
 
 export function formatStore({ settings, shards, transfers }: ShardsStatus, nowMs: number): string {
-  const ofShards = formatTable([
+  const shardTable = formatTable([
     ['SHARD', 'HOLDS', 'KEYS', 'SIZE', 'CALLS/S', ''],
     ...shards.map((shard) => {
       const { id, holds, keys, bytes, callsPerSecond, replication } = shard
@@ -27,15 +28,15 @@ export function formatStore({ settings, shards, transfers }: ShardsStatus, nowMs
       return [id, holds, keys, formatBytes(bytes), Math.round(callsPerSecond), notes.join('; ')]
     }),
   ])
-  const ofCopies = formatTable([
+  const replicaTable = formatTable([
     ['SHARD', 'NODE', 'PLACE', 'ROLE', 'SERVES', 'STALE READS', ''],
-    ...shards.flatMap(({ id, copies }) => copies.map((copy) => [id, ...copyCells(copy)])),
+    ...shards.flatMap(({ id, copies }) => copies.map((copy) => [id, ...replicaCells(copy)])),
   ])
-  const ofTransfers = transfers.map(({ reason, from, to, sinceMs }, place) => {
+  const transferLines = transfers.map(({ reason, from, to, sinceMs }, place) => {
     const age = formatDurationMs(Math.max(1, Math.round((nowMs - sinceMs) / 1_000)) * 1_000)
     return `${reason}: keys ${place === 0 ? 'go' : 'wait to go'} from shard ${from} to shard ${to}, for ${age}`
   })
-  return [formatSettings(settings) + textLines(ofTransfers), ofShards, ofCopies].join('\n')
+  return [formatSettings(settings) + textLines(transferLines), shardTable, replicaTable].join('\n')
 }
 
 export function formatSettings(settings: ShardSettings): string {
@@ -67,7 +68,7 @@ function shardNotes({ isHot, isMoving, copies }: ShardStatus): string[] {
   ]
 }
 
-function copyCells({ node, region, zone, report }: CopyStatus): (string | number)[] {
+function replicaCells({ node, region, zone, report }: CopyStatus): (string | number)[] {
   const place = [region, zone].filter(Boolean).join('/') || '-'
   if (report === undefined) return [node, place, 'does not answer', '-', '-']
   const { checked, stale, behindMsMax } = report.staleness

@@ -1,3 +1,4 @@
+// The schemas of the answers to the shard operations. They also generate the HTTP API's reference.
 import { z } from 'zod'
 import {
   conflictPolicies,

@@ -10,35 +10,35 @@ import { shardsPrefix } from './shard-catalog.ts'
 import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
 import { type FileMarks, fileIdentityKey, fileUploadsPrefix } from '../../../core/contracts/file-marks.ts'
 
-/** One sharded store. Its settings and boundaries are in the cluster's own group. */
+/** A sharded store's section of a backup. Its settings and boundaries are saved with group 1, the default store. */
 export interface BackupShards {
   readonly store: string
-  /** Shards of which no copy was left. Only a `serializable` backup goes on without them. */
+  /** The shards that had no replica left. Only a `serializable` backup continues without them. */
   readonly lacking: readonly number[]
 }
 
 export interface SavedShards extends BackupShards {
-  /** The greatest at which keys were read. */
+  /** The greatest revision at which keys were read. */
   readonly revision: number
-  /** Siblings count one each. */
+  /** The number of keys, counting each sibling. */
   readonly keys: number
 }
 
-/** A sharded store as the cluster's own group lists it. */
+/** A sharded store as group 1 lists it. */
 export interface ListedShards {
   readonly store: string
-  /** Of the shards that serve keys. */
+  /** The groups of the shards that serve keys. */
   readonly groups: readonly number[]
   readonly isConvergent: boolean
   readonly keepsSiblings: boolean
 }
 
-/** With one more value of the greatest size, a block is still within its bound. */
+/** A block ends at this size, which leaves room for one more value of the maximum size. */
 const blockBytes = 256 * 1024
 const pageKeys = 2_000
 const siblingCallsAtOnce = 64
 
-/** The sharded stores that a state of the cluster's own group lists. */
+/** Returns the shard maps in a state of group 1. */
 export function shardMapsIn({ keys: { current } }: StoreState): ShardMap[] {
   return keysWithPrefix(current, shardsPrefix).map(
     (key) => JSON.parse(textFromBytes((current.get(key) as KeyValue).value)) as ShardMap,
@@ -55,24 +55,24 @@ export function listShards({ settings, shards }: ShardMap): ListedShards {
   }
 }
 
-/** Keys of a sharded store, read at `revision`, as the data of one or more blocks. */
+/** Encodes keys that were read at `revision` as one or more backup blocks. */
 export function* keyBlocks(kvs: Iterable<KeyValue>, revision: number): Generator<Uint8Array> {
-  const encode = (some: KeyValue[]) =>
-    shardPackr.pack(encodeRangeReply({ revision, kvs: some, count: some.length, more: false }))
-  let some: KeyValue[] = []
+  const encode = (batch: KeyValue[]) =>
+    shardPackr.pack(encodeRangeReply({ revision, kvs: batch, count: batch.length, more: false }))
+  let batch: KeyValue[] = []
   let bytes = 0
   for (const kv of kvs) {
-    some.push(kv)
+    batch.push(kv)
     bytes += keyValueBytes(kv)
     if (bytes < blockBytes) continue
-    yield encode(some)
-    some = []
+    yield encode(batch)
+    batch = []
     bytes = 0
   }
-  yield encode(some)
+  yield encode(batch)
 }
 
-/** All keys of a store: of an ordered one as they were at one revision, of a convergent one as each page finds them. */
+/** Reads a whole store as blocks: an ordered one at a single revision, and a convergent one page by page. */
 export async function* storeBlocks(store: Store, listed: ListedShards): AsyncGenerator<Uint8Array> {
   let revision: number | undefined
   for (let key = '\0'; ; ) {
@@ -86,25 +86,25 @@ export async function* storeBlocks(store: Store, listed: ListedShards): AsyncGen
   }
 }
 
-/** Each key once for each of its values, newest first. */
+/** Repeats each key for each of its values, newest first. */
 async function withSiblings(store: Store, kvs: readonly KeyValue[]): Promise<KeyValue[]> {
   const all: KeyValue[] = []
   for (let first = 0; first < kvs.length; first += siblingCallsAtOnce) {
-    const asked = kvs.slice(first, first + siblingCallsAtOnce).map(async (kv) => {
+    const reads = kvs.slice(first, first + siblingCallsAtOnce).map(async (kv) => {
       const { values = [] } = (await store.siblings?.(kv.key)) ?? {}
       return values.map((value) => ({ ...kv, value }))
     })
-    all.push(...(await Promise.all(asked)).flat())
+    all.push(...(await Promise.all(reads)).flat())
   }
   return all
 }
 
-/** Throws for what {@link keyBlocks} has not made. */
+/** Decodes a block that {@link keyBlocks} has encoded. */
 export function keysInBlock(data: Uint8Array): Pick<RangeReply, 'revision' | 'kvs'> {
   return decodeRangeReply(shardPackr.unpack(data))
 }
 
-/** Sums up the blocks of one sharded store. */
+/** Adds up the blocks of one sharded store. */
 export class ShardsTally {
   saved: SavedShards
   files: FileMarks = { hasBytes: false }

@@ -1,4 +1,4 @@
-/** What a client asks of a convergent shard, and its answer, as bytes. Decoders throw `corrupt`. */
+// Encodes a client's call to a convergent shard, and its answer. The decoders throw `corrupt`.
 import * as form from '../../../core/contracts/binary-format.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { ShardSettings } from '../../../core/contracts/shards.ts'
@@ -15,7 +15,7 @@ export interface Quorum {
   readonly w: number
 }
 
-/** More siblings than any key can have. */
+/** The most versions that a write can replace. No key can have this many siblings. */
 export const maxReplaced = 1_024
 
 const noSession = { session: 0, sequence: 0, acknowledged: 0 }
@@ -36,7 +36,7 @@ const oneOperation: form.Format<Operation> = {
 const callFormat = record({
   operation: oneOperation,
   quorum: record({ n: uint, r: uint, w: uint }),
-  /** Of the session, for this shard. */
+  /** The writes to this shard that the session has seen. */
   floor: form.checked(stamps, ({ size }) => size <= maxWriters, 'names too many writes'),
   after: form.checked(causes, ({ length }) => length <= maxCauses, 'names too many writes'),
   maxStalenessMs: form.mapped(
@@ -45,17 +45,17 @@ const callFormat = record({
     (ms) => (ms === undefined ? 0 : Math.floor(ms) + 1),
   ),
   replaces: optional(list(record(writeId), maxReplaced)),
-  /** A read of one key answers with all its versions, deletes too. */
+  /** Whether a read of one key returns all its versions, including deletes. */
   wantsSiblings: flag,
 })
 export type ConvergentCall = form.ValueOf<typeof callFormat>
 
 const answerFormat = record({
   found: list(record({ key: byteString, ...writeId, value: optional(form.ownBytes) })),
-  /** A read: keys in the range. A write: keys that it replaced or deleted. */
+  /** For a read, the number of keys in the range. For a write, the number that it replaced or deleted. */
   count: uint,
   more: flag,
-  /** The delete of a range is to go on from this key. */
+  /** The key from which a range delete continues. */
   next: optional(byteString),
   stamp: uint,
   floor: stamps,
@@ -67,17 +67,16 @@ export function txnOf(operation: Operation): TxnMutation {
   return { type: 'txn', compare: [], then: [operation], else: [] }
 }
 
-/** With the store's defaults, none of them over `n`. Throws `invalid-argument`. */
+/** Validates a call's quorum, and fills in the store's defaults, capped at `n`. */
 export function quorumOf(settings: ShardSettings, given: ReplicaOptions['quorum'] = {}): Quorum {
   if (typeof given !== 'object' || given === null) throw invalidArgument('quorum', given, 'an object')
   const unknown = Object.keys(given).find((name) => !['n', 'r', 'w'].includes(name))
   if (unknown !== undefined) throw invalidArgument(`quorum.${unknown}`, unknown, 'n, r or w')
-  const copies = (name: keyof Quorum, otherwise: number, max: number): number => {
-    return wholeNumber(`quorum.${name}`, given[name] ?? Math.min(otherwise, max), 1, max)
-  }
-  const n = copies('n', settings.replicas, settings.replicas)
+  const replicaCount = (name: keyof Quorum, otherwise: number, max: number): number =>
+    wholeNumber(`quorum.${name}`, given[name] ?? Math.min(otherwise, max), 1, max)
+  const n = replicaCount('n', settings.replicas, settings.replicas)
   const max = settings.replication === 'quorum' ? n : 1
-  return { n, r: copies('r', settings.r ?? 1, max), w: copies('w', settings.w ?? 1, max) }
+  return { n, r: replicaCount('r', settings.r ?? 1, max), w: replicaCount('w', settings.w ?? 1, max) }
 }
 
 export function encodeCall(call: ConvergentCall): Uint8Array {

@@ -28,8 +28,9 @@ import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './sha
 import { ShardQuota } from './shard-quota.ts'
 
 const noBytes = new Uint8Array(0)
+const servedInPartition = { refuse: 'nothing', 'read-only': 'reads', continue: 'everything' } as const
 
-/** A copy of a shard that takes writes itself, by quorum or multi-primary. The machine holds the data; this checks calls, and puts them into its terms. */
+/** A replica of a quorum or multi-primary shard. It validates calls and translates them for the protocol's machine. */
 export class ConvergentHost implements ShardCopy {
   readonly group: ReplicatedGroup
   readonly #options: ShardCopyOptions
@@ -39,7 +40,7 @@ export class ConvergentHost implements ShardCopy {
   readonly #quota = new ShardQuota({
     home: () => this.#options.home(),
     size: () => this.#state,
-    // A call has one operation, so none both puts and deletes.
+    // A call has one operation, so it cannot both put and delete.
     get: () => undefined,
   })
 
@@ -58,7 +59,7 @@ export class ConvergentHost implements ShardCopy {
     this.#meter = new CallMeter(options.world.clock)
     this.group = start.replicate(
       {
-        // The machine has changed the state before it wrote the entry.
+        // The machine changes the state before it writes the entry.
         apply: () => undefined,
         snapshot: () => state.snapshot(),
         restore: () => assert(false, 'a convergent copy is sent no snapshot'),
@@ -77,10 +78,10 @@ export class ConvergentHost implements ShardCopy {
     caller.authorize(txn)
     const settings = this.#options.settings()
     if (settings === undefined) throw refusal('unavailable', 'the shard is still starting; try again')
-    const asked = requestOf(call, settings, this.#options.world.clock.wallMs())
+    const machineRequest = requestOf(call, settings, this.#options.world.clock.wallMs())
     const admitted = this.#quota.admit(txn)
     this.#meter.count()
-    this.group.ask(asked, (error, given) => {
+    this.group.ask(machineRequest, (error, given) => {
       this.#quota.release(admitted)
       const answer = given as Answer
       if (error !== undefined) done(error, undefined)
@@ -94,10 +95,9 @@ export class ConvergentHost implements ShardCopy {
     const { keys, bytes, conflicts, tombstones } = this.#state
     const { staleness, hints, isServing } = this.#machine
     const { perSecond: callsPerSecond, total: calls } = this.#meter
-    const cutOff = ({ refuse: 'nothing', 'read-only': 'reads', continue: 'everything' } as const)[
-      this.#options.settings()?.onPartition ?? 'refuse'
-    ]
-    const serves = !isServing ? 'nothing' : hasQuorum ? 'everything' : cutOff
+    const onPartition = this.#options.settings()?.onPartition ?? 'refuse'
+    const allowed = hasQuorum ? 'everything' : servedInPartition[onPartition]
+    const serves = isServing ? allowed : 'nothing'
     return {
       role,
       serves,
@@ -113,7 +113,7 @@ export class ConvergentHost implements ShardCopy {
     }
   }
 
-  /** A key with siblings comes once for each, newest first. */
+  /** Returns the current keys. A key with siblings appears once for each, newest first. */
   freeze(): FrozenKeys {
     const kvs: KeyValue[] = []
     this.#state.slots.scan('', null, ({ entry }, key) => {
@@ -138,7 +138,7 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
   const { operation, floor, after, replaces, maxStalenessMs } = call
   const { key } = operation
   const end = rangeEnd(operation.op === 'put' ? { key } : operation)
-  const terms = {
+  const common = {
     key,
     end,
     floor,
@@ -146,15 +146,15 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
     onPartition: settings.onPartition,
     ...quorumOf(settings, call.quorum),
   }
-  const writing = { ...terms, after, keepsSiblings: settings.conflicts === 'keep-siblings' }
+  const write = { ...common, after, keepsSiblings: settings.conflicts === 'keep-siblings' }
   if (operation.op === 'put') {
     if ((operation.lease ?? 0) !== 0) throw invalidArgument('lease', operation.lease, '0')
-    return { ...writing, op: 'write', value: operation.value, replaces }
+    return { ...write, op: 'write', value: operation.value, replaces }
   }
   if (operation.op === 'delete')
     return operation.end === undefined
-      ? { ...writing, op: 'write', value: undefined, replaces }
-      : { ...writing, op: 'clear' }
+      ? { ...write, op: 'write', value: undefined, replaces }
+      : { ...write, op: 'clear' }
   if (operation.revision !== undefined)
     throw invalidArgument(
       'revision',
@@ -166,7 +166,7 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
   const limit = operation.countOnly === true ? 0 : operation.limit || Number.POSITIVE_INFINITY
   const keysOnly = operation.keysOnly === true
   return {
-    ...terms,
+    ...common,
     op: 'read',
     limit,
     isDescending: operation.order === 'descending',
@@ -175,7 +175,7 @@ function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number
   }
 }
 
-/** A write shows what was there only if it asked for that, for only then were the rights to read checked. */
+/** Builds a call's answer. A write returns old values only on request, since only then is read access checked. */
 function answerOf({ operation, wantsSiblings }: ConvergentCall, outcome: Outcome): ConvergentAnswer {
   const live = outcome.items.filter(([, entry]) => newest(entry).value !== undefined)
   const shown = live.map(([key, entry]) => ({ ...newest(entry), key }))

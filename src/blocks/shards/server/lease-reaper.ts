@@ -5,31 +5,31 @@ import type { StoreHost } from '../../../cluster/store/store-host.ts'
 
 export interface LeaseReaperOptions {
   readonly timers: Timers
-  /** This node's copy of group 1, where the leases live. */
+  /** Returns this node's replica of group 1, where the leases live. */
   home(): StoreHost
   keys(): ShardKeys
   isLeading(): boolean
-  /** Has the keys of the leases deleted through the log. */
+  /** Deletes the leases' keys through the log. */
   end(leases: readonly LeaseId[], done: () => void): void
 }
 
-/** A key outlives its lease by at most this and a write. */
+/** A key outlives its lease by at most this interval, plus one write. */
 const reapEveryMs = 50
 const leasesAtOnce = 500
 
-/** On the leader of a shard: deletes the keys whose lease has ended. An id is never used again, so a copy of group 1 that is behind can only be late. */
+/** Deletes the keys of ended leases on a shard's leader. Lease ids are never reused, so stale data only delays it. */
 export class LeaseReaper {
   readonly #options: LeaseReaperOptions
   #timer: Timer | undefined
   #isEnding = false
-  /** How many leases had ended at the last look that found nothing; -1 when the keys have changed since. */
+  /** The count of ended leases at the last check that found nothing, or -1 if the keys have changed since. */
   #endedSeen = -1
 
   constructor(options: LeaseReaperOptions) {
     this.#options = options
   }
 
-  /** The keys may have changed, or this copy has come to lead. */
+  /** Called when the keys may have changed, or this replica has become the leader. */
   wake(): void {
     this.#endedSeen = -1
     this.#arm()
@@ -45,12 +45,12 @@ export class LeaseReaper {
     if (this.#timer !== undefined || keys().leases.size === 0 || !isLeading()) return
     this.#timer = timers.after(reapEveryMs, () => {
       this.#timer = undefined
-      this.#look()
+      this.#reap()
       this.#arm()
     })
   }
 
-  #look(): void {
+  #reap(): void {
     const { model } = this.#options.home()
     const ended = model.nextLease - model.leaseCount
     if (this.#isEnding || ended === this.#endedSeen) return

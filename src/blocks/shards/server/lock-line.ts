@@ -5,37 +5,38 @@ import { maxWaitMs } from './shard-reads.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
 /**
- * On the leader: holds a transaction back while a lock is in its way, instead of spending a write on its refusal. No `prepare` overtakes one that waits; else lists that
- * overlap would keep their range locked for ever. The model alone decides about locks, so this affects only fairness.
+ * The leader's queue of transactions that wait for a lock, which saves a log entry for each rejection. No `prepare`
+ * overtakes a waiting transaction, or overlapping listings could keep their range locked forever. The model alone
+ * enforces locks, so this queue affects only fairness.
  */
-export class LockLine {
+export class LockQueue {
   readonly #waiting: WaitingCalls
   readonly #locks: () => PreparedTxns
-  /** In their order, until their commands are applied. */
-  readonly #line = new Set<Footprint>()
+  /** The waiting transactions in order. Each stays until its command is applied. */
+  readonly #queue = new Set<Footprint>()
 
   constructor(waiting: WaitingCalls, locks: () => PreparedTxns) {
     this.#waiting = waiting
     this.#locks = locks
   }
 
-  /** Calls `propose` when it is the request's turn; that calls `left` when the command has ended. Throws for one that may not wait. */
-  enter(request: RequestOf<'txn' | 'prepare'>, propose: (left: () => void) => void): void {
-    if (this.#locks().size === 0 && this.#line.size === 0) return propose(() => {})
+  /** Calls `propose` in the request's turn. `leave` frees its place. Throws if the request would wait but may not. */
+  enter(request: RequestOf<'txn' | 'prepare'>, propose: (leave: () => void) => void): void {
+    if (this.#locks().size === 0 && this.#queue.size === 0) return propose(() => {})
     const footprint = footprintOf(request.txn)
     const isTurn = (): boolean =>
       !this.#locks().block(footprint) && (request.type === 'txn' || !this.#isBehindOthers(footprint))
     if (isTurn()) return propose(() => {})
     if (request.type === 'prepare' && !request.mayWait) throw hindered('locked')
-    const left = (): void => {
-      this.#line.delete(footprint)
+    const leave = (): void => {
+      this.#queue.delete(footprint)
     }
-    this.#waiting.add(isTurn, maxWaitMs, () => propose(left))
-    this.#line.add(footprint)
+    this.#waiting.add(isTurn, maxWaitMs, () => propose(leave))
+    this.#queue.add(footprint)
   }
 
   #isBehindOthers(footprint: Footprint): boolean {
-    for (const other of this.#line) {
+    for (const other of this.#queue) {
       if (other === footprint) return false
       if (conflict(other, footprint)) return true
     }

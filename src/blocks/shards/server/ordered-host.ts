@@ -26,7 +26,7 @@ import { DiskState } from '../../../cluster/state/disk-state.ts'
 import type { Callback } from '../../../cluster/store/group-copy.ts'
 import { HeldWrites } from '../../../cluster/store/held-writes.ts'
 import { LeaseReaper } from './lease-reaper.ts'
-import { LockLine } from './lock-line.ts'
+import { LockQueue } from './lock-line.ts'
 import { allKeys, changesAfter, scanPage } from './shard-changes.ts'
 import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
 import { ShardForm } from './shard-form.ts'
@@ -36,14 +36,15 @@ import { middleOfKeys, ShardSurvey } from './shard-survey.ts'
 import { WaitingCalls } from './waiting-calls.ts'
 
 export interface OrderedHostOptions extends ShardCopyOptions {
-  /** A larger shard keeps its keys on disk. */
+  /** The memory for a shard's keys. A larger shard keeps them on disk. */
   readonly cacheBytes?: number | undefined
-  /** What the map gives this shard. */
+  /** Returns this shard's entry in the shard map. */
   mapped(): MappedShard | undefined
 }
 
-/** Any client may ask these. The others name a transaction by an id that only its client knows, or move the clock, or are for operators. */
-const ofClients: ReadonlySet<ShardRequest['type']> = new Set([
+// The requests without keys that any client may send. They name a transaction by its secret id, or are harmless. All
+// other requests without keys are for operators.
+const clientRequests: ReadonlySet<ShardRequest['type']> = new Set([
   'open',
   'finish',
   'abort',
@@ -52,12 +53,12 @@ const ofClients: ReadonlySet<ShardRequest['type']> = new Set([
   'leaseKeys',
 ] as const)
 
-/** A copy of a shard whose writes are in one order, by raft, primary-backup or chain. */
+/** A replica of a shard whose writes are ordered by Raft, primary-backup or chain replication. */
 export class OrderedHost implements ShardCopy {
   readonly group: ReplicatedGroup
   readonly #options: OrderedHostOptions
   readonly #waiting: WaitingCalls
-  readonly #line: LockLine
+  readonly #lockQueue: LockQueue
   readonly #reads: ShardReads
   readonly #survey: ShardSurvey
   readonly #reaper: LeaseReaper
@@ -94,7 +95,7 @@ export class OrderedHost implements ShardCopy {
     this.#form = form
     this.#disk = disk
     this.#waiting = new WaitingCalls(world.timers)
-    this.#line = new LockLine(this.#waiting, () => this.model.prepared)
+    this.#lockQueue = new LockQueue(this.#waiting, () => this.model.prepared)
     this.#survey = new ShardSurvey(world.clock)
     this.#reaper = new LeaseReaper({
       timers: world.timers,
@@ -104,8 +105,8 @@ export class OrderedHost implements ShardCopy {
       end: (leases, done) => this.#propose({ type: 'endLeases', leases, after: 0 }, done),
     })
     const changed = (): void => {
-      disk?.look()
-      this.#waiting.look()
+      disk?.check()
+      this.#waiting.check()
       this.#reaper.wake()
     }
     this.group = start.replicate(
@@ -172,11 +173,11 @@ export class OrderedHost implements ShardCopy {
 
   report(): CopyReport {
     const { role, hasQuorum } = this.group.standing()
-    const cutOff = this.#options.settings()?.onPartition === 'refuse' ? 'nothing' : 'reads'
+    const servedInPartition = this.#options.settings()?.onPartition === 'refuse' ? 'nothing' : 'reads'
     const { versions, bytes } = this.model.keys
     const { perSecond: callsPerSecond, total: calls } = this.#survey.meter
     const { staleness } = this.#reads.freshness
-    const serves = hasQuorum ? 'everything' : cutOff
+    const serves = hasQuorum ? 'everything' : servedInPartition
     return { role, serves, hasQuorum, keys: versions.size, bytes, callsPerSecond, calls, staleness }
   }
 
@@ -200,7 +201,8 @@ export class OrderedHost implements ShardCopy {
     done(undefined, [this.#survey.middleOfLoad(this.model), yield* middleOfKeys(this.model)])
   }
 
-  /** Whether what is proposed now comes after `begin`. No transfer can have reached a shard that has not begun, so the map still has its first spans. */
+  // Proposes `begin` if needed, and returns whether later proposals follow it. No transfer can have reached a shard
+  // before `begin`, so the map still has its first spans.
   #begin(): boolean {
     const by = this.#options.settings()?.by
     const spans = this.#options.mapped()?.spans
@@ -211,9 +213,9 @@ export class OrderedHost implements ShardCopy {
 
   #authorize(request: ShardRequest, caller: ShardCaller): void {
     if ('txn' in request) caller.authorize(request.txn)
-    else if (request.type === 'events') caller.authorize(reading(request.range))
-    else if (!ofClients.has(request.type)) caller.authorizeOperator(`shard.${request.type}`)
-    // No honest clock counts a million changes a second since 1970. Without a bound one caller could use all revisions up.
+    else if (request.type === 'events') caller.authorize(rangeTxn(request.range))
+    else if (!clientRequests.has(request.type)) caller.authorizeOperator(`shard.${request.type}`)
+    // Bound revisions at a million per second since 1970. Otherwise one caller could exhaust them.
     const maxRevision = Math.max(2 ** 40, this.#options.world.clock.wallMs() * 1_000)
     const { after = 0, floor = 0, until = 0, revision = 0 } = request as Partial<Record<string, number>>
     const greatest = Math.max(request.type === 'events' ? 0 : after, floor, until, revision)
@@ -224,18 +226,18 @@ export class OrderedHost implements ShardCopy {
   #transact(request: RequestOf<'txn' | 'prepare'>, wire: unknown, answered: Callback<unknown>): void {
     const { txn } = request
     const puts = [...txn.then, ...txn.else].filter((operation) => operation.op === 'put')
-    // It is answered as before, and may hold the very lock that is in its way.
+    // A retry gets its earlier reply. It must not queue, since it may hold the very lock that it would wait for.
     if (this.model.sessions.hasReply(txn)) return this.#propose(request, answered, wire)
-    // A replica that does not lead may be behind. It sends the client on.
+    // Only the leader checks the quota. Another replica may be behind, and redirects the client.
     const admitted = this.group.isLeaderReady ? this.#quota.admit(txn) : 0
     const done: Callback<unknown> = (error, reply) => {
       this.#quota.release(admitted)
       answered(error, reply)
     }
     const propose = (ended: readonly LeaseId[]): void =>
-      this.#line.enter(request, (left) => {
+      this.#lockQueue.enter(request, (leave) => {
         const answer: Callback<unknown> = (error, reply) => {
-          left()
+          leave()
           done(error, reply)
         }
         if (ended.length === 0) this.#propose(request, answer, wire)
@@ -246,7 +248,7 @@ export class OrderedHost implements ShardCopy {
     else this.#findEnded(leases, done, propose)
   }
 
-  /** Only leases that have ended in group 1 lose their keys, whoever asks. */
+  /** Deletes the keys of those leases that have really ended in group 1, so any client may ask for it. */
   #endLeases(request: RequestOf<'endLeases'>, answered: Callback<unknown>): void {
     const done: Callback<unknown> = (error, clock) => {
       // The source of a transfer keeps the keys until the map shows their new owner.
@@ -262,17 +264,15 @@ export class OrderedHost implements ShardCopy {
     this.group.readBarrier(guarded(done, () => this.#findEnded(request.leases, done, end)))
   }
 
-  /**
-   * Keys are changing hands, so a client that asks each shard about a lease could miss them or meet them twice. It is told `locked`,
-   * after which clients of every release ask again.
-   */
+  // Whether keys are moving between shards, so that a client that asks each shard about a lease could miss them or
+  // see them twice. The client gets `locked`, which clients of every release retry.
   get #isAheadOfMap(): boolean {
     return this.model.keys.ownership.epoch > (this.#options.mapped()?.epoch ?? Infinity)
   }
 
-  #findEnded(leases: readonly LeaseId[], done: Callback<unknown>, go: (ended: LeaseId[]) => void): void {
+  #findEnded(leases: readonly LeaseId[], done: Callback<unknown>, proceed: (ended: LeaseId[]) => void): void {
     const { group, model } = this.#options.home()
-    const next = guarded(done, () => go(leases.filter((lease) => !model.hasLease(lease))))
+    const next = guarded(done, () => proceed(leases.filter((lease) => !model.hasLease(lease))))
     group.readBarrier((error) => next(error && withOutcome(error, 'none')))
   }
 
@@ -290,7 +290,7 @@ export class OrderedHost implements ShardCopy {
         return this.#survey.take(model)
       case 'leaseKeys': {
         if (this.#isAheadOfMap) throw hindered('locked')
-        const isReadable = (key: string): boolean => caller.may(reading({ key }))
+        const isReadable = (key: string): boolean => caller.may(rangeTxn({ key }))
         return [...model.keys.leases.keys()].map((lease) => [
           lease,
           model.keys.keysOf(lease).filter(isReadable),
@@ -299,7 +299,7 @@ export class OrderedHost implements ShardCopy {
     }
   }
 
-  /** Many watchers want the same revision. */
+  /** Advances the clock. Concurrent watchers that want the same revision share one command. */
   #advance(revision: number, done: Callback<unknown>): void {
     if (this.#advancing !== undefined && this.#advancing.revision >= revision) {
       this.#advancing.done.push(done)
@@ -308,7 +308,7 @@ export class OrderedHost implements ShardCopy {
     const advancing = (this.#advancing = { revision, done: [done] })
     this.#propose({ type: 'advance', revision }, (error, clock) => {
       if (this.#advancing === advancing) this.#advancing = undefined
-      for (const each of advancing.done) each(error, clock)
+      for (const callback of advancing.done) callback(error, clock)
     })
   }
 
@@ -317,7 +317,7 @@ export class OrderedHost implements ShardCopy {
     done: Callback<unknown>,
     wire: unknown = encodeShardRequest(command),
   ): void {
-    // A staged value would hold on to the whole frame that it came in.
+    // Decode a `stage` again when it is applied, or its values would keep their whole frame in memory.
     const hint = command.type === 'stage' ? undefined : command
     const data = shardPackr.pack(wire)
     const propose = (): void =>
@@ -332,6 +332,6 @@ export class OrderedHost implements ShardCopy {
   }
 }
 
-function reading(range: Omit<Extract<Operation, { op: 'range' }>, 'op'>): TxnMutation {
+function rangeTxn(range: Omit<Extract<Operation, { op: 'range' }>, 'op'>): TxnMutation {
   return { type: 'txn', compare: [], then: [{ op: 'range', ...range }], else: [] }
 }

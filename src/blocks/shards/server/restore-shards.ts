@@ -1,3 +1,4 @@
+// Restores sharded stores from a backup, by building the first snapshot of each shard that this node hosts.
 import { BTree } from '../../../core/base/btree.ts'
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
@@ -23,28 +24,28 @@ import type { ScratchKeys } from '../../../server/backup/backup-types.ts'
 /** A sharded store of the new cluster. */
 interface RestoredShards {
   readonly map: ShardMap
-  /** At which the clocks of its shards begin. */
+  /** The revision at which the clocks of the store's shards start. */
   readonly revision: number
-  /** The first number that a shard gives to a client's session. */
+  /** The first id that a shard gives to a client session. */
   readonly nextSession: number
-  /** Otherwise the identity of its files is left out, as for any store. */
+  /** Whether the backup has the contents of files. If not, the file store's identity is left out. */
   readonly hasFileBytes: boolean
-  /** In all of its shards. */
+  /** The number of keys in all shards. */
   readonly keyCount: number
   readonly scratch: ScratchKeys | undefined
 }
 
-/** Makes the first state of one shard. */
+/** Builds the initial state of one shard. */
 interface ShardBuilder {
   add(kv: KeyValue): void
   makeRoom?(): Promise<unknown>
   snapshot(): Iterable<Uint8Array>
 }
 
-/** Stands for all who wrote before the backup. No node has this id. */
+/** The writer id for all writes before the backup. No node has this id. */
 const restoredWriter = 0
 
-/** The map with the boundaries that held when it was saved. Transfers are given up: their keys stay with the shard that served them. */
+/** Returns the saved map without its unfinished transfers. Their keys stay with the shard that served them. */
 function restoredMap(map: ShardMap, revision: number): ShardMap {
   const shards = map.shards.filter(({ spans }) => spans.length > 0)
   return { ...map, shards, transfers: [], forgottenRevision: revision }
@@ -65,9 +66,9 @@ function orderedBuilder(store: RestoredShards, shard: MappedShard): ShardBuilder
     scratch?.((keyCount * keys.versionBytes) / keys.versions.size),
   )
   return {
-    makeRoom: () => spill.look(),
+    makeRoom: () => spill.spillIfNeeded(),
     add(kv) {
-      // Copies that were read without a quorum may disagree on who has a key.
+      // Replicas that were read without a quorum may disagree on which shard has a key. The newest wins.
       if (kv.modRevision > (model.keys.get(kv.key)?.modRevision ?? 0)) model.keys.place(kv)
     },
     snapshot: () => shardSnapshot(model),
@@ -80,7 +81,7 @@ function convergentBuilder({ map }: RestoredShards): ShardBuilder {
   return {
     add({ key, value, modRevision }) {
       const known = state.get(key)?.versions ?? []
-      // Siblings follow their winner, and each needs a name of its own.
+      // Siblings come after the newest version, and each needs a distinct stamp.
       const stamp = Math.min(modRevision, (known.at(-1)?.stamp ?? Number.POSITIVE_INFINITY) - 1)
       const versions = [...known, { writer: restoredWriter, stamp, value, after: [] }]
       const seen = new Map([[restoredWriter, known[0]?.stamp ?? stamp]])
@@ -122,40 +123,38 @@ export function planShards({ backup, own, bumpRevision }: RestoreStart): BlockRe
   }
 }
 
-/** Builds this node's shards of one store at a time: in memory, or large ordered ones in the scratch folder. */
+/** Builds this node's shards one store at a time: in memory, or in the scratch folder for large ordered ones. */
 async function restoreShards(
   storage: NodeStorage,
   shards: readonly RestoredShards[],
   shardGroups: ReadonlyMap<GroupId, GroupBeginning>,
   readAgain: ReadAgain | undefined,
 ): Promise<void> {
-  const left = new Map(shards.map((each) => [each.map.settings.name, each]))
+  const remaining = new Map(shards.map((each) => [each.map.settings.name, each]))
   const builders = new Map<GroupId, ShardBuilder>()
   let finder: ShardFinder | undefined
-  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
-    const store = part.type === 'shards' ? left.get(part.shards.store) : undefined
+  for await (const part of remaining.size === 0 ? [] : (readAgain?.() ?? [])) {
+    const store = part.type === 'shards' ? remaining.get(part.shards.store) : undefined
     if (store !== undefined) {
       finder = new ShardFinder(store.map)
       for (const shard of store.map.shards)
         if (shardGroups.has(shard.id)) builders.set(shard.id, builderOf(store, shard))
     } else if (finder !== undefined && part.type === 'data') {
-      const keepsIdentity = left.get(finder.map.settings.name)?.hasFileBytes === true
-      for (const kv of keysInBlock(part.data).kvs.filter(
-        ({ key }) => keepsIdentity || key !== fileIdentityKey,
-      ))
-        builders.get(finder.at(positionOf(finder.map.settings.by, kv.key)).id)?.add(kv)
+      const keepsIdentity = remaining.get(finder.map.settings.name)?.hasFileBytes === true
+      const kvs = keysInBlock(part.data).kvs.filter(({ key }) => keepsIdentity || key !== fileIdentityKey)
+      for (const kv of kvs) builders.get(finder.at(positionOf(finder.map.settings.by, kv.key)).id)?.add(kv)
       for (const builder of builders.values()) await builder.makeRoom?.()
     } else if (finder !== undefined) {
       for (const [id, builder] of builders) {
         const beginning = shardGroups.get(id) as GroupBeginning
         await beginWith(await storage.createGroup(id, beginning), beginning, builder.snapshot())
       }
-      left.delete(finder.map.settings.name)
+      remaining.delete(finder.map.settings.name)
       builders.clear()
       finder = undefined
     }
   }
-  if (left.size > 0)
+  if (remaining.size > 0)
     throw new AlthingError(
       'corrupt',
       'sharded stores are missing from the backup file, which changed after it was verified',

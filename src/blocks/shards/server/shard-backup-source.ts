@@ -1,3 +1,4 @@
+// The node's side of a backup of sharded stores: it lists them, and reads one replica's keys without a quorum.
 import type { OpenBackups } from '../../../cluster/backup/backup-calls.ts'
 import type { BackupSource, Chunk } from '../../../cluster/backup/backup-source.ts'
 import { commandsOf } from '../../../cluster/backup/salvage.ts'
@@ -19,22 +20,22 @@ export const shardSource: BackupSource = {
   calls: { 'backup.shard': beginShard },
 }
 
-/** Opens the keys of this node's replica of a shard, as they are. */
+/** Starts a backup of this node's replica of a shard, in whatever state it is. */
 async function beginShard(argument: Plain, backups: OpenBackups): Promise<Plain> {
   const group = requiredWhole(fieldsOf(argument, ['group']), 'group')
-  const copy = backups.options.copyOf(group)
-  if (!isShardCopy(copy))
+  const replica = backups.options.copyOf(group)
+  if (!isShardCopy(replica))
     throw refusal('not-found', `node ${backups.options.nodeId} has no replica of shard ${group}`)
   backups.options.access()?.assertCurrent()
-  return { id: backups.add(shardChunks(await salvageShard(backups.options.world, copy))) }
+  return { id: backups.add(shardChunks(await salvageShard(backups.options.world, replica))) }
 }
 
-async function salvageShard(world: World, copy: ShardCopy): Promise<FrozenKeys> {
-  const rest = commandsOf(copy)
-  if (rest.length === 0 || !(copy instanceof OrderedHost)) return copy.freeze()
-  const model = forkShard(copy.model)
+async function salvageShard(world: World, replica: ShardCopy): Promise<FrozenKeys> {
+  const unapplied = commandsOf(replica)
+  if (unapplied.length === 0 || !(replica instanceof OrderedHost)) return replica.freeze()
+  const model = forkShard(replica.model)
   function* replay(): Generator<void> {
-    for (const data of rest) {
+    for (const data of unapplied) {
       model.apply(decodeShardRequest(shardPackr.unpack(data)) as ShardCommand)
       yield
     }

@@ -1,3 +1,4 @@
+// How sharded stores are saved to a backup file, verified, described and restored.
 import { answerFields } from '../../../cluster/backup/answer-fields.ts'
 import type { SectionKind } from '../../../cluster/backup/backup-format.ts'
 import type { CalledNode } from '../../../cluster/operating/operator-links.ts'
@@ -32,12 +33,12 @@ declare module '../../../server/backup/backup-types.ts' {
   }
   interface VerifiedBackup {
     readonly shards: readonly SavedShards[]
-    /** By the name of each sharded store. */
+    /** What each sharded store holds of the files block, by the store's name. */
     readonly shardFiles: ReadonlyMap<string, FileMarks>
   }
 }
 
-/** Each `data` block is a list of keys: see `backup-shards.ts`. */
+/** A sharded store's section of a backup. Each `data` block is a list of keys. See `backup-shards.ts`. */
 export const shardSection: SectionKind<'shards'> = { type: 'shards', code: 8, format: 3 }
 
 export const shardBackup: BlockBackup = {
@@ -89,7 +90,7 @@ export const shardBackup: BlockBackup = {
   plan: planShards,
 }
 
-/** Through a client of the store; a `serializable` backup reads one copy of each shard instead, since a client may be refused without a quorum. */
+/** Saves a store through a client. A `serializable` backup reads one replica per shard, which needs no quorum. */
 async function* takeShards(
   writer: BackupWriter,
   listed: ListedShards,
@@ -98,15 +99,15 @@ async function* takeShards(
   const { nodeOf = async () => options.groups[0]?.node, serializable = false } = options
   const { store } = listed
   const groups = serializable ? listed.groups : []
-  const copies = new Map<number, CalledNode>()
+  const replicas = new Map<number, CalledNode>()
   for (const group of groups) {
     const node = await nodeOf(group)
-    if (node !== undefined) copies.set(group, node)
+    if (node !== undefined) replicas.set(group, node)
   }
-  const head = { store, lacking: groups.filter((group) => !copies.has(group)) }
+  const head = { store, lacking: groups.filter((group) => !replicas.has(group)) }
   const tally = new ShardsTally(head)
   async function* chunks(): ReturnType<typeof chunksOf> {
-    for await (const data of serializable ? copyBlocks(copies) : clientBlocks(listed, options)) {
+    for await (const data of serializable ? replicaBlocks(replicas) : clientBlocks(listed, options)) {
       tally.add(data)
       yield [data, 'data']
     }
@@ -139,8 +140,8 @@ async function* clientBlocks(
   }
 }
 
-async function* copyBlocks(copies: ReadonlyMap<number, CalledNode>): AsyncGenerator<Uint8Array> {
-  for (const [group, node] of copies) {
+async function* replicaBlocks(replicas: ReadonlyMap<number, CalledNode>): AsyncGenerator<Uint8Array> {
+  for (const [group, node] of replicas) {
     const id = wholeIn(answerFields(await node.operate('backup.shard', { group })))('id')
     try {
       for await (const [data] of chunksOf(node, id)) yield data

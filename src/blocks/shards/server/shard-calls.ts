@@ -1,22 +1,22 @@
 import type { CopyStatus, Replication } from '../../../core/contracts/shards.ts'
 import type { ShardMap } from '../model/shard-map.ts'
 
-/** The body of the method `shards` is `[verb, ...]`. Changes by operators go through `operate`, as `shards.create` and so on. */
+/** The verbs of the client protocol's `shards` method, whose body is `[verb, ...]`. Admin changes use `operate`. */
 export const shardVerbs = {
-  /** then the store's name and a version: a node whose map is older catches up first. Reply: a {@link PlacedMap} as JSON. */
+  /** `[name, version]`: returns a {@link PlacedMap} as JSON. A node with an older map catches up first. */
   map: 1,
-  /** reply: the settings of each store, as JSON */
+  /** Returns the settings of each store, as JSON. */
   list: 2,
   /**
-   * then the shard, whether it is for its leader, and the request for `ShardCopy.ask`. A node that is not the one to ask says `unavailable`, with the address to try in
-   * `details.ask` and those of all copies in `details.copies`.
+   * `[shard, isForLeader, request]`: calls `ShardCopy.ask`. The wrong node fails with `unavailable`, and gives the
+   * address to try in `details.ask`, and those of all replicas in `details.copies`.
    */
   ask: 3,
-  /** then the shard; reply: a `CopyReport` */
+  /** `[shard]`: returns a `CopyReport`. */
   report: 4,
 } as const
 
-/** The number of these calls in the client protocol. */
+/** The method's number in the client protocol. */
 export const shardMethod = 15
 
 /** The nodes assigned to a shard's replicas. The first is the preferred leader. */
@@ -31,12 +31,12 @@ export interface PlacedMap {
   readonly places: readonly ShardPlace[]
 }
 
-/** The name of the group of a shard. Operators cannot give a group such a name. */
+/** Returns the name of a shard's group. Operators cannot give a group such a name. */
 export function shardGroupName(store: string, shard: number): string {
   return `shard:${store}:${shard}`
 }
 
-/** The sharded store that a group is a shard of; `undefined` for any other group. */
+/** Returns the sharded store that a group belongs to, or `undefined` if the group is not a shard. */
 export function storeOfGroup(name: string): string | undefined {
   return /^shard:(.+):\d+$/.exec(name)?.[1]
 }

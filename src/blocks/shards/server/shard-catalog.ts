@@ -4,7 +4,7 @@ import type { SystemChange, SystemEntry, SystemStore } from '../../../cluster/no
 
 export const shardsPrefix = '\0shards/'
 
-/** The sharded stores that exist, as this node's copy of group 1 says. */
+/** The shard maps of all sharded stores, cached from this node's replica of group 1. */
 export class ShardCatalog {
   readonly #system: SystemStore
   #byName: ReadonlyMap<string, SystemEntry<ShardMap>> | undefined
@@ -15,7 +15,7 @@ export class ShardCatalog {
     system.onChange(() => (this.#byName = this.#byShard = undefined))
   }
 
-  /** In the order of their names. */
+  /** All maps, in the order of their stores' names. */
   get all(): ShardMap[] {
     return [...this.#entries.values()].map(({ value }) => value)
   }
@@ -24,7 +24,7 @@ export class ShardCatalog {
     return this.#entries.get(name)?.value
   }
 
-  /** Throws `not-found`. */
+  /** Returns a store's map, or throws `not-found`. */
   named(name: string): ShardMap {
     const map = this.find(name)
     if (map === undefined) throw refusal('not-found', `there is no sharded store ${name}`)
@@ -36,11 +36,11 @@ export class ShardCatalog {
     return this.#byShard.get(shard)
   }
 
-  /** Holds only if the store is still as this copy has it. The map gets the next version; without one the store is removed. */
+  /** Builds a compare-and-set of a store's map, with the next version. `undefined` removes the store. */
   change(name: string, map: ShardMap | undefined): SystemChange {
-    const before = this.#entries.get(name)
-    const value = map && { ...map, version: (before?.value.version ?? 0) + 1 }
-    return { key: shardsPrefix + name, value, modRevision: before?.modRevision ?? 0 }
+    const current = this.#entries.get(name)
+    const value = map && { ...map, version: (current?.value.version ?? 0) + 1 }
+    return { key: shardsPrefix + name, value, modRevision: current?.modRevision ?? 0 }
   }
 
   get #entries(): ReadonlyMap<string, SystemEntry<ShardMap>> {

@@ -1,3 +1,4 @@
+// Reads pages of a shard's changes or keys in their wire format, for watches and key transfers.
 import type { ByteString } from '../../../core/base/bytes.ts'
 import type { KeyRange, KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
 import { positionOf } from '../model/division.ts'
@@ -8,25 +9,25 @@ import { compacted, eventKey, eventRevision, keyValueBytes } from '../../../core
 import { walkKeys } from '../../../core/model/layered-versions.ts'
 import { decodeWatchEvent, encodeWatchEvent, list, uint } from '../../../core/model/wire.ts'
 
-/** An answer ends with the revision that takes it past this ... */
+/** A page ends with the revision that takes it past this size. */
 const pageBytes = 512 * 1024
-/** ... and a revision that takes it past this is as good as compacted: the reader lists the keys instead. */
+/** A revision that takes a page past this size is reported as compacted, so the reader lists the keys instead. */
 const maxAnswerBytes = 8 * 1024 * 1024
-/** Keys that one page of a scan looks at. */
-const scannedMax = 8_192
+/** The most keys that one page of a scan examines. */
+const maxScannedKeys = 8_192
 
 export const allKeys: KeyRange = { key: '', end: null }
 
-/** All changes of a shard in a range after some revision, up to `revision`. */
+/** A shard's changes to a range, complete up to `revision`. */
 export interface ShardChanges {
   readonly epoch: number
   readonly revision: number
-  /** The answer was full before it reached the newest revision. */
+  /** Whether the page was full before it reached the newest revision. */
   readonly more: boolean
   readonly events: readonly WatchEvent[]
 }
 
-/** For the wire. Throws `compacted`. */
+/** Returns an encoded page of changes. Throws `compacted` if they are no longer kept. */
 export function changesAfter(
   model: ShardModel,
   { range, after, previous }: { range: KeyRange; after: number; previous: boolean },
@@ -38,12 +39,12 @@ export function changesAfter(
   const events: unknown[] = []
   let bytes = 0
   let last = after
-  for (const found of history.after(after, range)) {
-    const revision = eventRevision(found)
+  for (const change of history.after(after, range)) {
+    const revision = eventRevision(change)
     if (revision > settled) break
-    if (spans !== undefined && !holds(spans, positionOf(ownership.by, eventKey(found)))) continue
+    if (spans !== undefined && !holds(spans, positionOf(ownership.by, eventKey(change)))) continue
     if (bytes > pageBytes && revision > last) return [ownership.epoch, last, true, events]
-    const event = previous ? found : { ...found, previous: undefined }
+    const event = previous ? change : { ...change, previous: undefined }
     bytes += bytesOfEvent(event)
     if (bytes > maxAnswerBytes) throw compacted(after, revision)
     events.push(encodeWatchEvent(event))
@@ -52,7 +53,6 @@ export function changesAfter(
   return [ownership.epoch, Math.max(after, settled), false, events]
 }
 
-/** Throws `corrupt`. */
 export function decodeChanges(wire: unknown): ShardChanges {
   const [epoch, revision, more, events] = list(wire, 'a list of the changes of a shard')
   return {
@@ -63,7 +63,7 @@ export function decodeChanges(wire: unknown): ShardChanges {
   }
 }
 
-/** For the wire: a page of the keys in `spans` as they are now, in the form of changes that hold all up to its revision; and the key to go on from, or `null`. */
+/** Returns a page of the current keys in `spans`, encoded as puts, and the key to continue from or `null`. */
 export function scanPage(model: ShardModel, spans: Spans, from: ByteString): unknown {
   const { versions, ownership } = model.keys
   const events: unknown[] = []
@@ -71,7 +71,7 @@ export function scanPage(model: ShardModel, spans: Spans, from: ByteString): unk
   let scanned = 0
   let next: ByteString | null = null
   for (const key of walkKeys(versions, { key: from, end: null })) {
-    if (bytes > pageBytes || scanned++ === scannedMax) next = key
+    if (bytes > pageBytes || scanned++ === maxScannedKeys) next = key
     if (next !== null) break
     if (!holds(spans, positionOf(ownership.by, key))) continue
     const kv = versions.get(key) as KeyValue

@@ -5,18 +5,18 @@ import type { TxnMutation } from '../../../core/model/txn.ts'
 import type { Callback, GroupCopy } from '../../../cluster/store/group-copy.ts'
 import type { StoreHost } from '../../../cluster/store/store-host.ts'
 
-/** The name of what the group of an ordered shard holds. */
+/** The model name of an ordered shard's group. */
 export const shardModel = 'shard'
-/** The same for a convergent one. */
+/** The model name of a convergent shard's group. */
 export const convergentModel = 'convergent-shard'
 
-/** Who asks a shard, as the connection knows it. A copy checks the rights at once, before it does anything. */
+/** The sender of a request to a shard. A replica checks its permissions synchronously, before anything else. */
 export interface ShardCaller {
-  /** Where the client says that it is. */
+  /** The region that the client says it is in. */
   readonly region?: string | undefined
   /** Throws unless the caller may do what this transaction does. */
   authorize(txn: TxnMutation): void
-  /** The same as a question. */
+  /** Like `authorize`, but returns the result instead of throwing. */
   may(txn: TxnMutation): boolean
   /** Throws unless the caller is an operator or a node. */
   authorizeOperator(what: string): void
@@ -24,24 +24,24 @@ export interface ShardCaller {
 
 export interface ShardCopyOptions {
   readonly world: World
-  /** This node's copy of group 1, where the leases and the quota live. */
+  /** Returns this node's replica of group 1, where the leases and the quota live. */
   home(): StoreHost
-  /** As this node's copy of group 1 says; `undefined` while that is behind. */
+  /** Returns the store's settings from group 1, or `undefined` while this node does not have them yet. */
   settings(): ShardSettings | undefined
 }
 
-/** The keys that a copy had at one moment. The copy may go on while they are read. */
+/** A replica's keys at one moment. The replica may change while they are read. */
 export interface FrozenKeys {
   readonly revision: number
   readonly kvs: Iterable<KeyValue>
 }
 
-/** A node's copy of a shard, of any style. */
+/** A node's replica of a shard, with any kind of replication. */
 export interface ShardCopy extends GroupCopy {
-  /** `request` is MessagePack data from the wire, not yet checked. Throws, or calls `done`. */
+  /** Serves a request, which is unvalidated MessagePack data. Either throws or calls `done`. */
   ask(request: unknown, caller: ShardCaller, done: Callback<unknown>): void
   report(): CopyReport
-  /** For a backup without a quorum. */
+  /** Returns the current keys, for a backup without a quorum. */
   freeze(): FrozenKeys
 }
 

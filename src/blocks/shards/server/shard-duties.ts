@@ -17,7 +17,7 @@ import { shardSource } from './shard-backup-source.ts'
 
 const insteadOf = { remove: 'merge it, or remove its store', leadFrom: 'set the leaderRegion of its store' }
 
-/** A node's part in sharded stores: it hosts shards, serves their clients, and rebalances while it leads group 1. */
+/** The node's plugin for sharded stores: it hosts and serves shards, and rebalances while it leads group 1. */
 export function shardPlugin({ options: { world, store }, home }: PluginNode): NodePlugin {
   let catalog: ShardCatalog | undefined
   const optionsOf = (shard: GroupId): OrderedHostOptions => ({
@@ -73,7 +73,7 @@ function serve(server: ShardServer, { id, body, ref }: OwnedRequest, session: Se
   access.authorizeStatus(ref)
   server.serve(body, {
     region,
-    // The rights in a sharded store are those that are granted for a group of its name.
+    // Permissions in a sharded store are those granted for a group with the store's name.
     authorize(store, txn) {
       if (!access.control.isEnabled) return
       const command = { session: 0, sequence: 0, acknowledged: 0, ...txn }

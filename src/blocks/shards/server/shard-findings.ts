@@ -3,7 +3,7 @@ import type { Store } from '../../../core/contracts/store.ts'
 import { countedBytes } from '../../../core/model/store-size.ts'
 import { type Finding, problem, shownBytes, warning } from '../../../server/diagnosis/finding.ts'
 
-/** The shards that are full or nearly full. */
+/** Reports the shards that are full or nearly full, for `althing doctor`. */
 export async function shardFindings(store: Store, quotaBytes: number): Promise<Finding[]> {
   const admin = await store.openShards?.()
   if (admin === undefined) return []
@@ -17,9 +17,9 @@ export async function shardFindings(store: Store, quotaBytes: number): Promise<F
         const subject = `shard ${id} of ${name}`
         const message = `${subject} uses ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}: ${state.replace('-', ' ')}`
         const command = `althing quota ${shownBytes(2 * quotaBytes).replace(' ', '')}`
-        const found = state === 'full' ? problem : warning
+        const finding = state === 'full' ? problem : warning
         findings.push(
-          found('quota', message, 'delete keys, split the shard, or raise the quota', { subject, command }),
+          finding('quota', message, 'delete keys, split the shard, or raise the quota', { subject, command }),
         )
       }
     return findings

@@ -3,7 +3,7 @@ import type { ShardKeys } from '../model/shard-keys.ts'
 import { ShardModel } from '../model/shard-model.ts'
 import { restoreShard, ShardReader, shardSnapshot, snapshotWithoutKeys } from '../model/shard-snapshot.ts'
 
-/** Holds a shard's model, which each snapshot replaces. */
+/** Lets `DiskState` save and load a shard's model. Loading a snapshot replaces the model. */
 export class ShardForm implements StateForm {
   model = new ShardModel()
 
@@ -19,7 +19,7 @@ export class ShardForm implements StateForm {
     return snapshotWithoutKeys(this.model)
   }
 
-  /** Where the keys can only be in memory. */
+  /** Restores a snapshot into memory, for a shard without a disk. */
   *restore(chunks: Iterable<Uint8Array>): Generator<void> {
     this.model = yield* restoreShard(chunks)
   }
@@ -33,8 +33,8 @@ export class ShardForm implements StateForm {
     return {
       keys: reader.keys,
       add: (chunk) => reader.add(chunk),
-      *finish(found) {
-        const model = reader.finish(found)
+      *finish(storedKeys) {
+        const model = reader.finish(storedKeys)
         yield
         return () => adopt(model)
       },

@@ -17,37 +17,37 @@ export interface ShardKeeperOptions {
   readonly world: World
   readonly catalog: ShardCatalog
   readonly registry: ShardRegistry
-  /** This node leads group 1. */
+  /** Whether this node leads group 1. */
   isLeading(): boolean
   openLink(): ShardLink
   placesOf(store: string): readonly ShardPlace[]
   leadFrom(shards: readonly number[], region: string | undefined): Promise<void>
-  /** Members that can hold copies. */
+  /** Returns the number of members that can hold replicas. */
   nodes(): number
 }
 
 const surveyEveryMs = 1_000
-/** A shard is split for its load when it has been over the bound in so many surveys in a row ... */
+/** A shard is split for load once it has exceeded its call limit in this many consecutive surveys. */
 const hotSurveys = 5
-/** ... unless the store has so many for each node: more would not serve more. */
+/** A store with this many shards per node is not split for load, since more would add no capacity. */
 const maxShardsPerNode = 8
-/** A merged shard stays so long: retries find their replies there, and watches its last changes. */
+/** A merged shard is kept this long, so that retries find their replies and watches read its last changes. */
 const retiredMs = 30_000
 
-interface Watched {
+interface ShardWatch {
   surveyedAtMs: number
   hotInARow: number
   emptySinceMs?: number | undefined
 }
 
 /**
- * On the leader of group 1: carries out transfers, splits shards that are too busy or too large, and ends transactions whose client has died. It keeps nothing of its own,
- * and a keeper that leads no more can do no harm.
+ * Maintains sharded stores, on the leader of group 1. It runs key transfers, splits busy or large shards, and
+ * resolves the transactions of dead clients. It has no durable state, and a deposed keeper can do no harm.
  */
 export class ShardKeeper {
   readonly #options: ShardKeeperOptions
   readonly #jobs: Jobs
-  readonly #watched = new Map<number, Watched>()
+  readonly #watched = new Map<number, ShardWatch>()
   #link: ShardLink | undefined
 
   constructor(options: ShardKeeperOptions) {
@@ -83,7 +83,7 @@ export class ShardKeeper {
     }
   }
 
-  /** Where the shard's load is halved, or else its keys; `null`: it cannot be cut. */
+  /** Returns the position that halves a shard's load, or else its keys. Returns `null` if it cannot be split. */
   async middleOf(map: ShardMap, shard: number, of?: 'load' | 'keys'): Promise<Position | null> {
     const [load, keys] = (await this.#ask(map, shard, { type: 'middle' })) as [
       Position | null,
@@ -92,7 +92,7 @@ export class ShardKeeper {
     return of === undefined ? (load ?? keys) : { load, keys }[of]
   }
 
-  /** Stops what is under way; the next tick as leader begins anew. */
+  /** Stops the work in progress. The next tick as leader starts it again. */
   close(): void {
     this.#link?.close()
     this.#link = undefined
@@ -103,26 +103,29 @@ export class ShardKeeper {
     const { world, registry } = this.#options
     const { name } = map.settings
     const ask = (shard: number, request: ShardRequest): Promise<unknown> => this.#ask(map, shard, request)
-    const isFirst = (now: ShardMap): boolean => now.id === map.id && now.transfers[0]?.id === transfer.id
+    const isFirst = (current: ShardMap): boolean =>
+      current.id === map.id && current.transfers[0]?.id === transfer.id
     if (map.handovers < transfer.id) {
       const revision = await transferKeys(world, ask, transfer)
-      await registry.rewrite(name, (now) =>
-        isFirst(now) && now.handovers < transfer.id ? handedOver(now, transfer, revision) : now,
+      await registry.rewrite(name, (current) =>
+        isFirst(current) && current.handovers < transfer.id
+          ? handedOver(current, transfer, revision)
+          : current,
       )
     }
     await sweepShard(ask, transfer.from, transfer.id)
-    await registry.rewrite(name, (now) =>
-      isFirst(now) ? { ...now, transfers: now.transfers.slice(1) } : now,
+    await registry.rewrite(name, (current) =>
+      isFirst(current) ? { ...current, transfers: current.transfers.slice(1) } : current,
     )
     const { reason, from, to } = transfer
     world.logger.log('info', 'transferred keys to another shard', { store: name, reason, from, to })
   }
 
-  async #survey(map: ShardMap, id: number, watched: Watched): Promise<void> {
+  async #survey(map: ShardMap, id: number, watched: ShardWatch): Promise<void> {
     const survey = (await this.#ask(map, id, { type: 'survey' })) as Survey
     await Promise.all([
-      ...survey.prepared.map((prepared) => this.#settle(map, id, prepared)),
-      ...survey.decided.map((decision) => this.#spread(map, id, decision)),
+      ...survey.prepared.map((prepared) => this.#resolve(map, id, prepared)),
+      ...survey.decided.map((decision) => this.#finishEverywhere(map, id, decision)),
     ])
     const { name, leaderRegion, splitCallsPerSecond, splitBytes } = map.settings
     const { registry, leadFrom, nodes } = this.#options
@@ -141,41 +144,46 @@ export class ShardKeeper {
     if (cut !== null) await registry.splitAt(name, id, cut)
   }
 
-  /** Asks the primary, which aborts the transaction unless it has decided. */
-  async #settle(map: ShardMap, shard: number, { id, primary }: Survey['prepared'][number]): Promise<void> {
+  /** Resolves an abandoned transaction by asking its primary, which aborts it unless it has decided. */
+  async #resolve(map: ShardMap, shard: number, { id, primary }: Survey['prepared'][number]): Promise<void> {
     const decision = await this.#ask(map, primary, { type: 'abort', id, isPrimary: true }).catch(
       ifError('not-found', null),
     )
-    if (decision !== null) await this.#spread(map, primary, decision as Decision)
+    if (decision !== null) await this.#finishEverywhere(map, primary, decision as Decision)
     else if (shard !== primary) await this.#ask(map, shard, { type: 'abort', id, isPrimary: false })
   }
 
-  async #spread(
+  async #finishEverywhere(
     map: ShardMap,
     primary: number,
     { id, revision, succeeded, others }: Decision,
   ): Promise<void> {
     const stamp = { session: 0, sequence: 0, acknowledged: 0 }
     const finish = { type: 'finish', ...stamp, id, revision, succeeded, others: [] } as const
-    // It is applied now, or was before.
+    // Afterwards, each shard has applied the decision, either now or earlier.
     await Promise.all(others.map((other) => this.#ask(map, other, finish).catch(ifError('not-found', null))))
     await this.#ask(map, primary, { type: 'forget', id })
   }
 
-  async #retire(map: ShardMap, shard: MappedShard, { decisions }: Survey, watched: Watched): Promise<void> {
+  async #retire(
+    map: ShardMap,
+    shard: MappedShard,
+    { decisions }: Survey,
+    watched: ShardWatch,
+  ): Promise<void> {
     const nowMs = this.#options.world.clock.monotonicMs()
     watched.emptySinceMs ??= nowMs
     if (decisions > 0 || nowMs - watched.emptySinceMs < retiredMs) return
-    // Asked again, it tells the revision of its handover.
+    // Repeating `handOver` returns the revision of the shard's handover.
     const revision = (await this.#ask(map, shard.id, {
       type: 'handOver',
       transfer: shard.epoch,
       spans: [],
     })) as number
-    await this.#options.registry.rewrite(map.settings.name, (now) => ({
-      ...now,
-      shards: now.shards.filter(({ id }) => id !== shard.id),
-      forgottenRevision: Math.max(now.forgottenRevision, revision),
+    await this.#options.registry.rewrite(map.settings.name, (current) => ({
+      ...current,
+      shards: current.shards.filter(({ id }) => id !== shard.id),
+      forgottenRevision: Math.max(current.forgottenRevision, revision),
     }))
   }
 

@@ -34,30 +34,33 @@ const table: MetricTable<readonly ShardsStatus[]> = {
         ),
       ),
   ],
-  'shard_calls_total{shard,store,member}': ['Calls that a replica has served', byCopy(({ calls }) => calls)],
+  'shard_calls_total{shard,store,member}': [
+    'Calls that a replica has served',
+    byReplica(({ calls }) => calls),
+  ],
   'shard_conflicts_total{shard,store,member}': [
     'Conflicts between concurrent writes that a quorum or multi-primary replica has seen',
-    byCopy(({ conflicts }) => conflicts),
+    byReplica(({ conflicts }) => conflicts),
   ],
   'shard_tombstones{shard,store,member}': [
     'Markers of deleted keys, kept until every replica has confirmed the deletion',
-    byCopy(({ tombstones }) => tombstones),
+    byReplica(({ tombstones }) => tombstones),
   ],
   'shard_hints{shard,store,member}': [
     'Keys whose writes are held for delivery to a replica that was down (hinted handoff)',
-    byCopy(({ hints }) => hints),
+    byReplica(({ hints }) => hints),
   ],
   'shard_checked_reads_total{shard,store,member}': [
     'Non-linearizable reads that were compared with other replicas to measure staleness',
-    byCopy(({ staleness }) => staleness.checked),
+    byReplica(({ staleness }) => staleness.checked),
   ],
   'shard_stale_reads_total{shard,store,member}': [
     'Non-linearizable reads that proved stale when compared with other replicas',
-    byCopy(({ staleness }) => staleness.stale),
+    byReplica(({ staleness }) => staleness.stale),
   ],
   'shard_staleness_max_seconds{shard,store,member}': [
     'Greatest staleness among the non-linearizable reads that were compared with other replicas',
-    byCopy(({ staleness }) => seconds(staleness.behindMsMax)),
+    byReplica(({ staleness }) => seconds(staleness.behindMsMax)),
   ],
 }
 
@@ -66,7 +69,7 @@ export const plugin = blockMetrics({ prefix: shardsPrefix, read: readStores, tab
 async function readStores({ store, world, timeoutMs }: Scrape): Promise<readonly ShardsStatus[]> {
   const admin = await store.openShards?.()
   if (admin === undefined) return []
-  // Copies that have not answered by then are told as unknown.
+  // Replicas that have not answered by the timeout are reported as unknown.
   const limit = sharedAbortController()
   const timer = world.timers.after(timeoutMs, () => limit.abort())
   try {
@@ -84,7 +87,7 @@ function byShard(seriesOf: (shard: ShardStatus) => readonly Series[]) {
     )
 }
 
-/** Each copy counts from its own start, so a sum over them would fall when one is silent or moves. */
-function byCopy(valueOf: (report: CopyReport) => number | undefined) {
+/** Reports a series per replica. Each counts from its own start, so a sum would drop when one is silent or moves. */
+function byReplica(valueOf: (report: CopyReport) => number | undefined) {
   return byShard(({ copies }) => copies.map(({ node, report }) => [`${node}`, report && valueOf(report)]))
 }

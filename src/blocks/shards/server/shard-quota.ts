@@ -12,12 +12,12 @@ interface ShardContent {
   get(key: string): KeyValue | undefined
 }
 
-/** Keeps the writes of clients to one shard within the quota. Moves between shards and repairs are never refused. */
+/** Keeps client writes to one shard within the quota. Transfers between shards and repairs are never rejected. */
 export class ShardQuota {
   readonly #shard: ShardContent
   readonly #reserve: Reserve
   #bytesInFlight = 0
-  #refusedFor: string | undefined
+  #refusalReason: string | undefined
 
   constructor(shard: ShardContent) {
     this.#shard = shard
@@ -28,18 +28,19 @@ export class ShardQuota {
   }
 
   refuseGrowth(reason: string | undefined): void {
-    this.#refusedFor = reason
+    this.#refusalReason = reason
     if (reason === undefined) this.#reserve.diskRecovered()
   }
 
-  /** Throws `no-space`. Returns the bytes to {@link release} once the transaction is answered. */
+  /** Admits a transaction or throws `no-space`. Returns the bytes to {@link release} once it is answered. */
   admit(txn: TxnMutation): number {
     let added = 0
-    for (const each of [...txn.then, ...txn.else]) if (each.op === 'put') added += versionBytes(each)
+    for (const operation of [...txn.then, ...txn.else])
+      if (operation.op === 'put') added += versionBytes(operation)
     if (added === 0) return 0
     const bytes = countedBytes(this.#shard.size())
     const quotaBytes = this.#shard.home().memoryQuotaBytes
-    const reason = this.#refusedFor
+    const reason = this.#refusalReason
     if (reason !== undefined && !this.#reserve.admitsOnLowDisk(txn, added)) throw refusal('no-space', reason)
     const inFlight = this.#bytesInFlight + added
     if (bytes + inFlight > quotaBytes && !this.#reserve.admits(txn, bytes, inFlight, quotaBytes)) {

@@ -8,7 +8,7 @@ import { eventRevision } from '../../../core/model/key-space.ts'
 import { encodeStoreReply } from '../../../core/model/wire.ts'
 import type { ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
 import type { Callback } from '../../../cluster/store/group-copy.ts'
-import { CopyFreshness } from './copy-freshness.ts'
+import { ReplicaFreshness } from './copy-freshness.ts'
 import { changesAfter } from './shard-changes.ts'
 import type { ShardCopyOptions } from './shard-copy.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
@@ -17,21 +17,21 @@ export interface ShardReadsOptions extends ShardCopyOptions {
   readonly group: ReplicatedGroup
   readonly waiting: WaitingCalls
   model(): ShardModel
-  /** On the leader: moves the shard's clock through the log. */
+  /** Advances the shard's clock through the log. Only the leader can do this. */
   advance(revision: number, done: Callback<unknown>): void
 }
 
-/** A call waits this long for a lock or an event, well within the time that a client gives one attempt. */
+/** The longest that a call waits for a lock or an event. It is well within a client's timeout for one attempt. */
 export const maxWaitMs = 1_000
 
-/** Answers the reads and the watches of one copy, each as fresh as it asks. */
+/** Serves the reads and watches of one replica of an ordered shard, each with the freshness that it asks for. */
 export class ShardReads {
-  readonly freshness: CopyFreshness
+  readonly freshness: ReplicaFreshness
   readonly #options: ShardReadsOptions
 
   constructor(options: ShardReadsOptions) {
     this.#options = options
-    this.freshness = new CopyFreshness(options.world.clock, options.group)
+    this.freshness = new ReplicaFreshness(options.world.clock, options.group)
   }
 
   read(request: RequestOf<'read'>, done: Callback<unknown>): void {
@@ -82,7 +82,8 @@ export class ShardReads {
     return maxStalenessMs === 0 || this.freshness.isWithin(maxStalenessMs - 1)
   }
 
-  /** A prepared transaction may have been decided, and seen on another shard. Only an eventual read goes past it. */
+  // Answers once no lock is in the way, since a prepared transaction may already be visible on another shard. Only an
+  // eventual read does not wait.
   #whenUnlocked(request: RequestOf<'read'>, footprint: Footprint, done: Callback<unknown>): void {
     const { model, waiting } = this.#options
     const isFree = (): boolean => request.freshness === 'any' || !model().prepared.block(footprint)
@@ -102,7 +103,7 @@ export class ShardReads {
   }
 }
 
-/** A callback that goes on with `work`, and tells `done` of its own failure or of what `work` throws. */
+/** Returns a callback that runs `work` on success. Its own error, or one that `work` throws, goes to `done`. */
 export function guarded(done: Callback<unknown>, work: () => void): (error?: unknown) => void {
   return (error) => {
     if (error !== undefined) return done(asAlthingError(error), undefined)

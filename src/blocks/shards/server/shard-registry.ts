@@ -42,24 +42,24 @@ import { convergentModel, shardModel } from './shard-copy.ts'
 
 export interface ShardRegistryOptions {
   readonly world: World
-  /** This node's copy of group 1. */
+  /** This node's replica of group 1. */
   readonly group: ReplicatedGroup
   readonly system: SystemStore
   readonly catalog: ShardCatalog
   readonly registry: GroupRegistry
-  /** Where the shard's leader would cut it; `null`: nowhere. */
+  /** Asks the shard's leader where to split it. Resolves with `null` if it cannot be split. */
   middleOf(map: ShardMap, shard: number): Promise<Position | null>
-  /** There is work for the keeper. */
+  /** Called when a change has created work for the shard keeper. */
   planned(): void
 }
 
 type Plan = Pick<Transfer, 'from' | 'to' | 'spans'>
 
 const writeAttempts = 8
-/** Groups removed in one transaction. */
+/** The most groups to remove in one transaction. */
 const maxRemoved = 100
 
-/** On the leader of group 1: alone writes the maps. A map and the descriptors of its new shards change in one transaction. */
+/** The only writer of shard maps, on the leader of group 1. A map and its new shards' groups change atomically. */
 export class ShardRegistry {
   readonly #options: ShardRegistryOptions
   readonly #changes = new InOrder()
@@ -69,7 +69,7 @@ export class ShardRegistry {
   }
 
   get calls(): Readonly<Record<string, OperatorCall>> {
-    const about =
+    const storeCall =
       (names: readonly string[], call: (name: string, fields: Fields) => Promise<Plain>): OperatorCall =>
       async (argument) => {
         const fields = fieldsOf(argument, ['name', ...names])
@@ -77,41 +77,41 @@ export class ShardRegistry {
       }
     return {
       'shards.create': (argument) => this.#attempt(() => this.#create(argument as unknown as NewShards)),
-      'shards.configure': about(['tuning'], (name, { tuning }) =>
+      'shards.configure': storeCall(['tuning'], (name, { tuning }) =>
         this.rewrite(name, (map) => ({ ...map, settings: tuned(map.settings, tuning as ShardTuning) })),
       ),
-      'shards.split': about(['shard', 'at', 'replication'], (name, fields) => this.#split(name, fields)),
-      'shards.grow': about([], (name) => this.#attempt(() => this.#grow(name))),
-      'shards.merge': about(['shard', 'into'], (name, fields) =>
+      'shards.split': storeCall(['shard', 'at', 'replication'], (name, fields) => this.#split(name, fields)),
+      'shards.grow': storeCall([], (name) => this.#attempt(() => this.#grow(name))),
+      'shards.merge': storeCall(['shard', 'into'], (name, fields) =>
         this.rewrite(name, (map) => this.#merge(map, fields)),
       ),
-      'shards.assign': about(['directory', 'shard'], (name, fields) =>
+      'shards.assign': storeCall(['directory', 'shard'], (name, fields) =>
         this.rewrite(name, (map) => this.#assign(map, fields)),
       ),
-      'shards.move': about(['shard', 'nodes'], async (name, fields) => {
+      'shards.move': storeCall(['shard', 'nodes'], async (name, fields) => {
         const { id } = shardOf(this.#options.catalog.named(name), fields, 'shard')
         await this.#options.registry.move(id, fields['nodes'] as number[])
         return null
       }),
-      'shards.remove': about([], (name) => this.#attempt(() => this.#remove(name))),
+      'shards.remove': storeCall([], (name) => this.#attempt(() => this.#remove(name))),
     }
   }
 
-  /** Writes what `change` makes of the map as it is then. The groups of shards that it has no more are removed. */
+  /** Applies `change` to the current map, and removes the groups of any shards that it drops. */
   rewrite(name: string, change: (map: ShardMap) => ShardMap): Promise<null> {
     const { catalog, system, planned } = this.#options
     return this.#attempt(async () => {
-      const before = catalog.named(name)
-      const map = change(before)
-      if (map === before) return null
-      const gone = before.shards.filter(({ id }) => shardIn(map, id) === undefined)
+      const current = catalog.named(name)
+      const map = change(current)
+      if (map === current) return null
+      const gone = current.shards.filter(({ id }) => shardIn(map, id) === undefined)
       if (!(await system.change([catalog.change(name, map), ...gone.map(removal)]))) return undefined
       planned()
       return null
     })
   }
 
-  /** A new shard takes the positions from `cut` on. Resolves with its id. */
+  /** Splits a shard, giving the positions from `cut` on to a new one. Resolves with the new shard's id. */
   splitAt(name: string, shard: number, cut: Position, replication?: Replication): Promise<number> {
     return this.#attempt(() => {
       const map = changeable(this.#options.catalog.named(name))
@@ -121,9 +121,7 @@ export class ShardRegistry {
         throw refusal(
           'invalid-argument',
           `the split key (at) must leave keys of shard ${shard} on both sides`,
-          {
-            field: 'at',
-          },
+          { field: 'at' },
         )
       return this.#addShard(map, 'split', replication ?? source.replication, (to) => [
         { from: shard, to, spans },
@@ -131,11 +129,11 @@ export class ShardRegistry {
     })
   }
 
-  /** One after the other. `attempt` gives `undefined` when something else came between. */
+  /** Runs changes one at a time. `attempt` returns `undefined` to be retried after a conflicting write. */
   #attempt<T>(attempt: () => Promise<T | undefined>): Promise<T> {
     return this.#changes.run(async () => {
       for (let i = 0; i < writeAttempts; i++) {
-        // A refusal must not be the word of a leader that was replaced.
+        // Confirm leadership first, so that a rejection is not based on stale state.
         await caughtUp(this.#options.group)
         const result = await attempt()
         if (result !== undefined) return result
@@ -209,7 +207,7 @@ export class ShardRegistry {
       : this.#withTransfers(map, 'assign', [{ from, to, spans: [position, `${position}\0`] }])
   }
 
-  /** Its groups first where they are many: a store without some of them is of no use, but can be removed again. */
+  /** Removes a store. Many groups take several transactions, so the map goes last and a removal can be repeated. */
   async #remove(name: string): Promise<null | undefined> {
     const { catalog, system } = this.#options
     const removals = catalog.named(name).shards.map(removal)
@@ -260,7 +258,7 @@ export class ShardRegistry {
   }
 }
 
-/** Throws unless the keys of the store can be divided anew now. */
+/** Returns the map, or throws if the store's keys cannot be repartitioned now. */
 function changeable(map: ShardMap, neededDivision = map.settings.by): ShardMap {
   const { name, replication, by } = map.settings
   if (isConvergent(replication))

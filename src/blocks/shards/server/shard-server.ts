@@ -20,7 +20,7 @@ import type { ShardCatalog } from './shard-catalog.ts'
 import { isShardCopy } from './shard-copy.ts'
 
 export interface ShardServerOptions {
-  /** This node's copy of group 1. */
+  /** This node's replica of group 1. */
   readonly group: ReplicatedGroup
   readonly catalog: ShardCatalog
   readonly groups: KnownGroups
@@ -34,12 +34,12 @@ export interface ShardConnection {
   readonly region: string | undefined
   authorize(store: string, txn: TxnMutation): void
   authorizeOperator(what: string): void
-  /** What `work` throws, without a line in the audit log for a refusal. */
+  /** Runs `work` and returns what it throws, without writing a denial to the audit log. */
   rehearse(work: () => void): unknown
   readonly done: Callback<unknown>
 }
 
-/** Serves the method `shards` of one node. Nothing is handed on: the client is told where to go. */
+/** Serves a node's `shards` method. It never forwards a request, but tells the client which node to ask. */
 export class ShardServer {
   readonly #options: ShardServerOptions
 
@@ -47,7 +47,7 @@ export class ShardServer {
     this.#options = options
   }
 
-  /** Throws, or calls `connection.done`. */
+  /** Either throws or calls `connection.done`. */
   serve(body: unknown, connection: ShardConnection): void {
     const [verb, first, second, request] = Array.isArray(body) ? (body as unknown[]) : []
     const { catalog, copies, group } = this.#options
@@ -55,25 +55,25 @@ export class ShardServer {
     if (verb === shardVerbs.ask && isWhole(first)) {
       const ask = (): void => this.#ask(first, second === true, request, connection)
       const error = connection.rehearse(ask)
-      // This node may only not have heard yet of the shard, or of a right.
+      // This node may not have learned of the shard or the permission yet, so it catches up and retries.
       if (isAlthingError(error, 'not-found') || isAlthingError(error, 'permission-denied'))
         whenCurrent(group, connection.done, ask)
       else if (error !== undefined) throw asAlthingError(error)
     } else if (verb === shardVerbs.map && typeof first === 'string' && isWhole(second)) {
-      const tell = (): void => answer(JSON.stringify(this.placed(first)))
-      if ((catalog.find(first)?.version ?? -1) >= second) tell()
-      else whenCurrent(group, connection.done, tell)
+      const sendMap = (): void => answer(JSON.stringify(this.placed(first)))
+      if ((catalog.find(first)?.version ?? -1) >= second) sendMap()
+      else whenCurrent(group, connection.done, sendMap)
     } else if (verb === shardVerbs.list) {
       whenCurrent(group, connection.done, () =>
         answer(JSON.stringify(catalog.all.map(({ settings }) => settings))),
       )
     } else if (verb === shardVerbs.report && isWhole(first)) {
-      const copy = copies.get(first)
-      answer(isShardCopy(copy) ? copy.report() : null)
+      const replica = copies.get(first)
+      answer(isShardCopy(replica) ? replica.report() : null)
     } else throw malformed('shard request')
   }
 
-  /** Throws `not-found`. */
+  /** Returns a store's map and the locations of its shards, or throws `not-found`. */
   placed(name: string): PlacedMap {
     const map = this.#options.catalog.named(name)
     return { map, places: map.shards.map(({ id }) => this.#placeOf(id)) }
@@ -92,34 +92,31 @@ export class ShardServer {
   #ask(shard: GroupId, isForLeader: boolean, request: unknown, connection: ShardConnection): void {
     const store = this.#options.catalog.withShard(shard)?.settings.name
     if (store === undefined) throw refusal('not-found', `there is no shard ${shard}`)
-    const copy = this.#options.copies.get(shard)
-    if (!isShardCopy(copy) || (isForLeader && copy.group.role !== 'leader'))
-      throw this.#elsewhere(shard, copy)
+    const replica = this.#options.copies.get(shard)
+    if (!isShardCopy(replica) || (isForLeader && replica.group.role !== 'leader'))
+      throw this.#redirection(shard, replica)
     const { region, authorizeOperator, done } = connection
     const authorize = (txn: TxnMutation): void => connection.authorize(store, txn)
     const may = (txn: TxnMutation): boolean => connection.rehearse(() => authorize(txn)) === undefined
-    copy.ask(request, { region, authorize, may, authorizeOperator }, (error, answer) => {
-      // A copy that has moved away says that it is closed, but this node serves on.
+    replica.ask(request, { region, authorize, may, authorizeOperator }, (error, answer) => {
+      // A replica that has moved away reports `closed`, but this node is still serving, so redirect instead.
       const isGone = error?.code === 'closed'
-      if (isGone) done(withOutcome(this.#elsewhere(shard, undefined), 'unknown'), undefined)
+      if (isGone) done(withOutcome(this.#redirection(shard, undefined), 'unknown'), undefined)
       else done(error?.details?.['holders'] === undefined ? error : this.#withHolders(error), answer)
     })
   }
 
-  /** A convergent copy that is catching up names those that serve meanwhile. They may all be leaving, and so be unknown to the client. */
+  /** Adds the addresses of the replicas that serve while a convergent one catches up. The client may not know them. */
   #withHolders({ code, message, details }: AlthingError): AlthingError {
     const ids = details?.['holders'] as readonly NodeId[]
     return refusal(code, message, { copies: ids.flatMap((id) => this.#options.book.addressOf(id) ?? []) })
   }
 
-  #elsewhere(shard: GroupId, copy: GroupCopy | undefined): AlthingError {
-    const leader = copy?.group.leader
-    const problem =
-      copy === undefined
-        ? `this node has no replica of shard ${shard}`
-        : leader === 0
-          ? `shard ${shard} has no leader: too few of its replicas are reachable`
-          : `this node does not lead shard ${shard}`
+  #redirection(shard: GroupId, replica: GroupCopy | undefined): AlthingError {
+    const leader = replica?.group.leader
+    let problem = `this node does not lead shard ${shard}`
+    if (replica === undefined) problem = `this node has no replica of shard ${shard}`
+    else if (leader === 0) problem = `shard ${shard} has no leader: too few of its replicas are reachable`
     const copies = this.#placeOf(shard).copies.map(({ address }) => address)
     return refusal('unavailable', problem, { leader, ask: this.#options.book.addressOf(leader ?? 0), copies })
   }

@@ -9,24 +9,24 @@ import type { ShardModel } from '../model/shard-model.ts'
 import { holds, type Position } from '../model/spans.ts'
 import { CallMeter } from './call-meter.ts'
 
-/** What the leader of a shard tells the keeper. */
+/** The status that a shard's leader reports to the shard keeper. */
 export interface Survey {
-  /** Prepared, or decided and not forgotten, for too long: their clients may have died. */
+  /** This and `decided` list transactions that have been open so long that their clients may have died. */
   readonly prepared: readonly { readonly id: string; readonly primary: number }[]
   readonly decided: readonly Decision[]
-  /** Of any age. */
+  /** The number of decisions that are kept, of any age. */
   readonly decisions: number
   readonly callsPerSecond: number
   readonly bytes: number
-  /** From where two thirds of the latest writes came. */
+  /** The region from which two thirds of the recent writes came, if there is one. */
   readonly writersRegion: string | null
 }
 
-/** A client has so long to finish a transaction across shards. */
+/** The time that a client has to finish a cross-shard transaction. */
 const abandonedAfterMs = 2_000
 const maxSamples = 256
 
-/** Keeps what the leader of a shard knows of its callers: how many, of which keys, from where. */
+/** Samples the calls to a shard's leader: their rate, their keys, and the regions that they come from. */
 export class ShardSurvey {
   readonly meter: CallMeter
   readonly #clock: Clock
@@ -60,7 +60,7 @@ export class ShardSurvey {
     const prepared = model.prepared.all.filter(isOld).map(({ id, primary }) => ({ id, primary }))
     const decided = [...model.decisions.values()].filter(isOld)
     this.#firstSeenMs = seen
-    const isMost = (region: string | undefined): boolean =>
+    const isDominant = (region: string | undefined): boolean =>
       this.#regions.filter((each) => each === region).length * 3 >= (maxSamples / 8) * 2
     return {
       prepared,
@@ -68,11 +68,11 @@ export class ShardSurvey {
       decisions: model.decisions.size,
       callsPerSecond: this.meter.perSecond,
       bytes: model.keys.bytes,
-      writersRegion: [...new Set(this.#regions)].find(isMost) ?? null,
+      writersRegion: [...new Set(this.#regions)].find(isDominant) ?? null,
     }
   }
 
-  /** The position that halves the latest calls; `null` where nearly all of them are about one position. */
+  /** Returns the position that halves the recent calls, or `null` if nearly all are for one position. */
   middleOfLoad({ keys: { ownership } }: ShardModel): Position | null {
     const positions = this.#keys
       .map((key) => positionOf(ownership.by, key))
@@ -81,7 +81,7 @@ export class ShardSurvey {
   }
 }
 
-/** The position that halves the keys; `null` where there is none. In steps. */
+/** Finds, in steps, the position that halves the keys. Returns `null` if there is none. */
 export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | null, undefined> {
   const { by, spans } = keys.ownership
   const step = Math.ceil(keys.versions.size / 1_024)
@@ -91,12 +91,12 @@ export function* middleOfKeys({ keys }: ShardModel): Generator<void, Position | 
     if (seen++ % step === 0 && keys.owns(key)) positions.push(positionOf(by, key))
     if (seen % 4_096 === 0) yield
   }
-  return (
-    cutOf(positions.sort(), 2) ?? (by === 'range' || seen > maxSamples ? null : (middleOf(spans) ?? null))
-  )
+  const cut = cutOf(positions.sort(), 2)
+  if (cut !== null || by === 'range' || seen > maxSamples) return cut
+  return middleOf(spans) ?? null
 }
 
-/** Of rising positions, the one that parts them most evenly, with at least a tenth on each side. */
+/** Returns the cut that divides sorted positions most evenly, with at least a tenth on each side. */
 function cutOf(positions: readonly Position[], minCount: number): Position | null {
   const { length } = positions
   if (length < minCount) return null

@@ -6,29 +6,29 @@ import type { Transfer } from '../model/shard-map.ts'
 import type { ShardRequest } from '../model/shard-requests.ts'
 import { decodeChanges, type ShardChanges } from './shard-changes.ts'
 
-/** Asks the leader of a shard. Rejects when the keeper is to stop. */
+/** Sends a request to a shard's leader. Rejects once the shard keeper must stop. */
 export type AskShard = (shard: number, request: ShardRequest) => Promise<unknown>
 
-/** The source stops serving the keys once it is so few changes ahead, or after so many rounds of catching up. */
+/** The source hands the keys over once it is at most this many changes ahead, or after `maxCatchUpRounds`. */
 const closeEnoughEvents = 256
 const maxCatchUpRounds = 32
-const askAgainMs = 20
+const retryMs = 20
 
 /**
- * Moves keys from one shard to another while both serve: see `handover.ts`. Resolves with the revision of the handover once the target serves them. It can be begun again
- * at any point.
+ * Moves keys between two shards while both serve, and resolves with the handover's revision. It can be restarted at
+ * any point. See `handover.ts`.
  */
 export async function transferKeys(world: World, ask: AskShard, transfer: Transfer): Promise<number> {
   try {
     return await new Attempt(world, ask, transfer).run(false)
   } catch (error) {
     if (!isAlthingError(error, 'compacted')) throw error
-    // The source changes faster than its history can hold: the keys must stand still while they are copied.
+    // The source changes faster than its history can hold, so the keys must be frozen while they are copied.
     return await new Attempt(world, ask, transfer).run(true)
   }
 }
 
-/** Removes the keys that are not the shard's own. */
+/** Removes the keys that a shard does not own. */
 export async function sweepShard(ask: AskShard, shard: number, transfer: number, attempt = 0): Promise<void> {
   for (let from: string | null = ''; from !== null; )
     from = (await ask(shard, { type: 'sweep', transfer, attempt, from })) as string | null
@@ -40,7 +40,7 @@ class Attempt {
   readonly #transfer: Transfer
   #attempt = 0
   #step = 0
-  /** The target has all changes up to here. */
+  /** The target has all changes up to this revision. */
   #revision = 0
 
   constructor(world: World, ask: AskShard, transfer: Transfer) {
@@ -49,26 +49,26 @@ class Attempt {
     this.#transfer = transfer
   }
 
-  async run(standsStill: boolean): Promise<number> {
+  async run(freezesKeys: boolean): Promise<number> {
     const { id: transfer, from, to, spans } = this.#transfer
-    const handOver = (): Promise<number> => this.#until(from, { type: 'handOver', transfer, spans })
+    const handOver = (): Promise<number> => this.#untilRevision(from, { type: 'handOver', transfer, spans })
     const attempt = (await this.#ask(to, { type: 'receive', transfer })) as number
     if (attempt === 0) return await handOver()
     this.#attempt = attempt
     await sweepShard(this.#ask, to, transfer, attempt)
-    if (standsStill) await handOver()
+    if (freezesKeys) await handOver()
     await this.#copy()
-    for (let round = 0; !standsStill && round < maxCatchUpRounds; round++) {
+    for (let round = 0; !freezesKeys && round < maxCatchUpRounds; round++) {
       const { more, events } = await this.#catchUp()
       if (!more && events.length <= closeEnoughEvents) break
     }
     const revision = await handOver()
-    while (!standsStill && this.#revision < revision) await this.#catchUp()
-    await this.#until(to, { type: 'takeOver', transfer, attempt, spans, revision })
+    while (!freezesKeys && this.#revision < revision) await this.#catchUp()
+    await this.#untilRevision(to, { type: 'takeOver', transfer, attempt, spans, revision })
     return revision
   }
 
-  /** The pages are of different moments. The changes since the first are staged after them, and make them one. */
+  // Copies the keys in pages from different moments. Staging the changes since the first page makes them consistent.
   async #copy(): Promise<void> {
     const { from: source, spans } = this.#transfer
     for (let from: string | null = ''; from !== null; ) {
@@ -97,12 +97,12 @@ class Attempt {
     await this.#ask(to, { type: 'stage', transfer, attempt: this.#attempt, step: ++this.#step, events })
   }
 
-  /** Until the shard's prepared transactions have ended, and it answers with a revision. */
-  async #until(shard: number, request: ShardRequest): Promise<number> {
+  /** Repeats a request until the shard's prepared transactions have ended, and it returns a revision. */
+  async #untilRevision(shard: number, request: ShardRequest): Promise<number> {
     for (;;) {
       const revision = (await this.#ask(shard, request)) as number
       if (revision > 0) return revision
-      await pause(this.#world, askAgainMs)
+      await pause(this.#world, retryMs)
     }
   }
 }

@@ -9,7 +9,7 @@ interface Waiting {
   readonly timer: Timer
 }
 
-/** Calls that wait for the state of a shard to change: for a lock to go, or for an event. */
+/** Holds calls that wait for a shard's state to change, such as for a lock to be released or for an event. */
 export class WaitingCalls {
   readonly #timers: Timers
   readonly #waiting = new Set<Waiting>()
@@ -18,7 +18,7 @@ export class WaitingCalls {
     this.#timers = timers
   }
 
-  /** Calls `go` once: when `isReady`, or after `waitMs` all the same. Throws `overloaded`. */
+  /** Calls `go` once: when `isReady` returns true, or after `waitMs`. Throws `overloaded` if too many are waiting. */
   add(isReady: () => boolean, waitMs: number, go: () => void): void {
     if (waitMs === 0 || isReady()) return go()
     if (this.#waiting.size >= maxWaiting)
@@ -27,8 +27,8 @@ export class WaitingCalls {
     this.#waiting.add(waiting)
   }
 
-  /** The state has changed. */
-  look(): void {
+  /** Resumes the calls that are ready. Call it whenever the state has changed. */
+  check(): void {
     for (const waiting of this.#waiting) if (waiting.isReady()) this.#end(waiting)
   }
 

@@ -5,7 +5,7 @@ import type { Operation } from '../../../testing/history/operation.ts'
 import type { ShardUser } from './shard-user.ts'
 import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
-/** A transaction as the checkers take it, with what the workload says of it. */
+/** A transaction in the form that the checkers take, with the workload's tag. */
 export type Call<Tag> = Operation & { readonly tag: Tag }
 
 export interface Asked<Tag> {
@@ -14,13 +14,13 @@ export interface Asked<Tag> {
   readonly steps: readonly (readonly JsonValue[])[]
 }
 
-/** Calls by true time. Unlike a `HistoryRecorder` it lets a session go on in another process, whatever became of its last call. */
+/** Records calls in true time. Unlike `HistoryRecorder`, it lets a session continue after a call of unknown outcome. */
 export class Calls<Tag> {
   readonly all: Call<Tag>[] = []
-  /** For messages. */
+  /** The last error's text, for violation messages. */
   lastFailure = ''
 
-  /** `undefined` when it failed. */
+  /** Performs and records a call. Resolves with `undefined` if it failed. */
   perform<Reply>(
     user: ShardUser,
     { process, tag, steps }: Asked<Tag>,
@@ -28,18 +28,18 @@ export class Calls<Tag> {
     results: (reply: Reply) => readonly JsonValue[],
   ): Promise<Reply | undefined> {
     const index = this.all.length
-    const asked = { index, process, tag, op: 'txn', key: undefined, input: steps, calledAt: user.nowMs() }
-    // So it stays if the process dies.
-    this.all.push({ ...asked, output: undefined, outcome: 'unknown', returnedAt: Infinity })
+    const record = { index, process, tag, op: 'txn', key: undefined, input: steps, calledAt: user.nowMs() }
+    // The outcome stays unknown if the process dies.
+    this.all.push({ ...record, output: undefined, outcome: 'unknown', returnedAt: Infinity })
     return attempt(user, async () => {
       try {
         const reply = await call()
-        this.all[index] = { ...asked, output: results(reply), outcome: 'ok', returnedAt: user.nowMs() }
+        this.all[index] = { ...record, output: results(reply), outcome: 'ok', returnedAt: user.nowMs() }
         return reply
       } catch (error) {
         this.lastFailure = errorText(error)
         if (isAlthingError(error) && error.outcome === 'none')
-          this.all[index] = { ...asked, output: undefined, outcome: 'fail', returnedAt: user.nowMs() }
+          this.all[index] = { ...record, output: undefined, outcome: 'fail', returnedAt: user.nowMs() }
         throw error
       }
     })

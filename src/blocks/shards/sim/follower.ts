@@ -6,14 +6,14 @@ import { type ShardUser, textOf } from './shard-user.ts'
 import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 /**
- * Follows all keys with one watch, from an empty store on, and keeps a copy of them. Each event must continue its key where the last one left it, so an event that is lost, repeated or
- * out of order shows at the next event of its key, or in the last comparison.
+ * Mirrors all keys through one watch, starting from an empty store. Each event must follow from its key's previous
+ * one, so a lost, repeated or reordered event shows at the key's next event, or in the final comparison.
  */
 export class Follower {
   readonly counts = { watchEvents: 0, watchResyncs: 0 }
   isWatching = false
-  readonly #copy = new Map<string, KeyValue>()
-  /** For each value that was put, its event: the number of its batch, and its revision. */
+  readonly #mirror = new Map<string, KeyValue>()
+  /** The batch number and revision of the event that put each value. */
   readonly #seen = new Map<JsonValue, string>()
   #revision = 0
   #batches = 0
@@ -31,11 +31,12 @@ export class Follower {
 
   holds(kvs: readonly KeyValue[]): boolean {
     return (
-      kvs.length === this.#copy.size && kvs.every((kv) => describe(this.#copy.get(kv.key)) === describe(kv))
+      kvs.length === this.#mirror.size &&
+      kvs.every((kv) => describe(this.#mirror.get(kv.key)) === describe(kv))
     )
   }
 
-  /** What is wrong with the events of these transactions: the puts of one must come together, and those that were acknowledged must come. */
+  /** Checks that a transaction's puts were delivered together, and only if it took effect. Returns any problem. */
   judge(operations: readonly Operation[]): string | undefined {
     for (const { input, output, outcome } of operations) {
       const steps = input as readonly (readonly JsonValue[])[]
@@ -45,12 +46,12 @@ export class Follower {
       if (new Set(events).size > 1)
         return `the puts of ${JSON.stringify(input)} were not delivered atomically: ${events.join(', ')}`
       if (events.length === 0 || outcome === 'unknown') continue
-      const isMade =
+      const tookEffect =
         outcome === 'ok' &&
         steps.every(([verb, , value], i) => verb !== 'if' || value === (output as JsonValue[])[i])
-      if (!isMade && events[0] !== undefined)
+      if (!tookEffect && events[0] !== undefined)
         return `${JSON.stringify(input)} had no effect, but produced a watch event`
-      if (isMade && events[0] === undefined && this.counts.watchResyncs === 0)
+      if (tookEffect && events[0] === undefined && this.counts.watchResyncs === 0)
         return `${JSON.stringify(input)} produced no watch event`
     }
     return undefined
@@ -59,17 +60,17 @@ export class Follower {
   #take(batch: WatchBatch): string | undefined {
     if (batch.revision < this.#revision)
       return `${batch.kind} at revision ${batch.revision} came after ${this.#revision}`
-    const told = this.#revision
+    const previousRevision = this.#revision
     this.#batches++
     this.isWatching = true
     if (batch.kind === 'resync') {
       this.counts.watchResyncs++
-      this.#copy.clear()
-      for (const kv of batch.kvs) this.#copy.set(kv.key, kv)
+      this.#mirror.clear()
+      for (const kv of batch.kvs) this.#mirror.set(kv.key, kv)
     }
     for (const event of batch.kind === 'events' ? batch.events : []) {
       const revision = eventRevision(event)
-      if (revision <= told || revision < this.#revision || revision > batch.revision)
+      if (revision <= previousRevision || revision < this.#revision || revision > batch.revision)
         return `an event of ${eventKey(event)} at revision ${revision} came after ${this.#revision}, in a batch up to ${batch.revision}`
       this.#revision = revision
       const problem = this.#apply(event)
@@ -81,16 +82,16 @@ export class Follower {
 
   #apply(event: WatchEvent): string | undefined {
     const key = eventKey(event)
-    const before = this.#copy.get(key)
+    const known = this.#mirror.get(key)
     this.counts.watchEvents++
-    if (describe(event.previous) !== describe(before))
-      return `the ${event.type} of ${key} at revision ${eventRevision(event)} follows ${describe(event.previous)}, but the watch last told of ${describe(before)}`
-    if (event.type === 'delete') return this.#copy.delete(key) ? undefined : `${key} was deleted twice`
+    if (describe(event.previous) !== describe(known))
+      return `the ${event.type} of ${key} at revision ${eventRevision(event)} follows ${describe(event.previous)}, but the watch last told of ${describe(known)}`
+    if (event.type === 'delete') return this.#mirror.delete(key) ? undefined : `${key} was deleted twice`
     const value = textOf(event.kv)
-    if (event.kv.version !== (before?.version ?? 0) + 1)
-      return `${key} went from ${describe(before)} to ${describe(event.kv)}`
+    if (event.kv.version !== (known?.version ?? 0) + 1)
+      return `${key} went from ${describe(known)} to ${describe(event.kv)}`
     if (event.kv.lease === 0 && this.#seen.has(value)) return `${value} was put twice`
-    this.#copy.set(key, event.kv)
+    this.#mirror.set(key, event.kv)
     this.#seen.set(value, `batch ${this.#batches} revision ${event.kv.modRevision}`)
     return undefined
   }

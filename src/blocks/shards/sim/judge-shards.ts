@@ -1,3 +1,4 @@
+// Checks the history of a shard simulation against the guarantee of each consistency level.
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import { checkCausalConsistency } from '../../../testing/checkers/consistency/causal.ts'
 import {
@@ -19,34 +20,37 @@ import type { ShardConfiguration } from './shard-configuration.ts'
 
 type Calls = readonly Call<Level | 'write'>[]
 
-/** A copy measures its staleness by its own clock. */
+/** The allowance for clock drift, since a replica measures its staleness by its own clock. */
 const maxDrift = 0.011
 
-/** Memory bounds the search, so a verdict does not depend on the speed of the machine. */
+/** The search is bounded by memory instead of time, so that a verdict does not depend on the machine's speed. */
 const search = { clock: { monotonicMs: () => 0 }, memoryWordsMax: 8 * 1024 * 1024 }
 
-/** Each checker gets all writes, and the reads that were promised its level or a stronger one. The weakest comes first, for it says most plainly what is wrong. */
+/** Gives each checker all writes, and the reads at its level or above. The weakest is first, as it explains best. */
 export function judgeLevels(
   { calls: { all: calls }, writeOrder }: Registers,
   { settings, maxStalenessMs }: ShardConfiguration,
 ): Judgement[] {
   const weak = [
-    checkBoundedStaleness(reading(calls, 'bounded'), {
+    checkBoundedStaleness(writesAndReadsAt(calls, 'bounded'), {
       bound: maxStalenessMs * (1 + maxDrift),
       ...writeOrder,
     }),
-    checkSessionGuarantees(reading(calls, 'session', 'causal', 'sequential', 'linearizable')),
-    checkCausalConsistency(reading(calls, 'causal', 'sequential', 'linearizable')),
-    checkSequentialConsistency(reading(calls, 'sequential', 'linearizable')),
+    checkSessionGuarantees(writesAndReadsAt(calls, 'session', 'causal', 'sequential', 'linearizable')),
+    checkCausalConsistency(writesAndReadsAt(calls, 'causal', 'sequential', 'linearizable')),
+    checkSequentialConsistency(writesAndReadsAt(calls, 'sequential', 'linearizable')),
   ].map(judgementOf)
   if (!isConvergent(settings.replication))
-    return [...weak, judgeTransactions('linearizable', reading(calls, 'linearizable'))]
-  // Under `continue` the quorum is sloppy.
+    return [...weak, judgeTransactions('linearizable', writesAndReadsAt(calls, 'linearizable'))]
+  // Under `continue`, the quorum is sloppy.
   if (settings.onPartition === 'continue') return weak
-  return [...weak, judgementOf(checkBoundedStaleness(reading(calls, 'quorum'), { bound: 0, ...writeOrder }))]
+  return [
+    ...weak,
+    judgementOf(checkBoundedStaleness(writesAndReadsAt(calls, 'quorum'), { bound: 0, ...writeOrder })),
+  ]
 }
 
-/** 1 for each level whose reads break the next stronger one: that is allowed, and shows that the checker can see a difference. */
+/** Counts the levels whose reads break the next stronger one. That is allowed, and shows that the checkers can tell. */
 export function countWeakness(calls: Calls, { settings }: ShardConfiguration): Record<string, number> {
   const isStale = (operations: readonly Operation[]) => checkBoundedStaleness(operations, { bound: 0 })
   const stronger = [
@@ -61,7 +65,7 @@ export function countWeakness(calls: Calls, { settings }: ShardConfiguration): R
       .filter(([level]) => levelsOf(settings).includes(level))
       .map(([level, next, check]) => [
         `${level} but not ${next}`,
-        Number(check(reading(calls, level)).verdict === 'violation'),
+        Number(check(writesAndReadsAt(calls, level)).verdict === 'violation'),
       ]),
   )
 }
@@ -69,9 +73,9 @@ export function countWeakness(calls: Calls, { settings }: ShardConfiguration): R
 export function judgeTransactions(invariant: string, operations: readonly Operation[]): Judgement {
   const { verdict, violation } = checkStrictSerializability(operations, search)
   if (violation === undefined) return { violation, isUnknown: verdict === 'unknown' }
-  let looks = 0
+  let clockReads = 0
   const { text } = explainViolation(transactionsModel(), violation, {
-    clock: { monotonicMs: () => 5 * looks++ },
+    clock: { monotonicMs: () => 5 * clockReads++ },
   })
   return { violation: new InvariantViolation(invariant, violation.message, text) }
 }
@@ -81,6 +85,6 @@ export function judgementOf({ verdict, findings: [finding] }: SequentialResult):
   return { violation, isUnknown: verdict === 'unknown' }
 }
 
-function reading(calls: Calls, ...levels: readonly Level[]): Calls {
+function writesAndReadsAt(calls: Calls, ...levels: readonly Level[]): Calls {
   return calls.filter(({ tag }) => tag === 'write' || levels.includes(tag))
 }

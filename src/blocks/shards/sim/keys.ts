@@ -1,18 +1,20 @@
-/** Each key has a directory of its own, so that every division spreads them. */
+// The keys that the shard simulation uses.
+
+/** Each key has its own directory, so that every partitioning scheme spreads them. */
 const keysOf = (letter: string, count: number): readonly string[] =>
   Array.from({ length: count }, (_, i) => `${letter}${i}/v`)
 
 export const accounts = keysOf('a', 5)
-/** They come and go. */
+/** Keys that are created and deleted. */
 export const items = keysOf('i', 4)
-/** A lease's keys begin so. */
+/** The prefixes of keys that are attached to leases. */
 export const leased = keysOf('l', 3)
-/** Read at every level. */
+/** Keys that are read at every consistency level. */
 export const registers = keysOf('r', 5)
 
 export const allKeys = [...accounts, ...items, ...leased, ...registers]
 
-/** The keys that begin with a letter. */
+/** Returns the range of the keys that start with a letter. */
 export function rangeOf(letter: string): { readonly key: string; readonly end: string } {
   return { key: letter, end: `${letter}~` }
 }

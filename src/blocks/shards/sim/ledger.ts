@@ -14,20 +14,20 @@ type Step =
 
 const openingBalance = 100
 
-/** Transactions across shards: transfers between accounts, items that come and go, and ranges over all. Each value is `NUMBER UNIQUE`. */
+/** A workload of cross-shard transactions: bank transfers, item changes and range reads. A value is `NUMBER UNIQUE`. */
 export class Ledger {
   readonly calls = new Calls<undefined>()
   readonly counts = { transfers: 0, transfersOvertaken: 0, audits: 0 }
   #values = 0
 
   async once(user: ShardUser): Promise<void> {
-    const turn = user.random.float()
-    if (turn < 0.45) await this.#transfer(user)
-    else if (turn < 0.75) await this.#shuffleItems(user)
+    const roll = user.random.float()
+    if (roll < 0.45) await this.#transfer(user)
+    else if (roll < 0.75) await this.#shuffleItems(user)
     else await this.audit(user)
   }
 
-  /** Reads all accounts and items at one moment. False when it failed. */
+  /** Reads and checks all accounts and items at one moment. Returns false if the read failed. */
   async audit(user: ShardUser): Promise<boolean> {
     const range = { key: rangeOf('a').key, end: rangeOf('i').end }
     const asked = { process: user.name, tag: undefined, steps: [['range', range.key, range.end]] }
@@ -49,12 +49,12 @@ export class Ledger {
         'range-in-order',
         `${user.name} read ${keys.join(', ')}: ${reply.count} keys, ${order}`,
       )
-    const found = objectOf(reply.kvs)
-    const sum = accounts.reduce((all, key) => all + balanceOf(found[key] ?? null), 0)
+    const values = objectOf(reply.kvs)
+    const sum = accounts.reduce((all, key) => all + balanceOf(values[key] ?? null), 0)
     if (sum !== accounts.length * openingBalance)
       user.observations.violated(
         'bank-total',
-        `${user.name} read balances with the wrong total ${sum}: ${JSON.stringify(found)}`,
+        `${user.name} read balances with the wrong total ${sum}: ${JSON.stringify(values)}`,
       )
     return true
   }
@@ -81,7 +81,7 @@ export class Ledger {
       this.counts[before.every((value, i) => value === after[i]) ? 'transfers' : 'transfersOvertaken']++
   }
 
-  /** Changes that depend on keys which they do not write, and ranges that must see no phantom. */
+  /** Runs writes that depend on keys that they do not write, and range reads that must see no phantoms. */
   async #shuffleItems(user: ShardUser): Promise<void> {
     const [first, second, third] = user.random.shuffle(items) as [string, string, string]
     const { key, end } = rangeOf('i')
@@ -111,7 +111,7 @@ export class Ledger {
     const request = {
       compare: steps.flatMap(compareOf),
       then: steps.map(operationOf),
-      // Where there is a condition, all reads come before the changes, so the replies have the same places.
+      // With a condition, all reads come before the writes, so the replies have the same positions in both branches.
       else: steps.filter((step) => !isChange(step)).map(operationOf),
     }
     if (steps.some(isChange)) user.mayBeStruck()

@@ -2,7 +2,7 @@ import { isConvergent, type ShardSettings } from '../../../core/contracts/shards
 import type { ReadOptions } from '../../../core/contracts/store.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 
-/** The ways to read. `quorum`: R + W > N. `bounded`: eventual with `maxStalenessMs`. */
+/** The read levels that the simulation checks. `quorum` has R + W > N. `bounded` is eventual with `maxStalenessMs`. */
 export type Level = 'linearizable' | 'sequential' | 'causal' | 'session' | 'quorum' | 'bounded' | 'eventual'
 
 export function levelsOf({ replication }: ShardSettings): readonly Level[] {

@@ -6,14 +6,14 @@ import type { ShardUser } from './shard-user.ts'
 import { attempt, think } from '../../../testing/store-simulation/client-calls.ts'
 
 const maxShards = 5
-/** Another change is under way, or was faster; or the shard cannot be cut there. */
+/** The expected rejections: another change is in progress or was faster, or the shard cannot be split there. */
 const refusals = ['conflict', 'not-found', 'invalid-argument']
 
-type Order = 'splits' | 'merges' | 'assigns' | 'grows' | 'moves'
+type Action = 'splits' | 'merges' | 'assigns' | 'grows' | 'moves'
 
-/** Splits, merges and moves shards while users work. */
+/** A simulated operator, who splits, merges and moves shards while the users work. */
 export class Operator {
-  readonly counts: Record<Order, number> = { splits: 0, merges: 0, assigns: 0, grows: 0, moves: 0 }
+  readonly counts: Record<Action, number> = { splits: 0, merges: 0, assigns: 0, grows: 0, moves: 0 }
   readonly #cluster: StoreCluster
   readonly #survival: Survival
 
@@ -31,38 +31,38 @@ export class Operator {
     ) {
       const status = await attempt(user, () => admin.describe(configuration.settings.name))
       if (status === undefined) continue
-      const [order, give] = random.pick(this.#orders(user, admin, status))
+      const [action, perform] = random.pick(this.#actions(user, admin, status))
       const endQuiet = this.#survival.keepQuiet(10_000)
-      if ((await attempt(user, () => give().then(() => true), refusals)) === undefined) continue
+      if ((await attempt(user, () => perform().then(() => true), refusals)) === undefined) continue
       endQuiet()
-      this.counts[order]++
+      this.counts[action]++
       if (random.chance(0.5)) await begun()
     }
   }
 
-  #orders(
+  #actions(
     { random, configuration }: ShardUser,
     admin: ShardAdmin,
     { shards, settings }: ShardsStatus,
-  ): [Order, () => Promise<unknown>][] {
+  ): [Action, () => Promise<unknown>][] {
     const { name, by, replicas } = settings
     const [shard, other] = random.shuffle(shards.map(({ id }) => id)) as [number, number?]
     const key = random.pick(allKeys)
     const nodes = this.#cluster.founders.map(({ id }) => id).filter((id) => !this.#cluster.isOut(id))
-    const orders: [Order, () => Promise<unknown>][] = [
+    const actions: [Action, () => Promise<unknown>][] = [
       ['moves', () => admin.move(name, shard, random.shuffle(nodes).slice(0, replicas))],
     ]
-    if (isConvergent(settings.replication)) return orders
-    if (other !== undefined) orders.push(['merges', () => admin.merge(name, shard, other)])
+    if (isConvergent(settings.replication)) return actions
+    if (other !== undefined) actions.push(['merges', () => admin.merge(name, shard, other)])
     if (by === 'directory')
-      orders.push(['assigns', () => admin.assign(name, key.split('/')[0] as string, shard)])
-    if (shards.length >= maxShards) return orders
+      actions.push(['assigns', () => admin.assign(name, key.split('/')[0] as string, shard)])
+    if (shards.length >= maxShards) return actions
     const at = by === 'range' && random.chance(0.3) ? key : undefined
-    orders.push([
+    actions.push([
       'splits',
       () => admin.split(name, shard, { at, replication: random.pick(configuration.styles) }),
     ])
-    if (by === 'consistent-hash') orders.push(['grows', () => admin.grow(name)])
-    return orders
+    if (by === 'consistent-hash') actions.push(['grows', () => admin.grow(name)])
+    return actions
   }
 }

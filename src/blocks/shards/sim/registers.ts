@@ -8,14 +8,14 @@ import { type Level, levelsOf, optionsOf } from './levels.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 import { putting, type ShardUser, textOf } from './shard-user.ts'
 
-/** A browser: it keeps the token, and has one request under way. */
+/** A simulated browser, which keeps a session token and has at most one request in flight. */
 interface Visitor {
   readonly name: string
   token?: string
   servedBy?: ShardUser
 }
 
-/** Sessions put unique values, and read them at every level that the store offers. Between two requests a session is only its token. */
+/** A workload that puts unique values, and reads them at every level. Between requests, a session is only its token. */
 export class Registers {
   readonly calls = new Calls<Level | 'write'>()
   readonly counts = { tokensPassed: 0 }
@@ -30,7 +30,7 @@ export class Registers {
     this.#visitors = Array.from({ length: configuration.sessions }, (_, i) => ({ name: `session${i + 1}` }))
   }
 
-  /** Convergent styles order writes by their stamps, which follow clocks that faults have set wrong. */
+  /** Convergent stores order writes by their stamps, which follow clocks that faults may have skewed. */
   get writeOrder(): WriteOrderOptions {
     if (!isConvergent(this.#configuration.settings.replication)) return {}
     return { versionOf: ({ input }) => this.#stamps.get((input as string[][])[0]?.[2]) as number }
@@ -43,7 +43,7 @@ export class Registers {
     else await this.#serve(user)
   }
 
-  /** Puts without a pause, so that some fall into each step of a transfer that has just begun. */
+  /** Puts without pausing, so that writes land in each step of a transfer that has just begun. */
   async burst(user: ShardUser): Promise<void> {
     await Promise.all(
       user.random
@@ -56,7 +56,7 @@ export class Registers {
     )
   }
 
-  /** False when it failed. */
+  /** Returns false if the read failed. */
   async get(
     user: ShardUser,
     process: string,
@@ -76,7 +76,7 @@ export class Registers {
     return reply !== undefined
   }
 
-  /** False when it failed. */
+  /** Returns false if the write failed. */
   async put(
     user: ShardUser,
     process: string,
@@ -96,7 +96,7 @@ export class Registers {
     return reply !== undefined
   }
 
-  /** One request of a visitor: few keys and one level, so that a read often follows a write that it could miss. */
+  /** Serves one visitor's request. With few keys and one level, a read often follows a write that it could miss. */
   async #serve(user: ShardUser): Promise<void> {
     const { random } = user
     const visitor = random.shuffle(this.#visitors).find(({ servedBy }) => servedBy?.isAlive() !== true)
@@ -118,7 +118,7 @@ export class Registers {
     visitor.servedBy = undefined
   }
 
-  /** One new session puts a cause and its effect. At once others, which have seen nothing, read the effect and then the cause. */
+  /** One session puts a cause and its effect. Then fresh sessions read the effect, followed by the cause. */
   async #chase(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 2)
     const writer = this.#newcomer()
@@ -133,7 +133,7 @@ export class Registers {
     )
   }
 
-  /** Sessions read two keys in turn while one transaction puts both. */
+  /** Sessions read two keys alternately while one transaction puts both. */
   async #race(user: ShardUser): Promise<void> {
     const keys = user.random.shuffle(registers).slice(0, 2)
     let isDone = false

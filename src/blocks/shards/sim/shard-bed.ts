@@ -18,12 +18,12 @@ import { openClusterNode } from '../../open-node.ts'
 
 export interface Program {
   readonly process: SimulatedProcess
-  /** It came to its end in the present life of its process. */
+  /** Whether the program has finished since its process last started. */
   isDone: boolean
 }
 
-/** A cluster with one sharded store, programs that use it, each on a machine of its own, and the faults of all. */
-export class ShardBed extends FaultyCluster {
+/** A simulated cluster with one sharded store, its client programs on their own machines, and the faults of both. */
+export class ShardTestbed extends FaultyCluster {
   readonly configuration: ShardConfiguration
   #phase: 'starting' | 'faults' | 'healed' | 'stopping' = 'starting'
   #strikes = 0
@@ -46,7 +46,7 @@ export class ShardBed extends FaultyCluster {
     return this.nodes.length === this.cluster.founders.length
   }
 
-  /** As the log of group 1 has it. */
+  /** The shard map, according to the log of group 1. */
   get map(): ShardMap {
     return this.cluster.records.get<ShardMap>(shardsPrefix + this.configuration.settings.name) as ShardMap
   }
@@ -55,7 +55,7 @@ export class ShardBed extends FaultyCluster {
     return { ...super.faults(), ...countsOf(new Map([['client-struck-in-commit', this.#strikes]])) }
   }
 
-  /** After a crash the program begins again under a new name. */
+  /** Runs a client program. After a crash, it restarts under a new user name. */
   spawn(
     name: string,
     program: (user: ShardUser) => Promise<void>,
@@ -73,7 +73,7 @@ export class ShardBed extends FaultyCluster {
     return spawned
   }
 
-  /** Of the programs only `users` are killed and stalled. */
+  /** Starts injecting faults. Of the programs, only `users` are killed and stalled. */
   startFaults(users: readonly Program[]): void {
     this.#phase = 'faults'
     const { hosts } = this.cluster
@@ -130,7 +130,7 @@ export class ShardBed extends FaultyCluster {
       isAlive: () => process.isRunning && process.startCount === startCount,
       isStopping: () => this.#phase === 'stopping',
       mayBeStruck: () => {
-        // A commit across shards takes a few round trips.
+        // A cross-shard commit takes a few round trips.
         const delayMs = random.between(0, 3 + 10 * configuration.linkDelayMsMean + configuration.lagMs)
         const stallMs = random.pick([0, 0, 500, 4_000])
         if (random.chance(configuration.strikeRate))
@@ -147,7 +147,7 @@ export class ShardBed extends FaultyCluster {
     this.simulation.after(stallMs, () => process.resume())
   }
 
-  /** One disk may be lost, where every acknowledged write is on two. */
+  /** One disk may be lost, provided that every acknowledged write is on two. */
   #mayDamage(process: SimulatedProcess): boolean {
     const { replication, minInSync = 2 } = this.configuration.settings
     if (isConvergent(replication) || minInSync < 2 || !this.isWhole) return false

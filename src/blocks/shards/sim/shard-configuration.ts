@@ -21,37 +21,37 @@ import { bareStore } from '../../../testing/recipe-simulation/workload-configura
 
 export interface ShardSimulationOptions {
   readonly seed: number
-  /** Classes of faults that may happen; which do, and how often, is drawn. */
+  /** The classes of faults that may happen. The seed decides which do, and how often. */
   readonly faults: readonly FaultClass[]
-  /** Length of the phase under faults in virtual seconds. Default: drawn of 5 to 12. */
+  /** The length of the fault phase, in simulated seconds. Default: 5 to 12, chosen by the seed. */
   readonly seconds?: number
-  /** Default: drawn, as is `by`. */
+  /** Default: chosen by the seed, as is `by`. */
   readonly replication?: Replication
   readonly by?: Division
-  /** A larger shard keeps its keys on disk. Default: none does. */
+  /** The memory for a shard's keys. A larger shard keeps them on disk. Default: no limit. */
   readonly cacheBytes?: number
 }
 
-/** Everything that one seed decides beforehand. */
+/** The parameters of a shard simulation, which the seed decides before it starts. */
 export interface ShardConfiguration {
   readonly shards: NewShards
-  /** With the defaults filled in. */
+  /** `shards`, with the defaults filled in. */
   readonly settings: ShardSettings
-  /** The styles that a split may give to the new shard. */
+  /** The replication modes that a split may give to the new shard. */
   readonly styles: readonly Replication[]
   readonly users: number
-  /** They wander from user to user, as cookies do between servers. */
+  /** The number of sessions. They move between users, as cookies do between servers. */
   readonly sessions: number
   readonly thinkMsMean: number
-  /** Mean time between two orders of the operator. */
+  /** The mean time between the operator's actions. */
   readonly operatorMsMean: number
-  /** Mean time between two faults of the users' own processes; 0 for none. */
+  /** The mean time between faults of the users' processes, or 0 for none. */
   readonly userFaultMsMean: number
-  /** Probability that a user dies or stalls within a transaction. */
+  /** The probability that a user dies or stalls during a transaction. */
   readonly strikeRate: number
   readonly maxStalenessMs: number
   readonly linkDelayMsMean: number
-  /** The last two nodes hear the others so much later, but not the clients: their copies are near, and behind. */
+  /** The extra delay from other nodes to the last two. Their replicas are thus close to the clients, but stale. */
   readonly lagMs: number
   readonly cluster: StoreConfiguration
 }
@@ -62,7 +62,7 @@ export function drawShardConfiguration(
 ): ShardConfiguration {
   const drawnSeconds = random.pick([5, 8, 12])
   const { seed, faults, seconds = drawnSeconds } = options
-  // One node more than copies, so that a shard has somewhere to move.
+  // At least one node more than replicas, so that a shard has somewhere to move.
   const shape = { ...bareStore, nodes: random.pick([4, 4, 5]), cacheBytes: options.cacheBytes }
   const cluster = drawConfiguration(random.fork('store'), { seed, faults, seconds, shape })
   const shards = drawShards(random.fork('shards'), options)

@@ -3,6 +3,7 @@ import { divisions, replications } from '../../../core/contracts/shards.ts'
 import type { BlockSimulation } from '../../declaration.ts'
 import { simulateShards } from './simulate-shards.ts'
 
+/** Declares the shard simulation and its flags for the command line. */
 export const simulation: BlockSimulation = {
   about: 'simulate a sharded store under client load, admin operations and faults, one run for each seed',
   takes: {

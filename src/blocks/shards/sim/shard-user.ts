@@ -5,19 +5,19 @@ import type { Observations } from '../../../testing/store-simulation/observation
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 
-/** What a program of the simulation gets. */
+/** What a simulated client program gets: its store, its randomness, and ways to report violations. */
 export interface ShardUser extends StoreParts {
-  /** Of this life of the process: never the same twice. */
+  /** A unique name for this run of the process. */
   readonly name: string
   readonly random: SeededRandom
   readonly configuration: ShardConfiguration
   readonly observations: Pick<Observations, 'violated'>
-  /** True time. */
+  /** Returns the simulation's true time. */
   nowMs(): number
-  /** False once this life has ended. */
+  /** Returns false once this run of the process has ended. */
   isAlive(): boolean
   isStopping(): boolean
-  /** Now and then kills or stalls the process a moment later: in the middle of the commit that it begins. */
+  /** Sometimes kills or stalls the process a moment later, in the middle of the commit that it is about to start. */
   mayBeStruck(): void
 }
 

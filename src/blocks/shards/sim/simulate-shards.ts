@@ -11,10 +11,10 @@ import { Simulation } from '../../../testing/world/simulation.ts'
 import { Follower } from './follower.ts'
 import { countWeakness, judgeLevels, judgeTransactions } from './judge-shards.ts'
 import { Ledger } from './ledger.ts'
-import { cutOffOneCopy } from './minority.ts'
+import { cutOffOneReplica } from './minority.ts'
 import { Operator } from './operator.ts'
 import { Registers } from './registers.ts'
-import { type Program, ShardBed } from './shard-bed.ts'
+import { type Program, ShardTestbed } from './shard-bed.ts'
 import { drawShardConfiguration, type ShardSimulationOptions } from './shard-configuration.ts'
 import { healingLimitMs, mustConverge, mustSettle } from './shard-healing.ts'
 import type { ShardUser } from './shard-user.ts'
@@ -23,12 +23,12 @@ import { openClusterStore } from '../../open-stores.ts'
 import { think } from '../../../testing/store-simulation/client-calls.ts'
 
 /**
- * Runs one seed of a sharded store: users and an operator at work under faults, a phase without faults in which all must settle, and one partition that shows what the minority does.
- * Never rejects for what the store does.
+ * Simulates a sharded store for one seed. Users and an operator work under faults, then everything must settle, and
+ * then a partition tests the minority side. A violation is reported, not thrown.
  */
 export async function simulateShards(options: ShardSimulationOptions): Promise<RunReport> {
   const run = new ShardRun(options)
-  const { simulation, configuration, cluster } = run.bed
+  const { simulation, configuration, cluster } = run.testbed
   const judgement = await judged(() => run.play())
   const groups = [...cluster.groups.values()]
   return {
@@ -40,14 +40,14 @@ export async function simulateShards(options: ShardSimulationOptions): Promise<R
     steps: groups.reduce((sum, { view }) => sum + view.steps, 0),
     entries: cluster.own.log.index,
     calls: run.registers.calls.all.length + run.ledger.calls.all.length,
-    faults: run.bed.faults(),
+    faults: run.testbed.faults(),
     reached: run.reached,
   }
 }
 
-/** Everything that takes part in one run. */
+/** One simulated run: its cluster, workloads and operator. */
 export class ShardRun {
-  readonly bed: ShardBed
+  readonly testbed: ShardTestbed
   readonly registers: Registers
   readonly ledger = new Ledger()
   readonly follower = new Follower()
@@ -60,10 +60,10 @@ export class ShardRun {
     const simulation = new Simulation({ seed: options.seed, logCapacity: 0 })
     const configuration = drawShardConfiguration(simulation.random('shards'), options)
     const { replication, by } = configuration.settings
-    this.bed = new ShardBed(simulation, configuration)
+    this.testbed = new ShardTestbed(simulation, configuration)
     this.registers = new Registers(configuration)
     this.isOrdered = !isConvergent(replication)
-    this.#operator = new Operator(this.bed.cluster, this.bed.survival)
+    this.#operator = new Operator(this.testbed.cluster, this.testbed.survival)
     Object.assign(this.counts, { [replication]: 1, [`by ${by}`]: 1 })
   }
 
@@ -73,10 +73,10 @@ export class ShardRun {
   }
 
   async play(): Promise<Judgement> {
-    const { bed } = this
-    const { simulation, configuration } = bed
+    const { testbed } = this
+    const { simulation, configuration } = testbed
     const mustCome = mustComeIn(simulation)
-    const first = bed.spawn('follower', async (user) =>
+    const first = testbed.spawn('follower', async (user) =>
       this.isOrdered ? this.follower.follow(user) : undefined,
     )
     await mustCome(
@@ -86,31 +86,31 @@ export class ShardRun {
       () => first.isDone || this.follower.isWatching,
     )
     const users = Array.from({ length: configuration.users }, (_, i) =>
-      bed.spawn(`user${i + 1}`, (user) => this.#use(user)),
+      testbed.spawn(`user${i + 1}`, (user) => this.#use(user)),
     )
     const operator = this.administer('operator', (user, admin) =>
       this.#operator.work(user, admin, () => this.registers.burst(user)),
     )
-    bed.startFaults(users)
+    testbed.startFaults(users)
     await simulation.runUntil(simulation.nowMs + configuration.cluster.seconds * 1_000)
-    bed.heal()
-    bed.stopUsers()
+    testbed.heal()
+    testbed.stopUsers()
     await mustCome('calls-end', 'every simulated client has finished', healingLimitMs, () =>
       [...users, operator].every(({ isDone }) => isDone),
     )
     await mustSettle(this)
     await mustConverge(this, 'healed')
-    // With a disk lost, the others would be no majority.
-    if (bed.isWhole) {
-      await cutOffOneCopy(this)
+    // With a disk lost, the remaining replicas would not be a majority.
+    if (testbed.isWhole) {
+      await cutOffOneReplica(this)
       await mustConverge(this, 'rejoined')
     }
     return this.#judge()
   }
 
   administer(name: string, program: (user: ShardUser, admin: ShardAdmin) => Promise<void>): Program {
-    return this.bed.spawn(name, async (user) => {
-      const { endpoints } = this.bed.cluster
+    return this.testbed.spawn(name, async (user) => {
+      const { endpoints } = this.testbed.cluster
       const home = openClusterStore(user.world, {
         endpoints,
         timeoutMs: user.configuration.cluster.callTimeoutMs,
@@ -137,7 +137,7 @@ export class ShardRun {
   }
 
   #judge(): Judgement {
-    const { configuration } = this.bed
+    const { configuration } = this.testbed
     const registers = this.registers.calls.all
     const ledger = this.ledger.calls.all
     const judgements = [

@@ -4,11 +4,11 @@ import { putting, type ShardUser } from './shard-user.ts'
 import { attempt } from '../../../testing/store-simulation/client-calls.ts'
 
 const ttlMs = 1_500
-/** Clocks of nodes may run fast. */
+/** The share of the TTL for which a lease certainly lives, since the nodes' clocks may run fast. */
 const sureShare = 0.95
 const gone = ['lease-not-found']
 
-/** Keys in several shards on one lease: they stay while it lives, and go with it. */
+/** A workload that puts keys in several shards on one lease. They must stay while it lives, and go with it. */
 export class Tenants {
   readonly counts = { leasesHeld: 0, leasesRevoked: 0 }
 
@@ -18,7 +18,7 @@ export class Tenants {
     const grant = await attempt(user, () => store.grantLease({ ttlMs }))
     if (grant === undefined) return
     const { lease } = grant
-    // Some are late on purpose: a key must not come to a lease that is ending.
+    // Some puts are late on purpose, to check that no key is attached to a lease that is ending.
     if (random.chance(0.2)) await pause(world, ttlMs * random.between(0.9, 1.2))
     const then = leased
       .slice(random.integer(0, 2))

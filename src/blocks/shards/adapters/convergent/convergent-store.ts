@@ -52,19 +52,20 @@ import { TimedCall } from '../timed-call.ts'
 import { floorOf, SessionStamps } from './session-stamps.ts'
 import { contextOf, versionsIn } from './sibling-context.ts'
 
-/** What the requests of one call have in common. */
+/** The settings that all requests of one call share. */
 interface Plan extends Pick<ConvergentCall, 'quorum' | 'maxStalenessMs' | 'replaces' | 'wantsSiblings'> {
   readonly call: TimedCall
   readonly session: SessionStamps
-  /** The copy is told what the session has seen. */
+  /** Whether the request tells the replica which writes the session has seen. */
   readonly followsSession: boolean
 }
 
 type Delete = Extract<Operation, { op: 'delete' }>
 
 /**
- * {@link Store} over shards whose copies all take writes. It has keys and ranges, and refuses with `missing-guarantee` all that needs one order of writes. A revision is the stamp of a
- * write: of two writes of a key, the one with the greater wins. A range is read, and deleted, shard by shard.
+ * A {@link Store} over shards whose replicas all accept writes. It supports keys and ranges, and rejects anything
+ * that needs a single order of writes with `missing-guarantee`. A revision is a write's timestamp, and the greater
+ * one wins. A range is read or deleted shard by shard.
  */
 export class ConvergentStore implements Store {
   readonly capabilities: StoreCapabilities
@@ -86,7 +87,7 @@ export class ConvergentStore implements Store {
     this.#isCausal = settings.replication === 'multi-primary' && this.#shards.size <= maxCausalShards
   }
 
-  /** `host:port` of the nodes that are known. */
+  /** The known nodes, as `host:port`. */
   get addresses(): readonly string[] {
     return this.#home.addresses
   }
@@ -98,7 +99,7 @@ export class ConvergentStore implements Store {
     const plan = this.#plan(operation, options)
     const shards = this.#router.shardsOf(operation)
     const answers = await Promise.all(shards.map((shard) => this.#ask(shard, operation, plan)))
-    const parts = answers.map((each) => ({ ...each, op: 'range', kvs: keyValuesOf(each) }) as const)
+    const parts = answers.map((answer) => ({ ...answer, op: 'range', kvs: keyValuesOf(answer) }) as const)
     const { kvs, count, more } = joinRanges(operation, parts, { bytes: storeLimits.rangeReplyBytesMax })
     return { revision: revisionOf(answers), kvs, count, more }
   }
@@ -121,8 +122,8 @@ export class ConvergentStore implements Store {
     if (then.length !== 1) throw this.#missing('multi-operation or conditional transactions')
     const operation = clientMutation(given).then[0] as Operation
     if (operation.op === 'range') {
-      const { revision, ...found } = await this.range(operation, options)
-      return { revision, succeeded: true, replies: [{ op: 'range', ...found }] }
+      const { revision, ...rangeReply } = await this.range(operation, options)
+      return { revision, succeeded: true, replies: [{ op: 'range', ...rangeReply }] }
     }
     if (operation.op === 'put' && (operation.lease ?? 0) !== 0) throw this.#missing('leases')
     const plan = this.#plan(operation, options)
@@ -211,7 +212,7 @@ export class ConvergentStore implements Store {
       )
   }
 
-  /** A read that names a level asks for no more than that: one copy will do. */
+  /** Returns a call's quorum. A read that names a consistency level needs only one replica. */
   #quorum({ quorum: given, consistency }: ReadOptions, isRead: boolean): Quorum {
     const { settings } = this.#router
     if (settings.replication !== 'quorum') {
@@ -235,7 +236,7 @@ export class ConvergentStore implements Store {
     const causes = followsSession ? session.causes() : []
     const floor = followsSession ? floorOf(causes, shard) : noStamps
     const request = encodeCall({ ...plan, operation, floor, after: this.#isCausal && !isRead ? causes : [] })
-    // Sent again, a write would be a second one, and could replace what others wrote after the first.
+    // A resent write would count as a new one, and could overwrite what others wrote after the first.
     const kind = isRead ? 'read' : 'change-once'
     const bytes = await this.#router.link.ask(shard, request, {
       kind,
@@ -248,7 +249,7 @@ export class ConvergentStore implements Store {
     return answer
   }
 
-  /** Some keys at a time. A failure may leave any of them deleted. */
+  /** Deletes a range in batches. After a failure, any of its keys may be deleted. */
   async #clear(operation: Delete, plan: Plan): Promise<ConvergentAnswer[]> {
     const answers: ConvergentAnswer[] = []
     const clearShard = async (shard: number): Promise<void> => {
@@ -259,8 +260,8 @@ export class ConvergentStore implements Store {
       }
     }
     const results = await Promise.allSettled(this.#router.shardsOf(operation).map(clearShard))
-    const errors = results.flatMap((each) =>
-      each.status === 'rejected' ? [asAlthingError(each.reason)] : [],
+    const errors = results.flatMap((result) =>
+      result.status === 'rejected' ? [asAlthingError(result.reason)] : [],
     )
     const [first] = errors
     if (first === undefined) return answers
@@ -289,7 +290,7 @@ function capabilitiesOf({ replicas, w = 1, onPartition }: ShardSettings): StoreC
   }
 }
 
-/** No copy can count the puts of a key, so each looks like its first. */
+/** No replica can count a key's puts, so every version is reported as the first. */
 function keyValuesOf({ found }: ConvergentAnswer): KeyValue[] {
   return found.flatMap(({ key, value, stamp }) =>
     value === undefined

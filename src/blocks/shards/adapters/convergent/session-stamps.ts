@@ -6,8 +6,9 @@ import type { Stamps } from '../../../../protocols/convergent/stamps.ts'
 const counterName = /^v([1-9]\d{0,9})\.([1-9]\d{0,9})$/
 
 /**
- * What a convergent store keeps in a session: for each shard, the last write of each copy that it has made or seen (Terry and others, *Session Guarantees for Weakly Consistent
- * Replicated Data*, 1994). The counters may come from a cookie, so a copy takes none on trust.
+ * The version vectors that a session keeps for a convergent store: for each shard, the last write by each replica
+ * that it has seen (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994). They may come
+ * from a cookie, so replicas do not trust them.
  */
 export class SessionStamps {
   readonly #session: StoreSession
@@ -18,7 +19,7 @@ export class SessionStamps {
     this.#shards = shards
   }
 
-  /** All that it has seen of this store. Forgets what cannot be true. */
+  /** Returns the writes that the session has seen in this store, and discards invalid counters. */
   causes(): Causes {
     const causes: Cause[] = []
     const writers = new Map<number, number>()
@@ -34,20 +35,22 @@ export class SessionStamps {
     return causes
   }
 
-  /** `sent`: the floor that the call had. */
+  /** Updates the session from a shard's answer. `sent` is the floor that the request carried. */
   saw(shard: number, sent: Stamps, { forget, floor, after }: ConvergentAnswer): void {
     const session = this.#session
-    // Another call may have raised it meanwhile, at a copy that knows better.
+    // Keep a counter that another call has raised meanwhile, at a more up-to-date replica.
     for (const writer of forget)
       if (session.get(nameOf(shard, writer)) === sent.get(writer)) session.forget(nameOf(shard, writer))
     for (const [writer, stamp] of floor) session.raise(nameOf(shard, writer), stamp)
-    for (const [of, writer, stamp] of after)
-      if (this.#shards.has(of)) session.raise(nameOf(of, writer), stamp)
+    for (const [causeShard, writer, stamp] of after)
+      if (this.#shards.has(causeShard)) session.raise(nameOf(causeShard, writer), stamp)
   }
 }
 
 export function floorOf(causes: Causes, shard: number): Stamps {
-  return new Map(causes.filter(([of]) => of === shard).map(([, writer, stamp]) => [writer, stamp]))
+  return new Map(
+    causes.filter(([causeShard]) => causeShard === shard).map(([, writer, stamp]) => [writer, stamp]),
+  )
 }
 
 function nameOf(shard: number, writer: number): string {
