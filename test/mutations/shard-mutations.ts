@@ -70,7 +70,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-staleness-not-bounded',
-    file: 'blocks/shards/server/copy-freshness.ts',
+    file: 'blocks/shards/server/replica-freshness.ts',
     find: 'if (nowMs - this.#freshAtMs > boundMs) return false',
     replace: '',
     source: 'a copy that has not heard from the others may be behind by any time',
