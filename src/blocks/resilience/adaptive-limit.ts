@@ -1,33 +1,34 @@
-/** How many calls may be under way at once: a fixed number, or one that follows the dependency. */
+/** How many calls may be in flight at once: a fixed number, or one that adapts to the dependency. */
 export interface ConcurrencyLimit {
   readonly calls: number
-  /** A call ended. `isOverload`: refused or timed out. */
-  record(durationMs: number, underWay: number, isOverload: boolean): void
+  /** Records a finished call. `isOverload` is true if the dependency refused it or it timed out. */
+  record(durationMs: number, inFlight: number, isOverload: boolean): void
 }
 
-const callsAtFirst = 20
+const initialLimit = 20
 const maxCalls = 10_000
-/** Calls that wait inside the dependency: more are let through below the first number, fewer above the second. */
+/** The limit rises if fewer than `minQueue` calls wait inside the dependency, and falls above `maxQueue`. */
 const minQueue = 3
 const maxQueue = 6
-/** Every so many rounds the time of an unloaded call is measured anew, with half as many calls. */
+/** After this many rounds, a probe halves the limit to measure the duration of an unloaded call again. */
 const roundsBetweenProbes = 50
 
 interface Round {
   calls: number
   totalMs: number
   overloads: number
-  underWayMax: number
+  peakCalls: number
 }
 
-const newRound = (): Round => ({ calls: 0, totalMs: 0, overloads: 0, underWayMax: 0 })
+const newRound = (): Round => ({ calls: 0, totalMs: 0, overloads: 0, peakCalls: 0 })
 
 /**
- * Finds the number of calls that a dependency handles without a long queue of its own, as TCP Vegas does for packets: what a call takes longer than
- * without load, it has waited. Decides once for as many calls as are let through. Pure.
+ * Finds the number of calls that a dependency handles without a long queue of its own, as TCP Vegas does for packets:
+ * any time beyond an unloaded call's duration counts as queueing. It adjusts the limit once per round, which is as
+ * many calls as the limit allows. Pure.
  */
 export class AdaptiveLimit implements ConcurrencyLimit {
-  #calls = callsAtFirst
+  #calls = initialLimit
   #round = newRound()
   #rounds = 0
   #unloadedMs = Number.POSITIVE_INFINITY
@@ -37,11 +38,11 @@ export class AdaptiveLimit implements ConcurrencyLimit {
     return Math.max(1, Math.floor(calls))
   }
 
-  record(durationMs: number, underWay: number, isOverload: boolean): void {
+  record(durationMs: number, inFlight: number, isOverload: boolean): void {
     const round = this.#round
     round.calls += 1
     round.totalMs += Math.max(0.001, durationMs)
-    round.underWayMax = Math.max(round.underWayMax, underWay)
+    round.peakCalls = Math.max(round.peakCalls, inFlight)
     if (isOverload) round.overloads += 1
     if (round.calls < Math.max(10, this.calls)) return
     this.#decide(round)
@@ -49,12 +50,12 @@ export class AdaptiveLimit implements ConcurrencyLimit {
     this.#rounds += 1
   }
 
-  /** The second of two rounds: calls of the first began before it. */
+  /** A probe lasts two rounds. Only the second is measured, since the first has calls from before the probe. */
   get #isProbing(): boolean {
     return this.#rounds % roundsBetweenProbes >= roundsBetweenProbes - 2
   }
 
-  #decide({ calls, totalMs, overloads, underWayMax }: Round): void {
+  #decide({ calls, totalMs, overloads, peakCalls }: Round): void {
     const meanMs = totalMs / calls
     if (overloads > 0) {
       this.#calls = Math.max(1, this.#calls * 0.8)
@@ -68,8 +69,8 @@ export class AdaptiveLimit implements ConcurrencyLimit {
     const queue = this.#calls * (1 - this.#unloadedMs / meanMs)
     const step = Math.max(1, this.#calls / 10)
     if (queue > maxQueue) this.#calls = Math.max(1, this.#calls - step)
-    // An unused limit proves nothing.
-    else if (queue < minQueue && underWayMax >= this.calls / 2)
+    // Raise the limit only if at least half of it was used: otherwise the round proves nothing.
+    else if (queue < minQueue && peakCalls >= this.calls / 2)
       this.#calls = Math.min(maxCalls, this.#calls + step)
   }
 }

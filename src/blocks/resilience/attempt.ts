@@ -1,3 +1,4 @@
+// One attempt of a protected call, with its timeout, its abort signal and an optional hedged second attempt.
 import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
@@ -15,19 +16,18 @@ export interface CallContext {
 
 export type Work<T> = (context: CallContext) => Promise<T> | T
 
-/** Bounds of one attempt. */
 export interface AttemptLimits {
-  /** Of the dependency. */
+  /** The dependency's name, for the timeout error. */
   readonly name: string
   readonly counts: { timeouts: number; hedges: number }
-  /** `Infinity`: none. */
+  /** `Infinity` means no timeout. */
   readonly timeoutMs: number
-  /** A second attempt begins when the first has taken so long; `Infinity`: never. */
+  /** A second, hedged attempt starts when the first has taken this long. `Infinity` means never. */
   readonly hedgeMs: number
   readonly signal: AbortSignal | undefined
 }
 
-/** Does the work, or does it twice at the same time when the first is slow. Settles as soon as the end is known, also when the work ignores its signal. */
+/** Runs the work, and a hedge if it is slow. Settles on time, even if the work ignores its signal. */
 export function attemptWithin<T>(
   world: Pick<World, 'timers'>,
   work: Work<T>,
@@ -43,7 +43,7 @@ export class AttemptContext implements CallContext {
   readonly #deadlineMs: number | undefined
   #abort: LazySignal | undefined
 
-  /** `deadlineMs`: on the monotonic clock. */
+  /** `deadlineMs` is a time on the monotonic clock. */
   constructor(clock: Clock, attempt: number, deadlineMs: number | undefined) {
     this.#clock = clock
     this.attempt = attempt
@@ -65,7 +65,7 @@ export class AttemptContext implements CallContext {
     this.#abort.abort(reason)
   }
 
-  /** For a second attempt at the same time. */
+  /** Creates the context for a hedged attempt, which has the same number and deadline but its own signal. */
   twin(): AttemptContext {
     return new AttemptContext(this.#clock, this.attempt, this.#deadlineMs)
   }
@@ -76,14 +76,14 @@ interface Settle<T> {
   readonly reject: (error: unknown) => void
 }
 
-/** The work, the clock and the caller: the first to end it decides. */
+/** Races the work against the timeout and the caller's signal. The first to finish decides the outcome. */
 class Race<T> {
   readonly #world: Pick<World, 'timers'>
   readonly #work: Work<T>
   readonly #limits: AttemptLimits
   readonly #settle: Settle<T>
   readonly #running = new Set<AttemptContext>()
-  readonly #release: (() => void)[] = []
+  readonly #cleanups: (() => void)[] = []
   #isOver = false
 
   constructor(world: Pick<World, 'timers'>, work: Work<T>, limits: AttemptLimits, settle: Settle<T>) {
@@ -102,7 +102,7 @@ class Race<T> {
     if (signal !== undefined) {
       const onAbort = (): void => this.#fail(abortedError(signal))
       signal.addEventListener('abort', onAbort, { once: true })
-      this.#release.push(() => signal.removeEventListener('abort', onAbort))
+      this.#cleanups.push(() => signal.removeEventListener('abort', onAbort))
     }
     if (timeoutMs < Number.POSITIVE_INFINITY) this.#after(timeoutMs, () => this.#timeOut())
     if (hedgeMs < timeoutMs) {
@@ -123,19 +123,19 @@ class Race<T> {
 
   #after(delayMs: number, then: () => void): void {
     const timer = this.#world.timers.after(delayMs, then, true)
-    this.#release.push(() => timer.cancel())
+    this.#cleanups.push(() => timer.cancel())
   }
 
   #start(context: AttemptContext): void {
     this.#running.add(context)
-    begun(this.#work, context).then(
+    runAsync(this.#work, context).then(
       (value) => {
         this.#running.delete(context)
         if (this.#end(undefined)) this.#settle.resolve(value)
       },
       (error: unknown) => {
         this.#running.delete(context)
-        // The other may still succeed. One that has not begun would come too late for an error that is known.
+        // A running hedged attempt may still succeed. One that has not started yet is not waited for.
         if (this.#running.size === 0) this.#fail(error)
       },
     )
@@ -145,19 +145,19 @@ class Race<T> {
     if (this.#end(error)) this.#settle.reject(error)
   }
 
-  /** True the first time. */
+  /** Cancels the timers and aborts the running attempts. Returns false if the race was already over. */
   #end(reason: unknown): boolean {
     if (this.#isOver) return false
     this.#isOver = true
-    for (const release of this.#release) release()
-    for (const context of this.#running) context.abort(reason ?? another)
+    for (const release of this.#cleanups) release()
+    for (const context of this.#running) context.abort(reason ?? lostRace)
     return true
   }
 }
 
-/** A throw of the work is a rejection like any other. */
-async function begun<T>(work: Work<T>, context: AttemptContext): Promise<T> {
+/** Turns a synchronous throw of the work into a rejection. */
+async function runAsync<T>(work: Work<T>, context: AttemptContext): Promise<T> {
   return await work(context)
 }
 
-const another = new Error('this hedged attempt was cancelled, because another attempt finished first')
+const lostRace = new Error('this hedged attempt was cancelled, because another attempt finished first')

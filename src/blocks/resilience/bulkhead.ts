@@ -6,9 +6,7 @@ import { AdaptiveLimit, type ConcurrencyLimit } from './adaptive-limit.ts'
 
 /** Limits the number of concurrent calls. */
 export interface BulkheadRules {
-  /**
-   * The concurrency limit. `'adaptive'` adjusts it automatically, lowering it when the dependency slows down.
-   */
+  /** The concurrency limit. `'adaptive'` adjusts it automatically, lowering it when the dependency slows down. */
   readonly calls: number | 'adaptive'
   /** How many calls may wait for a free slot. Further ones fail with `overloaded`. Default: 0. */
   readonly queue?: number
@@ -20,13 +18,13 @@ interface Waiter {
   readonly enter: () => void
 }
 
-/** Lets so many calls in at once; the others wait in the order of their coming. */
+/** Limits the number of concurrent calls to a dependency. Further calls wait in a bounded FIFO queue. */
 export class Bulkhead {
   readonly limit: ConcurrencyLimit
   readonly maxQueue: number
   readonly waitMs: number
   readonly #waiters = new Set<Waiter>()
-  #underWay = 0
+  #inFlight = 0
 
   constructor(limit: ConcurrencyLimit, maxQueue: number, waitMs: number) {
     this.limit = limit
@@ -34,22 +32,25 @@ export class Bulkhead {
     this.waitMs = waitMs
   }
 
-  get underWay(): number {
-    return this.#underWay
+  get inFlight(): number {
+    return this.#inFlight
   }
 
   get waiting(): number {
     return this.#waiters.size
   }
 
-  /** False: it is full. */
+  /** Takes a slot. Returns false if none is free, or if other calls are waiting. */
   tryEnter(): boolean {
-    if (this.#underWay >= this.limit.calls || this.#waiters.size > 0) return false
-    this.#underWay += 1
+    if (this.#inFlight >= this.limit.calls || this.#waiters.size > 0) return false
+    this.#inFlight += 1
     return true
   }
 
-  /** `enter` is called once there is room. Returns the way to leave the queue (false: it is left already), or `undefined` when that is full. */
+  /**
+   * Queues a call, and calls `enter` once it has a slot. Returns `undefined` if the queue is full, or else a function
+   * that dequeues the call and returns whether it was still waiting.
+   */
   queue(enter: () => void): (() => boolean) | undefined {
     if (this.#waiters.size >= this.maxQueue) return undefined
     const waiter = { enter }
@@ -57,21 +58,21 @@ export class Bulkhead {
     return () => this.#waiters.delete(waiter)
   }
 
-  /** `durationMs` undefined: the caller cut the call short, so it says nothing about the dependency. */
+  /** Frees a slot. `durationMs` is undefined if the caller aborted, which says nothing about the dependency. */
   leave(durationMs: number | undefined, isOverload: boolean): void {
-    if (durationMs !== undefined) this.limit.record(durationMs, this.#underWay, isOverload)
-    this.#underWay -= 1
+    if (durationMs !== undefined) this.limit.record(durationMs, this.#inFlight, isOverload)
+    this.#inFlight -= 1
     if (this.#waiters.size === 0) return
     for (const waiter of this.#waiters) {
-      if (this.#underWay >= this.limit.calls) return
+      if (this.#inFlight >= this.limit.calls) return
       this.#waiters.delete(waiter)
-      this.#underWay += 1
+      this.#inFlight += 1
       waiter.enter()
     }
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Creates a bulkhead from its rules. Throws `invalid-argument`. */
 export function parseBulkhead(rules: BulkheadRules): Bulkhead {
   assertKnownOptions(rules, ['calls', 'queue', 'wait'])
   const { calls, queue = 0, wait = '1s' } = rules

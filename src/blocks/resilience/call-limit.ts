@@ -32,7 +32,7 @@ export interface LimitSource {
 
 type LimitWorld = Pick<World, 'clock'> & Partial<Pick<World, 'timers'>>
 
-/** A waiting caller asks again this often, because others may have been refunded. */
+/** A waiting caller retries this often, because a refund may have freed capacity. */
 const recheckMs = 1_000
 
 /** A standalone rate limiter, such as for a server's incoming requests. */
@@ -65,10 +65,10 @@ export class CallLimit {
     const tokens = this.#limit.of(key)
     for (;;) {
       const waitMs = tokens.take(clock.monotonicMs())
-      const asked = waitMs > 0 ? tokens.ask?.(clock.monotonicMs()) : undefined
-      if (asked === undefined && waitMs > 0) this.#source.refused += 1
-      if (asked === undefined) return { waitMs, left: waitMs > 0 ? 0 : tokens.left(clock.monotonicMs()) }
-      await asked
+      const refill = waitMs > 0 ? tokens.ask?.(clock.monotonicMs()) : undefined
+      if (refill === undefined && waitMs > 0) this.#source.refused += 1
+      if (refill === undefined) return { waitMs, left: waitMs > 0 ? 0 : tokens.left(clock.monotonicMs()) }
+      await refill
     }
   }
 

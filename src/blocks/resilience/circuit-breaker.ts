@@ -21,27 +21,15 @@ export interface BreakerRules {
   readonly callsMin?: number
   /** The period over which failures and slow calls are counted. Default: `'10s'`. */
   readonly window?: Duration
-  /**
-   * How long the circuit breaker stays open before a trial call. Doubles after each failed trial. Default:
-   * `'5s'`.
-   */
+  /** How long the breaker stays open before a trial call. Doubles after each failed trial. Default: `'5s'`. */
   readonly openFor?: Duration
   /** The upper limit to which `openFor` grows. Default: `'1m'`. */
   readonly maxOpenFor?: Duration
-  /**
-   * The number of trial calls allowed while half-open. All must succeed to close the circuit breaker.
-   * Default: 1.
-   */
+  /** The number of trial calls while half-open. All must succeed to close the circuit breaker. Default: 1. */
   readonly trials?: number
-  /**
-   * Opens the circuit breaker on all instances once a `quorum` of them sees failures. Requires
-   * `althing.resilience`. Default: false.
-   */
+  /** Opens all instances' breakers once a `quorum` sees failures. Requires `althing.resilience`. Default: false. */
   readonly shared?: boolean
-  /**
-   * The fraction of calling instances, and at least two, that must see failures to open a shared circuit
-   * breaker. Default: 0.3.
-   */
+  /** The fraction of calling instances (at least two) that must see failures to open a shared breaker. Default: 0.3. */
   readonly quorum?: number
 }
 
@@ -79,16 +67,13 @@ export interface BreakerListener {
   opened(): void
   /** Called when the circuit breaker closes. */
   closed(): void
-  /**
-   * Called when the breaker rejects a call although it is ready for trial calls. Call
-   * {@link CircuitBreaker.beginTrials} to allow them.
-   */
+  /** Called when a held breaker rejects a call, though a trial is due. {@link CircuitBreaker.beginTrials} allows it. */
   trialWanted(): void
 }
 
-/** While a breaker readmits calls, it lets through this share of them at least. */
+/** While a breaker readmits calls gradually, it lets at least this fraction of them through. */
 const minReadmitted = 0.1
-/** Another instance is trying. */
+/** When a rejected call may retry while the breaker is held open, because another instance runs the trial. */
 const heldRetryMs = 100
 
 /**
@@ -101,12 +86,12 @@ export class CircuitBreaker {
   readonly #counts: RollingCounts<'calls' | 'failures' | 'slow'>
   #state: BreakerState | 'held' | 'readmitting' = 'closed'
   #failuresInARow = 0
-  /** Openings since it was last closed. */
+  /** How often the breaker has opened since it was last closed. */
   #openings = 0
   #openUntilMs = 0
   #trialsBegun = 0
   #trialsDone = 0
-  /** From then on, more trials may begin. The earlier ones still count: the dependency may just be slow. */
+  /** After this time, more trials may begin. The earlier ones still count: the dependency may just be slow. */
   #trialsUntilMs = 0
   #phase = 0
   #readmitFromMs = 0
@@ -142,10 +127,7 @@ export class CircuitBreaker {
     return this.#state === 'closed'
   }
 
-  /**
-   * A counter that changes with the breaker's state. Results of calls admitted in an earlier phase are
-   * ignored.
-   */
+  /** A counter that changes with the breaker's state. Results of calls from an earlier phase are ignored. */
   get phase(): number {
     return this.#phase
   }
@@ -183,7 +165,7 @@ export class CircuitBreaker {
       this.#failuresInARow += 1
       this.#counts.add('failures', nowMs)
     }
-    if ((outcome === 'failure' || isSlow) && this.#isTooMuch(nowMs)) this.#open(nowMs)
+    if ((outcome === 'failure' || isSlow) && this.#shouldOpen(nowMs)) this.#open(nowMs)
   }
 
   /** Releases an admitted call without recording a result, because it was aborted or never made. */
@@ -197,7 +179,7 @@ export class CircuitBreaker {
     this.#state = 'open'
     this.#nextPhase()
     this.#openings += 1
-    // Many instances notice at the same moment, and must not all come back at the same moment.
+    // Add jitter: many instances open at the same moment, and must not all retry at the same moment.
     this.#openUntilMs = nowMs + pauseMs * (0.8 + 0.4 * this.#random.float())
     this.listener?.opened()
   }
@@ -262,7 +244,7 @@ export class CircuitBreaker {
     return this.#random.float() < Math.max(minReadmitted, share) ? 0 : leftMs
   }
 
-  #isTooMuch(nowMs: number): boolean {
+  #shouldOpen(nowMs: number): boolean {
     const bounds = this.bounds
     if (this.#failuresInARow >= bounds.failures) return true
     const { calls, failures, slow } = this.#counts.totals(nowMs)
@@ -271,7 +253,7 @@ export class CircuitBreaker {
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Creates a circuit breaker from its rules. Throws `invalid-argument`. */
 export function parseBreaker(rules: BreakerRules, random: { float(): number }): CircuitBreaker {
   assertKnownOptions(rules, [...Object.keys(breakerDefaults), 'failures', 'slowerThan', 'shared'])
   const given = withDefaults(breakerDefaults, rules)
@@ -282,24 +264,23 @@ export function parseBreaker(rules: BreakerRules, random: { float(): number }): 
       rules.failures === undefined
         ? Number.POSITIVE_INFINITY
         : wholeNumber('breaker.failures', rules.failures, 1, 1_000_000),
-    failureRate: shareArgument('breaker.failureRate', given.failureRate),
+    failureRate: fractionArgument('breaker.failureRate', given.failureRate),
     slowerThanMs:
       slowerThan === undefined
         ? Number.POSITIVE_INFINITY
         : durationArgument('breaker.slowerThan', slowerThan, 1),
-    slowRate: shareArgument('breaker.slowRate', given.slowRate),
+    slowRate: fractionArgument('breaker.slowRate', given.slowRate),
     callsMin: wholeNumber('breaker.callsMin', given.callsMin, 1, 1_000_000),
     windowMs: durationArgument('breaker.window', given.window, 10),
     openForMs,
     openForMsMax: Math.max(openForMs, durationArgument('breaker.maxOpenFor', given.maxOpenFor, 1)),
     trials: wholeNumber('breaker.trials', given.trials, 1, 1_000_000),
-    quorum: shareArgument('breaker.quorum', given.quorum),
+    quorum: fractionArgument('breaker.quorum', given.quorum),
   }
   return new CircuitBreaker(bounds, random)
 }
 
-/** More than nothing, at most all. */
-function shareArgument(field: string, value: number): number {
+function fractionArgument(field: string, value: number): number {
   if (!(value > 0 && value <= 1)) throw invalidArgument(field, value, 'a number above 0 and at most 1')
   return value
 }

@@ -12,11 +12,11 @@ interface ManagedLimitParts {
   readonly inCode: LimitRules
   readonly share: CreateSharedLimit
   readonly disputes?: LimitDisputes
-  /** The same object until an operator changes something, or a dispute does. */
+  /** Returns the operators' overrides. It returns the same object until they change, or a dispute does. */
   orders(): Values
 }
 
-/** A limiter's rules, with the operators' changes. It asks for them on use, so a limiter needs no closing. */
+/** A standalone limiter's rules, with the operators' overrides. It checks them on use, so it needs no closing. */
 export class ManagedLimit implements LimitSource {
   refused = 0
   readonly #parts: ManagedLimitParts
@@ -34,17 +34,17 @@ export class ManagedLimit implements LimitSource {
   }
 
   get current(): PolicyLimit {
-    this.#follow()
+    this.#applyChanges()
     return this.#limit
   }
 
   get status(): LimitStatus {
-    this.#follow()
+    this.#applyChanges()
     const { name, inCode } = this.#parts
     return { ...limitStatus(this.#rules, inCode), name, kind: 'limiter', refused: this.refused }
   }
 
-  #follow(): void {
+  #applyChanges(): void {
     const values = this.#parts.orders()
     if (values === this.#applied) return
     this.#applied = values

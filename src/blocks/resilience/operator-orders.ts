@@ -1,3 +1,4 @@
+// Reads the operators' overrides ("orders") of policies and rate limits from the `resilience` configuration.
 import { createHash } from 'node:crypto'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import { type PolicyRules, withNestedRetry } from './policy-rules.ts'
@@ -10,16 +11,16 @@ export const resilienceConfig = 'resilience'
 
 export const levelKey = 'level'
 
-/** An operator's word on a breaker. */
+/** An operator's override of a circuit breaker. */
 export interface Forced {
   readonly state: ForcedState
-  /** By wall clocks. */
+  /** When the override ends, in wall-clock time. */
   readonly untilMs: number
   readonly by: string
   readonly reason?: string | undefined
 }
 
-/** An order ends by itself: a day at most. */
+/** A forced state ends by itself, after a day at most. */
 export const maxOrderMs = 86_400_000
 
 export type Values = Readonly<Record<string, JsonValue>>
@@ -27,13 +28,13 @@ export type Values = Readonly<Record<string, JsonValue>>
 const isObject = (value: unknown): value is Values =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
-/** 0..9; all else counts as 0. */
+/** The degradation level, from 0 to 9. Any other value counts as 0. */
 export function levelIn(values: Values): number {
   const level = values[levelKey]
   return typeof level === 'number' && level >= 0 && level <= 9 ? level : 0
 }
 
-/** The key of a policy or limiter. Its name may have characters that a configuration's keys may not. */
+/** The configuration key of a policy or limiter. A name that is not a valid key is hashed. */
 export function orderKey(name: string): string {
   try {
     return checkedKey('name', name)
@@ -48,13 +49,13 @@ export const resetsKey = 'althing.resets'
 /** Tells processes to forget the usage of one key of a limit, or of all. */
 export type Reset = { readonly name: string; readonly key?: string; readonly atMs: number }
 
-/** Oldest first, with rising times. */
+/** The stored resets, oldest first. Their times strictly increase. */
 export function resetsIn(values: Values): readonly Reset[] {
   const resets = values[resetsKey]
   return Array.isArray(resets) ? (resets.filter(isObject) as Reset[]) : []
 }
 
-/** What the configuration says of one policy. `forced` is absent once its time is over. */
+/** The overrides of one policy. `forced` is undefined once it has expired. */
 export function ordersFor(
   name: string,
   values: Values,
@@ -69,7 +70,7 @@ export function ordersFor(
   return { changes, forced: isValid ? (forced as unknown as Forced) : undefined }
 }
 
-/** A rule that is an object keeps what the change does not name; `null` takes a rule, or a part of it, away. */
+/** Applies overrides to rules. An object rule is merged, and `null` removes a rule or one of its fields. */
 export function changedRules(rules: PolicyRules, changes: Values): PolicyRules {
   const inCode = withNestedRetry(rules) as unknown as Values
   const stored = withNestedRetry(changes) as Values

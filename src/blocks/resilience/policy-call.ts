@@ -18,13 +18,14 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { judgeFailure } from '../../core/retries/judge-failure.ts'
 import { discardBody, isClientResponse } from '../../core/retries/http-failure.ts'
 
+/** The rule that rejected a call. */
 export type Refuser = 'breaker' | 'limit' | 'bulkhead' | 'level' | 'operator'
 
 /** An operator's override of a circuit breaker: `open` rejects all calls, and `closed` lets them through. */
 export type ForcedState = 'open' | 'closed'
 
-/** Errors of the caller. */
-const blameless: ReadonlySet<ErrorCode> = new Set([
+/** The errors that are the caller's fault, and do not count as failures of the dependency. */
+const callerErrors: ReadonlySet<ErrorCode> = new Set([
   'aborted',
   'closed',
   'conflict',
@@ -38,7 +39,7 @@ const blameless: ReadonlySet<ErrorCode> = new Set([
 
 export type PolicyWorld = Pick<World, 'clock' | 'timers' | 'random'>
 
-/** Shared by all calls of one policy. */
+/** The state that all calls of one policy share. */
 export interface PolicyState {
   readonly name: string
   readonly world: PolicyWorld
@@ -55,10 +56,11 @@ export interface PolicyState {
   shedAtMs?: number
 }
 
-/** A breaker is never in this phase, so it ignores the attempt. */
+/** A breaker is never in this phase, so it ignores the result of an attempt that has it. */
 const noPhase = -1
-/** Under a policy without a time limit, a caller's deadline of this length counts: else no hang would ever be a failure. */
+/** If a policy has no time limit, missing a caller's deadline of this length is a failure, so that hangs count. */
 const ampleMs = 5_000
+/** For this long after the dependency sheds a call, its timeouts count as shedding too. */
 const sheddingMs = 2_000
 /** A longer `Retry-After` is left to the caller, since a job or step waits without holding a process. */
 const maxRetryAfterMs = 60_000
@@ -68,24 +70,24 @@ const midwayAdvice =
 /**
  * One call under a policy. Each attempt takes four steps:
  *
- *     enter (operator, breaker, limit, bulkhead) -> attempt -> judge -> pause before the next
+ * enter (operator, breaker, limit, bulkhead) -> run the work -> classify the result -> pause before the next
  */
 export class PolicyCall {
   readonly #policy: PolicyState
-  /** Rules that change meanwhile are for later calls. */
+  /** The rules at the start of the call. Later changes apply only to later calls. */
   readonly #rules: Deciders
   readonly #scope: CallScope | undefined
-  /** On the monotonic clock. Absent when there is none: `Infinity` would take memory of its own in each call. */
+  /** The deadline on the monotonic clock. It is undefined for none, since `Infinity` would need an allocation. */
   readonly #endMs: number | undefined
   readonly #signal: AbortSignal | undefined
   readonly #isOnce: boolean
-  /** Absent with a fallback, since a refusal then repeats nothing. */
-  readonly #work: WorkAttempt | undefined
+  /** The job or step that makes the call. It is unset with a fallback, since a refusal then causes no rerun. */
+  readonly #caller: WorkAttempt | undefined
   #attempts = 0
-  /** Of the breaker, when it let the attempt through. */
+  /** The breaker's phase when it admitted the attempt. */
   #phase = noPhase
   #startedMs = 0
-  /** The caller gives the attempt less time than the policy does. */
+  /** Whether the caller's deadline gives the attempt less time than the policy does. */
   #isHurried = false
 
   constructor(policy: PolicyState, signal: AbortSignal | undefined, isOnce: boolean, hasFallback: boolean) {
@@ -95,23 +97,23 @@ export class PolicyCall {
     this.#endMs = endOf(policy, this.#scope)
     this.#signal = signal
     this.#isOnce = isOnce
-    this.#work = hasFallback || policy.rules.midwayWaitMs === undefined ? undefined : currentAttempt()
+    this.#caller = hasFallback || policy.rules.midwayWaitMs === undefined ? undefined : currentAttempt()
     policy.counts.calls += 1
     policy.rules.retry?.begin()
   }
 
-  /** Not an async function: that would add a tenth to the cost of a call that succeeds. */
+  /** Makes the next attempt. It is not async, since that would add a tenth to the cost of a successful call. */
   run<T>(work: Work<T>, key: string | undefined): Promise<T> {
     try {
       const turn = this.#enter(key)
       if (turn !== undefined) this.#traceWait(turn)
-      return turn === undefined ? this.#judged(work, key) : turn.then(() => this.#judged(work, key))
+      return turn === undefined ? this.#runAttempt(work, key) : turn.then(() => this.#runAttempt(work, key))
     } catch (error) {
       return Promise.reject(error)
     }
   }
 
-  #judged<T>(work: Work<T>, key: string | undefined): Promise<T> {
+  #runAttempt<T>(work: Work<T>, key: string | undefined): Promise<T> {
     try {
       return Promise.resolve(this.#attempt(work)).then(
         (answer) => this.#answered(answer, work, key),
@@ -124,33 +126,33 @@ export class PolicyCall {
 
   #answered<T>(answer: T, work: Work<T>, key: string | undefined): Promise<T> | T {
     try {
-      if (this.#isGood(answer)) return answer
+      if (this.#recordAnswer(answer)) return answer
     } catch (error) {
       return this.#failed(error, work, key)
     }
-    return this.#pauseBeforeNext(undefined, answer).then((isDue) => {
-      if (isDue && isClientResponse(answer)) discardBody(answer)
-      return isDue ? this.run(work, key) : answer
+    return this.#pauseBeforeNext(undefined, answer).then((retries) => {
+      if (retries && isClientResponse(answer)) discardBody(answer)
+      return retries ? this.run(work, key) : answer
     })
   }
 
   async #failed<T>(error: unknown, work: Work<T>, key: string | undefined): Promise<T> {
-    if (!this.#isBlamed(error) || !(await this.#pauseBeforeNext(error))) throw error
+    if (!this.#recordError(error) || !(await this.#pauseBeforeNext(error))) throw error
     return await this.run(work, key)
   }
 
-  /** A promise only where there is something to wait for. Throws when the attempt may not be made. */
+  /** Passes the breaker, limit and bulkhead. Returns a promise only if it must wait, and throws on a refusal. */
   #enter(key: string | undefined): Promise<void> | undefined {
     const tokens = this.#rules.limit?.of(key)
     this.#attempts += 1
     this.#phase = this.#admit()
     if (tokens === undefined) return this.#enterBulkhead()
     const waitMs = tokens.take(this.#nowMs())
-    if (waitMs === 0) this.#work?.passed.add(tokens)
+    if (waitMs === 0) this.#caller?.passed.add(tokens)
     return waitMs > 0 ? this.#untilAllowed(tokens, waitMs) : this.#enterBulkhead()
   }
 
-  /** The phase of the breaker in which the attempt is made. */
+  /** Checks the deadline, the operator's overrides and the breaker. Returns the breaker's phase, or throws. */
   #admit(): number {
     const { name, forced, level } = this.#policy
     const { breaker, offFrom } = this.#rules
@@ -162,7 +164,7 @@ export class PolicyCall {
         level,
       })
     if (breaker?.isClosed === true) return breaker.phase
-    // Nothing is learned from calls that an open breaker would not have let through.
+    // A call that bypasses an open breaker must not count for it.
     if (breaker === undefined || forced === 'closed') return noPhase
     const retryAfterMs = Math.ceil(breaker.admit(this.#nowMs()))
     if (retryAfterMs === 0) return breaker.phase
@@ -173,6 +175,7 @@ export class PolicyCall {
     )
   }
 
+  /** Waits for the rate limit. A job or step that has passed it before may wait longer, to avoid a rerun. */
   async #untilAllowed(tokens: RateLimit, waitMs: number): Promise<void> {
     const { name, world } = this.#policy
     const { limit, midwayWaitMs } = this.#rules
@@ -180,19 +183,19 @@ export class PolicyCall {
     const budgetMs = this.#leftMs()
     const { skip }: SkippingClock = world.clock
     for (let leftMs = waitMs; leftMs > 0; leftMs = tokens.take(this.#nowMs())) {
-      const stop = this.#work?.passed.has(tokens) ? this.#work.owner.signal : undefined
+      const stop = this.#caller?.passed.has(tokens) ? this.#caller.owner.signal : undefined
       const endMs = sinceMs + Math.min((stop ? midwayWaitMs : limit?.waitMs) ?? 0, budgetMs)
-      const asked = tokens.ask?.(this.#nowMs())
-      const mayWait = asked !== undefined || this.#nowMs() + leftMs <= endMs
+      const refill = tokens.ask?.(this.#nowMs())
+      const mayWait = refill !== undefined || this.#nowMs() + leftMs <= endMs
       const wait = (signal?: AbortSignal) => pause(world, leftMs, signal, true)
-      if (mayWait && stop && skip && !asked) skip(Math.ceil(leftMs))
+      if (mayWait && stop && skip && !refill) skip(Math.ceil(leftMs))
       else if (mayWait)
-        await (asked ?? (stop ? withAnySignal([this.#signal, stop], wait) : wait(this.#signal)))
-      if (mayWait && !this.#hasLeft() && !stop?.aborted) continue
+        await (refill ?? (stop ? withAnySignal([this.#signal, stop], wait) : wait(this.#signal)))
+      if (mayWait && !this.#isAborted() && !stop?.aborted) continue
       const message = `the rate limit of ${name} is reached${stop ? midwayAdvice : ''}`
       throw this.#withdraw('limit', message, leftMs, stop && { isMidway: true })
     }
-    this.#work?.passed.add(tokens)
+    this.#caller?.passed.add(tokens)
     await this.#enterBulkhead()
   }
 
@@ -208,11 +211,11 @@ export class PolicyCall {
     const waitMs = Math.min(bulkhead.waitMs, this.#leftMs())
     if (leave !== undefined) await settledWithin(world, untilAborted(room, this.#signal), waitMs)
     if (leave?.() === false) return
-    const message = `the concurrency limit of ${name} is reached: ${bulkhead.underWay} calls are in flight`
+    const message = `the concurrency limit of ${name} is reached: ${bulkhead.inFlight} calls are in flight`
     throw this.#withdraw('bulkhead', message, bulkhead.waitMs)
   }
 
-  /** The breaker let the attempt through, but it is not made. Returns the error for the caller. */
+  /** Tells the breaker that an admitted attempt is not made after all. Returns the error for the caller. */
   #withdraw(by: Refuser, message: string, waitMs: number, details?: object): AlthingError {
     this.#rules.breaker?.withdraw(this.#phase)
     if (this.#signal?.aborted === true) return abortedError(this.#signal)
@@ -244,17 +247,17 @@ export class PolicyCall {
     return attemptWithin(world, work, context, { name, counts, timeoutMs, hedgeMs, signal: this.#signal })
   }
 
-  #isGood(answer: unknown): boolean {
+  #recordAnswer(answer: unknown): boolean {
     const isBad = this.#policy.isBadAnswer(answer)
     if (isBad && this.#isCutShort(undefined)) return this.#abandon()
-    if (isBad && this.#isConflict(answer)) this.#leave(undefined, false)
-    else this.#leave(isBad ? 'failure' : 'success', isBad)
+    if (isBad && this.#isConflict(answer)) this.#release(undefined, false)
+    else this.#release(isBad ? 'failure' : 'success', isBad)
     if (isBad) this.#policy.counts.failures += 1
     return !isBad
   }
 
-  /** Whether the error speaks against the dependency. It does when the user's `isFailure` throws at it. */
-  #isBlamed(error: unknown): boolean {
+  /** Records a failed attempt, and returns whether it counts against the dependency. It does if `isFailure` throws. */
+  #recordError(error: unknown): boolean {
     if (this.#isCutShort(error)) return this.#abandon()
     let isBlamed = true
     try {
@@ -265,27 +268,27 @@ export class PolicyCall {
         this.#policy.counts.failures += 1
         this.#policy.problem = error
       }
-      const isDown = isBlamed && !isRefusedBehind(error) && !this.#isShedding(error)
-      this.#leave(isDown && !this.#isConflict(error) ? 'failure' : undefined, isOverload(error))
+      const isDown = isBlamed && !isDownstreamBreaker(error) && !this.#isShedding(error)
+      this.#release(isDown && !this.#isConflict(error) ? 'failure' : undefined, isOverload(error))
     }
   }
 
-  /** It is worth a retry, but comes from a healthy server. */
+  /** A 409 is worth a retry, but comes from a healthy server. */
   #isConflict(failure: unknown): boolean {
     return judgeFailure(failure).status === 409
   }
 
-  /** An open breaker would also stop the calls that a shedding server still answers. Some of its calls time out too. */
+  /** Load shedding must not open the breaker, which would also stop the calls that the server still answers. */
   #isShedding(error: unknown): boolean {
     if (isShed(error)) this.#policy.shedAtMs = this.#nowMs()
     else if (!isAlthingError(error, 'timeout')) return false
     return this.#nowMs() - (this.#policy.shedAtMs ?? -Infinity) < sheddingMs
   }
 
-  /** The caller has left, or its own time is up. */
+  /** Whether the caller has aborted, or the caller's own deadline has passed. */
   #isCutShort(error: unknown): boolean {
-    if (this.#hasLeft() || (this.#isHurried && isTimeUp(this.#leftMs()))) return true
-    // The work may listen to the request's signal by itself.
+    if (this.#isAborted() || (this.#isHurried && isTimeUp(this.#leftMs()))) return true
+    // The work may listen to the incoming request's signal by itself.
     const reason: unknown = this.#scope?.signal?.reason
     return (
       isAlthingError(reason, 'aborted') &&
@@ -293,15 +296,15 @@ export class PolicyCall {
     )
   }
 
-  /** Ends an attempt that is neither good nor to blame. */
+  /** Ends an attempt that counts neither as a success nor as a failure. */
   #abandon(): false {
     this.#rules.bulkhead?.leave(undefined, false)
     this.#rules.breaker?.withdraw(this.#phase)
     return false
   }
 
-  /** `outcome` undefined: the attempt says nothing about the dependency. */
-  #leave(outcome: CallOutcome | undefined, isOverload: boolean): void {
+  /** Reports the attempt to the bulkhead and breaker. Without an `outcome`, it says nothing about the dependency. */
+  #release(outcome: CallOutcome | undefined, isOverload: boolean): void {
     const { breaker, bulkhead, isTimed } = this.#rules
     if (breaker === undefined && bulkhead === undefined) return
     const nowMs = breaker === undefined && !isTimed ? 0 : this.#nowMs()
@@ -311,26 +314,26 @@ export class PolicyCall {
     else breaker?.record(this.#phase, outcome, durationMs, nowMs)
   }
 
-  /** False: there is to be no further attempt. `error` undefined: the answer was bad. */
+  /** Waits before a retry, or returns false if there is none. After a bad answer, `error` is undefined. */
   async #pauseBeforeNext(error: unknown, failure = error): Promise<boolean> {
     const { world, counts } = this.#policy
     const { retry, breaker } = this.#rules
-    if (retry === undefined || (this.#isOnce && !isUndone(error))) return false
+    if (retry === undefined || (this.#isOnce && !hadNoEffect(error))) return false
     // `reject` and `retryAfter` are for the job or step that made the call.
     if (Object.keys(retryHintOf(error)).length > 0) return false
-    if (this.#hasLeft() || this.#scope?.retriesLeft === 0) return false
+    if (this.#isAborted() || this.#scope?.retriesLeft === 0) return false
     const nowMs = this.#nowMs()
-    // The error says more than a refusal would.
+    // Keep the real error, which says more than the open breaker's refusal would.
     if (breaker?.state(nowMs) === 'open') return false
-    const askedMs = judgeFailure(failure).retryAfterMs ?? 0
-    if (askedMs > maxRetryAfterMs) return false
-    const pauseMs = Math.max(askedMs, retry.next(this.#attempts, error, nowMs, world.random) ?? Infinity)
+    const retryAfterMs = judgeFailure(failure).retryAfterMs ?? 0
+    if (retryAfterMs > maxRetryAfterMs) return false
+    const pauseMs = Math.max(retryAfterMs, retry.next(this.#attempts, error, nowMs, world.random) ?? Infinity)
     if (pauseMs >= this.#leftMs()) return false
     if (this.#scope !== undefined) this.#scope.retriesLeft -= 1
     counts.retries += 1
     await pause(world, pauseMs, this.#signal, true)
     this.#traceLostTime(nowMs)
-    return !this.#hasLeft()
+    return !this.#isAborted()
   }
 
   #traceWait(turn: Promise<void>): void {
@@ -341,7 +344,7 @@ export class PolicyCall {
     turn.then(end, end)
   }
 
-  /** Only a policy that has repeated a call reads the clock for each: of the very first failure, the pause alone is told. */
+  /** Traces the time lost to a retry. Attempts are timed only after a policy's first retry, which counts its pause. */
   #traceLostTime(failedMs: number): void {
     const operation = currentOperation()
     if (operation === undefined) return
@@ -357,7 +360,7 @@ export class PolicyCall {
     return this.#endMs === undefined ? Number.POSITIVE_INFINITY : this.#endMs - this.#nowMs()
   }
 
-  #hasLeft(): boolean {
+  #isAborted(): boolean {
     return this.#signal?.aborted === true
   }
 }
@@ -371,30 +374,30 @@ function endOf(
   return endMs === Number.POSITIVE_INFINITY ? undefined : endMs
 }
 
-function isUndone(error: unknown): boolean {
+function hadNoEffect(error: unknown): boolean {
   return isAlthingError(error) && error.outcome === 'none'
 }
 
 /**
- * The dependency is well, but a breaker of its own is open. Breakers that open because of another breaker would wait for each other: the trial of the first fails while
- * the second is still open.
+ * Whether the dependency is healthy, but a breaker of its own is open. That must not open ours: the two would wait
+ * for each other, since a trial of the first fails while the second is still open.
  */
-function isRefusedBehind(error: unknown): boolean {
+function isDownstreamBreaker(error: unknown): boolean {
   return isAlthingError(error, 'unavailable') && error.details?.['by'] === 'breaker'
 }
 
-/** Whether an error speaks against the dependency, where a policy is not told otherwise. */
+/** Whether an error counts as a failure of the dependency, judged by its code alone. */
 export function isFailure(error: unknown): boolean {
-  return !isAlthingError(error) || !blameless.has(error.code)
+  return !isAlthingError(error) || !callerErrors.has(error.code)
 }
 
-/** The defaults of a policy's options. A rejection says that the request is wrong, not that the dependency is down. */
+/** The default options. A `reject()` means that the request is wrong, not that the dependency is down. */
 export const usualOptions: Pick<PolicyState, 'isFailure' | 'isBadAnswer'> = {
-  isFailure: (error) => retryHintOf(error).reason !== 'rejected' && mayPass(error, isFailure(error)),
-  isBadAnswer: (answer) => isClientResponse(answer) && mayPass(answer, false),
+  isFailure: (error) => retryHintOf(error).reason !== 'rejected' && isTransient(error, isFailure(error)),
+  isBadAnswer: (answer) => isClientResponse(answer) && isTransient(answer, false),
 }
 
-function mayPass(failure: unknown, withoutStatus: boolean): boolean {
+function isTransient(failure: unknown, withoutStatus: boolean): boolean {
   const { action, status } = judgeFailure(failure)
   return action === 'retry' && (status !== undefined || withoutStatus)
 }

@@ -26,18 +26,13 @@ export interface PolicyRules {
   readonly backoff?: BackoffOption
   /** Retries failed calls, with exponential backoff and a retry budget. */
   readonly retry?: RetryRules
-  /**
-   * Configures a circuit breaker, which stops calls to a failing dependency and later probes for recovery.
-   */
+  /** Configures a circuit breaker, which stops calls to a failing dependency and later probes for recovery. */
   readonly breaker?: BreakerRules
   /** Limits the number of calls per period. */
   readonly limit?: LimitRules
   /** Limits the number of concurrent calls. */
   readonly bulkhead?: BulkheadRules
-  /**
-   * Starts a second attempt after this delay, and uses the first result. Only for idempotent calls. Default:
-   * off.
-   */
+  /** Starts a second attempt after this delay, and uses the first result. Only for idempotent calls. Default: off. */
   readonly hedge?: Duration
   /**
    * Rejects all calls when the degradation level is this number (1 to 9) or higher. Operators raise that
@@ -46,9 +41,10 @@ export interface PolicyRules {
   readonly offFrom?: number
 }
 
+/** The default for {@link Deciders.midwayWaitMs}. */
 const midwayWaitMs = 300_000
 
-/** The rules as objects that decide. */
+/** A policy's parsed rules: its time limits, and the stateful objects that admit or reject calls. */
 export interface Deciders {
   readonly deadlineMs: number
   readonly timeoutMs: number
@@ -57,12 +53,12 @@ export interface Deciders {
   readonly retry: RetryPlan | undefined
   readonly breaker: CircuitBreaker | undefined
   readonly limit: PolicyLimit | undefined
-  /** How long the limit holds a call whose job or step it has passed before. Absent without a limit. */
+  /** How long a call may wait for the limit if its job or step has passed it before. Undefined without a limit. */
   readonly midwayWaitMs: number | undefined
   readonly bulkhead: Bulkhead | undefined
-  /** It matters how long calls take. Reading the clock costs more than all else in a call that succeeds. */
+  /** Whether attempts are timed. Reading the clock costs more than everything else in a successful call. */
   isTimed: boolean
-  /** Nothing but the work itself ends an attempt. */
+  /** True if there is no timeout and no hedge, so that the work can be called directly. */
   readonly isPlain: boolean
 }
 
@@ -89,7 +85,7 @@ export interface Sharing {
 export interface RulesContext {
   readonly world: Pick<World, 'clock' | 'random'>
   readonly sharing?: Sharing | undefined
-  /** What a decider knows is kept where its rules are the same. */
+  /** The previous rules. A rule that has not changed keeps its object, and so its state. */
   readonly before?: { readonly rules: PolicyRules; readonly deciders: Deciders }
 }
 
@@ -103,7 +99,7 @@ export function withNestedRetry(rules: PolicyRules): PolicyRules {
   return { ...others, retry: withDefaults(flat, retry) }
 }
 
-/** Throws `invalid-argument`. */
+/** Validates the rules and creates their objects. Throws `invalid-argument`. */
 export function parseRules(written: PolicyRules, { world, sharing, before }: RulesContext): Deciders {
   const rules = withNestedRetry(written)
   for (const name of Object.keys(rules))

@@ -29,10 +29,7 @@ export interface PolicyOptions {
 
 /** Options for one call under a policy. */
 export interface RunOptions<T> {
-  /**
-   * Marks the call as non-idempotent. It is never hedged, and is retried only after errors with
-   * `outcome: 'none'`. Default: false.
-   */
+  /** Marks the call as non-idempotent: it is never hedged, and retried only after `outcome: 'none'`. Default: false. */
   readonly once?: boolean
   /** Aborts the call. */
   readonly signal?: AbortSignal
@@ -63,7 +60,7 @@ export interface PolicyView {
   readonly problem?: string
 }
 
-const runNames = ['once', 'signal', 'key', 'fallback']
+const runOptionNames = ['once', 'signal', 'key', 'fallback']
 const maxProblemChars = 200
 
 /** Protects calls to one dependency, and the dependency from its callers. */
@@ -118,7 +115,7 @@ export class Policy {
    */
   run<T>(work: Work<T>, options: RunOptions<T> = {}): Promise<T> {
     try {
-      assertKnownOptions(options, runNames)
+      assertKnownOptions(options, runOptionNames)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -127,7 +124,7 @@ export class Policy {
       work,
       key,
     )
-    return fallback === undefined ? result : this.#orElse(fallback, result, signal)
+    return fallback === undefined ? result : this.#withFallback(fallback, result, signal)
   }
 
   /** Wraps a function, so that every call to it runs under this policy. */
@@ -153,18 +150,12 @@ export class Policy {
     return policy.#state.rules.limit
   }
 
-  /**
-   * Sets the degradation level, from 0 (normal) to 9. The policy rejects all calls once the level reaches its
-   * `offFrom` rule.
-   */
+  /** Sets the degradation level, from 0 (normal) to 9. From its `offFrom` level on, the policy rejects all calls. */
   set level(level: number) {
     this.#state.level = level
   }
 
-  /**
-   * Forces calls on or off, overriding the circuit breaker and the degradation level. `undefined` ends the
-   * override.
-   */
+  /** Forces calls on or off, overriding the circuit breaker and the degradation level. `undefined` ends that. */
   set forced(state: ForcedState | undefined) {
     this.#state.forced = state
   }
@@ -178,13 +169,13 @@ export class Policy {
       state: forced ?? breaker?.state(world.clock.monotonicMs()) ?? 'closed',
       ...counts,
       refused: { ...refused },
-      underWay: bulkhead?.underWay ?? 0,
+      underWay: bulkhead?.inFlight ?? 0,
       waiting: bulkhead?.waiting ?? 0,
       ...(problem === undefined ? {} : { problem: errorText(problem).slice(0, maxProblemChars) }),
     }
   }
 
-  async #orElse<T>(
+  async #withFallback<T>(
     fallback: (error: unknown) => Promise<T> | T,
     result: Promise<T>,
     signal: AbortSignal | undefined,

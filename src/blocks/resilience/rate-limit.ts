@@ -22,9 +22,7 @@ export interface LimitRules {
    * that has passed one call of a job or step lets its further calls wait for five minutes.
    */
   readonly wait?: Duration
-  /**
-   * Shares the limit among all instances. Requires `althing.resilience` and a token bucket. Default: false.
-   */
+  /** Shares the limit among all instances. Requires `althing.resilience` and a token bucket. Default: false. */
   readonly shared?: boolean
   /**
    * The fraction of `calls` that each instance may make while the store is unreachable. Zero rejects all
@@ -43,10 +41,7 @@ export interface RateLimit {
   left(nowMs: number): number
   /** Requests more capacity from the store. Returns `undefined` if it cannot ask now. Never rejects. */
   ask?(nowMs: number): Promise<void> | undefined
-  /**
-   * Admits one call before the store has granted capacity for it through {@link ask}. Returns whether that
-   * was allowed.
-   */
+  /** Admits one call before the store has granted capacity through {@link ask}. Returns whether it may. */
   borrow?(nowMs: number): boolean
   /** Charges a cost to a shared limit. Never rejects. */
   charge?(charge: Charge): Promise<Charged>
@@ -64,10 +59,7 @@ export interface Charge {
 export interface Charged {
   readonly waitMs: number
   readonly left: number
-  /**
-   * Corrects the cost in this process. It is set if the store did not count the original cost, in which case
-   * a correction must not be sent to the store.
-   */
+  /** Corrects the cost locally. It is set if the store did not count the cost, and so must not get a correction. */
   readonly correct?: (difference: number) => void
 }
 
@@ -89,7 +81,7 @@ export class PolicyLimit {
   readonly calls: number
   /** The period, in milliseconds. */
   readonly everyMs: number
-  /** Of the calls without a key. */
+  /** The limit for the calls without a key. */
   limit: RateLimit
   readonly #create: (key?: string) => RateLimit
   #byKey = new Map<string, RateLimit>()
@@ -103,11 +95,11 @@ export class PolicyLimit {
     this.waitMs = waitMs
   }
 
-  /** The keys that were not used for the longest time are forgotten when there are too many. */
+  /** Returns a key's limit. If there are too many keys, the least recently used are forgotten. */
   of(key: string | undefined): RateLimit {
     if (key === undefined) return this.limit
     const limit = this.#byKey.get(key) ?? this.#create(key)
-    // The last in a map is the newest.
+    // Reinsert the key, so that the map stays in order of use.
     this.#byKey.delete(key)
     this.#byKey.set(key, limit)
     if (this.#byKey.size > maxLimitKeys) this.#forgetOldest()
@@ -133,11 +125,11 @@ export class PolicyLimit {
       if (!(limit instanceof TokenBucket) || limit.left(nowMs) < this.calls) break
       this.#byKey.delete(key)
     }
-    // An old map would keep the forgotten buckets from the young collector: see `SlotTable`.
+    // Copy the map: an old one would keep the dropped buckets from V8's young-generation collector (see `SlotTable`).
     if (2 * this.#byKey.size < size) this.#byKey = new Map(this.#byKey)
   }
 
-  /** Several at once: to find a map's first key, V8 walks over all that were deleted before it. */
+  /** Drops several keys at once, because V8 walks over all deleted entries to find a map's first key. */
   #forgetOldest(): void {
     for (const key of this.#byKey.keys()) {
       if (this.#byKey.size <= maxLimitKeys - keysForgottenAtOnce) return
@@ -146,12 +138,12 @@ export class PolicyLimit {
   }
 }
 
-/** Keys that a process remembers. */
+/** The most keys that a process remembers for one limit. */
 export const maxLimitKeys = 10_000
 const keysForgottenAtOnce = 200
 const sweepMs = 100
 
-/** The store must answer well within the life of a chunk. */
+/** The shortest period of a shared limit. The store must answer well within the life of a chunk of tokens. */
 export const minSharedEveryMs = 1_000
 
 /** Makes limits that all instances share. Throws `invalid-argument` for a key that cannot be stored. */
@@ -190,7 +182,7 @@ export class SlidingWindow implements RateLimit {
   }
 }
 
-/** Throws `invalid-argument`. `share`: where limits can be shared. */
+/** Creates a limit from its rules. A shared one requires `share`. Throws `invalid-argument`. */
 export function parseLimit(rules: LimitRules, share?: CreateSharedLimit): PolicyLimit {
   assertKnownOptions(rules, ['calls', 'every', 'kind', 'wait', 'shared', 'aloneShare', 'failOpen'])
   const { kind = 'token-bucket', every = '1s', wait = 0, shared = false, aloneShare = 0.1 } = rules

@@ -91,7 +91,7 @@ class ResilienceOperator {
     this.overview = new PolicyOverview(context.store, context.world)
   }
 
-  /** Who has signed in counts for more than the name that is given. */
+  /** Signs a change with the authenticated user's name, if there is one, instead of the given name. */
   signed({ by, reason }: Signed): Signed {
     return { by: this.#context.signer(by) ?? by, reason }
   }
@@ -126,7 +126,7 @@ export const operations = {
     },
     remark: warningText,
     show: ({ state, untilMs }, { name }, nowMs) =>
-      said(`${name} is ${state} for ${formatDurationMs(untilMs - nowMs)}`),
+      oneLine(`${name} is ${state} for ${formatDurationMs(untilMs - nowMs)}`),
   }),
   release: change({
     summary: 'end a forced state, and return the circuit breakers to automatic control',
@@ -139,7 +139,7 @@ export const operations = {
       return { name, warning }
     },
     remark: warningText,
-    show: ({ name }) => said(`the circuit breakers of ${name} are back under automatic control`),
+    show: ({ name }) => oneLine(`the circuit breakers of ${name} are back under automatic control`),
   }),
   limit: change({
     summary: 'change a rate limit for all instances; 0 calls restores the limit set in code',
@@ -163,7 +163,7 @@ export const operations = {
     },
     remark: warningText,
     show: ({ name }, { calls }) =>
-      said(
+      oneLine(
         calls === 0
           ? `the rate limit of ${name} is back to the value set in code`
           : `set the rate limit of ${name} to ${calls} calls per period`,
@@ -232,7 +232,7 @@ export const operations = {
       await context.overview.reset(name, key, context.signed(signed), call)
       return { name }
     },
-    show: ({ name }, { key }) => said(`the rate limit of ${name} is reset for ${key ?? 'all keys'}`),
+    show: ({ name }, { key }) => oneLine(`the rate limit of ${name} is reset for ${key ?? 'all keys'}`),
   }),
   level: change({
     http: 'PUT /resilience/level',
@@ -249,12 +249,12 @@ export const operations = {
   }),
 }
 
-function said(done: string): string {
+function oneLine(done: string): string {
   return textLines([done])
 }
 
 function warningText({ warning }: { readonly warning?: string | undefined }): string {
-  return warning === undefined ? '' : said(`althing: ${warning}`)
+  return warning === undefined ? '' : oneLine(`althing: ${warning}`)
 }
 
 function rateText(given: z.output<typeof rate> | undefined): string {

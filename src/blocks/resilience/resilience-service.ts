@@ -73,7 +73,7 @@ interface Opened {
   readonly limit: PolicyRules['limit']
 }
 
-/** Further limiters follow the operators too, but are not listed. */
+/** The most limiters that are reported. Further ones still apply the operators' overrides. */
 const maxReportedLimits = 200
 const breakerEvents = channel(breakersChannel)
 
@@ -91,18 +91,18 @@ export class ResilienceService extends Service {
   readonly #limits = new Map<string, ManagedLimit>()
   readonly #budgets = new Map<string, SharedBudget>()
   readonly #disputes: LimitDisputes
-  #orders: Values = {}
+  #overrides: Values = {}
   #resetAtMs = this.world.clock.wallMs()
-  #rules: ConfigReader | undefined
+  #reader: ConfigReader | undefined
   #reporter: ProcessReporter | undefined
   #census: LimitCensus | undefined
-  /** When the next order of an operator ends. */
-  #orderEnd: Timer | undefined
+  /** Fires when the next forced breaker state expires. */
+  #expiryTimer: Timer | undefined
 
   constructor(options: ResilienceServiceOptions) {
     super('resilience', resilienceRequirements, options, [Policy])
     this.#program = options.program ?? ''
-    // A lost change of rules leaves the earlier ones in force.
+    // Accept a store that is not linearizable: a lost change of rules only leaves the earlier ones in force.
     const accept = [...(options.accept ?? []), 'linearizable' as const]
     this.#config = new ConfigService({ ...options, accept, keeper: this.keeper })
     this.#leases = new EntryLeases(this.store, this.world)
@@ -139,8 +139,8 @@ export class ResilienceService extends Service {
         'conflict',
         `this process already has a resilience policy named "${name}"; reuse it, or choose another name, or pass replace: true`,
       )
-    const { registration, replace: _, ...judges } = options
-    const policy = new Policy(this.world, name, rules, judges, this.#sharing(name, registration))
+    const { registration, replace: _, ...classifiers } = options
+    const policy = new Policy(this.world, name, rules, classifiers, this.#sharing(name, registration))
     const watch = new PolicyWatch(this.world, policy)
     this.#policies.set(name, { policy, rules, watch, limit: rules.limit })
     this.#manage()
@@ -168,7 +168,7 @@ export class ResilienceService extends Service {
       inCode: rules,
       share,
       disputes: this.#disputes,
-      orders: () => this.#orders,
+      orders: () => this.#overrides,
     })
     const isNew = !this.#limits.has(name)
     if (this.#limits.size < maxReportedLimits) {
@@ -203,7 +203,7 @@ export class ResilienceService extends Service {
     const share = this.#createLimit(name)
     const inCode = { calls: rules.tokens, every: given.every ?? '1m', shared: true }
     const disputes = this.#disputes
-    const limit = new ManagedLimit({ world, name, inCode, share, disputes, orders: () => this.#orders })
+    const limit = new ManagedLimit({ world, name, inCode, share, disputes, orders: () => this.#overrides })
     const reports = () => budgetReports(store)
     const budget = new SharedBudget(
       { store, world, closing, name, leases: this.#leases, limit, disputes, share, reports },
@@ -222,12 +222,12 @@ export class ResilienceService extends Service {
     return [...this.#policies.values()].map(({ policy }) => policy.view)
   }
 
-  /** Reports a new name at once, so that an operator's command knows it. */
+  /** Applies the operators' overrides to a new name, and reports it at once, so that their commands know it. */
   #manage(): void {
     detached(() => {
       this.#reporter ??= this.#report()
       this.#reporter.hurry()
-      this.#rules ??= this.#follow()
+      this.#reader ??= this.#follow()
       this.#applyAll()
     })
   }
@@ -264,18 +264,18 @@ export class ResilienceService extends Service {
     const changed = (change: BreakerChange): void =>
       detached(() => {
         if (fault !== undefined) fault.isAlone = change.isAlone
-        this.#changed(name, change)
+        this.#onBreakerChange(name, change)
       })
     return {
       limit: this.#createLimit(name),
       breaker: (breaker, rules) => {
         const before = this.#breakers.get(name)
-        const isOver = before?.close().then(() => void this.held.delete(before))
+        const closed = before?.close().then(() => void this.held.delete(before))
         this.#breakers.delete(name)
         if (breaker === undefined) return
         if (rules?.shared !== true) {
-          const tell = (state: 'open' | 'closed') => () => changed({ state, by: 'instance', isAlone: false })
-          breaker.listener = { opened: tell('open'), closed: tell('closed'), trialWanted: () => {} }
+          const emit = (state: 'open' | 'closed') => () => changed({ state, by: 'instance', isAlone: false })
+          breaker.listener = { opened: emit('open'), closed: emit('closed'), trialWanted: () => {} }
           return
         }
         const parts = {
@@ -287,23 +287,21 @@ export class ResilienceService extends Service {
           program: this.#program,
           changed,
         }
-        const shared = new SharedBreaker(parts, name, breaker, isOver)
+        const shared = new SharedBreaker(parts, name, breaker, closed)
         this.#breakers.set(name, shared)
         this.held.set(shared, () => shared.close())
       },
     }
   }
 
-  #changed(policy: string, change: BreakerChange): void {
+  #onBreakerChange(policy: string, change: BreakerChange): void {
     const { state, by, isAlone, programs } = change
     const watch = this.#policies.get(policy)?.watch
     watch?.changed(change)
-    const message =
-      state === 'closed'
-        ? 'a circuit breaker closed; calls to the dependency resume'
-        : isAlone
-          ? 'only this instance cannot reach a dependency'
-          : 'a circuit breaker opened because a dependency is failing'
+    const whyOpen = isAlone
+      ? 'only this instance cannot reach a dependency'
+      : 'a circuit breaker opened because a dependency is failing'
+    const message = state === 'closed' ? 'a circuit breaker closed; calls to the dependency resume' : whyOpen
     this.world.logger.log(state === 'open' ? 'warn' : 'info', message, { policy, by, programs })
     const event: BreakerEvent = { policy, ...change }
     breakerEvents.publish(event)
@@ -314,7 +312,7 @@ export class ResilienceService extends Service {
     const { store, world, keeper } = this
     const report = () => ({
       program: this.#program,
-      policies: [...this.#policies.values()].map(({ watch, limit }) => watch.look(limit)),
+      policies: [...this.#policies.values()].map(({ watch, limit }) => watch.status(limit)),
       limits: this.#limitStatuses(),
       budgets: this.#budgets.size > 0 ? Array.from(this.#budgets.values(), (each) => each.report) : undefined,
     })
@@ -333,9 +331,10 @@ export class ResilienceService extends Service {
     return reader
   }
 
+  /** Applies the operators' overrides and the rates that other processes state to all policies and budgets. */
   #applyAll(): void {
-    const values: Values = this.#rules?.current?.values ?? {}
-    this.#orders = { ...values }
+    const values: Values = this.#reader?.current?.values ?? {}
+    this.#overrides = { ...values }
     for (const { name, key, atMs } of resetsIn(values).filter((reset) => reset.atMs > this.#resetAtMs)) {
       const policy = this.#policies.get(name)?.policy
       if (policy !== undefined) Policy.limitOf(policy)?.forget(key)
@@ -351,12 +350,12 @@ export class ResilienceService extends Service {
       if (forced !== undefined) ends.push(forced.untilMs)
       this.#reconfigure(name, opened, changes)
     }
-    this.#orderEnd?.cancel()
+    this.#expiryTimer?.cancel()
     if (ends.length > 0) {
       const delayMs = Math.min(maxOrderMs, Math.min(...ends) - wallMs)
-      this.#orderEnd = this.world.timers.after(delayMs, () => this.#applyAll())
+      this.#expiryTimer = this.world.timers.after(delayMs, () => this.#applyAll())
     }
-    this.held.set(this.#policies, () => this.#orderEnd?.cancel())
+    this.held.set(this.#policies, () => this.#expiryTimer?.cancel())
   }
 
   #reconfigure(name: string, opened: Opened, changes: Values): void {
@@ -370,10 +369,7 @@ export class ResilienceService extends Service {
       this.world.logger.log(
         'error',
         'the new rules of a resilience policy are invalid; keeping the old ones',
-        {
-          policy: name,
-          problem: errorText(error),
-        },
+        { policy: name, problem: errorText(error) },
       )
     }
   }

@@ -1,19 +1,16 @@
 import { type TokenBounds, TokenBucket } from '../../core/base/token-bucket.ts'
 
 export interface RetryBudgetOptions {
-  /** Retries allowed per request that came. Default 0.2: a failing service is burdened with at most a fifth more. */
+  /** Retries allowed per request. Default 0.2, so a failing service gets at most a fifth more load. */
   readonly ratio: number
   /** Retries allowed per second whatever the traffic. Default 5. */
   readonly perSecondMin: number
 }
 
-/** Tokens that can be saved up, in seconds of `perSecondMin` and in requests times `ratio`. */
+/** The most retries that can be saved up. */
 const maxSaved = 100
 
-/**
- * Bounds retries to a share of the traffic, so that an outage is not made worse by being asked again (the retry budget of Finagle).
- * Pure: time is given.
- */
+/** Limits retries to a fraction of the traffic, as Finagle does, so that they do not worsen an outage. Pure. */
 export class RetryBudget {
   #ratio: number
   readonly #bounds: TokenBounds
@@ -30,12 +27,12 @@ export class RetryBudget {
     this.#bounds.tokensPerMs = perSecondMin / 1_000
   }
 
-  /** One request came. */
+  /** Credits the budget for one request. */
   deposit(): void {
     this.#bucket.add(this.#ratio)
   }
 
-  /** True: the retry is paid for. */
+  /** Pays for one retry. Returns false if the budget is used up. */
   tryWithdraw(nowMs: number): boolean {
     return this.#bucket.take(nowMs) === 0
   }

@@ -16,10 +16,7 @@ export interface RetryRules {
    * `{ first: '100ms', max: '10s' }`.
    */
   readonly backoff?: BackoffOption
-  /**
-   * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
-   * Default: 0.2.
-   */
+  /** The allowed ratio of retries to requests, which keeps retries from worsening an outage. Default: 0.2. */
   readonly budget?: number
   /** The number of retries per second that the retry budget always allows. Default: 5. */
   readonly budgetPerSecond?: number
@@ -33,33 +30,33 @@ const retryDefaults = {
 } as const satisfies RetryRules
 const defaultBackoff: BackoffRange = { minMs: 100, maxMs: 10_000 }
 
-/** Pure: time and randomness are given. */
+/** Decides whether and when a policy retries a failed call. Pure: time and randomness are given. */
 export class RetryPlan {
   readonly attemptsMax: number
-  readonly #pauses: BackoffRange
+  readonly #backoff: BackoffRange
   readonly #budget: RetryBudget
 
-  constructor(maxAttempts: number, pauses: BackoffRange, budget: RetryBudget) {
+  constructor(maxAttempts: number, backoff: BackoffRange, budget: RetryBudget) {
     this.attemptsMax = maxAttempts
-    this.#pauses = pauses
+    this.#backoff = backoff
     this.#budget = budget
   }
 
-  /** One call came. */
+  /** Counts a new call towards the retry budget. */
   begin(): void {
     this.#budget.deposit()
   }
 
-  /** Milliseconds until the next attempt; `undefined` when there is to be none. */
+  /** Returns the milliseconds until the next attempt, or `undefined` if there is none. */
   next(attempts: number, error: unknown, nowMs: number, random: { float(): number }): number | undefined {
     // As in gRPC's retry throttling, the refusal itself costs a token. Retries stop once shedding is common.
     if (isShed(error)) this.#budget.tryWithdraw(nowMs)
     if (attempts >= this.attemptsMax || !this.#budget.tryWithdraw(nowMs)) return undefined
-    return random.float() * doubledMs(this.#pauses, attempts - 1) + retryAfterMsOf(error)
+    return random.float() * doubledMs(this.#backoff, attempts - 1) + retryAfterMsOf(error)
   }
 }
 
-/** Throws `invalid-argument`. */
+/** Creates a retry plan from its rules. Throws `invalid-argument`. */
 export function parseRetry(rules: RetryRules, nowMs: number): RetryPlan {
   assertKnownOptions(rules, Object.keys(retryDefaults))
   const { attempts, backoff, budget, budgetPerSecond } = withDefaults(retryDefaults, rules)

@@ -1,4 +1,4 @@
-/** Slots of a window: the oldest tenth of it leaves at once. */
+/** A window is divided into this many slots, so its oldest tenth expires at once. */
 const slotCount = 10
 
 /** Counts of several kinds of events over the last `windowMs`, in constant memory. Pure: time is given. */
@@ -7,7 +7,7 @@ export class RollingCounts<Kind extends string> {
   readonly #slots: Record<Kind, number>[]
   readonly #totals: Record<Kind, number>
   readonly #zeros: Record<Kind, number>
-  /** Number of the newest slot since time 0. */
+  /** The newest slot's number, counted from time 0. */
   #newest = Number.NEGATIVE_INFINITY
 
   constructor(windowMs: number, kinds: readonly Kind[]) {
@@ -23,13 +23,13 @@ export class RollingCounts<Kind extends string> {
     this.#totals[kind] += amount
   }
 
-  /** Valid until the next call. */
+  /** The counts in the window. The returned object is valid only until the next call. */
   totals(nowMs: number): Readonly<Record<Kind, number>> {
     this.#slotAt(nowMs)
     return this.#totals
   }
 
-  /** Whole milliseconds until so many of the events have left the window. */
+  /** The whole milliseconds until `amount` of the events have left the window. */
   msUntilGone(kind: Kind, amount: number, nowMs: number): number {
     this.#slotAt(nowMs)
     let number = this.#newest

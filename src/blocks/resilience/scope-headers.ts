@@ -1,21 +1,22 @@
+// The HTTP headers that carry a call's deadline, retry allowance and trace from one service to the next.
 import type { HttpHeaders } from '../../core/contracts/http.ts'
 import { formatTraceparent } from '../../core/contracts/trace-context.ts'
 import type { CallScope } from '../../core/block/call-scope.ts'
 
-/** Milliseconds that are left when the request is sent: the clocks of two machines differ, so no time of day. */
+/** The milliseconds left when the request is sent. It is not a time of day, since machines' clocks differ. */
 const deadlineHeader = 'althing-deadline-ms'
 /** Retries that all calls on behalf of the request may still make. */
 const retriesHeader = 'althing-retries-left'
 
-/** What a request says of its scope, as milliseconds left and retries left. `Infinity` where it says nothing that can be read. */
+/** Reads the time and the retries that a request has left. A missing or invalid header means `Infinity`. */
 export function limitsInHeaders(headers: HttpHeaders): {
   readonly leftMs: number
   readonly retriesLeft: number
 } {
-  return { leftMs: wholeIn(headers[deadlineHeader]), retriesLeft: wholeIn(headers[retriesHeader]) }
+  return { leftMs: integerIn(headers[deadlineHeader]), retriesLeft: integerIn(headers[retriesHeader]) }
 }
 
-/** The fields by which a call carries the scope on. */
+/** The headers that pass a scope on to the next service. */
 export function headersOfScope(scope: CallScope, nowMs: number): Readonly<Record<string, string>> {
   const leftMs = Math.max(0, Math.floor(scope.deadlineMs - nowMs))
   const headers: Record<string, string> = {}
@@ -31,6 +32,6 @@ export function isTimeUp(leftMs: number): boolean {
   return leftMs <= 5
 }
 
-function wholeIn(field: string | readonly string[] | undefined): number {
+function integerIn(field: string | readonly string[] | undefined): number {
   return typeof field === 'string' && /^\d{1,10}$/.test(field) ? Number(field) : Number.POSITIVE_INFINITY
 }

@@ -21,10 +21,11 @@ export interface LinkParts extends StoreParts {
   readonly leases: EntryLeases
   readonly name: string
   readonly closing: AbortSignal
-  /** An operator may change them. */
+  /** Returns the budget's current size and period, which an operator may change. */
   readonly bounds: () => Bounds
 }
 
+/** A call that waits for its turn in the budget. */
 export interface Call extends Waiter {
   grant(): void
   fail(error: unknown): void
@@ -32,26 +33,31 @@ export interface Call extends Waiter {
   waitsLong(): void
 }
 
+/** The least time for which a booked chunk of the budget may be spent after it is ready. */
 const minLifeMs = 1_000
 /** A process that sleeps for longer watches the record, since a refund may shorten its wait. */
 const watchFromMs = 1_500
 export const maxPauseMs = 60_000
 const closeMs = 2_000
-const races = { minMs: 2, maxMs: 100 }
-const failures = { minMs: 100, maxMs: 1_000 }
+const raceDelays = { minMs: 2, maxMs: 100 }
+const errorDelays = { minMs: 100, maxMs: 1_000 }
 
-/** Serves one process's waiters, and keeps its {@link BudgetShare} in step with the store. */
+/**
+ * Connects one process's {@link BudgetShare} to the store and the clock. It grants the waiting calls their turns,
+ * writes the shared record with compare-and-swap, and sets a timer for the next time that either is due.
+ */
 export class BudgetLink {
   readonly id: string
   readonly #parts: LinkParts
   readonly #key: string
   readonly #share: BudgetShare<Call>
-  readonly #fresh = new Set<Call>()
+  /** The waiting calls whose `waitsLong` has not been called yet. */
+  readonly #unwarned = new Set<Call>()
   #stored: { readonly record: BudgetRecord | undefined; readonly revision: number } = {
     record: undefined,
     revision: 0,
   }
-  /** The record's time less the monotonic clock. It follows the fastest clock, so that one gains its lead only once. */
+  /** The record's time minus the monotonic clock. It follows the fastest clock, so skew adds tokens only once. */
   #offsetMs: number
   #alarm: { readonly atMs: number; readonly isAwaited: boolean; readonly timer: Timer } | undefined
   #syncing: Promise<void> | undefined
@@ -75,21 +81,21 @@ export class BudgetLink {
 
   add(call: Call): void {
     this.#share.queue.add(call)
-    this.#fresh.add(call)
+    this.#unwarned.add(call)
     this.#pump()
   }
 
-  /** False if it no longer waits. */
+  /** Removes a waiting call. Returns false if the call was no longer waiting. */
   remove(call: Call): boolean {
     if (!this.#share.queue.remove(call)) return false
-    this.#fresh.delete(call)
-    // Its booking may take hours to be paid, and would hold up the others.
+    this.#unwarned.delete(call)
+    // Return the booking: the refill may take hours to pay for it, which would hold up other processes.
     if (this.waiters.size === 0) this.#share.giveBack(this.#nowMs)
     this.#pump()
     return true
   }
 
-  /** A call has cost this much more than its estimate. */
+  /** Charges what a call has cost beyond its estimate. Negative amounts are a refund. */
   correct(call: Waiter, amounts: Amounts, weight: number): void {
     this.#share.queue.correct(call, weight)
     this.#share.charge(amounts, this.#nowMs)
@@ -101,14 +107,14 @@ export class BudgetLink {
     this.#pump()
   }
 
-  /** Call it after the bounds have changed. */
+  /** Applies changed bounds to the waiting calls. */
   refresh(): void {
     if (this.waiters.size === 0) return
     this.#share.see(this.#record, this.#nowMs)
     this.#pump()
   }
 
-  /** Call it once `closing` has fired. It returns the unused tokens, and stores the last corrections. */
+  /** Returns the unused tokens and stores the last corrections. Call it once `closing` has fired. */
   async close(): Promise<void> {
     const share = this.#share
     this.#failAll(this.#parts.closing.reason)
@@ -129,15 +135,16 @@ export class BudgetLink {
     return this.#stored.record ?? fullRecord(this.#parts.bounds(), this.#nowMs)
   }
 
+  /** Grants the calls whose tokens are ready, starts a write if one is due, and sets the timer for the next run. */
   #pump(): void {
     if (this.#parts.closing.aborted) return
     const share = this.#share
     const nowMs = this.#nowMs
     for (let call = share.serve(nowMs); call !== undefined; call = share.serve(nowMs)) {
-      this.#fresh.delete(call)
+      this.#unwarned.delete(call)
       call.grant()
     }
-    if (share.isShort) for (const call of this.#fresh) if (this.#fresh.delete(call)) call.waitsLong()
+    if (share.isShort) for (const call of this.#unwarned) if (this.#unwarned.delete(call)) call.waitsLong()
     const syncMs = Math.max(share.syncMs, this.#retryAtMs)
     if (syncMs <= nowMs) this.#syncing ??= detached(() => this.#sync())
     const atMs = Math.min(share.changeMs(nowMs), this.#syncing === undefined ? syncMs : Infinity)
@@ -158,15 +165,16 @@ export class BudgetLink {
 
   async #sync(): Promise<void> {
     const { world, name } = this.#parts
-    // Calls of the same turn share the write.
+    // Let the calls of the same event-loop turn share the write.
     await Promise.resolve()
     try {
       this.#retries = (await this.#write()) ? 0 : this.#retries + 1
-      // The first try rests on an old copy of the record, so its loss is no race.
-      if (this.#retries > 1) this.#retryAtMs = this.#nowMs + backoffMs(world.random, races, this.#retries - 2)
+      // The first try uses a cached record, so its failure does not indicate a race. Back off from the second.
+      if (this.#retries > 1)
+        this.#retryAtMs = this.#nowMs + backoffMs(world.random, raceDelays, this.#retries - 2)
     } catch (error) {
       this.#share.isShort = true
-      this.#retryAtMs = this.#nowMs + backoffMs(world.random, failures, this.#retries++)
+      this.#retryAtMs = this.#nowMs + backoffMs(world.random, errorDelays, this.#retries++)
       if (isPermanent(error) || isAlthingError(error, 'closed')) this.#failAll(error)
       if (isAlthingError(error, 'closed')) this.#retryAtMs = Infinity
       else reportFailure(world, 'a budget cannot use the store, so its calls wait', error, { budget: name })
@@ -175,11 +183,11 @@ export class BudgetLink {
     this.#pump()
   }
 
-  /** False if another process has written first. */
+  /** Writes the record. Returns false if another process has written first. */
   async #write(): Promise<boolean> {
     const { store, leases, bounds } = this.#parts
     const key = this.#key
-    // By then the bucket is full again.
+    // The record may expire after this time, since the bucket is full again by then.
     return await leases.write(3 * bounds().everyMs + maxPauseMs, 1, async (lease) => {
       const sync = this.#share.sync(this.#record, this.#nowMs, this.#lifeMs)
       const compare = [writtenAt(key, this.#stored.revision)]
@@ -189,7 +197,7 @@ export class BudgetLink {
           if (!isAlthingError(error) || error.outcome !== 'none') sync.lost()
           throw error
         })
-      // On a slow store, chunks would otherwise arrive lapsed.
+      // Extend the life of chunks on a slow store, where they would otherwise expire before they arrive.
       this.#lifeMs = Math.max(minLifeMs, 4 * (this.#nowMs - sync.record.atMs))
       if (succeeded) {
         sync.written()
@@ -231,7 +239,7 @@ export class BudgetLink {
   }
 
   #failAll(error: unknown): void {
-    this.#fresh.clear()
+    this.#unwarned.clear()
     for (const call of this.#share.queue.waiters) if (this.#share.queue.remove(call)) call.fail(error)
   }
 }

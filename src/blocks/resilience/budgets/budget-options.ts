@@ -5,7 +5,7 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { minSharedEveryMs } from '../rate-limit.ts'
 
-/** What all processes together may use of a provider. */
+/** The limits on what all processes together may use of a provider, such as a model's API. */
 export interface BudgetRules {
   /** The tokens for each period, up to a billion. A period's tokens may also be used at once. */
   readonly tokens: number
@@ -27,7 +27,7 @@ export interface QuotaRules {
   readonly exceeded?: 'wait' | 'fail'
 }
 
-/** Whose turn a call takes. */
+/** The key and the priority under which a call waits for its turn. */
 export interface BudgetCaller {
   /** Keys take turns by their tokens. Default: the key of the job or run. */
   readonly key?: string | undefined
@@ -60,7 +60,7 @@ export interface CheckedRules {
 
 export const maxAmount = 1_000_000_000
 
-/** Throws `invalid-argument`. */
+/** Validates a budget's rules and fills in the defaults. Throws `invalid-argument`. */
 export function checkedRules(rules: BudgetRules): CheckedRules {
   assertObject('rules', rules)
   assertKnownOptions(rules, ['tokens', 'requests', 'every', 'perKey'])

@@ -9,38 +9,38 @@ export interface Bounds {
   readonly everyMs: number
 }
 
-/** What a process said at its last write. */
+/** One process's entry in the record, as of its last write. */
 export interface Peer {
-  /** At least what it may still spend. */
+  /** An upper bound on what the process has booked and may still spend. */
   readonly held: Amounts
   readonly heldUntilMs: number
-  /** Of the calls that it has not booked yet, if `keys` is not 0. */
+  /** The priority of the calls that the process has not booked yet. It counts only if `keys` is not 0. */
   readonly priority: number
   readonly keys: number
-  /** Those of the keys that have the most waiters. */
+  /** The keys that have the most waiters in the process. */
   readonly busiest: readonly string[]
-  /** When it books again. */
+  /** When the process will book again. */
   readonly nextMs: number
 }
 
-/** Its absence means a full bucket. */
+/** The shared bucket, as the store holds it. A missing record means a full bucket. */
 export interface BudgetRecord {
   readonly atMs: number
-  /** Negative while bookings are unpaid. */
+  /** What the bucket holds. It is negative until the refill has paid for an overdraft. */
   readonly level: Amounts
   /** The sum of all refills and corrections. */
   readonly credited: Amounts
-  /** The share of the refill that is left after the provider's 429s. */
+  /** The fraction of the normal refill rate. The provider's 429s lower it, and it recovers over time. */
   readonly pace: number
   readonly pausedUntilMs: number
   readonly peers: Readonly<Record<string, Peer>>
 }
 
-/** One process's waiters. */
+/** A summary of one process's waiters. `head` is the cost of the next one, and `total` the cost of all. */
 export interface Demand {
   readonly head: Amounts
   readonly priority: number
-  /** The keys that wait at this priority. */
+  /** The number of keys that wait at this priority. */
   readonly keys: number
   readonly total: Amounts
   readonly count: number
@@ -48,9 +48,9 @@ export interface Demand {
 
 export interface Booking {
   readonly amounts: Amounts
-  /** It is paid once `credited` has reached this. */
+  /** The booking is paid for once the record's `credited` has reached this mark. */
   readonly mark: Amounts
-  /** If it overdraws the bucket, its process books nothing more until then. */
+  /** If the booking overdraws the bucket, its process books nothing more until this time. */
   readonly restUntilMs: number
 }
 
@@ -98,7 +98,7 @@ export function advanced(record: BudgetRecord, bounds: Bounds, nowMs: number): B
   }
 }
 
-/** The provider has refused a call: the bucket is empty, rests for a while, and then refills more slowly. */
+/** Applies a 429 from the provider: empties the bucket, pauses the refill, and slows it afterwards. */
 export function throttled(record: BudgetRecord, untilMs: number): BudgetRecord {
   const isNew = record.pausedUntilMs <= record.atMs
   const pace = isNew ? Math.max(slowing.min, record.pace * slowing.factor) : record.pace
@@ -122,7 +122,7 @@ export function settled(
   }
 }
 
-/** When a booking is paid, unless somebody is refunded before. */
+/** When the refill will have paid for a booking. A refund may make that earlier. */
 export function dueMsOf(record: BudgetRecord, bounds: Bounds, mark: Amounts): number {
   const rates = ratesOf(record, bounds)
   const waits = amountsOf((i) => (record.level[i] >= 0 ? 0 : (mark[i] - record.credited[i]) / rates[i]))
@@ -134,7 +134,7 @@ const othersIn = ({ peers }: BudgetRecord, id: string): Peer[] =>
 
 const isWaiting = ({ keys, nextMs }: Peer, atMs: number): boolean => keys > 0 && nextMs + lateMs > atMs
 
-/** For each key that waits in other processes: their number, and one for this process. */
+/** For each key that waits in other processes, counts those processes plus this one. */
 export function spreadOf(record: BudgetRecord, id: string): Map<string, number> {
   const spread = new Map<string, number>()
   for (const peer of othersIn(record, id))
@@ -143,12 +143,12 @@ export function spreadOf(record: BudgetRecord, id: string): Map<string, number> 
   return spread
 }
 
-/** What this process may hold beside the others. */
+/** How much this process may hold: one period's budget, minus what the other processes hold. */
 export function roomFor(record: BudgetRecord, bounds: Bounds, id: string): Amounts {
   return minus(bounds.sizes, heldAt(othersIn(record, id), record.atMs))
 }
 
-/** Set if the process may not book now: when it should look again, and the priority that it announces meanwhile. */
+/** Returns `undefined` if the process may book now. Otherwise returns when to retry, and the priority to announce. */
 export function obstacleTo(
   record: BudgetRecord,
   bounds: Bounds,
@@ -157,22 +157,22 @@ export function obstacleTo(
 ): Pick<Peer, 'priority' | 'nextMs'> | undefined {
   const { atMs } = record
   const others = othersIn(record, id)
-  const after = (times: readonly number[]): number => Math.max(atMs + roundMs, Math.min(...times))
+  const retryTime = (times: readonly number[]): number => Math.max(atMs + roundMs, Math.min(...times))
   // A call that lacks room outranks its equals until it has booked. Otherwise their small chunks could starve it.
   const hasRoom = covers(roomFor(record, bounds, id), head)
-  const own = !hasRoom || record.peers[id]?.priority === priority + 0.5 ? priority + 0.5 : priority
-  const ahead = others.filter((peer) => isWaiting(peer, atMs) && peer.priority > own)
-  if (ahead.length > 0) return { priority: own, nextMs: after(ahead.map(({ nextMs }) => nextMs)) }
+  const rank = !hasRoom || record.peers[id]?.priority === priority + 0.5 ? priority + 0.5 : priority
+  const ahead = others.filter((peer) => isWaiting(peer, atMs) && peer.priority > rank)
+  if (ahead.length > 0) return { priority: rank, nextMs: retryTime(ahead.map(({ nextMs }) => nextMs)) }
   if (hasRoom) return undefined
   return {
-    priority: own,
-    nextMs: after(others.map(({ heldUntilMs }) => heldUntilMs).filter((ms) => ms > atMs)),
+    priority: rank,
+    nextMs: retryTime(others.map(({ heldUntilMs }) => heldUntilMs).filter((ms) => ms > atMs)),
   }
 }
 
 /**
- * Sizes the next chunk of a process that holds `pool`. Processes share a round by the number of keys that wait in each.
- * `ahead` is for calls that have not come yet, and is granted only from plenty.
+ * Sizes the next chunk of a process that holds `pool`. Processes share a round by the number of keys that wait in
+ * each. `ahead` is for calls that have not come yet, and is granted only if the bucket has tokens to spare.
  */
 export function bookingFor(
   record: BudgetRecord,

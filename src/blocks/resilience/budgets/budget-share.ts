@@ -1,4 +1,5 @@
-// One process's part of a budget: its waiters, and the chunks that it has booked for them. Pure: time is given.
+// One process's part of a budget: its waiting calls, and the chunks of the shared token bucket that it has booked for
+// them (see budget-record.ts). Pure: time is given, and `BudgetLink` does the writes.
 import { type Amounts, amountsOf, covers, isNothing, least, minus, nothing, plus } from './amounts.ts'
 import {
   advanced,
@@ -17,27 +18,27 @@ import {
 } from './budget-record.ts'
 import { FairQueue, type Waiter } from './fair-queue.ts'
 
-/** A booking that overdrew the bucket. */
+/** A booking that overdrew the bucket. It may be spent from `dueMs` on, when the refill has paid for it. */
 interface Chunk {
   readonly amounts: Amounts
   readonly mark: Amounts
   dueMs: number
 }
 
-/** A write of the record, and what follows from it. */
+/** The next record to write, with callbacks for the outcome of the write. */
 export interface Sync {
   readonly record: BudgetRecord
-  /** The store has the record. */
+  /** Call this if the write succeeded. */
   written(): void
-  /** The store may have it, so its refunds and charges must not be sent again. */
+  /** Call this if the write's outcome is unknown, so that its refunds and charges are not sent twice. */
   lost(): void
 }
 
-/** Calls without a priority wait this much longer for a chunk. That leaves tokens for an urgent call, and a margin for the provider's clock. */
+/** Calls without a priority wait this much longer. That spares tokens for urgent calls, and allows for clock skew. */
 const lagMs = roundMs
 /** Corrections wait this long for a write that is needed anyway. */
 const settleMs = 500
-/** Others count a chunk as held for this long after it has lapsed, so that it can still be returned. */
+/** Other processes count a chunk as held for this long after it has expired, so it can still be returned. */
 const graceMs = 1_000
 /** A busy process books this much of the refill ahead. */
 const aheadMs = 500
@@ -45,24 +46,24 @@ const maxBusiest = 16
 
 export class BudgetShare<Item extends Waiter> {
   readonly queue = new FairQueue<Item>()
-  /** The budget cannot serve this process's waiters at once. */
+  /** True while the budget cannot serve this process's waiters at once. */
   isShort = false
   readonly #id: string
   readonly #bounds: () => Bounds
-  /** Booked and not spent, including the chunks that are not ready. */
+  /** What this process has booked and not spent, including the chunks that are not ready. */
   #pool = nothing
-  #lapseMs = 0
+  #expiresMs = 0
   #chunks: Chunk[] = []
   #unused = nothing
   #owed = nothing
-  /** Since the last write. */
+  /** What the calls have spent since the last booking. */
   #spent = nothing
   #settleAtMs = Infinity
   #restUntilMs = 0
   #bookedPriority = 0
   #isBlocked = false
   #pausedUntilMs = 0
-  /** A 429 that the record does not show yet. */
+  /** True after a 429 that the record does not show yet. */
   #isThrottled = false
 
   constructor(id: string, bounds: () => Bounds) {
@@ -70,9 +71,9 @@ export class BudgetShare<Item extends Waiter> {
     this.#bounds = bounds
   }
 
-  /** Takes the next waiter, if its cost is there. */
+  /** Removes and returns the next waiter, if the part of the pool that is ready covers its cost. */
   serve(nowMs: number): Item | undefined {
-    if (nowMs >= this.#lapseMs) this.giveBack(nowMs)
+    if (nowMs >= this.#expiresMs) this.giveBack(nowMs)
     if (this.#chunks.length > 0) this.#chunks = this.#chunks.filter(({ dueMs }) => dueMs + lagMs > nowMs)
     const head = this.queue.peek()
     if (head === undefined && this.isShort) this.#settleSoon(nowMs)
@@ -90,7 +91,7 @@ export class BudgetShare<Item extends Waiter> {
     return head
   }
 
-  /** A negative amount is a refund. */
+  /** Notes a correction for the next write. A negative amount is a refund. */
   charge(amounts: Amounts, nowMs: number): void {
     this.#owed = plus(this.#owed, amounts)
     if (!isNothing(amounts)) this.#settleSoon(nowMs)
@@ -115,14 +116,14 @@ export class BudgetShare<Item extends Waiter> {
     return this.#isThrottled ? 0 : Math.min(this.#settleAtMs, this.#bookMs)
   }
 
-  /** When {@link serve} may have another answer. */
+  /** The next time at which {@link serve} may give another answer. */
   changeMs(nowMs: number): number {
     const ready = this.#chunks.flatMap(({ dueMs }) => [dueMs, dueMs + lagMs])
-    const times = [...ready, this.#pausedUntilMs, isNothing(this.#pool) ? 0 : this.#lapseMs]
+    const times = [...ready, this.#pausedUntilMs, isNothing(this.#pool) ? 0 : this.#expiresMs]
     return Math.min(...times.filter((ms) => ms > nowMs))
   }
 
-  /** Follows a pause, a refund or a withdrawal of another process, or a new limit. */
+  /** Applies what a newer record shows: a pause, another process's refund or withdrawal, or a new limit. */
   see(stored: BudgetRecord, nowMs: number): BudgetRecord {
     const bounds = this.#bounds()
     const record = advanced(stored, bounds, nowMs)
@@ -137,7 +138,7 @@ export class BudgetShare<Item extends Waiter> {
     return record
   }
 
-  /** `lifeMs`: how long a chunk may be spent after it is ready. */
+  /** Prepares a write that settles refunds and books a chunk, which can be spent for `lifeMs` once it is ready. */
   sync(stored: BudgetRecord, nowMs: number, lifeMs: number): Sync {
     const id = this.#id
     const bounds = this.#bounds()
@@ -147,12 +148,12 @@ export class BudgetShare<Item extends Waiter> {
     if (wasThrottled) record = throttled(record, pausedUntilMs)
     const demand = nowMs >= this.#bookMs ? this.#demand : undefined
     const obstacle = demand && obstacleTo(record, bounds, id, demand)
-    if (obstacle !== undefined || nowMs >= this.#lapseMs) this.giveBack(nowMs)
+    if (obstacle !== undefined || nowMs >= this.#expiresMs) this.giveBack(nowMs)
     const pool = this.#pool
     const unused = this.#unused
     const owed = this.#owed
     const own = record.peers[id]
-    // Once the others no longer count a chunk, the refill has replaced it.
+    // Refund only while other processes still count the chunk as held. After that, the refill has replaced it.
     record = settled(record, bounds, own && own.heldUntilMs > nowMs ? least(unused, own.held) : nothing, owed)
     record = { ...record, level: least(record.level, minus(roomFor(record, bounds, id), pool)) }
     const booking =
@@ -167,25 +168,21 @@ export class BudgetShare<Item extends Waiter> {
     const restUntilMs = obstacle?.nextMs ?? (booking && mustRest ? booking.restUntilMs : this.#restUntilMs)
     const paidMs = Math.max(dueMs, ...this.#chunks.map((chunk) => chunk.dueMs))
     // Only a booking renews the pool, so that an idle process returns it.
-    const lapseMs = booking ? paidMs + lagMs + lifeMs : Math.min(this.#lapseMs, paidMs + lagMs + lifeMs)
+    const expiresMs = booking ? paidMs + lagMs + lifeMs : Math.min(this.#expiresMs, paidMs + lagMs + lifeMs)
     const peer: Peer = {
       held,
-      heldUntilMs: isNothing(held) ? nowMs : lapseMs + graceMs,
+      heldUntilMs: isNothing(held) ? nowMs : expiresMs + graceMs,
       priority: obstacle?.priority ?? (!demand && own?.keys ? own.priority : (waiting?.priority ?? 0)),
       keys: isCovered ? 0 : (waiting?.keys ?? 0),
       busiest: isCovered || !waiting ? [] : this.queue.busiestAt(waiting.priority, maxBusiest),
       nextMs: Math.max(restUntilMs, paidMs),
     }
-    const lost = (): void => {
-      this.#unused = minus(this.#unused, unused)
-      this.#owed = minus(this.#owed, owed)
-      this.#settleAtMs = isNothing(this.#unused) && isNothing(this.#owed) ? Infinity : nowMs + settleMs
-    }
+    const lost = (): void => this.#markSent(unused, owed, nowMs)
     const written = (): void => {
       lost()
       this.#isThrottled &&= !wasThrottled || this.#pausedUntilMs > pausedUntilMs
       this.#restUntilMs = restUntilMs
-      this.#lapseMs = lapseMs
+      this.#expiresMs = expiresMs
       this.isShort &&= waiting !== undefined
       if (demand === undefined) return
       this.#pool = plus(this.#pool, amounts)
@@ -194,7 +191,7 @@ export class BudgetShare<Item extends Waiter> {
       this.#isBlocked = obstacle !== undefined
       this.isShort = this.#isBlocked || mustRest || paidMs > nowMs
       if (dueMs > nowMs) this.#chunks.push({ amounts, mark, dueMs })
-      // A 429 has come meanwhile.
+      // A 429 arrived during the write.
       if (this.#isThrottled) this.giveBack(nowMs)
     }
     return { record: { ...record, peers: { ...record.peers, [id]: peer } }, written, lost }
@@ -216,11 +213,18 @@ export class BudgetShare<Item extends Waiter> {
     return Math.max(this.#restUntilMs, ...this.#chunks.map(({ dueMs }) => dueMs))
   }
 
-  /** It doubles while calls keep coming, so a busy process writes only a few times a second. */
+  /** How much to book in advance. It doubles while calls keep coming, to keep a busy process's writes rare. */
   get #ahead(): Amounts {
     const { sizes, everyMs } = this.#bounds()
     if (this.#spent[1] < 2) return nothing
     return amountsOf((i) => Math.min(2 * this.#spent[i], sizes[i] * Math.min(0.1, aheadMs / everyMs)))
+  }
+
+  /** Forgets the refunds and charges that a write has carried. */
+  #markSent(unused: Amounts, owed: Amounts, nowMs: number): void {
+    this.#unused = minus(this.#unused, unused)
+    this.#owed = minus(this.#owed, owed)
+    this.#settleAtMs = isNothing(this.#unused) && isNothing(this.#owed) ? Infinity : nowMs + settleMs
   }
 
   #settleSoon(nowMs: number): void {

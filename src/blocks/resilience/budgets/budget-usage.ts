@@ -1,3 +1,4 @@
+// Counts how much of a budget each process and key has used, for `Budget.usage()` and for operators.
 import { grouped } from '../../../core/base/grouped.ts'
 import type { BudgetRates } from '../cluster/limit-disputes.ts'
 import type { Waiter } from './fair-queue.ts'
@@ -37,7 +38,7 @@ export interface BudgetUsage {
 /** One process's use, in its report for operators. */
 export interface BudgetReport extends BudgetUsage {
   readonly id: string
-  /** The rates in this process's code, beside that of the tokens. */
+  /** The request and per-key rates that this process's code states. */
   readonly stated?: BudgetRates | undefined
 }
 
@@ -49,18 +50,18 @@ interface Period {
 }
 
 const shownKeys = 20
-/** In one period. Further keys count only in the totals. */
+/** The most keys that one period tracks. Further keys count only in the totals. */
 const maxKeys = 50_000
 
 const emptyPeriod = (): Period => ({ tokens: 0, requests: 0, throttled: 0, keys: new Map() })
 
-/** Estimates the last period from two fixed ones, as if the earlier had been even. Pure: time is given. */
+/** A sliding window, estimated from the current period and a weighted part of the previous one. Pure. */
 export class UsageWindow {
-  #now = emptyPeriod()
-  #before = emptyPeriod()
+  #current = emptyPeriod()
+  #previous = emptyPeriod()
   #startMs = -Infinity
 
-  /** Returns what corrects the tokens later, in the period that has counted them. */
+  /** Counts a call. Returns a function that corrects its tokens later, in the period that counted them. */
   begin(key: string, tokens: number, nowMs: number, everyMs: number): (more: number) => void {
     const period = this.#at(nowMs, everyMs)
     const add = (more: number): void => {
@@ -79,7 +80,7 @@ export class UsageWindow {
 
   read(waiters: ReadonlySet<Waiter>, nowMs: number, everyMs: number): Omit<BudgetUsage, 'name' | 'limit'> {
     const now = this.#at(nowMs, everyMs)
-    const before = this.#before
+    const before = this.#previous
     const weight = 1 - (nowMs - this.#startMs) / everyMs
     const sum = (read: (period: Period) => number): number => Math.round(read(now) + weight * read(before))
     const waiting = grouped([...waiters], ({ key }) => key)
@@ -102,10 +103,10 @@ export class UsageWindow {
 
   #at(nowMs: number, everyMs: number): Period {
     const periods = Math.floor((nowMs - this.#startMs) / everyMs)
-    if (periods < 1) return this.#now
-    this.#before = periods === 1 ? this.#now : emptyPeriod()
+    if (periods < 1) return this.#current
+    this.#previous = periods === 1 ? this.#current : emptyPeriod()
     this.#startMs = periods === 1 ? this.#startMs + everyMs : nowMs
-    return (this.#now = emptyPeriod())
+    return (this.#current = emptyPeriod())
   }
 }
 

@@ -8,7 +8,7 @@ import { type BudgetUsage, totalUsage } from './budget-usage.ts'
 import type { SharedBudget } from './shared-budget.ts'
 import { type ModelTokens, tokensIn } from './token-estimates.ts'
 
-/** @internal What a binding for an agent framework knows of a model's call. */
+/** @internal A model call, as an adapter for an agent framework describes it. */
 export interface ModelRequest<Reply> extends Pick<BudgetCallOptions, 'during' | 'signal'> {
   /** The messages and the tools' schemas, in any form. */
   readonly input: unknown
@@ -27,7 +27,7 @@ export class Budget {
     this.#caller = caller
   }
 
-  /** @internal Runs a model's call with an estimate of its own, and settles the usage in the reply. */
+  /** @internal Runs a model call with an estimated cost, and then charges the usage that the reply reports. */
   static callModel<Reply>(
     budget: Budget,
     request: ModelRequest<Reply>,

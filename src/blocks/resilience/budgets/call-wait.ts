@@ -9,14 +9,14 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import type { BudgetCallOptions } from './budget-options.ts'
 
-/** One call's wait for a budget: what stops it, and the slot of its job or step. */
+/** One call's wait for a budget. It tracks the signals that stop the wait, and frees the job's or step's slot. */
 export class CallWait {
   readonly work: WorkWait | undefined
   readonly #options: BudgetCallOptions
   readonly #closing: AbortSignal
-  /** Made on demand, since most calls do not wait. */
+  /** The combined signal. It is created on demand, since most calls do not wait. */
   #linked: LinkedSignal | undefined
-  #end: EndWait | undefined
+  #endWait: EndWait | undefined
 
   constructor(options: BudgetCallOptions, closing: AbortSignal) {
     this.work = (options.during as WithWorkWait | undefined)?.[workWait]?.()
@@ -41,23 +41,23 @@ export class CallWait {
     this.#linked?.signal.throwIfAborted()
   }
 
-  /** The wait will last. Only the first call counts. */
+  /** Frees the handler's slot, because the wait will be long. Repeated calls do nothing. */
   begin(): void {
-    this.#end ??= this.work?.begin(() => {
+    this.#endWait ??= this.work?.begin(() => {
       const message = 'the worker shut down while the call waited for its budget'
       if (this.mayRequeue) this.#link().abort(refusal('overloaded', message, { by: 'limit' }))
     })
   }
 
-  /** Returns a promise if the handler must get its slot back. */
+  /** Ends the wait. Returns a promise if the handler must wait to get its slot back. */
   resume(): Promise<void> | undefined {
-    const resumed = this.#end?.(this.signal)
-    this.#end = undefined
+    const resumed = this.#endWait?.(this.signal)
+    this.#endWait = undefined
     return resumed
   }
 
   close(): void {
-    void this.#end?.()
+    void this.#endWait?.()
     this.#linked?.release()
   }
 

@@ -1,4 +1,4 @@
-// Self-clocked fair queuing (Golestani, 1994): each key's next call is tagged with the virtual time at which it would end.
+// Self-clocked fair queuing (Golestani, 1994): each key's next call is tagged with its virtual finish time.
 import { Heap } from '../../../core/base/heap.ts'
 import { type Amounts, minus, nothing, plus } from './amounts.ts'
 
@@ -18,12 +18,13 @@ interface Lane<Item> {
   readonly level: Level<Item>
   readonly entries: Heap<readonly [item: Item, sequence: number]>
   size: number
-  /** Its tag, less the weight that the tag assumed, plus corrections. */
+  /** The virtual time that the key has used: its tag minus the next call's weight, plus corrections. */
   served: number
   tag: number
   sequence: number
 }
 
+/** All lanes of one priority. */
 interface Level<Item> {
   readonly priority: number
   readonly lanes: Map<string, Lane<Item>>
@@ -31,11 +32,11 @@ interface Level<Item> {
   time: number
 }
 
-/** Priority goes first, and then keys take turns by their cost. Pure. */
+/** The calls that wait for a budget. Higher priorities go first; within one, keys take turns by cost. Pure. */
 export class FairQueue<Item extends Waiter> {
-  /** Of all waiters. */
+  /** The total cost of all waiters. */
   total = nothing
-  /** For keys that wait in other processes too: in how many in all. Each gives the key that much fewer turns. */
+  /** For each key that also waits elsewhere, its number of processes. Its turns here are divided by that. */
   spread: ReadonlyMap<string, number> = new Map()
   readonly #waiting = new Set<Item>()
   readonly #levels = new Map<number, Level<Item>>()
@@ -48,7 +49,7 @@ export class FairQueue<Item extends Waiter> {
     return this.#waiting
   }
 
-  /** A key that also waits elsewhere counts in part. */
+  /** Counts the keys that wait at a priority. A key that also waits in other processes counts as a fraction. */
   keysAt(priority: number): number {
     const lanes = this.#levels.get(priority)?.lanes
     let keys = lanes?.size ?? 0
@@ -109,7 +110,7 @@ export class FairQueue<Item extends Waiter> {
     this.#lanes.push(lane)
   }
 
-  /** False if it no longer waits. */
+  /** Removes a waiter. Returns false if it was no longer waiting. */
   remove(item: Item): boolean {
     if (!this.#waiting.delete(item)) return false
     this.total = this.#waiting.size === 0 ? nothing : minus(this.total, item.cost)
@@ -120,7 +121,7 @@ export class FairQueue<Item extends Waiter> {
     return true
   }
 
-  /** A served call has turned out to weigh this much more. That counts if its key still waits. */
+  /** Adds the extra weight that a served call turned out to have. It has no effect unless the key still waits. */
   correct({ key, priority }: Waiter, weight: number): void {
     const lane = this.#levels.get(priority)?.lanes.get(key)
     if (lane !== undefined) lane.served += this.#weightOf({ key, weight })

@@ -14,9 +14,9 @@ import {
 import type { CheckedRules } from './budget-options.ts'
 import type { CallWait } from './call-wait.ts'
 
-/** Work that would wait longer goes back to the store, so that one key's backlog cannot fill a worker. */
+/** A job or step that would wait longer is requeued, so that one key's backlog cannot fill a worker. */
 const maxWaitInPlaceMs = 2_000
-/** A call in flight may be refunded, so a waiter asks again by then. */
+/** A call in flight may be refunded, so a waiter rechecks the quota after this long. */
 const maxRecheckMs = 60_000
 
 /** A shared limit for each key of a budget. The store decides each charge, so a quota is exact across processes. */
@@ -25,8 +25,8 @@ export class KeyQuotas {
   readonly #name: string
   readonly #rules: NonNullable<CheckedRules['quota']>
   readonly #limit: PolicyLimit
-  /** When each key's quota will have paid for the calls that this process has sent away. */
-  readonly #promisedMs = new Map<string, number>()
+  /** For each key, when the refill will have paid for the calls that this process has delayed. */
+  readonly #paidUntilMs = new Map<string, number>()
 
   constructor(
     world: World,
@@ -40,7 +40,7 @@ export class KeyQuotas {
     this.#limit = parseLimit({ calls: rules.tokens, every: rules.everyMs, shared: true }, share)
   }
 
-  /** Reserves an estimate, and returns what settles it. That never rejects. */
+  /** Waits until the estimate is reserved. Returns a function that settles the actual cost and never rejects. */
   async reserve(
     key: string,
     estimate: number,
@@ -54,10 +54,10 @@ export class KeyQuotas {
         return async (tokens) =>
           tokens === cost ||
           (correct ?? ((more) => this.#charge(key, { cost: more, isCorrection: true })))(tokens - cost)
-      // With `correct`, the store was away, and the key may have quota left.
+      // `correct` is set only if the store was unreachable, in which case the key may still have quota left.
       const isExceeded = correct === undefined
       if (isExceeded && this.#rules.fails) throw reject(this.#refusal(key, waitMs))
-      const delayMs = isExceeded ? this.#promise(key, cost, waitMs) : waitMs
+      const delayMs = isExceeded ? this.#spacedDelay(key, cost, waitMs) : waitMs
       if (wait.mayRequeue && delayMs > maxWaitInPlaceMs) throw this.#refusal(key, delayMs)
       wait.begin()
       await pause(
@@ -73,16 +73,16 @@ export class KeyQuotas {
     return this.#limit.of(key).charge?.(charge) as Promise<Charged>
   }
 
-  /** Spaces a key's waiters by its refill, so that they do not all return for one call's tokens. */
-  #promise(key: string, cost: number, waitMs: number): number {
+  /** Returns a waiter's delay. It spaces a key's waiters by the refill, so that they do not all retry at once. */
+  #spacedDelay(key: string, cost: number, waitMs: number): number {
     const nowMs = this.#world.clock.monotonicMs()
     const { tokens, everyMs } = this.#rules
     const atMs = Math.max(
       nowMs + waitMs,
-      (this.#promisedMs.get(key) ?? -Infinity) + (cost * everyMs) / tokens,
+      (this.#paidUntilMs.get(key) ?? -Infinity) + (cost * everyMs) / tokens,
     )
-    if (this.#promisedMs.size >= maxLimitKeys) this.#promisedMs.clear()
-    this.#promisedMs.set(key, atMs)
+    if (this.#paidUntilMs.size >= maxLimitKeys) this.#paidUntilMs.clear()
+    this.#paidUntilMs.set(key, atMs)
     return atMs - nowMs
   }
 

@@ -24,12 +24,12 @@ export interface BudgetParts extends Omit<LinkParts, 'bounds'> {
   readonly reports: () => Promise<readonly BudgetReport[]>
 }
 
-/** After a 429 that names no delay. */
+/** How long all calls pause after a 429 that names no delay. */
 const defaultPauseMs = 1_000
 /** A handler that gets its slot back later than this has lost its tokens, since the bucket has refilled meanwhile. */
 const maxSlotWaitMs = 1_000
 
-/** A budget in one process. All its handles share it. */
+/** One process's side of a budget, shared by its `Budget` handles. It runs each call: quota, turn, work, settling. */
 export class SharedBudget {
   readonly parts: BudgetParts
   readonly rules: CheckedRules
@@ -37,7 +37,7 @@ export class SharedBudget {
   readonly estimates = new TokenEstimates()
   readonly #window = new UsageWindow()
   readonly #stated: BudgetRates
-  /** The slowest that a running process states. */
+  /** The request and per-key rates in force: the slowest that any running process states. */
   #rates: BudgetRates = {}
   #quotas: KeyQuotas | undefined
 
@@ -53,7 +53,7 @@ export class SharedBudget {
     this.refresh()
   }
 
-  /** Follows a change by an operator or another process. Only this process's own rules make its calls fail. */
+  /** Applies a change by an operator or another process. `exceeded: 'fail'` comes only from this process's rules. */
   refresh(): void {
     const { world, name, share, disputes } = this.parts
     const before = this.#rates.perKey
@@ -87,7 +87,7 @@ export class SharedBudget {
     const wait = new CallWait(options, this.parts.closing)
     const { key = wait.work?.key ?? '', priority = wait.work?.priority ?? 0 } = options
     const { sizes } = this.#bounds
-    // A larger estimate could never be reserved. The rest is charged when the call has ended.
+    // Cap the estimate at the budget's size, or it could never be reserved. The excess is charged after the call.
     const cost = least([options.tokens, 1], sizes)
     const sinceMs = wait.work?.sinceMs ?? clock.wallMs()
     const waiter = { key, priority, sinceMs, cost, weight: weightOf(cost, sizes) }
@@ -101,28 +101,28 @@ export class SharedBudget {
     } finally {
       wait.close()
     }
-    const count = this.#window.begin(key, cost[0], clock.monotonicMs(), this.#bounds.everyMs)
+    const addUsage = this.#window.begin(key, cost[0], clock.monotonicMs(), this.#bounds.everyMs)
     let used: number | undefined
     let quotaTokens = options.tokens
-    const fail = (failure: unknown): void => {
+    const onFailure = (failure: unknown): void => {
       const { isThrottled, retryAfterMs = defaultPauseMs } = judgeFailure(failure)
       if (isThrottled) this.#throttle(retryAfterMs)
       if (isThrottled) used ??= 0
-      // A provider's trouble must not use up a customer's quota. A call that is stopped has had its tokens.
+      // A provider's failure must not use up a customer's quota. An aborted call still pays its estimate.
       if (options.signal?.aborted !== true && options.during?.signal.aborted !== true) quotaTokens = 0
     }
     try {
       const result = await work({ used: (tokens) => void (used = wholeNumber('tokens', tokens, 0, 1e12)) })
-      if (isClientResponse(result) && httpFailureOf(result) !== undefined) fail(result)
+      if (isClientResponse(result) && httpFailureOf(result) !== undefined) onFailure(result)
       return result
     } catch (error) {
-      fail(error)
+      onFailure(error)
       throw error
     } finally {
       const tokens = used ?? options.tokens
-      count(tokens - cost[0])
+      addUsage(tokens - cost[0])
       this.link.correct(waiter, [tokens - cost[0], 0], weightOf([tokens, 1], sizes) - waiter.weight)
-      // Awaited, so that a result which is stored has been settled.
+      // Await this, so that the quota is settled before the caller stores the result.
       if (settleQuota !== undefined) await settleQuota(used ?? quotaTokens)
     }
   }
@@ -138,19 +138,20 @@ export class SharedBudget {
     this.link.throttle(forMs)
   }
 
+  /** Waits for the call's turn, and then for the handler's slot. If the slot comes too late, it queues again. */
   async #take(waiter: Waiter, wait: CallWait): Promise<void> {
     const { clock } = this.parts.world
-    await this.#turn(waiter, wait, () => wait.begin())
+    await this.#waitForTurn(waiter, wait, () => wait.begin())
     const grantedMs = clock.monotonicMs()
     const resumed = wait.resume()
     if (resumed === undefined) return
     await resumed
     if (!wait.signal.aborted && clock.monotonicMs() - grantedMs <= maxSlotWaitMs) return
     this.link.correct(waiter, [-waiter.cost[0], -1], 0)
-    await this.#turn({ ...waiter, weight: 0 }, wait, () => {})
+    await this.#waitForTurn({ ...waiter, weight: 0 }, wait, () => {})
   }
 
-  async #turn(waiter: Waiter, wait: CallWait, waitsLong: () => void): Promise<void> {
+  async #waitForTurn(waiter: Waiter, wait: CallWait, waitsLong: () => void): Promise<void> {
     wait.throwIfStopped()
     let unlisten: (() => void) | undefined
     const isGranted = await new Promise<boolean>((resolve, fail) => {
@@ -163,7 +164,7 @@ export class SharedBudget {
   }
 }
 
-/** The larger share, of the tokens or of the requests. */
+/** A call's fraction of the budget: of the tokens or of the requests, whichever is larger. */
 function weightOf(cost: Amounts, sizes: Amounts): number {
   return Math.max(cost[0] / sizes[0], cost[1] / sizes[1])
 }

@@ -1,3 +1,4 @@
+// Estimates the tokens of a model call before it is made, so that a budget can reserve them.
 /** The tokens of a model's call. A provider may report neither. */
 export interface ModelTokens {
   readonly input?: number | undefined
@@ -5,9 +6,9 @@ export interface ModelTokens {
 }
 
 const charsPerToken = 4
-/** Of a picture or other file, whose bytes say little about its tokens. */
+/** The estimate for an image or other file, whose size says little about its tokens. */
 const fileTokens = 1_000
-const firstOutput = 500
+const initialOutput = 500
 /** The weight of the newest call in the averages. */
 const learningRate = 0.1
 const maxDepth = 12
@@ -29,7 +30,7 @@ export class TokenEstimates {
 
   estimate(guess: number, maxOutput = Infinity): number {
     const ratio = this.#guessed > 0 ? this.#input / this.#guessed : 1
-    return Math.max(1, Math.ceil(guess * ratio + Math.min(maxOutput, this.#output ?? firstOutput)))
+    return Math.max(1, Math.ceil(guess * ratio + Math.min(maxOutput, this.#output ?? initialOutput)))
   }
 
   /** Returns the call's tokens, or `undefined` if the provider has not counted them. */

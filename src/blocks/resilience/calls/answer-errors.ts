@@ -1,3 +1,4 @@
+// Turns a service's unsuccessful HTTP responses into `AlthingError`s.
 import { readStart } from '../../../core/base/read-start.ts'
 import {
   AlthingError,
@@ -11,7 +12,7 @@ import { retryAfterMsIn } from '../../../core/retries/http-failure.ts'
 
 const maxFailedBodyBytes = 1024 * 1024
 
-const codes: Readonly<Record<number, ErrorCode>> = {
+const codesByStatus: Readonly<Record<number, ErrorCode>> = {
   401: 'unauthenticated',
   403: 'permission-denied',
   404: 'not-found',
@@ -25,23 +26,23 @@ const codes: Readonly<Record<number, ErrorCode>> = {
   504: 'timeout',
 }
 
-/** What an answer says that is no success. `details` has its `status` and the beginning of its body. */
+/** Builds the error for an unsuccessful response. `details` has its `status` and the start of its body. */
 export function answerError(
   service: string,
   status: number,
   headers: HttpHeaders,
   text: string,
 ): AlthingError {
-  const said = ownError(text)
-  // A caller is waiting, so only the standard's forms count. A Unix time would use up its whole deadline.
+  const sent = parseAlthingError(text)
+  // Accept only the standard forms of Retry-After. A Unix time would use up the caller's whole deadline.
   const isStandard = /^\d{1,6}$|GMT$/.test(String(headers['retry-after']))
   const retryAfterMs = (isStandard ? retryAfterMsIn(headers) : 0) ?? 0
-  const details = { ...said?.details, service, status, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) }
-  if (said !== undefined) {
-    const { code, message, retryable, outcome } = said
+  const details = { ...sent?.details, service, status, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) }
+  if (sent !== undefined) {
+    const { code, message, retryable, outcome } = sent
     return new AlthingError(code, `${service}: ${message}`, { retryable, outcome, details })
   }
-  const code = codes[status] ?? (status < 500 ? 'invalid-argument' : 'internal')
+  const code = codesByStatus[status] ?? (status < 500 ? 'invalid-argument' : 'internal')
   const outcome = status < 500 ? 'none' : 'unknown'
   const start = text.length > 300 ? `${text.slice(0, 300)}…` : text
   return new AlthingError(code, `${service} answered with status ${status}`, {
@@ -50,19 +51,19 @@ export function answerError(
   })
 }
 
-/** An answer with a failing status. To policies it is an error, so that another attempt may take its place. */
+/** Wraps a response with a failing status in an error, so that a policy can retry the call. */
 export class FailedAnswer extends AlthingError {
   readonly answer: HttpAnswer
 
   constructor(service: string, answer: HttpAnswer, text: string) {
     const { status, headers } = answer
     const { message, outcome = 'unknown', details } = answerError(service, status, headers, text)
-    super(codes[status] ?? 'unavailable', message, { outcome, details })
+    super(codesByStatus[status] ?? 'unavailable', message, { outcome, details })
     this.answer = answer
   }
 }
 
-/** Reads the body: nobody else would when there is another attempt, and its connection waits for that. A longer one is cut off. */
+/** Buffers the body, up to a limit. After a retry nobody would read it, which would block its connection. */
 export async function failedAnswer(service: string, answer: HttpAnswer): Promise<FailedAnswer> {
   const { status } = answer
   const body = isShortJson(answer.headers)
@@ -72,19 +73,19 @@ export async function failedAnswer(service: string, answer: HttpAnswer): Promise
   const isCut = Number(answer.headers['content-length']) > body.length && body.length === maxFailedBodyBytes
   const headers = isCut ? { ...answer.headers, 'content-length': String(body.length) } : answer.headers
   let stream: HttpAnswer['body'] | undefined
-  const kept = {
+  const buffered = {
     status,
     headers,
-    // A stream costs more than the rest of a refusal, and few callers read it.
+    // Create the stream lazily: it costs more than the rest of a refusal, and few callers read it.
     get body() {
       return (stream ??= new Blob([body]).stream())
     },
     text: () => Promise.resolve(text),
   }
-  return new FailedAnswer(service, kept, text)
+  return new FailedAnswer(service, buffered, text)
 }
 
-/** Such a body can be read as text, which costs far less than a stream. */
+/** Whether the body is short, uncompressed JSON. That can be read as text, which is far cheaper than a stream. */
 function isShortJson(headers: HttpHeaders): boolean {
   return (
     Number(headers['content-length']) < maxFailedBodyBytes &&
@@ -93,8 +94,8 @@ function isShortJson(headers: HttpHeaders): boolean {
   )
 }
 
-/** Services that are built with Althing, and the gateway, send errors in this form. */
-function ownError(text: string): AlthingError | undefined {
+/** Parses an error in the JSON form that Althing's services and the gateway send. */
+function parseAlthingError(text: string): AlthingError | undefined {
   if (!text.startsWith('{')) return undefined
   try {
     const { error } = JSON.parse(text) as { readonly error?: Partial<ErrorJson> }

@@ -24,15 +24,12 @@ export const callRequirements: Requirements = { recipe: 'calls', needs: discover
 export interface CallServiceOptions extends ConfigServiceOptions {
   /** The HTTP client that sends requests to service instances. */
   readonly http: HttpClient
-  /** Has the policies of the calls: `calls.SERVICE`. */
+  /** Provides each service's policy, which is named `calls.SERVICE`. */
   readonly resilience: ResilienceService
 }
 
 export interface ServiceClientOptions {
-  /**
-   * Overrides {@link callDefaults}. Operators can change these rules under `calls.SERVICE` in the
-   * `resilience` configuration.
-   */
+  /** Overrides {@link callDefaults}. Operators can change them as `calls.SERVICE` in the `resilience` configuration. */
   readonly rules?: PolicyRules
   /** Options for load balancing across the service's instances. */
   readonly balancer?: BalancerOptions
@@ -86,8 +83,8 @@ export class CallService extends Service {
     const given = { rules, balancing }
     const replace = replaces(options) && !isDeepStrictEqual(known?.given, given)
     if (known !== undefined && !replace) {
-      const isAsked = [options.rules, options.balancer].some((option) => option !== undefined)
-      if (isAsked && !isDeepStrictEqual(known.given, given))
+      const hasOptions = [options.rules, options.balancer].some((option) => option !== undefined)
+      if (hasOptions && !isDeepStrictEqual(known.given, given))
         throw refusal(
           'conflict',
           `this process already has a client for the service "${service}" with different options; reuse it, or pass the same options`,

@@ -2,24 +2,29 @@ import { overloaded } from '../../../core/admission/overloaded.ts'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import { retryAfterMsOf } from '../../../core/contracts/retry-after.ts'
 
+/** The time constant with which the counts decay, and how long throttling lasts after the service sheds a call. */
 const memoryMs = 500
+/** The calls that are sent in addition, so that a few refusals do not start the throttling. */
 const freeRefusals = 64
 
-/** Adaptive throttling: a service that sheds gets twice the calls that it answers. The rest are refused here, at no cost to it. Pure. */
+/**
+ * Adaptive client-side throttling. A service that sheds load is sent twice as many calls as it answers, and the rest
+ * are refused here, at no cost to the service. Pure.
+ */
 export class ClientThrottle {
   #refusal: AlthingError | undefined
   #untilMs = -Infinity
-  #countedMs = 0
+  #decayedAtMs = 0
   #answered = 0
   #refused = 0
   #credit = 0
 
-  /** `undefined`: send the call. */
+  /** Returns the error to refuse the call with, or `undefined` if the call may be sent. */
   refusal(nowMs: number): AlthingError | undefined {
-    const kept = Math.exp(Math.min(0, this.#countedMs - nowMs) / memoryMs)
-    this.#countedMs = nowMs
-    this.#answered *= kept
-    this.#refused *= kept
+    const decay = Math.exp(Math.min(0, this.#decayedAtMs - nowMs) / memoryMs)
+    this.#decayedAtMs = nowMs
+    this.#answered *= decay
+    this.#refused *= decay
     if (nowMs >= this.#untilMs) return undefined
     this.#credit += Math.min(1, (2 * this.#answered + freeRefusals) / (this.#answered + this.#refused))
     if (this.#credit >= 1) return void this.#credit--

@@ -1,3 +1,4 @@
+// Builds the path, headers and body of an HTTP request to a service.
 import { types } from 'node:util'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -24,7 +25,7 @@ export async function bodyOf(body: unknown): Promise<SentBody | undefined> {
   return { bytes: new Uint8Array(await encoded.arrayBuffer()), headers: Object.fromEntries(encoded.headers) }
 }
 
-/** By its tag, since packages bring their own `FormData`, and naming the global one loads all of `fetch`. */
+/** Checks the tag, since packages bring their own `FormData`, and using the global one loads all of `fetch`. */
 function isFormOrBytes(body: unknown): boolean {
   const tag = String(Object(body)[Symbol.toStringTag])
   return (
@@ -32,24 +33,24 @@ function isFormOrBytes(body: unknown): boolean {
   )
 }
 
-/** `Headers`, `URLSearchParams` and `Map` have no fields of their own. */
+/** Like `Object.entries`, but also for `Headers`, `URLSearchParams` and `Map`, which have no own properties. */
 function entriesOf<Value>(fields: object): [string, Value][] {
   return Symbol.iterator in fields ? [...(fields as Iterable<[string, Value]>)] : Object.entries(fields)
 }
 
-/** By lower-case names, so that a field is there once. */
+/** Converts headers to an object with lower-case names, so that no header appears twice. */
 export function fieldsOf(headers: object = {}): Readonly<Record<string, string>> {
   return Object.fromEntries(entriesOf<string>(headers).map(([name, value]) => [name.toLowerCase(), value]))
 }
 
 const repeatableMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE'])
 
-/** Whether a request does no harm when it comes twice. `headers`: by lower-case names. */
+/** Whether a request is idempotent, and so safe to retry. `headers` must have lower-case names. */
 export function isRepeatable(method: string, headers: HttpHeaders): boolean {
   return repeatableMethods.has(method) || headers['idempotency-key'] !== undefined
 }
 
-/** Throws `invalid-argument` where a parameter of the path is missing, or any has no text. */
+/** Fills in a path template and adds the query. Throws `invalid-argument` for a missing or unprintable value. */
 export function pathOf(
   template: string,
   params: Readonly<Record<string, string | number>> = {},
@@ -57,7 +58,7 @@ export function pathOf(
 ): string {
   const path = template.replace(/\{([^}]+)\}/g, (_, name: string) => {
     const text = parameterText(`params.${name}`, params[name] ?? '')
-    // Servers and proxies would take dots for a way to another path.
+    // Servers and proxies would resolve `.` and `..` to another path.
     if (/^\.{0,2}$/.test(text))
       throw invalidArgument(`params.${name}`, params[name], 'given, and neither empty nor . nor ..')
     return encodeURIComponent(text)

@@ -1,3 +1,4 @@
+// Types that describe a service's HTTP operations, so that `ServiceClient.call` can check its input and answer.
 /** The query, request body and response types of one HTTP operation. */
 export interface ApiOperation {
   readonly query?: object
@@ -12,10 +13,7 @@ type PathParameters<Path> = Path extends `${string}{${infer Name}}${infer Rest}`
   ? { readonly [Key in Name]: string | number } & PathParameters<Rest>
   : unknown
 
-/**
- * A helper type that picks one property of an HTTP operation, such as its body, and preserves whether it is
- * optional.
- */
+/** Picks one property of an HTTP operation, such as its body, and preserves whether it is optional. */
 type Part<Operation, Name extends string> = Name extends keyof Operation
   ? Pick<Operation, Name>
   : { readonly [Key in Name]?: undefined }

@@ -100,7 +100,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
     )
     if (status < 200 || status > 299) throw answerError(this.service, status, headers, text)
     const isJson = /[/+]json\b/.test(String(headers['content-type']))
-    return (isJson && text !== '' ? this.#parsed(text) : text) as CallAnswer<Api, Operation>
+    return (isJson && text !== '' ? this.#parseJson(text) : text) as CallAnswer<Api, Operation>
   }
 
   /**
@@ -194,11 +194,11 @@ export class ServiceClient<Api extends object = ServiceApi> {
     if (!target.startsWith('/')) throw invalidArgument('path', target, 'a path that starts with /')
     const method = (request.method ?? 'GET').toUpperCase()
     const body = await bodyOf(request.body)
-    const own = { ...body?.headers, ...fieldsOf(request.headers) }
-    const { repeatable = isRepeatable(method, own) } = request
+    const ownHeaders = { ...body?.headers, ...fieldsOf(request.headers) }
+    const { repeatable = isRepeatable(method, ownHeaders) } = request
     const attempt = async ({ address, ...at }: InstanceContext): Promise<T> => {
-      const headers = { ...at.headers, ...own }
-      // An answer may be read for longer than the rules hold; the caller can still end that.
+      const headers = { ...at.headers, ...ownHeaders }
+      // The body may be read after the policy's attempt has ended, so the caller's signals must apply too.
       const signals = [at.signal, signal, currentScope()?.signal]
       const sent = { method, target, headers, body: body?.bytes, signals }
       try {
@@ -206,7 +206,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
         if (busyStatuses.includes(answer.status)) throw await failedAnswer(this.service, answer)
         return await read(answer)
       } catch (error) {
-        throw isAlthingError(error) ? error : this.#brokenOff(error)
+        throw isAlthingError(error) ? error : this.#abortedResponseError(error)
       }
     }
     try {
@@ -220,12 +220,12 @@ export class ServiceClient<Api extends object = ServiceApi> {
   #scopeHeaders(leftMs: number): Readonly<Record<string, string>> {
     const nowMs = this.#parts.world.clock.monotonicMs()
     const { retriesLeft = Number.POSITIVE_INFINITY, trace } = currentScope() ?? {}
-    // An instrumentation, such as that of OpenTelemetry, adds the trace itself: twice would be none.
-    const own = instrumented.hasSubscribers ? undefined : trace
-    return headersOfScope({ deadlineMs: nowMs + leftMs, retriesLeft, trace: own }, nowMs)
+    // An instrumentation such as OpenTelemetry's adds the trace header itself, and a doubled header is invalid.
+    const sentTrace = instrumented.hasSubscribers ? undefined : trace
+    return headersOfScope({ deadlineMs: nowMs + leftMs, retriesLeft, trace: sentTrace }, nowMs)
   }
 
-  #parsed(text: string): unknown {
+  #parseJson(text: string): unknown {
     try {
       return parseSharedJson(text)
     } catch (cause) {
@@ -234,20 +234,21 @@ export class ServiceClient<Api extends object = ServiceApi> {
     }
   }
 
-  #brokenOff(cause: unknown): AlthingError {
+  #abortedResponseError(cause: unknown): AlthingError {
     const message = `${this.service} aborted its response midway: ${errorText(cause)}`
     return new AlthingError('unavailable', message, { cause, outcome: 'unknown' })
   }
 }
 
+/** HTTP instrumentations subscribe to this diagnostics channel. */
 const instrumented = channel('undici:request:create')
 
-/** Not when the caller has left, or another attempt was faster. */
+/** Whether the error counts against the instance. It does not if the caller aborted or a hedged attempt won. */
 function isFaultOfInstance(error: unknown, { aborted, reason }: AbortSignal): boolean {
   return aborted ? isAlthingError(reason, 'timeout') : isFailure(error) && !isDescriptorShortage(error)
 }
 
-/** It could not be reached at all. */
+/** Whether the instance could not be reached at all. */
 function isRefused(error: unknown): boolean {
   return isAlthingError(error, 'unavailable') && error.outcome === 'none' && !(error instanceof FailedAnswer)
 }

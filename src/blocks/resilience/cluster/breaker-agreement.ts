@@ -1,14 +1,16 @@
+// The store entries of a shared circuit breaker. Each instance reports whether its calls to a dependency fail, and
+// once a quorum fails, a shared decision opens the breaker on all instances.
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { keySegment } from '../../../core/block/names.ts'
 
 const breakersPrefix = '/althing/resilience/breakers/'
 
-/** Where instances speak about one dependency. */
+/** The store keys of one dependency's shared breaker. */
 export class BreakerKeys {
   readonly prefix: string
   readonly decision: string
-  /** Who has it tries calls for all. */
+  /** The instance that holds this key makes the trial calls for all instances. */
   readonly trial: string
   readonly callers: string
 
@@ -20,26 +22,26 @@ export class BreakerKeys {
   }
 }
 
-/** An instance that calls the dependency, and how it fares. */
+/** The entry of an instance that calls the dependency. */
 export interface Caller {
   readonly program: string
   readonly isFailing: boolean
-  /** Grows with each failure, so that a new one is told anew. */
+  /** Grows with each failure, so that a new failure changes the entry. */
   readonly failures: number
 }
 
-/** What holds for all. */
+/** The breaker's state for all instances. */
 export interface Decision {
   readonly state: 'open' | 'closed'
-  /** In a row, with short closings between them. */
+  /** The consecutive openings, with only short closed periods between them. */
   readonly openings: number
   /** The programs that saw failure. */
   readonly by: readonly string[]
-  /** By the wall clock of the instance that wrote it: shown, never computed with. */
+  /** The writer's wall-clock time. It is only displayed, and never used in calculations. */
   readonly atMs: number
 }
 
-export interface Told<T> {
+export interface Versioned<T> {
   readonly key: string
   readonly modRevision: number
   readonly value: T
@@ -55,25 +57,25 @@ const undecided: Decision = { state: 'closed', openings: 0, by: [], atMs: 0 }
 /** One instance alone is never enough: the fault may be its own. */
 export const minQuorum = 2
 
-/** All that instances have said about one dependency, and what follows from it. Entries of another form count as empty. */
-export class BreakerTalk {
+/** One instance's view of a shared breaker's entries. A malformed entry counts as empty. */
+export class BreakerView {
   readonly #keys: BreakerKeys
-  readonly #callers = new Map<string, Told<Caller>>()
-  #decision: Told<Decision>
+  readonly #callers = new Map<string, Versioned<Caller>>()
+  #decision: Versioned<Decision>
   #isTried = false
-  /** What was told before this revision was decided upon, also when the decision has left the store. */
-  #since = 0
+  /** The revision of the last decision, even if its entry is gone. Older failure reports no longer count. */
+  #decidedRevision = 0
 
   constructor(keys: BreakerKeys) {
     this.#keys = keys
     this.#decision = { key: keys.decision, modRevision: 0, value: undecided }
   }
 
-  get decision(): Told<Decision> {
+  get decision(): Versioned<Decision> {
     return this.#decision
   }
 
-  /** One of the instances tries a call for all. */
+  /** Whether an instance is making trial calls. */
   get isTried(): boolean {
     return this.#isTried
   }
@@ -82,29 +84,29 @@ export class BreakerTalk {
     return this.#callers.size
   }
 
-  /** Those that have seen failure since the last decision. */
-  get failing(): readonly Told<Caller>[] {
+  /** The callers that have reported a failure since the last decision. */
+  get failing(): readonly Versioned<Caller>[] {
     return [...this.#callers.values()].filter(
-      ({ value, modRevision }) => value.isFailing && modRevision > this.#since,
+      ({ value, modRevision }) => value.isFailing && modRevision > this.#decidedRevision,
     )
   }
 
-  /** `changed`: the keys that may differ. Default: any. */
-  hear(kvs: ReadonlyMap<string, KeyValue>, changed?: readonly string[]): void {
+  /** Updates the view from the store's entries. `changed` lists the keys that may differ. Default: all. */
+  update(kvs: ReadonlyMap<string, KeyValue>, changed?: readonly string[]): void {
     if (changed === undefined) this.#callers.clear()
     for (const key of changed ?? new Set([...kvs.keys(), this.#keys.decision, this.#keys.trial]))
-      this.#hearOne(key, kvs.get(key))
+      this.#applyEntry(key, kvs.get(key))
   }
 
-  /** The callers whose word opens the breaker for all; `undefined` when they are too few, or it is open. `share`: of all callers. */
-  agreement(share: number): readonly Told<Caller>[] | undefined {
+  /** Returns the failing callers if they make up `share` of all callers, and the breaker is not yet open. */
+  agreement(share: number): readonly Versioned<Caller>[] | undefined {
     if (this.#decision.value.state === 'open') return undefined
     const { failing } = this
     const quorum = Math.max(minQuorum, Math.ceil(share * this.#callers.size - 1e-9))
     return failing.length >= quorum ? failing : undefined
   }
 
-  #hearOne(key: string, kv: KeyValue | undefined): void {
+  #applyEntry(key: string, kv: KeyValue | undefined): void {
     const { decision, trial, callers } = this.#keys
     const modRevision = kv?.modRevision ?? 0
     if (key === trial) this.#isTried = kv !== undefined
@@ -113,7 +115,7 @@ export class BreakerTalk {
       const isOpen = state === 'open'
       const value = { state: isOpen ? 'open' : 'closed', openings, by, atMs } as const
       this.#decision = { key, modRevision, value }
-      this.#since = Math.max(this.#since, modRevision)
+      this.#decidedRevision = Math.max(this.#decidedRevision, modRevision)
     } else if (kv === undefined) this.#callers.delete(key)
     else if (key.startsWith(callers)) {
       const { program = '', isFailing = false, failures = 0 } = objectFromBytes<Caller>(kv.value) ?? {}

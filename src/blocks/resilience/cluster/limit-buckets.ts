@@ -1,3 +1,4 @@
+// The store keys of the token buckets behind shared rate limits and budgets.
 import { createHash } from 'node:crypto'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey } from '../../../core/block/key-operations.ts'
@@ -16,7 +17,7 @@ export function budgetKey(name: string): string {
   return `/althing/resilience/budgets/${keySegment('name', name)}`
 }
 
-/** The middleware's key for a client. Ids are hashed: they may be long, or secrets such as the keys of an API. */
+/** The middleware's key for a client. Ids are hashed, since they may be long, or secrets such as API keys. */
 export function clientKey(id: string): string {
   return `id ${createHash('sha256').update(id).digest('base64url')}`
 }

@@ -15,16 +15,16 @@ const sampleSize = 32
 /** Counts the processes that use each shared limit, from the reports that they publish for operators. */
 export class LimitCensus {
   #counts = new Map<string, number>()
-  readonly #seen: (reports: readonly PolicyReport[]) => void
+  readonly #onReports: (reports: readonly PolicyReport[]) => void
 
-  /** `seen` gets the reports of each count. */
+  /** Starts counting in the background. `onReports` receives the reports that each count has read. */
   constructor(
     store: Store,
     world: World,
     signal: AbortSignal,
-    seen: (reports: readonly PolicyReport[]) => void,
+    onReports: (reports: readonly PolicyReport[]) => void,
   ) {
-    this.#seen = seen
+    this.#onReports = onReports
     void detached(async () => {
       for (let delayMs = pauses.firstMs; ; delayMs = Math.min(pauses.maxMs, 2 * delayMs)) {
         await pause(forUpkeep(world), delayMs, signal)
@@ -36,7 +36,7 @@ export class LimitCensus {
     })
   }
 
-  /** At the last count that succeeded. */
+  /** The number of processes that use a limit, as of the last successful count. */
   processesOf(limit: string): number {
     return Math.max(1, Math.round(this.#counts.get(limit) ?? 1))
   }
@@ -51,6 +51,6 @@ export class LimitCensus {
         counts.set(name, (counts.get(name) ?? 0) + count / kvs.length)
     }
     this.#counts = counts
-    if (!signal.aborted) this.#seen(reports)
+    if (!signal.aborted) this.#onReports(reports)
   }
 }

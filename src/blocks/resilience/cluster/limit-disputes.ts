@@ -14,7 +14,7 @@ interface Rate {
   readonly everyMs: number
 }
 
-/** The rates that a budget has beside that of its tokens. */
+/** A budget's rates other than its token rate. */
 export interface BudgetRates {
   readonly requests?: Rate | undefined
   readonly perKey?: Rate | undefined
@@ -29,14 +29,14 @@ const safer = { rate: slower, requests: slower, perKey: slower }
 interface Dispute {
   readonly sinceMs: number
   slowest: Rate
-  /** Set once the conflict is reported. */
+  /** Set once the conflict is reported to operators. Aborting it withdraws the report. */
   report?: AbortController
 }
 
-/** The middleware's limit if it has no name. Unrelated services have it too, so different rates are different limits. */
+/** The middleware's default name. Unrelated services use it too, so different rates mean different limits. */
 export const unnamedLimit = 'requests default'
 
-/** Shared limits to which running processes give different rates. The slowest holds for all, until they agree. */
+/** Tracks the shared limits to which running processes give different rates. The slowest applies until they agree. */
 export class LimitDisputes {
   readonly #reporter: Reporter
   readonly #disputes = new Map<string, Dispute>()
@@ -46,7 +46,7 @@ export class LimitDisputes {
     this.#reporter = reporter
   }
 
-  /** Returns whether the rate of a limit has changed. `isOwn`: this process has a limit of this name. */
+  /** Returns whether any limit's rate has changed. `isOwn` says whether this process has a limit of that name. */
   update(reports: readonly PolicyReport[], isOwn: (name: string) => boolean): boolean {
     const nowMs = this.#reporter.world.clock.monotonicMs()
     const before = this.#summary()
@@ -72,7 +72,7 @@ export class LimitDisputes {
     return this.#summary() !== before
   }
 
-  /** The rules that hold in place of those in the code. */
+  /** Returns the rules in force, which are those in the code unless another process states a slower rate. */
   rulesOf(name: string, inCode: LimitRules): LimitRules {
     const slowest = this.#disputes.get(name)?.slowest
     if (slowest === undefined || inCode.shared !== true || name === unnamedLimit) return inCode
@@ -80,21 +80,21 @@ export class LimitDisputes {
     return { ...inCode, calls, every: everyMs }
   }
 
-  /** The rates of a budget that hold in place of those in the code. */
+  /** Like {@link rulesOf}, for a budget's rates. */
   ratesOf(name: string, inCode: BudgetRates): BudgetRates {
     const { requests, perKey } = this.#budgets.get(name) ?? {}
     const agreed = (own?: Rate, stated?: Rate) => (own && stated ? slower(own, stated) : (own ?? stated))
     return { requests: agreed(inCode.requests, requests), perKey: agreed(inCode.perKey, perKey) }
   }
 
-  /** Ends the keys of a limit's buckets. */
+  /** The suffix for a limit's bucket keys. It separates the buckets of unnamed limits with different rates. */
   bucketSuffixOf(name: string, inCode: LimitRules): string {
     if (name !== unnamedLimit || !this.#disputes.has(name)) return ''
     const { calls, everyMs } = rateOf(inCode)
     return `/${calls}:${everyMs}`
   }
 
-  /** Takes the reports back. */
+  /** Withdraws the conflict reports. */
   close(): void {
     this.update([], () => false)
   }

@@ -2,8 +2,8 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Registration } from '../../discovery/discovery-types.ts'
 
-const everyMs = 1_000
-/** A registration that never becomes healthy is ill of something else. */
+const reportEveryMs = 1_000
+/** Stop after this many healthy reports. A registration that is still unhealthy has another problem. */
 const maxRecoveries = 30
 
 export type ReportedRegistration = Pick<Registration, 'reportHealth' | 'instance'>
@@ -32,11 +32,11 @@ export class LoneFault {
     for (let left = maxRecoveries; left > 0 && !this.#signal.aborted; left--) {
       if (this.#isAlone) left = maxRecoveries
       else if (this.#registration.instance.health.state === 'healthy') break
-      // One result is not enough for a change of health; and the store may be away.
+      // Report repeatedly: one result does not change the health state, and the store may be unreachable.
       await this.#registration
         .reportHealth(!this.#isAlone, this.#isAlone ? 'only this instance cannot reach a dependency' : '')
         .catch(() => {})
-      await pause(this.#world, everyMs, this.#signal)
+      await pause(this.#world, reportEveryMs, this.#signal)
     }
     this.#isReporting = false
   }

@@ -34,13 +34,14 @@ import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { minSharedEveryMs } from '../rate-limit.ts'
 import { clientKey, deleteBuckets } from './limit-buckets.ts'
 
-/** One policy over all instances that have it. */
+/** One policy's state and counters, summed over all instances that use it. */
 export type PolicySummary = Described<typeof policySummary>
 
 export type ResilienceState = Described<typeof stateSchema>
 
+/** Who makes a change, and why. */
 export interface Signed {
-  /** Stands in the history of the configuration. */
+  /** The author, as the configuration's history shows it. */
   readonly by: string
   readonly reason?: string | undefined
 }
@@ -48,7 +49,10 @@ export interface Signed {
 const maxAttempts = 5
 const maxResets = 20
 
-/** The policies of all instances, as operators see and steer them. */
+/**
+ * The operators' view of the policies, rate limits and budgets of all instances. It reads the instances' reports, and
+ * writes overrides ("orders") to the `resilience` configuration.
+ */
 export class PolicyOverview {
   readonly #store: Store
   readonly #world: World
@@ -60,29 +64,29 @@ export class PolicyOverview {
     this.#config = new ConfigService({ store, world, accept: configRequirements.needs })
   }
 
-  /** By name: those that an instance has open, and those on which an operator's order stands. */
+  /** Lists, sorted by name, the policies that an instance uses or whose breaker an operator has forced. */
   async read(options: CallOptions = {}): Promise<ResilienceState> {
     const [{ kvs }, { values }] = await Promise.all([
       readWholeRange(this.#store, prefixRange(reportsPrefix), options),
       this.#orders(options),
     ])
-    const found = new Map<string, Seen[]>()
+    const byName = new Map<string, Seen[]>()
     for (const kv of kvs) {
       const { program = '', policies = [] } = policyReportIn(kv) ?? {}
       for (const status of policies)
-        found.set(status.name, [...(found.get(status.name) ?? []), { program, status }])
+        byName.set(status.name, [...(byName.get(status.name) ?? []), { program, status }])
     }
     const wallMs = this.#world.clock.wallMs()
     const forcedOf = (name: string): Forced | undefined => ordersFor(name, values, wallMs).forced
     for (const name of Object.keys(values))
-      if (!found.has(name) && forcedOf(name) !== undefined) found.set(name, [])
-    const policies = [...found]
+      if (!byName.has(name) && forcedOf(name) !== undefined) byName.set(name, [])
+    const policies = [...byName]
       .map(([name, seen]) => ({ ...summaryOf(name, seen), forced: forcedOf(name) }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
     return { level: levelIn(values), policies }
   }
 
-  /** Until then no call is made (`open`), or all are (`closed`), whatever the breakers say. */
+  /** Overrides a policy's breakers for `forMs`: `open` rejects all calls, and `closed` lets all through. */
   async force(
     name: string,
     state: Forced['state'],
@@ -100,12 +104,12 @@ export class PolicyOverview {
     return forced
   }
 
-  /** Breakers decide again. */
+  /** Ends an override, so that the breakers decide again. */
   async release(name: string, signed: Signed, options?: CallOptions): Promise<void> {
     await this.#change(name, { forced: undefined }, signed, options)
   }
 
-  /** Throws `invalid-argument`. Undefined `calls`: as the programs say. */
+  /** Overrides a rate limit, or restores the limit in the code if `limit` is undefined. Throws `invalid-argument`. */
   async limit(
     name: string,
     limit: { readonly calls: number; readonly every?: Duration | undefined } | undefined,
@@ -114,7 +118,7 @@ export class PolicyOverview {
   ): Promise<void> {
     if (limit !== undefined) parseRules({ limit: withoutUndefined(limit) }, { world: this.#world })
     const known = (await this.limits(options)).find((each) => each.name === name)
-    // Processes would refuse it, and keep their limit.
+    // Check the period here, since the processes would reject it and keep their old limit.
     if (known?.isShared && limit?.every !== undefined)
       durationArgument('every', limit.every, minSharedEveryMs)
     await this.#change(name, { limit }, signed, options)
@@ -182,7 +186,7 @@ export class PolicyOverview {
   }
 
   async level(level: number, signed: Signed, options: CallOptions = {}): Promise<void> {
-    await this.#config.set(resilienceConfig, { [levelKey]: level }, { ...written(signed), ...options })
+    await this.#config.set(resilienceConfig, { [levelKey]: level }, { ...authorshipOf(signed), ...options })
   }
 
   async #orders(options: CallOptions): Promise<{ readonly values: Values; readonly version: number }> {
@@ -193,7 +197,7 @@ export class PolicyOverview {
     return { values: Object.fromEntries(plain) as Values, version: latest }
   }
 
-  /** A part that is undefined is taken away. */
+  /** Merges `parts` into a policy's overrides. A part that is undefined is removed. */
   #change(
     name: string,
     parts: Readonly<Record<string, object | undefined>>,
@@ -209,7 +213,7 @@ export class PolicyOverview {
     )
   }
 
-  /** Others may change the same configuration at the same time. */
+  /** Updates one key of the configuration, and retries if somebody else changed the configuration meanwhile. */
   async #update(
     name: string,
     make: (values: Values) => object,
@@ -220,10 +224,10 @@ export class PolicyOverview {
       const { values, version } = await this.#orders(options)
       const before = values[name]
       const after = withoutUndefined(make(values)) as Values
-      const how = { ...written(signed), ...options, expectedVersion: version }
+      const call = { ...authorshipOf(signed), ...options, expectedVersion: version }
       try {
-        if (Object.keys(after).length > 0) await this.#config.set(resilienceConfig, { [name]: after }, how)
-        else if (before !== undefined) await this.#config.unset(resilienceConfig, [name], how)
+        if (Object.keys(after).length > 0) await this.#config.set(resilienceConfig, { [name]: after }, call)
+        else if (before !== undefined) await this.#config.unset(resilienceConfig, [name], call)
         return
       } catch (error) {
         if (!isAlthingError(error, 'conflict') || attempt === maxAttempts) throw error
@@ -241,7 +245,7 @@ interface Seen {
   readonly status: PolicyStatus
 }
 
-function written({ by, reason }: Signed): { readonly author: string; readonly message?: string } {
+function authorshipOf({ by, reason }: Signed): { readonly author: string; readonly message?: string } {
   return reason === undefined ? { author: by } : { author: by, message: reason }
 }
 

@@ -13,16 +13,16 @@ export const reportsPrefix = '/althing/resilience/reports/'
 
 /** One policy as one instance sees it. */
 export interface PolicyStatus extends PolicyView {
-  /** The last change of the breaker. Absent: it has been closed all the time. */
+  /** The breaker's last change. Absent if it has always been closed. */
   readonly change?: (BreakerChange & { readonly atMs: number }) | undefined
-  /** By what calls are being refused, and since when. */
+  /** The rules that are rejecting calls now, and since when. */
   readonly refusing: readonly { readonly by: Refuser; readonly sinceMs: number }[]
   readonly limit?:
     | { readonly calls: number; readonly every: Duration; readonly isShared: boolean }
     | undefined
 }
 
-/** What one instance says of its policies. */
+/** The report that each instance publishes in the store for operators: its policies, limits and budgets. */
 export interface PolicyReport {
   readonly program: string
   readonly policies: readonly PolicyStatus[]
@@ -52,13 +52,13 @@ export function limitStatus(
   return { ...rateOf(rules), isShared: rules.shared === true, inCode: inCode && rateOf(inCode) }
 }
 
-/** One for each budget of each running process. */
+/** Reads one report for each budget of each running process. */
 export async function budgetReports(store: Store, options: CallOptions = {}): Promise<BudgetReport[]> {
   const { kvs } = await readWholeRange(store, prefixRange(reportsPrefix), options)
   return kvs.flatMap((kv) => policyReportIn(kv)?.budgets ?? [])
 }
 
-/** `undefined` for an entry of another form. */
+/** Parses a stored report. Returns `undefined` if it is malformed. */
 export function policyReportIn(kv: KeyValue): PolicyReport | undefined {
   const report = objectFromBytes<PolicyReport>(kv.value)
   return Array.isArray(report?.policies) && Array.isArray(report.limits)

@@ -5,7 +5,7 @@ import type { Refuser } from '../policy-call.ts'
 import type { PolicyStatus } from './policy-report.ts'
 import type { BreakerChange } from './shared-breaker.ts'
 
-/** Remembers of a policy what its counts do not say: since when. */
+/** Adds times to a policy's status report: when its breaker last changed, and since when it rejects calls. */
 export class PolicyWatch {
   readonly #world: Pick<World, 'clock'>
   readonly #policy: Policy
@@ -22,8 +22,8 @@ export class PolicyWatch {
     this.#change = { ...change, atMs: this.#world.clock.wallMs() }
   }
 
-  /** Compares with the last look. */
-  look(limit: LimitRules | undefined): PolicyStatus {
+  /** Returns the policy's status. A rule counts as rejecting if it has rejected calls since the last status. */
+  status(limit: LimitRules | undefined): PolicyStatus {
     const { view } = this.#policy
     const nowMs = this.#world.clock.wallMs()
     const before = this.#refusing

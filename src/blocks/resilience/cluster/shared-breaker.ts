@@ -14,14 +14,14 @@ import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { onOwnLease } from '../../../core/leases/own-lease.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { BreakerListener, CircuitBreaker } from '../circuit-breaker.ts'
-import { BreakerKeys, BreakerTalk, type Caller, type Decision, type Told } from './breaker-agreement.ts'
+import { BreakerKeys, BreakerView, type Caller, type Decision, type Versioned } from './breaker-agreement.ts'
 
 export interface SharedBreakerParts extends LeaseParts {
   readonly leases: EntryLeases
-  /** Of this instance. */
+  /** This instance's id. */
   readonly id: string
   readonly program: string
-  /** What calls or other instances have made of the breaker. */
+  /** Called when local results or the shared decision change the breaker's state. */
   readonly changed: (change: BreakerChange) => void
 }
 
@@ -35,26 +35,27 @@ export interface BreakerChange {
   readonly programs?: readonly string[]
 }
 
-/** A decision that is not yet written. */
+/** A decision that is not yet written. `seen` is the one it replaces, and `witnesses` are the failing callers. */
 interface PendingDecision {
   readonly next: Decision
-  readonly seen: Told<Decision>
-  readonly witnesses: readonly Told<Caller>[]
+  readonly seen: Versioned<Decision>
+  readonly witnesses: readonly Versioned<Caller>[]
 }
 
-/** Transactions are bounded. */
+/** The most failure reports that a decision's transaction compares, since transactions are limited in size. */
 const maxWitnesses = 16
 const leaseTtl = '10s'
-const lookEveryMs = 1_000
+const checkEveryMs = 1_000
 const retryMs = 500
-/** A decision that nobody renews leaves the store. */
+/** The least time that a decision stays in the store. It expires unless it is written again. */
 const minDecisionMs = 20_000
-/** After the dependency has come back, calls grow from a tenth to all within this time. */
+/** After the dependency recovers, the admitted calls grow from a tenth to all within this time. */
 const readmitMs = 2_000
 
 /**
- * Makes the breaker of this instance act with those of the others. Each tells in the store that it calls the dependency, and whether its own breaker sees failure. When enough of them do, one writes
- * the decision, and all hold their breakers open. Later one at a time tries a call for all.
+ * Coordinates this instance's circuit breaker with those of other instances. Each instance publishes that it calls
+ * the dependency, and whether its breaker sees failures. Once a quorum does, one of them writes the decision, and all
+ * hold their breakers open. Later, one instance at a time makes a trial call for all.
  */
 export class SharedBreaker implements BreakerListener {
   readonly #parts: SharedBreakerParts
@@ -62,16 +63,16 @@ export class SharedBreaker implements BreakerListener {
   readonly #keys: BreakerKeys
   readonly #closing = new AbortController()
   readonly #running: Promise<unknown>
-  readonly #talk: BreakerTalk
+  readonly #view: BreakerView
   #decidedMs: number
   #lease: KeptLease | undefined
-  /** Fires when there is something to tell. */
-  #bell = new AbortController()
+  /** Aborted to wake the publishing loop when this instance's entry must change. */
+  #wake = new AbortController()
   #isFailing = false
-  /** One that has never got through, since it was set up wrongly perhaps, is no witness against the dependency. */
+  /** Whether a call has ever succeeded. If not, the instance may be misconfigured, and its failures do not count. */
   #hasReached = false
-  /** A decision makes it out of date, and nobody takes it back. */
-  #isFailureTold = false
+  /** Whether this instance's entry reports a failure. A decision outdates the report, so it need not be cleared. */
+  #reportsFailure = false
   #isAlone = false
   #failures = 0
   #isTrying = false
@@ -86,64 +87,64 @@ export class SharedBreaker implements BreakerListener {
     this.#parts = parts
     this.#breaker = breaker
     this.#keys = new BreakerKeys(policy)
-    this.#talk = new BreakerTalk(this.#keys)
+    this.#view = new BreakerView(this.#keys)
     this.#decidedMs = this.#nowMs
     breaker.listener = this
-    // The same instance must not speak with two voices.
-    this.#running = detached(() => before.then(() => Promise.all([this.#follow(), this.#tell()])))
+    // Wait for the previous breaker to close, so that one instance never has two writers of its entry.
+    this.#running = detached(() => before.then(() => Promise.all([this.#follow(), this.#publish()])))
   }
 
-  /** Takes back what was told. Idempotent. */
+  /** Removes this instance's entry. Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#running
   }
 
   opened(): void {
-    const { decision } = this.#talk
+    const { decision } = this.#view
     if (decision.value.state === 'open') {
       this.#isTrying = false
       void this.#decide({ ...decision.value, openings: decision.value.openings + 1 })
       return
     }
-    const others = this.#talk.callers - this.#talk.failing.length
-    const isAgreed = this.#talk.agreement(this.#breaker.bounds.quorum) !== undefined
-    // Others had the time of a pause and a trial to notice too. The decision may be under way.
+    const others = this.#view.callers - this.#view.failing.length
+    const isAgreed = this.#view.agreement(this.#breaker.bounds.quorum) !== undefined
+    // On a second opening, the others have had time to notice too. But a quorum may be about to write its decision.
     this.#isAlone = this.#isFailing && others > 0 && !isAgreed
     this.#isFailing = true
     this.#failures += 1
     this.#hasReached ||= this.#breaker.hasSucceeded(this.#nowMs)
-    this.#isFailureTold = this.#hasReached
+    this.#reportsFailure = this.#hasReached
     this.#changed({ state: 'open', by: 'instance' })
-    this.#bell.abort()
+    this.#wake.abort()
   }
 
   closed(): void {
-    const { decision } = this.#talk
+    const { decision } = this.#view
     this.#isTrying = false
     this.#hasReached = true
-    this.#wellAgain()
+    this.#clearFailure()
     if (decision.value.state === 'open') {
       this.#breaker.readmit(this.#nowMs, readmitMs)
       void this.#decide({ ...decision.value, state: 'closed' })
       return
     }
-    this.#isFailureTold = false
+    this.#reportsFailure = false
     this.#changed({ state: 'closed', by: 'instance' })
-    this.#bell.abort()
+    this.#wake.abort()
   }
 
   trialWanted(): void {
-    if (this.#isTrying || this.#talk.isTried) return
+    if (this.#isTrying || this.#view.isTried) return
     this.#isTrying = true
-    void detached(() => this.#try())
+    void detached(() => this.#runTrial())
   }
 
   get #nowMs(): number {
     return this.#parts.world.clock.monotonicMs()
   }
 
-  #wellAgain(): void {
+  #clearFailure(): void {
     this.#isFailing = false
     this.#isAlone = false
   }
@@ -156,10 +157,10 @@ export class SharedBreaker implements BreakerListener {
     const { store, world } = this.#parts
     const range = prefixRange(this.#keys.prefix)
     const onState = ({ kvs, changed }: RangeState): void => {
-      const before = this.#talk.decision
-      this.#talk.hear(kvs, changed)
-      if (before.modRevision !== this.#talk.decision.modRevision) this.#obey(before.value)
-      this.#weigh()
+      const before = this.#view.decision
+      this.#view.update(kvs, changed)
+      if (before.modRevision !== this.#view.decision.modRevision) this.#applyDecision(before.value)
+      this.#openIfAgreed()
     }
     await followRange({
       store,
@@ -178,55 +179,56 @@ export class SharedBreaker implements BreakerListener {
     })
   }
 
-  #obey(before: Decision): void {
-    const { state, openings, by } = this.#talk.decision.value
+  /** Applies a new shared decision to the local breaker. */
+  #applyDecision(before: Decision): void {
+    const { state, openings, by } = this.#view.decision.value
     const { openForMs: minMs, openForMsMax: maxMs } = this.#breaker.bounds
     this.#decidedMs = this.#nowMs
     this.#isTrying = false
-    this.#wellAgain()
+    this.#clearFailure()
     if (state === 'open') {
       const pauseMs = doubledMs({ minMs, maxMs }, openings)
       this.#breaker.hold(this.#nowMs + pauseMs * (0.8 + 0.4 * this.#parts.world.random.float()))
     } else {
       if (before.state === 'open') this.#breaker.readmit(this.#nowMs, readmitMs)
-      this.#isFailureTold = false
-      this.#bell.abort()
+      this.#reportsFailure = false
+      this.#wake.abort()
     }
     if (state !== before.state) this.#changed({ state, by: 'cluster', programs: by })
   }
 
-  /** Those who see failure write what follows from it. */
-  #weigh(): void {
-    const agreed = this.#isFailing ? this.#talk.agreement(this.#breaker.bounds.quorum) : undefined
+  /** If this instance is failing and a quorum agrees, writes the decision to open. */
+  #openIfAgreed(): void {
+    const agreed = this.#isFailing ? this.#view.agreement(this.#breaker.bounds.quorum) : undefined
     if (agreed === undefined) return
-    const { openings } = this.#talk.decision.value
-    // It has come back not long ago: the next pause is longer than the last.
+    const { openings } = this.#view.decision.value
+    // If the dependency recovered only recently, the next pause is longer than the last.
     const isRelapse =
-      this.#talk.decision.modRevision > 0 &&
+      this.#view.decision.modRevision > 0 &&
       this.#nowMs - this.#decidedMs < 2 * this.#breaker.bounds.openForMsMax
     const by = [...new Set(agreed.map(({ value }) => value.program))].slice(0, 10)
     const next = { state: 'open', openings: isRelapse ? openings + 1 : 0, by } as const
     void this.#decide({ ...next, atMs: 0 }, agreed)
   }
 
-  /** Writes it unless something else was decided meanwhile, or one of the witnesses has changed its mind. */
-  async #decide(next: Decision, witnesses: readonly Told<Caller>[] = []): Promise<void> {
-    const isAtIt = this.#pending !== undefined
-    this.#pending = { next, seen: this.#talk.decision, witnesses }
-    if (isAtIt) return
+  /** Writes a decision, unless another was made meanwhile or a witness's report has changed. */
+  async #decide(next: Decision, witnesses: readonly Versioned<Caller>[] = []): Promise<void> {
+    const isWriting = this.#pending !== undefined
+    this.#pending = { next, seen: this.#view.decision, witnesses }
+    if (isWriting) return
     const { world } = this.#parts
     const { signal } = this.#closing
     while (this.#pending !== undefined && !signal.aborted) {
       const pending: PendingDecision = this.#pending
-      const isOver =
-        pending.seen.modRevision !== this.#talk.decision.modRevision ||
+      const isDone =
+        pending.seen.modRevision !== this.#view.decision.modRevision ||
         (await detached(() => this.#write(pending, signal)))
-      if (!isOver) await pause(world, retryMs, signal)
+      if (!isDone) await pause(world, retryMs, signal)
       else if (this.#pending === pending) this.#pending = undefined
     }
   }
 
-  /** False when it is to be tried again. */
+  /** Returns false if the write should be retried. */
   async #write({ next, seen, witnesses }: PendingDecision, signal: AbortSignal): Promise<boolean> {
     const { store, world, leases } = this.#parts
     const compare = [seen, ...witnesses.slice(0, maxWitnesses)].map((kv) => isAsRead(kv.key, kv))
@@ -242,11 +244,11 @@ export class SharedBreaker implements BreakerListener {
     }
   }
 
-  /** Asks to be the one who tries for all. Without the store each tries for itself. */
-  async #try(): Promise<void> {
+  /** Claims the trial for all instances, and runs it. If the store is unreachable, each instance runs its own. */
+  async #runTrial(): Promise<void> {
     const { store, world } = this.#parts
     const { signal } = this.#closing
-    const { decision } = this.#talk
+    const { decision } = this.#view
     const { trial } = this.#keys
     try {
       const lease = this.#lease?.id
@@ -263,37 +265,38 @@ export class SharedBreaker implements BreakerListener {
     } catch {
       if (signal.aborted) return
     }
-    if (!this.#isTrying || this.#talk.decision.modRevision !== decision.modRevision) return
+    if (!this.#isTrying || this.#view.decision.modRevision !== decision.modRevision) return
     this.#breaker.beginTrials(this.#nowMs)
     await pause(world, this.#breaker.bounds.openForMs, signal)
-    if (!this.#isTrying || this.#talk.decision.modRevision !== decision.modRevision) return
-    // No call came, or none came back: another may try.
+    if (!this.#isTrying || this.#view.decision.modRevision !== decision.modRevision) return
+    // No trial call was made, or none finished in time. Let another instance try.
     this.#isTrying = false
     this.#breaker.suspendTrials(this.#nowMs + this.#breaker.bounds.openForMs)
     await store.txn({ then: [{ op: 'delete', key: trial }] }, { signal }).catch(() => {})
   }
 
-  async #tell(): Promise<void> {
+  /** Keeps this instance's entry up to date, on a lease of its own. */
+  async #publish(): Promise<void> {
     const { store, world, keeper, id, program } = this.#parts
     const key = this.#keys.callers + id
-    const lasting = { world, keeper, ttl: leaseTtl, retryMs, what: 'the health of a dependency' }
-    await onOwnLease(lasting, this.#closing.signal, async (lease, ended) => {
+    const leaseOptions = { world, keeper, ttl: leaseTtl, retryMs, what: 'the health of a dependency' }
+    await onOwnLease(leaseOptions, this.#closing.signal, async (lease, ended) => {
       this.#lease = lease
       let written: string | undefined
       while (!ended.aborted) {
-        this.#bell = new AbortController()
-        const caller: Caller = { program, isFailing: this.#isFailureTold, failures: this.#failures }
-        const told = this.#isCalling(written !== undefined) ? JSON.stringify(caller) : undefined
-        if (told !== written) {
+        this.#wake = new AbortController()
+        const caller: Caller = { program, isFailing: this.#reportsFailure, failures: this.#failures }
+        const entry = this.#isCalling(written !== undefined) ? JSON.stringify(caller) : undefined
+        if (entry !== written) {
           const operation: Operation =
-            told === undefined
+            entry === undefined
               ? { op: 'delete', key }
               : { op: 'put', key, value: jsonBytes(caller), lease: lease.id }
           await store.txn({ then: [operation] }, { signal: ended })
-          written = told
+          written = entry
         }
-        await withAnySignal([ended, this.#bell.signal], (either) =>
-          pause(forUpkeep(world), lookEveryMs, either),
+        await withAnySignal([ended, this.#wake.signal], (either) =>
+          pause(forUpkeep(world), checkEveryMs, either),
         )
       }
     }).finally(() => {
@@ -301,7 +304,7 @@ export class SharedBreaker implements BreakerListener {
     })
   }
 
-  /** While the breaker is open, those who called before count as callers. */
+  /** Whether this instance counts as a caller. While the breaker is open, it keeps its earlier status. */
   #isCalling(wasCalling: boolean): boolean {
     this.#hasReached ||= this.#breaker.hasSucceeded(this.#nowMs)
     if (this.#isFailing) return this.#hasReached

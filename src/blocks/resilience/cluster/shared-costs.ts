@@ -22,11 +22,11 @@ interface CostRules extends TokenBounds {
 }
 
 const call = { timeoutMs: 2_000 }
-const racePauses = { minMs: 2, maxMs: 200 }
+const raceBackoff = { minMs: 2, maxMs: 200 }
 
 /**
- * Charges costs to the bucket of a shared limit. Costs vary too much to be fetched ahead, so the store decides each.
- * The charges that arrive during one write share the next.
+ * Charges costs to the bucket of a shared limit. Costs vary too much to be prefetched, so the store decides each one.
+ * The charges that arrive during one write are batched into the next.
  */
 export class SharedCosts {
   readonly #parts: CostParts
@@ -51,6 +51,7 @@ export class SharedCosts {
     return answer.promise
   }
 
+  /** Charges a store that keeps the bucket itself, such as Redis, in one round trip. */
   async #chargeServer(keys: PlainKeys, { cost, isCorrection }: Charge): Promise<Charged> {
     const { calls, everyMs } = this.#rules
     const mode = isCorrection ? 'force' : 'all'
@@ -62,7 +63,7 @@ export class SharedCosts {
   async #flush(): Promise<void> {
     const { world } = this.#parts
     for (let races = 0; this.#pending.length > 0; ) {
-      if (races > 1) await pause(world, backoffMs(world.random, racePauses, races - 2), undefined, true)
+      if (races > 1) await pause(world, backoffMs(world.random, raceBackoff, races - 2), undefined, true)
       try {
         const answers = await this.#apply()
         races = answers.length === 0 ? races + 1 : 0
@@ -74,7 +75,7 @@ export class SharedCosts {
     }
   }
 
-  /** Answers the charges that are pending now, or none if another instance has written first. */
+  /** Writes the pending charges and returns their results, or an empty list if another instance wrote first. */
   async #apply(): Promise<Charged[]> {
     const { clock } = this.#parts.world
     const { calls, trustsWallClock } = this.#rules
@@ -94,7 +95,7 @@ export class SharedCosts {
     return succeeded ? answers : []
   }
 
-  /** A refusal writes nothing, but still compares: another instance may have returned tokens. */
+  /** Without a record, as after a refusal, it only compares: another instance may have returned tokens. */
   #write(record: TokenRecord | undefined): Promise<TxnReply> {
     const { store, leases } = this.#parts
     const key = this.#key

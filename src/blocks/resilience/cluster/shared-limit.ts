@@ -16,71 +16,74 @@ import { type TokenBounds, TokenLedger, type TokenRecord } from './token-ledger.
 export interface SharedLimitParts {
   readonly store: Store
   readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
-  /** For the log. */
+  /** The limit's name, for the log and the census. */
   readonly name: string
   readonly leases: EntryLeases
-  /** With it, the processes divide the limit among them while the store is away, and `aloneShare` bounds only borrowing. */
+  /** If set, the processes split the limit evenly during a store outage, and `aloneShare` bounds only borrowing. */
   readonly census?: LimitCensus | undefined
 }
 
 export interface SharedLimitRules extends TokenBounds {
-  /** Of `calls`, without an answer from the store. With 0, the limit trusts no wall clock either. */
+  /** The fraction of `calls` allowed without an answer from the store. With 0, no wall clock is trusted either. */
   readonly aloneShare: number
   readonly failOpen?: boolean
 }
 
-/** A chunk is good for this share of `every`: that much more than the limit may pass. */
+/** A chunk of tokens expires after this fraction of `every`. The limit can be exceeded by at most as much. */
 export const chunkLifeShare = 0.2
 const maxPaceMs = 2_000
-/** Of the calls in a row so far, this share is fetched ahead. So no more than that can go unused. */
+/** The fraction of the current streak of calls that is prefetched. No more than that can go unused. */
 const aheadShare = 0.1
 const maxAnswerMs = 500
-const awayMs = 1_000
+/** About how long the store is left alone after it has failed. */
+const outageMs = 1_000
 const maxAttempts = 4
 const maxAttemptsInPlenty = 12
-/** Bounds how long an instance leaves the tokens to others, in halves of its pace. */
+/** Bounds how long an instance leaves the tokens to others, in halves of `#paceMs`. */
 const maxCrowd = 20
-/** Records of limits that nobody uses leave the store after a while; by then the bucket is full. */
+/** An unused limit's record expires after at least this long. By then its bucket is full anyway. */
 const minRecordMs = 20_000
 
 /**
- * A rate limit that all instances share. This one takes a chunk of tokens from the store, as large as its own recent use asks for, and spends it without asking. What it
- * has not spent soon lapses, so that no number of instances can pass more than the limit lets in during a chunk's life.
+ * A rate limit that all instances share. Each instance takes a chunk of tokens from the store, sized by its recent
+ * use, and spends it locally. Unspent tokens expire soon, so however many instances there are, the limit is exceeded
+ * by at most the refill during one chunk's life. While the store is down, each uses a local fallback bucket.
  */
 export class SharedLimit implements RateLimit {
   readonly #parts: SharedLimitParts
   readonly #key: string
   readonly #recordMs: number
   readonly #lifeMs: number
-  /** A busy instance asks twice in this time. */
+  /** A busy instance fetches about two chunks in this time. */
   readonly #paceMs: number
   readonly #calls: number
   readonly #everyMs: number
-  /** A low limit takes each call from the store: a token that one instance holds would be missed at another. */
+  /** A low limit fetches a token for each call, since a token that one instance holds would be missed at another. */
   readonly #isExact: boolean
   readonly #maxOwed: number
   /** Calls that {@link borrow} or an outage has let through, and the store has not counted yet. */
   #owed = 0
-  /** Calls since a chunk last lapsed with tokens left. */
+  /** The calls since a chunk was last dropped with tokens left. */
   #streak = 0
   readonly #ledger: TokenLedger
-  readonly #alone: TokenBucket | undefined
-  /** As `#alone` would be without the calls that the store has not counted. */
+  /** The local bucket that admits calls while the store is down. */
+  readonly #fallback: TokenBucket | undefined
+  /** What `#fallback` would hold without the calls that the store has not counted. */
   #counted: TokenBucket | undefined
-  /** The shared bucket, from the store's answer to the last charge. */
+  /** An estimate of the shared bucket, from the store's answer to the last charge. */
   #afterCharge: TokenBucket | undefined
   readonly #share: { tokensMax: number; tokensPerMs: number }
   readonly #failsOpen: boolean
   #left = 0
   #leftUntilMs = 0
-  /** Calls that have asked since the last chunk, and when that was. */
-  #asked = 0
+  /** The calls requested since the last chunk, which was fetched at `#sinceMs`. */
+  #requested = 0
   #sinceMs: number
   #waiting = 0
-  #asking: Promise<void> | undefined
-  /** The store is not asked before. */
+  #fetching: Promise<void> | undefined
+  /** No chunk is fetched before this time. */
   #pausedUntilMs = 0
-  #isAway = false
+  #isDown = false
   #crowd = 1
   #costs: SharedCosts | undefined
 
@@ -101,31 +104,31 @@ export class SharedLimit implements RateLimit {
     this.#sinceMs = nowMs
     const callsAlone = calls * aloneShare
     this.#share = { tokensMax: Math.max(1, callsAlone), tokensPerMs: callsAlone / everyMs }
-    if (callsAlone > 0) this.#alone = new TokenBucket(this.#share)
+    if (callsAlone > 0) this.#fallback = new TokenBucket(this.#share)
   }
 
   take(nowMs: number, calls = 1): number {
-    this.#asked += calls
+    this.#requested += calls
     if (this.#left >= calls && nowMs < this.#leftUntilMs) {
       this.#left -= calls
       this.#streak += calls
       return 0
     }
     if (nowMs < this.#pausedUntilMs) this.#streak += calls
-    if (this.#isAway && this.#failsOpen) {
+    if (this.#isDown && this.#failsOpen) {
       if (nowMs >= this.#pausedUntilMs) void this.#fetch()
       return 0
     }
-    if (this.#isAway && this.#alone !== undefined) {
+    if (this.#isDown && this.#fallback !== undefined) {
       void this.ask(nowMs)
-      return this.#alone.take(nowMs, calls)
+      return this.#fallback.take(nowMs, calls)
     }
     return Math.max(1, this.#pausedUntilMs - nowMs)
   }
 
-  /** Lets a call through ahead of the store's answer, if there was room at the last look. */
+  /** Lets a call through before the store has answered, if the bucket had room when it was last read. */
   borrow(nowMs: number): boolean {
-    if (this.#isAway || nowMs < this.#pausedUntilMs || this.#ledger.modRevision === 0) return false
+    if (this.#isDown || nowMs < this.#pausedUntilMs || this.#ledger.modRevision === 0) return false
     if (this.#owed >= Math.min(this.#maxOwed, this.#ledger.left(nowMs) + this.#left - this.#waiting))
       return false
     this.#owed += 1
@@ -134,26 +137,26 @@ export class SharedLimit implements RateLimit {
     return true
   }
 
-  /** As far as this instance knows. */
+  /** The tokens left, as far as this instance knows. */
   left(nowMs: number): number {
     return Math.max(0, this.#ledger.left(nowMs)) + (nowMs < this.#leftUntilMs ? this.#left : 0)
   }
 
-  /** Asks the store for more. `undefined`: not now, {@link take} says when. Resolves in any case, within half a second. */
+  /** Fetches a chunk, and resolves within half a second. Returns `undefined` during a pause: see {@link take}. */
   ask(nowMs: number): Promise<void> | undefined {
-    if (this.#asking === undefined && nowMs < this.#pausedUntilMs) return undefined
+    if (this.#fetching === undefined && nowMs < this.#pausedUntilMs) return undefined
     this.#waiting += 1
     return this.#fetch()
   }
 
   async charge(charge: Charge): Promise<Charged> {
-    const isResting = this.#isAway && this.#parts.world.clock.monotonicMs() < this.#pausedUntilMs
-    if (isResting && !charge.isCorrection) return this.#chargeAlone(charge)
+    const isPaused = this.#isDown && this.#parts.world.clock.monotonicMs() < this.#pausedUntilMs
+    if (isPaused && !charge.isCorrection) return this.#chargeLocally(charge)
     this.#costs ??= new SharedCosts(this.#parts, this.#key, {
       calls: this.#calls,
       everyMs: this.#everyMs,
       recordMs: this.#recordMs,
-      trustsWallClock: this.#alone !== undefined,
+      trustsWallClock: this.#fallback !== undefined,
     })
     const { clock } = this.#parts.world
     let uncounted = this.#takeUncounted()
@@ -163,45 +166,45 @@ export class SharedLimit implements RateLimit {
       const charged = await this.#costs.charge(charge)
       const bounds = { tokensMax: this.#calls, tokensPerMs: this.#calls / this.#everyMs }
       this.#afterCharge = new TokenBucket(bounds, charged.left, clock.monotonicMs())
-      this.#isAway = false
+      this.#isDown = false
       return charged
     } catch (error) {
       this.#counted?.add(uncounted)
-      this.#goAlone(error)
-      // A refund belongs to the shared bucket.
-      return this.#chargeAlone({ ...charge, cost: Math.max(0, charge.cost) })
+      this.#startOutage(error)
+      // Do not refund to the fallback bucket what the shared bucket was charged.
+      return this.#chargeLocally({ ...charge, cost: Math.max(0, charge.cost) })
     }
   }
 
-  #chargeAlone(charge: Charge): Charged {
-    const correct = (cost: number): void => void this.#chargeAlone({ cost, isCorrection: true })
-    if (this.#failsOpen || this.#alone === undefined)
-      return { waitMs: this.#failsOpen ? 0 : awayMs, left: 0, correct }
+  #chargeLocally(charge: Charge): Charged {
+    const correct = (cost: number): void => void this.#chargeLocally({ cost, isCorrection: true })
+    if (this.#failsOpen || this.#fallback === undefined)
+      return { waitMs: this.#failsOpen ? 0 : outageMs, left: 0, correct }
     const { waitMs, left } = chargeBucket(
-      this.#alone,
+      this.#fallback,
       Math.ceil(this.#share.tokensMax),
       charge,
       this.#parts.world.clock.monotonicMs(),
     )
-    return { waitMs: Math.min(waitMs, awayMs), left, correct }
+    return { waitMs: Math.min(waitMs, outageMs), left, correct }
   }
 
   #fetch(): Promise<void> {
     const { plainKeys } = this.#parts.store
-    this.#asking ??= detached(() => (plainKeys ? this.#askServer(plainKeys) : this.#askInTime())).finally(
-      () => {
-        this.#asking = undefined
-        this.#waiting = 0
-        if (this.#owed > 0 && this.#parts.world.clock.monotonicMs() >= this.#pausedUntilMs) void this.#fetch()
-      },
-    )
-    return this.#asking
+    this.#fetching ??= detached(() =>
+      plainKeys ? this.#fetchFromServer(plainKeys) : this.#fetchInTime(),
+    ).finally(() => {
+      this.#fetching = undefined
+      this.#waiting = 0
+      if (this.#owed > 0 && this.#parts.world.clock.monotonicMs() >= this.#pausedUntilMs) void this.#fetch()
+    })
+    return this.#fetching
   }
 
-  async #askInTime(): Promise<void> {
+  async #fetchInTime(): Promise<void> {
     let isAnswered = false
     let failure: unknown
-    const asking = this.#ask().then(
+    const fetching = this.#fetchByCas().then(
       () => {
         isAnswered = true
       },
@@ -209,17 +212,17 @@ export class SharedLimit implements RateLimit {
         failure = error
       },
     )
-    await settledWithin(this.#parts.world, asking, maxAnswerMs)
+    await settledWithin(this.#parts.world, fetching, maxAnswerMs)
     if (!isAnswered)
-      this.#goAlone(
+      this.#startOutage(
         failure ?? new AlthingError('timeout', `the store gave no answer within ${maxAnswerMs} ms`),
       )
   }
 
-  /** One round trip, and no race to lose. */
-  async #askServer(keys: PlainKeys): Promise<void> {
+  /** Fetches a chunk from a store that keeps the bucket itself, in one round trip and without races. */
+  async #fetchFromServer(keys: PlainKeys): Promise<void> {
     const { clock } = this.#parts.world
-    // Those who call in the same turn are counted.
+    // Wait a microtask, so that the calls of the same turn are counted.
     await Promise.resolve()
     const unused = this.#dropChunk()
     const nowMs = clock.monotonicMs()
@@ -236,51 +239,51 @@ export class SharedLimit implements RateLimit {
       this.#ledger.told(left, state, clock.monotonicMs())
       this.#received(taken, wanted, nowMs)
     } catch (error) {
-      this.#goAlone(error)
+      this.#startOutage(error)
     }
   }
 
-  #goAlone(error: unknown): void {
+  #startOutage(error: unknown): void {
     const { world, name } = this.#parts
     const { clock, random } = world
     const effect = this.#failsOpen
       ? 'admits all calls (failOpen)'
       : "admits only this process's fallback share of calls (aloneShare)"
     reportFailure(world, `a shared rate limit cannot use the store, and ${effect}`, error, { limit: name })
-    this.#divide()
-    this.#isAway = true
-    this.#pausedUntilMs = clock.monotonicMs() + awayMs * (0.5 + random.float())
+    this.#sizeFallback()
+    this.#isDown = true
+    this.#pausedUntilMs = clock.monotonicMs() + outageMs * (0.5 + random.float())
   }
 
-  /** Sizes this process's share for an outage that begins. A caller who has used up the limit gains nothing by it. */
-  #divide(): void {
+  /** Sizes the fallback bucket at the start of an outage. It starts with no more than the shared bucket had left. */
+  #sizeFallback(): void {
     const { census, name, world } = this.#parts
-    if (this.#alone === undefined || this.#isAway) return
+    if (this.#fallback === undefined || this.#isDown) return
     const nowMs = world.clock.monotonicMs()
     if (census !== undefined) {
       const calls = this.#calls / census.processesOf(name)
       Object.assign(this.#share, { tokensMax: Math.ceil(calls), tokensPerMs: calls / this.#everyMs })
     }
     const known = Math.min(this.#ledger.left(nowMs) - this.#owed, this.#afterCharge?.left(nowMs) ?? Infinity)
-    const excess = Math.max(0, this.#alone.left(nowMs) - Math.max(0, known))
-    const counted = this.#counted?.left(nowMs) ?? this.#alone.left(nowMs)
+    const excess = Math.max(0, this.#fallback.left(nowMs) - Math.max(0, known))
+    const counted = this.#counted?.left(nowMs) ?? this.#fallback.left(nowMs)
     this.#counted = new TokenBucket(this.#share, counted - excess, nowMs)
-    this.#alone.add(-excess)
+    this.#fallback.add(-excess)
   }
 
-  /** The calls of an outage that the refill has not made up for. The caller must charge them to the store. */
+  /** Returns the outage's calls that the refill has not made up for. The caller must charge them to the store. */
   #takeUncounted(): number {
-    if (this.#alone === undefined || this.#counted === undefined) return 0
+    if (this.#fallback === undefined || this.#counted === undefined) return 0
     const nowMs = this.#parts.world.clock.monotonicMs()
-    const calls = Math.max(0, this.#counted.left(nowMs) - this.#alone.left(nowMs))
+    const calls = Math.max(0, this.#counted.left(nowMs) - this.#fallback.left(nowMs))
     this.#counted.add(-calls)
     return calls
   }
 
-  /** Rejects when the store does not answer. */
-  async #ask(): Promise<void> {
+  /** Fetches a chunk with compare-and-swap. Rejects if the store fails. */
+  async #fetchByCas(): Promise<void> {
     const { clock } = this.#parts.world
-    // Those who call in the same turn are counted.
+    // Wait a microtask, so that the calls of the same turn are counted.
     await Promise.resolve()
     this.#ledger.giveBack(this.#dropChunk())
     const endMs = clock.monotonicMs() + maxAnswerMs / 2
@@ -294,10 +297,10 @@ export class SharedLimit implements RateLimit {
       if (chunk === undefined) break
       if (await this.#write(chunk.record)) return this.#received(chunk.taken, wanted, nowMs)
     }
-    this.#rest()
+    this.#backOff()
   }
 
-  /** Returns its unused tokens. */
+  /** Drops the current chunk, and returns its unused tokens. */
   #dropChunk(): number {
     const unused = this.#left
     if (unused > 0) this.#streak = 0
@@ -312,34 +315,34 @@ export class SharedLimit implements RateLimit {
     this.#owed -= repaid
     this.#left = taken - repaid
     this.#leftUntilMs = askedAtMs + this.#lifeMs
-    // A store whose chunks arrive lapsed is of no more use than a silent one.
-    if (clock.monotonicMs() >= this.#leftUntilMs) this.#divide()
-    this.#isAway = clock.monotonicMs() >= this.#leftUntilMs
-    this.#asked = 0
+    // If the chunk has expired on arrival, the store is too slow to be of use. Treat that as an outage.
+    if (clock.monotonicMs() >= this.#leftUntilMs) this.#sizeFallback()
+    this.#isDown = clock.monotonicMs() >= this.#leftUntilMs
+    this.#requested = 0
     this.#sinceMs = askedAtMs
-    if (taken < wanted) this.#rest()
+    if (taken < wanted) this.#backOff()
   }
 
-  /** Where there is too little for all, who has got something leaves the next to others. The more write, the less often each asks. */
-  #rest(): void {
+  /** Pauses fetching while tokens are scarce, to leave some to others. The more instances write, the longer. */
+  #backOff(): void {
     const { clock, random } = this.#parts.world
     const nowMs = clock.monotonicMs()
     // A burst of small chunks looks like a crowd, so the estimate grows in steps.
     this.#crowd = Math.min(maxCrowd, 4 * this.#crowd, Math.max(1, this.#ledger.writesPerMs * this.#paceMs))
-    const restMs = this.#isExact ? 0 : (this.#paceMs / 2) * this.#crowd * (0.5 + random.float())
-    this.#pausedUntilMs = nowMs + Math.max(this.#ledger.waitMs(nowMs), restMs)
+    const pauseMs = this.#isExact ? 0 : (this.#paceMs / 2) * this.#crowd * (0.5 + random.float())
+    this.#pausedUntilMs = nowMs + Math.max(this.#ledger.waitMs(nowMs), pauseMs)
   }
 
-  /** Enough for half of its pace at the present rate, and for all who wait. */
+  /** The next chunk's size: enough for all waiting calls, and for up to half of `#paceMs` at the current rate. */
   #wanted(nowMs: number): number {
     const elapsedMs = Math.max(1, nowMs - this.#sinceMs)
-    const soon = Math.ceil((this.#asked * this.#paceMs) / 2 / elapsedMs)
+    const soon = Math.ceil((this.#requested * this.#paceMs) / 2 / elapsedMs)
     const needed = Math.max(1, this.#waiting + this.#owed)
     const ahead = this.#isExact ? 0 : Math.floor(this.#streak * aheadShare)
-    return Math.max(needed, Math.min(2 * this.#asked, soon, needed + ahead))
+    return Math.max(needed, Math.min(2 * this.#requested, soon, needed + ahead))
   }
 
-  /** False when another was faster: the ledger knows now what it has left. */
+  /** Returns false if another instance wrote first. The ledger then holds that instance's record. */
   async #write(record: TokenRecord): Promise<boolean> {
     const { store, world, leases } = this.#parts
     const key = this.#key
@@ -350,10 +353,10 @@ export class SharedLimit implements RateLimit {
         { compare, then: [putJson(key, record, lease)], else: [{ op: 'range', key }] },
         { timeoutMs: maxAnswerMs },
       )
-      this.#isAway = false
+      this.#isDown = false
       if (succeeded) this.#ledger.wrote(record, revision, world.clock.monotonicMs())
       else if (replies[0]?.op === 'range')
-        this.#ledger.see(replies[0].kvs[0], world.clock.monotonicMs(), this.#alone && world.clock.wallMs())
+        this.#ledger.see(replies[0].kvs[0], world.clock.monotonicMs(), this.#fallback && world.clock.wallMs())
       return succeeded
     } catch (error) {
       if (!isAlthingError(error, 'lease-not-found')) throw error

@@ -1,14 +1,14 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 
-/** What the store knows of a limit. Its absence means a full bucket. */
+/** A shared limit's bucket, as the store holds it. A missing record means a full bucket. */
 export interface TokenRecord {
   readonly tokens: number
-  /** Time that is known to have passed since its time began, in milliseconds. */
+  /** The record's own clock: the milliseconds that are known to have passed since it was last reset. */
   readonly atMs: number
-  /** How often its time has begun anew. */
+  /** How often the record's clock has been reset. */
   readonly fillings: number
-  /** Wall time up to which the refill is counted. It never goes back, so a clock that is ahead gains its lead only once. */
+  /** The wall time up to which the refill is counted. It never goes back, so a fast clock gains its lead only once. */
   readonly wallMs?: number
 }
 
@@ -18,16 +18,19 @@ export interface TokenBounds {
 }
 
 /**
- * One instance's view of a token bucket that many share. Pure: time is given.
+ * One instance's view of a shared token bucket. Pure: time is given.
  *
- * No clock is shared. Each instance adds to the record's time only what it has measured itself since it saw an earlier state of the record. So the record's time is
- * never ahead of real time, and neither is the refill. A bucket that is full gains nothing until something is taken, and the moment of a write is known only to lie before its answer: so
- * the time of a bucket that was full begins with the answer.
+ * The instances share no clock, so the record has its own. An instance advances it only by the time that it has
+ * measured since it saw an earlier state of the record. So that clock, and with it the refill, is never ahead of real
+ * time. A full bucket gains nothing until tokens are taken, and a write is only known to precede its reply. So after
+ * a write to a full bucket, the clock starts at the reply.
  *
- * The record's time can lag, when a newcomer writes after a quiet spell. Another instance may make up for the lag later, but the bucket might have run over meanwhile. So half a
- * bucket is the most that is made up, and the time begins anew whenever the bucket is at least half full.
+ * The record's clock can lag, when a new instance writes after a quiet period. Another instance may make up for the
+ * lag later, but the bucket might have overflowed meanwhile. So at most half a bucket is made up, and the clock is
+ * reset whenever the bucket is at least half full.
  *
- * An instance that has not seen this time begin cannot measure the record's age. Only then does it ask the wall clock, if it is given one.
+ * An instance that has not seen the record since the last reset cannot measure its age. Only then does it use the
+ * wall clock, if it is given one.
  */
 export class TokenLedger {
   readonly #bounds: TokenBounds
@@ -36,9 +39,9 @@ export class TokenLedger {
   #modRevision = 0
   #seen = { version: 0, atMs: Number.NEGATIVE_INFINITY }
   #writesPerMs = 0
-  /** The record is this instance's last write. */
+  /** Whether this instance wrote the record last. */
   #isOwn = false
-  /** The record's time, less the own clock: the most that was ever seen. */
+  /** The record's clock minus the local monotonic clock: the largest difference seen since the last reset. */
   #aheadMs: number
 
   constructor(bounds: TokenBounds, nowMs: number) {
@@ -47,17 +50,17 @@ export class TokenLedger {
     this.#aheadMs = -nowMs
   }
 
-  /** Of all instances, between the last two states of the record that others have made. */
+  /** The write rate of all instances, measured between the last two reads of the record. */
   get writesPerMs(): number {
     return this.#writesPerMs
   }
 
-  /** Of the record that {@link take} has built upon. 0: there was none. */
+  /** The revision of the record on which {@link take} builds, or 0 if there was none. */
   get modRevision(): number {
     return this.#modRevision
   }
 
-  /** The record as the store has it now. */
+  /** Adopts the record that the store holds now. */
   see(
     kv: Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'> | undefined,
     nowMs: number,
@@ -79,16 +82,16 @@ export class TokenLedger {
       this.#writesPerMs = Math.max(0, version - this.#seen.version) / (nowMs - this.#seen.atMs)
       this.#seen = { version, atMs: nowMs }
     }
-    const isSameTime = createRevision === this.#createRevision && fillings === this.#record.fillings
+    const isSameClock = createRevision === this.#createRevision && fillings === this.#record.fillings
     const lagMs = Math.min(Math.max(0, this.#aheadMs - aheadMs), everyMs / 2)
-    this.#aheadMs = aheadMs + (isSameTime ? lagMs : ageMs)
+    this.#aheadMs = aheadMs + (isSameClock ? lagMs : ageMs)
     this.#record = { tokens, atMs, fillings, wallMs }
     this.#isOwn = false
     this.#createRevision = createRevision
     this.#modRevision = kv?.modRevision ?? 0
   }
 
-  /** What {@link take} returned is in the store since this revision. `nowMs`: when the answer came. */
+  /** Notes that the record from {@link take} was stored at `revision`. `nowMs` is when the reply came. */
   wrote(record: TokenRecord, revision: number, nowMs: number): void {
     if (record.fillings !== this.#record.fillings) this.#aheadMs = record.atMs - nowMs
     this.#record = record
@@ -97,19 +100,19 @@ export class TokenLedger {
     if (this.#createRevision === 0) this.#createRevision = revision
   }
 
-  /** The answer of a server that keeps the bucket itself. Its `state` takes the place of the revision. */
+  /** Adopts the reply of a server that keeps the bucket itself. Its `state` takes the place of the revision. */
   told(tokens: number, state: number, nowMs: number): void {
     this.#record = { tokens, atMs: 0, fillings: 0 }
     this.#aheadMs = -nowMs
     this.#modRevision = state
   }
 
-  /** Undoes a part of the last take. If another instance has written since, the next look drops these tokens. */
+  /** Undoes part of the last take. If another instance has written since, the next read drops these tokens. */
   giveBack(tokens: number): void {
     if (this.#isOwn) this.#record = { ...this.#record, tokens: this.#record.tokens + tokens }
   }
 
-  /** The record without up to `want` tokens, as it is to be written; `undefined` when there is not one. */
+  /** Takes up to `want` tokens, and returns the record to write. Returns `undefined` if there is no whole token. */
   take(
     want: number,
     nowMs: number,
@@ -120,14 +123,14 @@ export class TokenLedger {
     return { taken, record: this.withTokens(Math.max(0, this.tokens(nowMs) - taken), nowMs, nowWallMs) }
   }
 
-  /** Below zero after a cost was corrected upwards. */
+  /** The tokens in the bucket. The number is negative after a cost was corrected upwards. */
   tokens(nowMs: number): number {
-    return this.#now(nowMs).tokens
+    return this.#refilled(nowMs).tokens
   }
 
   /** The record to write so that `left` tokens remain. */
   withTokens(left: number, nowMs: number, nowWallMs: number): TokenRecord {
-    const { tokens, atMs, fillings } = this.#now(nowMs)
+    const { tokens, atMs, fillings } = this.#refilled(nowMs)
     const wallMs = Math.max(nowWallMs, (this.#record.wallMs ?? -Infinity) + atMs - this.#record.atMs)
     const isHigh = Math.max(tokens, left) >= this.#bounds.calls / 2
     return isHigh
@@ -135,18 +138,18 @@ export class TokenLedger {
       : { tokens: left, atMs, fillings, wallMs }
   }
 
-  /** If nobody has taken any since the last look. */
+  /** The whole tokens left, if no other instance has taken any since the last read. */
   left(nowMs: number): number {
-    return Math.floor(this.#now(nowMs).tokens + 1e-6)
+    return Math.floor(this.#refilled(nowMs).tokens + 1e-6)
   }
 
-  /** Until there is a token, if nobody else takes it. */
+  /** The time until there is a token, if no other instance takes it. */
   waitMs(nowMs: number): number {
     const { calls, everyMs } = this.#bounds
-    return Math.max(0, 1 - this.#now(nowMs).tokens) * (everyMs / calls)
+    return Math.max(0, 1 - this.#refilled(nowMs).tokens) * (everyMs / calls)
   }
 
-  #now(nowMs: number): TokenRecord {
+  #refilled(nowMs: number): TokenRecord {
     const { calls, everyMs } = this.#bounds
     const atMs = Math.max(this.#record.atMs, nowMs + this.#aheadMs)
     const refill = ((atMs - this.#record.atMs) * calls) / everyMs

@@ -22,7 +22,7 @@ function withCurrentBackoff(retry: Fields): Fields {
   return most === undefined ? retry : { ...retry, backoff: { ...backoff, max: most } }
 }
 
-/** A change of `backoff` replaces it whole, while each former name changed one of its ends. */
+/** Moves the former `pause` fields into `backoff`. Each changed one end, whereas `backoff` is replaced whole. */
 function currentRetry({ pause, pauseMax, maxPause, ...retry }: Fields, inCode: Fields): Fields {
   const ends = Object.entries({ first: pause, max: pauseMax === undefined ? maxPause : pauseMax })
   const changed = Object.fromEntries(ends.filter(([, value]) => value !== undefined)) as Fields

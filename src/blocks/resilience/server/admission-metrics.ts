@@ -1,3 +1,4 @@
+// Prometheus metrics about load shedding, for each request queue ("place") of each process.
 import { type PlaceReport, placeReport, placeReportsPrefix } from '../../../core/admission/place-reports.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'

@@ -1,3 +1,4 @@
+// Prometheus metrics about resilience policies, summed over all instances.
 import { byField, type Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { PolicyOverview } from '../cluster/policy-overview.ts'

@@ -12,13 +12,16 @@ const bounds = { everyMs: 2_000, drift: 0.1 }
 const tokens = { hog: 100, maxModest: 1_500, maxError: 40 }
 const hogCallers = 4
 
-/** In each process, one key always has calls waiting, and another makes one call of any size at a time. */
+/**
+ * Simulates a shared budget, and checks that it is never exceeded and that no key starves. In each process, one key
+ * (the hog) always has calls waiting, and another makes one call of any size at a time.
+ */
 class BudgetWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/resilience/']
   override readonly unrenewedMs = 150_000
   readonly counts = { waited: 0, throttled: 0, cancelled: 0 }
   readonly #timesMs: number[] = []
-  /** Each call's tokens, as far as its estimate has foreseen them. */
+  /** Each call's tokens, capped at its estimate. */
   readonly #costs: number[] = []
   readonly #maxError = this.stage.configuration.seed % 2 === 1 ? tokens.maxError : 0
   readonly #users = new Set<string>()

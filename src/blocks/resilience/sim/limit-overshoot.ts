@@ -3,13 +3,13 @@ import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 export interface LimitBounds {
   readonly calls: number
   readonly everyMs: number
-  /** What may pass beyond the limit, in milliseconds of its refill. */
+  /** The allowed excess over the limit, in milliseconds of its refill. */
   readonly overshootMs: number
-  /** By how much of their true rate clocks run fast or slow. */
+  /** The fraction by which clocks may run fast or slow. */
   readonly drift: number
 }
 
-/** In no length of time have more calls passed than a full bucket, its refill, and the stated overshoot. `timesMs`: in their order. */
+/** Checks that no interval admitted more than a full bucket, its refill and the overshoot. `timesMs` is sorted. */
 export function checkLimitOvershoot(
   name: string,
   timesMs: readonly number[],

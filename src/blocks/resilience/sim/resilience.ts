@@ -13,19 +13,19 @@ const policyName = 'orders'
 const limit = { calls: 20, every: '1s', shared: true, aloneShare: 0 } as const
 const breaker = { failures: 3, openFor: '500ms', maxOpenFor: '2s', shared: true } as const
 const callerTtlMs = 10_000
-/** Of two clocks that drift apart. */
+/** The fraction by which two simulated clocks may drift apart. */
 const drift = 0.1
 
-/** Users call a dependency that fails at times, or that one of them alone cannot reach. */
+/** Simulates calls through a shared breaker and limit, to a dependency that fails for all users or for just one. */
 class ResilienceWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/resilience/']
   readonly counts = { refused: 0, failed: 0, opened: 0, closed: 0 }
   readonly #passedMs = new Map<string, number[]>()
-  /** Else only the first user fails, from then on. */
+  /** Whether the dependency has outages for everybody. Otherwise only the first user's calls fail. */
   readonly #hasOutages = this.stage.configuration.seed % 2 === 1
   #isOpen = false
 
-  /** Is known as one that calls. */
+  /** Calls the dependency until this user is registered as a caller. */
   async take(user: User): Promise<void> {
     const policy = new ResilienceService(partsOf(user)).policy('succession', { breaker })
     while ((await callersOf(user)) === 0) {
@@ -34,7 +34,7 @@ class ResilienceWorkload extends Workload {
     }
   }
 
-  /** The dead have no voice. */
+  /** Waits until the crashed user no longer counts as a caller. */
   override async takeOver(user: User): Promise<void> {
     while ((await callersOf(user)) > 0) await pause(user.world, 100)
   }
