@@ -379,7 +379,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'parallel-call-on-the-critical-path',
     file: 'blocks/telemetry/analysis/critical-path.ts',
-    find: '(isBeside && !isAwaited && !isCutOff) || ',
+    find: '(isParallel && !isAwaited && !isCutOff) || ',
     replace: '',
     source: 'of two calls at once only the later end counts',
     test: 'blocks/telemetry/analysis/analysis.test.ts',
@@ -387,7 +387,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'alert-ends-at-the-first-good-reading',
     file: 'blocks/alerts/server/alert-judge.ts',
-    find: 'if (nowMs - wellSinceMs < quietMs) return alert',
+    find: 'if (nowMs - healthySinceMs < quietMs) return alert',
     replace: '',
     source: 'an alert that flaps pages again and again',
     test: 'blocks/alerts/server/alert-judge.test.ts',
@@ -435,7 +435,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'slow-store-refuses-every-call',
     file: 'blocks/resilience/cluster/shared-limit.ts',
-    find: 'this.#isAway = clock.monotonicMs() >= this.#leftUntilMs',
+    find: 'this.#isDown = clock.monotonicMs() >= this.#leftUntilMs',
     replace: '',
     source: 'a portion can lapse on its way',
     test: 'blocks/resilience/cluster/shared-limit.test.ts',

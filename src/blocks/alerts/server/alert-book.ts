@@ -17,15 +17,15 @@ const statePrefix = `${prefix}state/`
 const hoursPrefix = `${prefix}hours/`
 const silencePrefix = `${prefix}silences/`
 const maxSilences = 1_000
-/** With its comparison each change is two operations. */
+/** The most alerts that one transaction changes. Each takes two operations: a comparison and a write. */
 const maxChanges = 50
 
-/** Alerts of which nobody is told for a while. */
+/** Mutes the notifications of matching alerts for a while. */
 export interface Silence {
   readonly id: string
-  /** Of the rule; `*`: every one. */
+  /** The rule's name, or `*` for all rules. */
   readonly rule: string
-  /** Only alerts with these labels. */
+  /** The silence applies only to alerts with these labels. */
   readonly labels: Labels
   readonly untilMs: number
   readonly reason: string
@@ -37,7 +37,7 @@ export interface StoredAlerts {
   readonly revisions: ReadonlyMap<string, number>
 }
 
-/** What fires and what is silenced, as it stands in the store. */
+/** Reads and writes the alerts' state in the store: the alerts, the silences, and the metrics' usual hourly ranges. */
 export class AlertBook {
   readonly #store: Store
   readonly #world: World
@@ -61,7 +61,7 @@ export class AlertBook {
     return { alerts, revisions }
   }
 
-  /** False, with some of it perhaps not written, when somebody else has changed the same alerts. */
+  /** Writes changed alerts. Returns false if another writer changed one of them; some batches may then be written. */
   async write(
     changes: ReadonlyMap<string, Alert | undefined>,
     { revisions }: Pick<StoredAlerts, 'revisions'>,
@@ -104,7 +104,7 @@ export class AlertBook {
     }
   }
 
-  /** Those that hold now, the first to end first. */
+  /** Returns the silences in force, sorted by their end. */
   async silences(options?: CallOptions): Promise<readonly Silence[]> {
     const { kvs } = await readWholeRange(this.#store, prefixRange(silencePrefix), options)
     const nowMs = this.#world.clock.wallMs()
@@ -116,15 +116,15 @@ export class AlertBook {
 
   async silence(silence: Omit<Silence, 'id'>, options?: CallOptions): Promise<Silence> {
     await this.#forgetEnded(options)
-    const whole = { id: randomId(this.#world), ...silence }
+    const withId = { id: randomId(this.#world), ...silence }
     await this.#store.txn(
-      { then: [{ op: 'put', key: silencePrefix + whole.id, value: jsonBytes(whole) }] },
+      { then: [{ op: 'put', key: silencePrefix + withId.id, value: jsonBytes(withId) }] },
       options,
     )
-    return whole
+    return withId
   }
 
-  /** Rejects with `not-found`. */
+  /** Ends a silence early. Rejects with `not-found` if there is none with this id. */
   async unsilence(id: string, options?: CallOptions): Promise<void> {
     const key = silencePrefix + encodeURIComponent(id)
     const compare = [isPresent(key)]
@@ -134,7 +134,7 @@ export class AlertBook {
     throw refusal('not-found', `there is no silence ${id}${didYouMean(id, ids)}`)
   }
 
-  /** Keeps room for new ones. Rejects with `overloaded`. */
+  /** Deletes expired silences to make room. Rejects with `overloaded` if too many are still in force. */
   async #forgetEnded(options?: CallOptions): Promise<void> {
     const { kvs } = await readWholeRange(this.#store, prefixRange(silencePrefix), options)
     const nowMs = this.#world.clock.wallMs()
@@ -157,7 +157,7 @@ export function isSilenced({ rule, labels }: Alert, silences: readonly Silence[]
   )
 }
 
-/** Labels may be longer than a key. */
+/** Hashes the name, since an alert's labels may be longer than a key may be. */
 function storeKey(place: string, name: string): ByteString {
   return place + createHash('sha256').update(name).digest('hex').slice(0, 32)
 }

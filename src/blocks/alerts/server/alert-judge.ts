@@ -3,48 +3,49 @@ import type { AlertSeverity, RulePlan } from './alert-rule.ts'
 import type { KnownHours } from './usual-hours.ts'
 import type { Sample } from '../../../core/metrics/metric-table.ts'
 
-/** Something that a rule found, from its first sign until some days after its end. */
+/** A problem that a rule has found. It is stored from its first sign until a week after its end. */
 export interface Alert {
   readonly rule: string
   readonly labels: Labels
   readonly severity: AlertSeverity
   readonly summary: string
   readonly advice?: string | undefined
-  /** `pending`: not for long enough yet. */
+  /** `pending` means that the condition has not held for long enough to fire. */
   readonly state: 'pending' | 'firing' | 'ended'
   readonly value?: number | undefined
-  /** Since when it has been so. */
+  /** When the condition began to hold. */
   readonly sinceMs: number
   readonly endedMs?: number | undefined
-  /** The last state that the webhook has taken. */
+  /** The last state that was delivered to the webhook. */
   readonly told?: 'firing' | 'ended' | undefined
-  /** While pending: the ended alert that this replaces. It returns if this never fires, since its end may still have to be told. */
+  /** The ended alert that a pending one replaces. It is restored if this never fires, since its end may be unsent. */
   readonly replaced?: Alert | undefined
 }
 
-/** What is to be stored: alerts and hours by their keys. `undefined`: delete it. */
+/** The changes to store: alerts and usual hours, by key. An `undefined` alert is deleted. */
 export interface Judgement {
   readonly alerts: ReadonlyMap<string, Alert | undefined>
   readonly hours: ReadonlyMap<string, KnownHours>
 }
 
 const maxAlerts = 1_000
-const keptMs = 7 * 86_400_000
+const retentionMs = 7 * 86_400_000
 
 /**
- * Decides which alerts begin and end. What fires stands in the store, not here: whoever goes on with that decides the same. Here is only what may be
- * lost: how fast counters grew, and since when it has been well again.
+ * Evaluates the rules against the metrics, and decides which alerts begin and end. The alerts live in the store, so
+ * another node can take over. This class holds only state that may be lost: how fast counters grew, and since when
+ * each firing alert's condition has been false.
  */
 export class AlertJudge {
   readonly #hours: ReadonlyMap<string, KnownHours>
-  readonly #wellSinceMs = new Map<string, number>()
+  readonly #healthySinceMs = new Map<string, number>()
   #readings = new Map<string, AlertReadings>()
 
   constructor(hours: ReadonlyMap<string, KnownHours> = new Map()) {
     this.#hours = hours
   }
 
-  /** `known`: the alerts as they are stored. */
+  /** Returns the changes to `known`, which holds the alerts as they are stored. */
   judge(
     plans: readonly RulePlan[],
     samples: readonly Sample[],
@@ -88,9 +89,9 @@ export class AlertJudge {
     reading: Reading,
     nowMs: number,
   ): Alert | undefined {
-    if (before?.state === 'firing') return this.#goesOn(key, before, reading.state, plan.quietMs, nowMs)
+    if (before?.state === 'firing') return this.#endIfQuiet(key, before, reading.state, plan.quietMs, nowMs)
     if (reading.state !== 'bad')
-      return before?.state === 'pending' ? before.replaced : this.#kept(before, nowMs)
+      return before?.state === 'pending' ? before.replaced : this.#unlessExpired(before, nowMs)
     const isNew = before?.state !== 'pending'
     const sinceMs = isNew ? nowMs : before.sinceMs
     const state = nowMs - sinceMs >= plan.forMs ? 'firing' : 'pending'
@@ -99,33 +100,33 @@ export class AlertJudge {
     return isNew ? { ...alert, replaced: before } : before
   }
 
-  /** Ends only when it has been well for long enough. */
-  #goesOn(key: string, alert: Alert, state: Reading['state'], quietMs: number, nowMs: number): Alert {
+  /** Ends a firing alert once its reading has been healthy for `quietMs`. */
+  #endIfQuiet(key: string, alert: Alert, state: Reading['state'], quietMs: number, nowMs: number): Alert {
     if (state !== 'well') {
-      this.#wellSinceMs.delete(key)
+      this.#healthySinceMs.delete(key)
       return alert
     }
-    const wellSinceMs = this.#wellSinceMs.get(key) ?? nowMs
-    this.#wellSinceMs.set(key, wellSinceMs)
-    if (nowMs - wellSinceMs < quietMs) return alert
-    this.#wellSinceMs.delete(key)
+    const healthySinceMs = this.#healthySinceMs.get(key) ?? nowMs
+    this.#healthySinceMs.set(key, healthySinceMs)
+    if (nowMs - healthySinceMs < quietMs) return alert
+    this.#healthySinceMs.delete(key)
     return { ...alert, state: 'ended', endedMs: nowMs }
   }
 
-  /** Its series or its rule are gone. */
+  /** Advances an alert whose series or rule no longer exists. */
   #withoutReading(key: string, alert: Alert, nowMs: number): Alert | undefined {
-    if (alert.state === 'ended') return this.#kept(alert, nowMs)
+    if (alert.state === 'ended') return this.#unlessExpired(alert, nowMs)
     if (alert.state === 'pending') return alert.replaced
     const quietMs = this.#readings.get(alert.rule)?.plan.quietMs ?? 0
-    return this.#goesOn(key, alert, 'well', quietMs, nowMs)
+    return this.#endIfQuiet(key, alert, 'well', quietMs, nowMs)
   }
 
-  #kept(alert: Alert | undefined, nowMs: number): Alert | undefined {
-    return nowMs - (alert?.endedMs ?? nowMs) > keptMs ? undefined : alert
+  #unlessExpired(alert: Alert | undefined, nowMs: number): Alert | undefined {
+    return nowMs - (alert?.endedMs ?? nowMs) > retentionMs ? undefined : alert
   }
 }
 
-/** At the bound, a new alert takes the place of the one that ended first. If none has ended, it is left out. */
+/** Enforces `maxAlerts`: a new alert replaces the one that ended first. If none has ended, the new one is dropped. */
 function keepWithinBound(changes: Map<string, Alert | undefined>, known: ReadonlyMap<string, Alert>): void {
   const added = [...changes.keys()].filter((key) => !known.has(key))
   const ended = [...known]

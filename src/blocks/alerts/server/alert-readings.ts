@@ -6,20 +6,20 @@ import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 export type Labels = Readonly<Record<string, string>>
 
-/** What a rule says of one of its groups now. */
+/** A rule's current result for one group of series. */
 export interface Reading {
   readonly labels: Labels
   readonly value: number | undefined
-  /** `between`: neither bad enough to begin an alert, nor well enough to end one. */
+  /** `between` is neither bad enough to begin an alert, nor healthy enough to end one. */
   readonly state: 'bad' | 'between' | 'well'
 }
 
-/** Series and groups of one rule; more are left out. */
+/** The most series and groups of one rule. Further ones are ignored. */
 const maxSeries = 2_000
 const maxGroups = 100
 const worstFirst: readonly Reading['state'][] = ['bad', 'between', 'well']
 
-/** Of one rule: reads its metric, with what has to be remembered for that. */
+/** Evaluates one rule against metric samples. It remembers the counters' growth and the usual hourly ranges. */
 export class AlertReadings {
   readonly plan: RulePlan
   readonly #growth = new Map<string, CounterGrowth>()
@@ -31,7 +31,7 @@ export class AlertReadings {
     for (const [group, known] of hours) this.#hours.set(group, new UsualHours(known))
   }
 
-  /** `onHours`: told of each group that knows more of its usual hours. */
+  /** Returns the worst readings first. `onHours` is called for each group whose usual hours have changed. */
   read(
     samples: readonly Sample[],
     nowMs: number,
@@ -53,9 +53,9 @@ export class AlertReadings {
     for (const { labels } of samples) this.#nodes.add(labels['node'])
     for (const [key, growth] of this.#growth) if (growth.lastMs !== nowMs) this.#growth.delete(key)
     const groups = grouped(measured, ({ labels }) => groupOf(labels, by))
-    // Usual hours are stored for each group, so only the first ones get them.
-    const judged = [...groups].slice(0, rule.unusual === undefined ? maxSeries : maxGroups)
-    const readings = judged.map(([group, members]) => {
+    // Usual hours are stored for each group, so a rule with `unusual` evaluates fewer groups.
+    const evaluated = [...groups].slice(0, rule.unusual === undefined ? maxSeries : maxGroups)
+    const readings = evaluated.map(([group, members]) => {
       const value = this.#combine(members.map((each) => each.value))
       const state =
         rule.unusual === undefined ? this.#compare(value) : this.#compareHours(group, value, nowMs, onHours)
@@ -66,7 +66,7 @@ export class AlertReadings {
       .slice(0, maxGroups)
   }
 
-  /** `undefined`: not known yet. */
+  /** The series' value in the rule's measure, or `undefined` if it is not known yet. */
   #measure({ name, labels, value }: Sample, nowMs: number): number | undefined {
     const { measure, overMs, rule } = this.plan
     if (measure === 'value') return value
@@ -74,13 +74,13 @@ export class AlertReadings {
     const key = JSON.stringify([name, labels])
     let growth = this.#growth.get(key)
     if (growth === undefined) {
-      // A series that a known node did not have before has counted from 0.
+      // A new series on a known node has counted up from 0.
       growth = new CounterGrowth(overMs, this.#nodes.has(labels['node']) ? 0 : value, nowMs)
       this.#growth.set(key, growth)
     }
     growth.add(value, nowMs)
     const { increase, isWhole } = growth.read(nowMs)
-    // Part of the time is enough to say that it grew too much, not that it grew too little.
+    // Part of the window is enough to show that a counter grew too much, but not that it grew too little.
     if (!isWhole && rule.above === undefined) return undefined
     return measure === 'increase' ? increase : increase / (overMs / 1_000)
   }
@@ -93,9 +93,10 @@ export class AlertReadings {
 
   #compare(value: number): Reading['state'] {
     const { above, below, recovers } = this.plan.rule
-    if (above !== undefined) return value > above ? 'bad' : value <= (recovers ?? above) ? 'well' : 'between'
-    const limit = below ?? 0
-    return value < limit ? 'bad' : value >= (recovers ?? limit) ? 'well' : 'between'
+    const limit = above ?? below ?? 0
+    if (above === undefined ? value < limit : value > limit) return 'bad'
+    const hasRecovered = above === undefined ? value >= (recovers ?? limit) : value <= (recovers ?? limit)
+    return hasRecovered ? 'well' : 'between'
   }
 
   #compareHours(
@@ -112,11 +113,12 @@ export class AlertReadings {
     const { unusual } = this.plan.rule
     const { low, high, room } = usual
     const beyond = Math.max(unusual === 'low' ? 0 : value - high, unusual === 'high' ? 0 : low - value)
-    return beyond > room ? 'bad' : beyond > 0 ? 'between' : 'well'
+    if (beyond > room) return 'bad'
+    return beyond > 0 ? 'between' : 'well'
   }
 }
 
-/** As text, by which a group of series is known. */
+/** The key of a series' group: its values for the labels in `by`. */
 export function groupOf(labels: Labels, by: readonly string[]): string {
   return JSON.stringify(by.map((name) => [name, labels[name] ?? '']))
 }

@@ -7,7 +7,7 @@ const duration = z.union([z.number(), z.string().max(64)])
 const label = z.string().regex(/^[A-Za-z_]\w{0,63}$/, 'a name of letters, digits and _')
 const severities = ['page', 'ticket'] as const
 
-/** The form of a rule; {@link planRule} checks the rest. */
+/** The schema of an alert rule. {@link planRule} checks how its fields fit together. */
 export const alertRuleForm = z.strictObject({
   name: z.string().regex(/^[A-Za-z][\w-]{0,63}$/, '1 to 64 letters, digits, _ and -, a letter first'),
   severity: z
@@ -51,7 +51,7 @@ export type AlertRule = z.output<typeof alertRuleForm>
 
 export type AlertSeverity = (typeof severities)[number]
 
-/** A rule that was checked, with its defaults, and times in milliseconds. */
+/** A validated rule, with its defaults filled in and its times in milliseconds. */
 export interface RulePlan {
   readonly rule: AlertRule
   readonly severity: AlertSeverity
@@ -66,7 +66,7 @@ export interface RulePlan {
 const dayMs = 86_400_000
 const conditions = ['above', 'below', 'absent', 'unusual'] as const
 
-/** Throws `invalid-argument`. */
+/** Validates a rule and fills in its defaults. Throws `invalid-argument`. */
 export function planRule(rule: AlertRule): RulePlan {
   const { name, measure = 'value', by = [], above, below, recovers, severity = 'ticket' } = rule
   const given = conditions.filter((each) => rule[each] !== undefined)
@@ -74,11 +74,12 @@ export function planRule(rule: AlertRule): RulePlan {
     throw invalidArgument(name, given.join(' and ') || 'no condition', `one of ${conditions.join(', ')}`)
   if (rule.absent === true && by.length > 0)
     throw invalidArgument(`${name}.by`, by, 'omitted, because an absent metric has no labels')
-  const isBackwards =
-    recovers !== undefined &&
-    (above !== undefined ? recovers > above : below !== undefined ? recovers < below : true)
-  if (isBackwards) throw invalidArgument(`${name}.recovers`, recovers, 'at most `above`, or at least `below`')
-  const isCounted = measure === 'increase' || measure === 'perSecond'
+  const isHealthy = (value: number): boolean =>
+    above === undefined ? below !== undefined && value >= below : value <= above
+  if (recovers !== undefined && !isHealthy(recovers))
+    throw invalidArgument(`${name}.recovers`, recovers, 'at most `above`, or at least `below`')
+  const isSummed = measure === 'increase' || measure === 'perSecond' || rule.unusual !== undefined
+  const extreme = below === undefined ? 'max' : 'min'
   const time = (field: 'over' | 'for' | 'quiet', fallback: Duration, minMs = 0): number => {
     const ms = durationArgument(`${name}.${field}`, rule[field] ?? fallback, minMs)
     if (ms > dayMs) throw invalidArgument(`${name}.${field}`, rule[field], 'at most a day')
@@ -89,8 +90,7 @@ export function planRule(rule: AlertRule): RulePlan {
     severity,
     by,
     measure,
-    combine:
-      rule.combine ?? (isCounted || rule.unusual !== undefined ? 'sum' : below === undefined ? 'max' : 'min'),
+    combine: rule.combine ?? (isSummed ? 'sum' : extreme),
     overMs: time('over', '5m', 1_000),
     forMs: time('for', 0),
     quietMs: time('quiet', '1m'),

@@ -7,12 +7,12 @@ import type { ConfigService } from '../../config/config.ts'
 import { type AlertRule, alertRuleForm, planRule, type RulePlan } from './alert-rule.ts'
 import { readyRules } from './ready-rules.ts'
 
-/** The configuration in which operators set alerts up. */
+/** The name of the configuration in which operators set up alerts. */
 export const alertsConfig = 'alerts'
 
 const maxRules = 200
 
-const form = z
+const baseSchema = z
   .object({
     rules: z
       .array(alertRuleForm)
@@ -24,8 +24,8 @@ const form = z
   })
   .partial()
 
-/** Checks what JSON Schema cannot say too. */
-export const alertSettings = form
+/** The configuration's schema, with the checks that JSON Schema cannot express. */
+export const alertSettings = baseSchema
   .superRefine(({ rules = [], webhook }, context) => {
     try {
       for (const rule of rules) planRule(rule)
@@ -39,22 +39,22 @@ export const alertSettings = form
 export interface AlertSettings {
   readonly plans: readonly RulePlan[]
   readonly webhook: string | undefined
-  /** `undefined`: none is set, or this node has no key for it. */
+  /** Undefined if none is set, or if this node has no key to decrypt it. */
   readonly secret: string | undefined
-  /** Why something of it is not used. */
+  /** Why parts of the configuration are ignored. */
   readonly problems: readonly string[]
-  /** Somebody has written a configuration. */
+  /** Whether an operator has written the configuration. */
   readonly isSet: boolean
 }
 
-/** As an operator sees them: without the secret. */
+/** Reads the settings as an operator sees them, without the secret. */
 export async function readAlertSettings(config: ConfigService, options: CallOptions): Promise<AlertSettings> {
   const { values, version } = await config.effective(alertsConfig, options)
   const plain = Object.entries(values).flatMap(([key, shown]) => (shown.isSecret ? [] : [[key, shown.value]]))
   return alertSettingsFrom({ values: Object.fromEntries(plain), version, sealed: [] })
 }
 
-/** Never throws: what is wrong is left out, and told in `problems`. */
+/** Merges the configuration with the built-in rules. It never throws: invalid parts are listed in `problems`. */
 export function alertSettingsFrom({
   values,
   version,
@@ -64,14 +64,14 @@ export function alertSettingsFrom({
     const effect = key === 'secret' ? 'webhook requests are not signed' : 'it is not used'
     return `this node has no key to decrypt ${key}, so ${effect}`
   })
-  // A mistake in one setting must not take the webhook with it.
+  // Validate each setting by itself, so that a mistake in one does not disable the webhook.
   const usable = Object.entries(values).filter(([key, value]) => {
-    const { error } = form.safeParse({ [key]: value })
+    const { error } = baseSchema.safeParse({ [key]: value })
     if (error !== undefined)
       problems.push(`${key} of the configuration ${alertsConfig} is not used: ${error.issues[0]?.message}`)
     return error === undefined
   })
-  const { rules = [], off = [], webhook, secret } = form.parse(Object.fromEntries(usable))
+  const { rules = [], off = [], webhook, secret } = baseSchema.parse(Object.fromEntries(usable))
   const named = new Map<string, AlertRule>([...readyRules, ...rules].map((rule) => [rule.name, rule]))
   for (const name of off) named.delete(name)
   const plans = [...named.values()].flatMap((rule): RulePlan[] => {

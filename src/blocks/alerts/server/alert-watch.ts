@@ -9,43 +9,44 @@ import { configRequirements, ConfigService } from '../../config/config.ts'
 import { type Alert, AlertJudge } from './alert-judge.ts'
 import { AlertBook, isSilenced, type Silence, type StoredAlerts } from './alert-book.ts'
 import { alertsConfig, type AlertSettings, alertSettings, alertSettingsFrom } from './alert-settings.ts'
-import { type ClusterSight, LeaderlessNotice } from './leaderless-notice.ts'
-import { tellWebhook } from './alert-webhook.ts'
+import { type ClusterView, LeaderlessNotice } from './leaderless-notice.ts'
+import { notifyWebhook } from './alert-webhook.ts'
 import type { SecretKeys } from '../../../core/contracts/secret-keys.ts'
 
-export interface AlertWatchOptions extends ClusterSight {
+export interface AlertWatchOptions extends ClusterView {
   readonly store: Store
-  /** For the secret of the webhook. */
+  /** The keys that decrypt the webhook's secret. */
   readonly secrets?: () => SecretKeys
-  /** Default 10 s. */
+  /** The interval between evaluations. Default: 10 seconds. */
   readonly everyMs?: number
 }
 
-const everyMsDefault = 10_000
+const defaultEveryMs = 10_000
 const callTimeoutMs = 5_000
-/** Alerts in one request to the webhook; the others follow. */
-const maxTold = 100
-/** What nobody could be told of for so long is no news. */
-const newsMs = 3_600_000
-/** A webhook that fails is left alone for twice as long each time, up to so many rounds. */
+/** The most alerts in one webhook request. The others follow in later rounds. */
+const maxPerRequest = 100
+/** An ended alert that was never announced is dropped from the notifications after this long. */
+const maxNoticeAgeMs = 3_600_000
+/** After each failure, the webhook is skipped for twice as many rounds, up to this many. */
 const maxPauses = 30
 
 /**
- * Judges by the rules, again and again, on the node that leads. All that its successor needs is in the store. A new leader waits for one round, so
- * that what the last one was sending has been noted.
+ * Evaluates the alert rules at an interval on the leading node, and notifies the webhook. All that a successor needs
+ * is in the store. A new leader waits one round, so that the previous one can record the notifications that it was
+ * sending.
  */
 export class AlertWatch {
   readonly #options: AlertWatchOptions
   readonly #book: AlertBook
   readonly #config: ConfigService
   readonly #closing = new AbortController()
-  /** All nodes follow it, so that they know whom to tell when there is no leader. */
+  /** All nodes follow the settings, so that they know the webhook even when there is no leader. */
   readonly #settings: ConfigReader
   readonly #leaderless: LeaderlessNotice
   readonly #timer: Timer
   #judge: AlertJudge | undefined
   #problems = ''
-  #hasForm = false
+  #hasSchema = false
   #pause = { rounds: 0, next: 1 }
 
   constructor(options: AlertWatchOptions) {
@@ -60,7 +61,7 @@ export class AlertWatch {
     })
     this.#settings = this.#config.open(alertsConfig, { report: false })
     this.#leaderless = new LeaderlessNotice(options)
-    this.#timer = every(options.world.timers, options.everyMs ?? everyMsDefault, () =>
+    this.#timer = every(options.world.timers, options.everyMs ?? defaultEveryMs, () =>
       this.#round().catch((error: unknown) => {
         if (this.#closing.signal.aborted || isAlthingError(error, 'closed')) return
         options.world.logger.log(
@@ -72,7 +73,6 @@ export class AlertWatch {
     )
   }
 
-  /** Idempotent. */
   async close(): Promise<void> {
     this.#closing.abort()
     this.#timer.cancel()
@@ -84,7 +84,7 @@ export class AlertWatch {
     const known = this.#settings.current
     if (known === undefined) return
     const settings = alertSettingsFrom(known)
-    await this.#leaderless.look(settings, call.signal)
+    await this.#leaderless.check(settings, call.signal)
     if (this.#options.leader() !== this.#options.node) {
       this.#judge = undefined
       return
@@ -93,8 +93,8 @@ export class AlertWatch {
       this.#judge = new AlertJudge(await this.#book.hours(call))
       return
     }
-    this.#report(settings.problems)
-    if (settings.isSet && !this.#hasForm) await this.#storeForm()
+    this.#logProblems(settings.problems)
+    if (settings.isSet && !this.#hasSchema) await this.#storeSchema()
     const names = [...new Set(settings.plans.map(({ rule }) => rule.metric))]
     const samples = await this.#options.samples(names)
     const [before, silences] = await Promise.all([this.#book.alerts(call), this.#book.silences(call)])
@@ -103,7 +103,7 @@ export class AlertWatch {
     if (!(await this.#book.write(alerts, before, call))) return
     this.#log(alerts, before, silences)
     await this.#book.writeHours(hours, call)
-    if (settings.webhook !== undefined) await this.#tell(settings.webhook, settings, silences)
+    if (settings.webhook !== undefined) await this.#notify(settings.webhook, settings, silences)
   }
 
   #log(
@@ -124,7 +124,7 @@ export class AlertWatch {
     }
   }
 
-  async #tell(url: string, { secret }: AlertSettings, silences: readonly Silence[]): Promise<void> {
+  async #notify(url: string, { secret }: AlertSettings, silences: readonly Silence[]): Promise<void> {
     if (this.#pause.rounds > 0) {
       this.#pause.rounds--
       return
@@ -133,11 +133,11 @@ export class AlertWatch {
     const call = { timeoutMs: callTimeoutMs, signal: this.#closing.signal }
     const stored = await this.#book.alerts(call)
     const nowMs = world.clock.wallMs()
-    const news = grouped(stored.alerts, ([, alert]) => toDo(alert, silences, nowMs))
-    const told = (news.get('tell') ?? []).slice(0, maxTold)
+    const byAction = grouped(stored.alerts, ([, alert]) => actionFor(alert, silences, nowMs))
+    const batch = (byAction.get('notify') ?? []).slice(0, maxPerRequest)
     try {
-      const alerts = told.map(([, alert]) => alert)
-      if (alerts.length > 0) await tellWebhook(world, { url, secret }, clusterId, alerts, call.signal)
+      const alerts = batch.map(([, alert]) => alert)
+      if (alerts.length > 0) await notifyWebhook(world, { url, secret }, clusterId, alerts, call.signal)
       this.#pause = { rounds: 0, next: 1 }
     } catch (error) {
       const { next } = this.#pause
@@ -147,10 +147,10 @@ export class AlertWatch {
       })
       return
     }
-    await this.#markTold([...told, ...(news.get('pass') ?? [])], stored, call)
+    await this.#markNotified([...batch, ...(byAction.get('skip') ?? [])], stored, call)
   }
 
-  async #markTold(
+  async #markNotified(
     alerts: readonly (readonly [string, Alert])[],
     stored: StoredAlerts,
     call: { readonly timeoutMs: number; readonly signal: AbortSignal },
@@ -159,24 +159,22 @@ export class AlertWatch {
     if (marked.length > 0) await this.#book.write(new Map(marked), stored, call)
   }
 
-  /** So that wrong rules are refused when they are written. */
-  async #storeForm(): Promise<void> {
+  /** Stores the configuration's schema, so that invalid rules are refused when they are written. */
+  async #storeSchema(): Promise<void> {
     const { schema } = await this.#config.get(alertsConfig, { timeoutMs: callTimeoutMs })
-    this.#hasForm = true
+    this.#hasSchema = true
     if (schema !== undefined) return
     const signed = { author: 'althing', message: 'the form of rules' }
     await this.#config.setSchema(alertsConfig, alertSettings, signed).catch((error: unknown) => {
       this.#options.world.logger.log(
         'warn',
         'could not store the schema for alert rules; changes to them will not be validated on write',
-        {
-          error: errorText(error),
-        },
+        { error: errorText(error) },
       )
     })
   }
 
-  #report(problems: readonly string[]): void {
+  #logProblems(problems: readonly string[]): void {
     const text = problems.join('; ')
     if (text !== this.#problems && text !== '')
       this.#options.world.logger.log('warn', 'ignoring some alert rules; check the alert configuration', {
@@ -186,13 +184,13 @@ export class AlertWatch {
   }
 }
 
-/** `pass`: nobody needs to hear any more of what came and went in a silence, or long ago. */
-function toDo(alert: Alert, silences: readonly Silence[], nowMs: number): 'tell' | 'pass' | 'nothing' {
+/** Whether to notify the webhook of an alert. `skip` marks as done one that came and went in a silence, or long ago. */
+function actionFor(alert: Alert, silences: readonly Silence[], nowMs: number): 'notify' | 'skip' | 'nothing' {
   const { state, told, endedMs = 0 } = alert
   if (state === 'pending' || told === state) return 'nothing'
   const isSilent = isSilenced(alert, silences)
-  if (state === 'firing') return isSilent ? 'nothing' : 'tell'
-  return told === 'firing' || (!isSilent && nowMs - endedMs < newsMs) ? 'tell' : 'pass'
+  if (state === 'firing') return isSilent ? 'nothing' : 'notify'
+  return told === 'firing' || (!isSilent && nowMs - endedMs < maxNoticeAgeMs) ? 'notify' : 'skip'
 }
 
 function toldOf({ state }: Alert): Alert['told'] {

@@ -12,10 +12,10 @@ export interface Webhook {
 }
 
 /**
- * Sends one request for all these alerts, with the headers of Standard Webhooks. The id is the same when the same is sent again. Rejects with `unavailable` unless the answer is
- * 2xx.
+ * Posts alerts to the webhook in one request, with the headers of Standard Webhooks. A retry of the same body has the
+ * same id. Rejects with `unavailable` unless the status is 2xx.
  */
-export async function tellWebhook(
+export async function notifyWebhook(
   world: World,
   { url, secret }: Webhook,
   cluster: string,
@@ -23,7 +23,7 @@ export async function tellWebhook(
   signal?: AbortSignal,
 ): Promise<void> {
   const body = JSON.stringify({
-    // Chat programs show this.
+    // Chat services display this field.
     text: alerts.map(lineOf).join('\n'),
     cluster,
     alerts: alerts.map((alert) => ({ ...alert, told: undefined, runbook: runbookOf(alert.rule) })),
@@ -40,7 +40,7 @@ export async function tellWebhook(
   const { status } = await world.probes
     .http({ url, method: 'POST', headers, body }, { timeoutMs, signal })
     .catch((error: unknown) => {
-      // The failure is logged, and the URL of a chat's webhook is its password.
+      // Hide the URL's path: the error is logged, and a chat webhook's URL is its password.
       const { code, message } = asAlthingError(error)
       throw new AlthingError(
         code,
@@ -52,7 +52,7 @@ export async function tellWebhook(
 }
 
 function signatureOf(secret: string, text: string): string {
-  // Secrets made for Standard Webhooks are base64 behind this mark.
+  // A Standard Webhooks secret is base64 after this prefix.
   const key = secret.startsWith('whsec_') ? Buffer.from(secret.slice(6), 'base64') : secret
   return `v1,${createHmac('sha256', key).update(text).digest('base64')}`
 }

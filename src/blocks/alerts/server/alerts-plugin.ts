@@ -4,6 +4,7 @@ import { AlertWatch } from './alert-watch.ts'
 import { sampleCalls, samplesOfAll } from './cluster-samples.ts'
 import { startConsoleAlerts } from './console-alerts.ts'
 
+/** Starts the evaluation of alert rules on each node, or in a standalone console. */
 export const plugin: HttpPlugin = {
   startInConsole: startConsoleAlerts,
   watchMetrics: (here, { store, members }, { world, node, clusterId, alertsEveryMs }) => {

@@ -7,17 +7,17 @@ import type { Sample } from '../../../core/metrics/metric-table.ts'
 type ReadSamples = (names: readonly string[]) => Promise<readonly Sample[]>
 
 const call = 'metrics.samples'
-const namesForm = z.array(z.string().max(256)).max(2_000)
+const namesSchema = z.array(z.string().max(256)).max(2_000)
 
-/** Lets the other nodes ask for the metrics of this one. */
+/** The call through which other nodes read this node's metrics. */
 export function sampleCalls(here: ReadSamples): Readonly<Record<string, OperatorCall>> {
   return {
     [call]: async (argument) =>
-      (await here(checkedDocument('names', namesForm, argument))) as unknown as Plain,
+      (await here(checkedDocument('names', namesSchema, argument))) as unknown as Plain,
   }
 }
 
-/** The metrics of all nodes, and `up` as Prometheus has it: 0 for a node that does not answer. */
+/** Collects metrics from all nodes for the alert rules. As in Prometheus, `up` is 0 for a node that does not answer. */
 export async function samplesOfAll(
   {
     ownId,

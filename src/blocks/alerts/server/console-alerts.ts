@@ -8,12 +8,12 @@ import { AlertWatch } from './alert-watch.ts'
 
 const key = '/althing/alerts/evaluator'
 const ttlMs = 30_000
-/** In place of the node ids that `AlertWatch` compares. */
+/** Stand-ins for the node ids that `AlertWatch` compares to find out whether it leads. */
 const nobody = 0
 const thisConsole = 1
 const anotherConsole = 2
 
-/** One of a store's consoles evaluates the rules. While the store is unreachable, each tells the webhook of that. */
+/** Elects one of a store's consoles to evaluate the rules. If the store is unreachable, each notifies the webhook. */
 export async function startConsoleAlerts(host: ConsoleHost): Promise<{ close(): Promise<void> } | undefined> {
   const { store, world, name, samples, alertsEveryMs: everyMs = 10_000 } = host
   if (samples === undefined) return undefined

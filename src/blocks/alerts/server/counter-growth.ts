@@ -1,13 +1,13 @@
 const maxPoints = 60
 
-/** By how much a counter grew over a time, whatever restarts it saw. */
+/** Measures how much a counter grew over a sliding window, allowing for resets of the counter. */
 export class CounterGrowth {
   readonly #overMs: number
   readonly #points: { readonly atMs: number; readonly total: number }[] = []
   #last: number
   #total = 0
 
-  /** `first`: what the counter stood at when it was not looked at yet. */
+  /** `first` is the counter's value before the first sample. */
   constructor(overMs: number, first: number, nowMs: number) {
     this.#overMs = overMs
     this.#last = first
@@ -19,18 +19,18 @@ export class CounterGrowth {
   }
 
   add(value: number, nowMs: number): void {
-    // A counter that fell began at 0 again.
+    // A counter that fell was reset to 0.
     this.#total += value >= this.#last ? value - this.#last : value
     this.#last = value
     const point = { atMs: nowMs, total: this.#total }
     const before = this.#points.at(-2)
-    // Few points are enough: the newest one moves along.
+    // Keep at most about `maxPoints` points, by replacing the newest until enough time has passed.
     if (before !== undefined && nowMs - before.atMs < this.#overMs / maxPoints) this.#points.pop()
     this.#points.push(point)
     while ((this.#points[1]?.atMs ?? nowMs) <= nowMs - this.#overMs) this.#points.shift()
   }
 
-  /** `isWhole`: it was looked at for all of that time. */
+  /** `isWhole` is true if the counter was observed for the whole window. */
   read(nowMs: number): { readonly increase: number; readonly isWhole: boolean } {
     const first = this.#points[0]
     if (first === undefined) return { increase: 0, isWhole: false }

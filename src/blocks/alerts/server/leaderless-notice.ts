@@ -2,51 +2,51 @@ import { errorText } from '../../../core/base/error-text.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Alert } from './alert-judge.ts'
 import type { AlertSettings } from './alert-settings.ts'
-import { tellWebhook } from './alert-webhook.ts'
+import { notifyWebhook } from './alert-webhook.ts'
 import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 /** A node's view of the cluster. */
-export interface ClusterSight {
+export interface ClusterView {
   readonly world: World
   readonly clusterId: string
-  /** Id of this node. */
+  /** This node's id. */
   readonly node: number
-  /** The node that leads the cluster, as this one knows; 0: none. Only the leader judges. */
+  /** The leader's id as this node knows it, or 0 for none. Only the leader evaluates the rules. */
   leader(): number
   /** The values of these metrics on all nodes, and `up` for each node. */
   samples(names: readonly string[]): Promise<readonly Sample[]>
-  /** Replaces `AlthingNoLeader`, on an engine that has no leader of ours. */
+  /** Replaces `AlthingNoLeader` on a storage engine that has no Althing leader. */
   readonly outage?: Pick<Alert, 'rule' | 'labels' | 'summary'>
 }
 
 /**
- * Tells the webhook when there is no leader: nobody judges then, and nothing can be stored. Of the nodes that reach each other the one with the
- * lowest id does it.
+ * Notifies the webhook when the cluster has no leader, since no node then evaluates rules and nothing can be stored.
+ * Among the nodes that reach each other, the one with the lowest id sends the notice.
  */
 export class LeaderlessNotice {
-  readonly #options: ClusterSight
+  readonly #options: ClusterView
   #sinceMs: number | undefined
-  #told: Alert | undefined
+  #announced: Alert | undefined
 
-  constructor(options: ClusterSight) {
+  constructor(options: ClusterView) {
     this.#options = options
   }
 
-  async look({ plans, webhook, secret }: AlertSettings, signal: AbortSignal): Promise<void> {
+  async check({ plans, webhook, secret }: AlertSettings, signal: AbortSignal): Promise<void> {
     const { world, clusterId, node, leader, outage } = this.#options
     const rule = outage?.rule ?? 'AlthingNoLeader'
     const nowMs = world.clock.wallMs()
     const plan = plans.find((each) => each.rule.name === rule)
     this.#sinceMs = leader() === 0 ? (this.#sinceMs ?? nowMs) : undefined
     const sinceMs = this.#sinceMs
-    let news: Alert | undefined
+    let notice: Alert | undefined
     if (sinceMs === undefined) {
-      if (this.#told !== undefined) news = { ...this.#told, state: 'ended', endedMs: nowMs }
-    } else if (this.#told === undefined && plan !== undefined && nowMs - sinceMs >= plan.forMs) {
+      if (this.#announced !== undefined) notice = { ...this.#announced, state: 'ended', endedMs: nowMs }
+    } else if (this.#announced === undefined && plan !== undefined && nowMs - sinceMs >= plan.forMs) {
       const summary = `node ${node} sees no leader, so it cannot accept writes`
       const { severity } = plan
       const { advice } = plan.rule
-      news = {
+      notice = {
         rule,
         labels: { node: String(node) },
         severity,
@@ -56,16 +56,17 @@ export class LeaderlessNotice {
         sinceMs,
         ...outage,
       }
-      if (!(await this.#isFirst())) return
+      if (!(await this.#hasLowestId())) return
     }
-    if (news === undefined) return
+    if (notice === undefined) return
     try {
-      if (webhook !== undefined) await tellWebhook(world, { url: webhook, secret }, clusterId, [news], signal)
-      const isOver = news.state === 'ended'
+      if (webhook !== undefined)
+        await notifyWebhook(world, { url: webhook, secret }, clusterId, [notice], signal)
+      const isOver = notice.state === 'ended'
       world.logger.log(isOver ? 'info' : 'error', isOver ? 'an alert was resolved' : 'an alert is firing', {
-        ...news,
+        ...notice,
       })
-      this.#told = isOver ? undefined : news
+      this.#announced = isOver ? undefined : notice
     } catch (error) {
       world.logger.log('warn', 'could not deliver an alert to the webhook; retrying', {
         error: errorText(error),
@@ -73,7 +74,7 @@ export class LeaderlessNotice {
     }
   }
 
-  async #isFirst(): Promise<boolean> {
+  async #hasLowestId(): Promise<boolean> {
     const up = (await this.#options.samples([])).filter(({ name, value }) => name === 'up' && value === 1)
     return up.every(({ labels }) => Number(labels['node']) >= this.#options.node)
   }

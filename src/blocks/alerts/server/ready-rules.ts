@@ -2,8 +2,8 @@ import type { AlertRule } from './alert-rule.ts'
 
 type Finding = Pick<AlertRule, 'metric' | 'where' | 'above'>
 
-/** What the doctor finds. */
-const found = (check: string, severity: 'problem' | 'warning'): Finding => ({
+/** The condition for a rule that fires on a finding of `althing doctor`. */
+const finding = (check: string, severity: 'problem' | 'warning'): Finding => ({
   metric: 'althing_findings',
   where: { check, severity },
   above: 0,
@@ -11,12 +11,12 @@ const found = (check: string, severity: 'problem' | 'warning'): Finding => ({
 
 const day = 86_400
 
-/** Rules that need no set-up. `docs/examples/alerts.yml` has the same for Prometheus. */
+/** The built-in alert rules. `docs/examples/alerts.yml` has the same rules for Prometheus. */
 export const readyRules: readonly AlertRule[] = [
   {
     name: 'AlthingTwoLeaders',
     severity: 'page',
-    ...found('elections', 'problem'),
+    ...finding('elections', 'problem'),
     summary: 'Two nodes are leader in the same election term, so their data may diverge',
     advice:
       'This must never happen. Stop all writers, take a backup of each node, and compare the backups. Run althing doctor to see which nodes are affected.',
@@ -108,7 +108,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingFollowerLags',
-    ...found('lag', 'warning'),
+    ...finding('lag', 'warning'),
     for: '5m',
     summary: 'A node is far behind the leader',
     advice:
@@ -116,7 +116,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingClockOff',
-    ...found('clock', 'warning'),
+    ...finding('clock', 'warning'),
     for: '5m',
     summary: 'The clocks of the nodes differ by more than half a second',
     advice:
@@ -125,7 +125,7 @@ export const readyRules: readonly AlertRule[] = [
   {
     name: 'AlthingDiskSlow',
     severity: 'page',
-    ...found('disk', 'problem'),
+    ...finding('disk', 'problem'),
     for: '5m',
     summary: 'A durable write takes more than 100 ms (p99)',
     advice:
@@ -207,7 +207,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingHeapNearlyFull',
-    ...found('heap', 'warning'),
+    ...finding('heap', 'warning'),
     for: '5m',
     summary: 'A node has used most of its heap',
     advice:
@@ -215,7 +215,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingStoreNearlyFull',
-    ...found('quota', 'warning'),
+    ...finding('quota', 'warning'),
     for: '5m',
     summary: 'The store has used most of its quota',
     advice:
@@ -264,7 +264,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingNoBackup',
-    ...found('backup', 'warning'),
+    ...finding('backup', 'warning'),
     for: '1h',
     summary: 'The last backup is more than a week old, or there is none',
     advice:
@@ -396,33 +396,33 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingDeadLetters',
-    ...found('dead-letters', 'warning'),
+    ...finding('dead-letters', 'warning'),
     summary: 'Actors, tasks or outboxes have dead letters',
     advice:
       'Run althing doctor to find them. Fix the cause, then run althing actors replay-all, althing compute replay or outbox.retry().',
   },
   {
     name: 'AlthingScheduleFailed',
-    ...found('failed-schedules', 'warning'),
+    ...finding('failed-schedules', 'warning'),
     summary: 'The last run of a cron schedule failed or was interrupted',
     advice: 'Run althing doctor to find the schedule. Fix the cause, then run althing cron replay.',
   },
   {
     name: 'AlthingWorkStuck',
-    ...found('stuck-work', 'warning'),
+    ...finding('stuck-work', 'warning'),
     for: '2m',
     summary: 'Work cannot advance: it hangs, crashes its process, or has no code to run it',
     advice: 'Run althing doctor to see the work, and the command that helps.',
   },
   {
     name: 'AlthingConsumersStalled',
-    ...found('consumer-lag', 'warning'),
+    ...finding('consumer-lag', 'warning'),
     summary: 'A consumer group has left a message unread for five minutes',
     advice: 'Run althing doctor to find the group. Check that its consumers run, and read their logs.',
   },
   {
     name: 'AlthingProcessFailing',
-    ...found('processes', 'warning'),
+    ...finding('processes', 'warning'),
     for: '2m',
     summary: 'Background work keeps failing in a process of the application',
     advice: 'Run althing doctor to see the process and its error.',
@@ -460,7 +460,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingVersionsDiffer',
-    ...found('version', 'warning'),
+    ...finding('version', 'warning'),
     for: '1d',
     summary: 'The nodes have run different versions for a day',
     advice: 'Finish the upgrade: run the same version everywhere.',

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { simulate } from '../../../core/block/test-bed.test-support.ts'
 import type { HttpProbe, World } from '../../../core/contracts/world.ts'
 import { formatOverview } from './alert-operations.ts'
-import { tellWebhook } from './alert-webhook.ts'
+import { notifyWebhook } from './alert-webhook.ts'
 import { runbookOf } from './ready-rules.ts'
 
 const read = (file: string) => readFileSync(new URL(`../../../../docs/${file}`, import.meta.url), 'utf8')
@@ -32,7 +32,7 @@ test('the webhook links built-in alerts to the runbook, and no others', () =>
       sent.push(JSON.parse(String(body)))
       return { status: 200 }
     }
-    await tellWebhook(
+    await notifyWebhook(
       { clock, probes: { http } } as unknown as World,
       { url: 'http://127.0.0.1/' },
       'test',

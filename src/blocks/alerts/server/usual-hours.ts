@@ -1,22 +1,22 @@
-/** What a series did in one hour, without its few highest and lowest minutes. */
+/** A series' range in one hour of one day, without its few highest and lowest minutes. */
 type HourRange = readonly [day: number, low: number, high: number]
 
-/** The last days, for each hour of the day (UTC). */
+/** For each hour of the day (UTC), its ranges on the last days. */
 export type KnownHours = readonly (readonly HourRange[])[]
 
 const hourMs = 3_600_000
 const minuteMs = 60_000
-/** A week, so that a weekend has been seen. */
+/** The days needed before any value counts as unusual: a week, so that a weekend has been seen. */
 const minDays = 7
 const maxDays = 14
-/** An hour of which less was seen says nothing. */
+/** An hour with fewer observed minutes is not recorded. */
 const minMinutes = 15
-/** The part of its minutes that an hour may have had out of the ordinary, at each end. */
-const share = 0.05
+/** The fraction of an hour's minutes that is trimmed as outliers at each end. */
+const trimmedShare = 0.05
 
 /**
- * Knows what is usual for the hour of the day. Usual is what all earlier days but one had at this hour, with some room: so one bad day is
- * not taken for usual. Bounded: 24 hours of 14 days.
+ * Learns a metric's usual range for each hour of the day, from the last 14 days. The range leaves out the most
+ * extreme day at each end, so that one bad day does not count as usual.
  */
 export class UsualHours {
   readonly #hours: HourRange[][]
@@ -31,7 +31,7 @@ export class UsualHours {
     return this.#hours
   }
 
-  /** True when an hour has ended and {@link known} has changed. */
+  /** Adds a sample. Returns true if an hour has ended, so that {@link known} has changed. */
   add(value: number, nowMs: number): boolean {
     const hour = Math.floor(nowMs / hourMs)
     const hasEnded = this.#hour !== undefined && hour !== this.#hour && this.#keep(this.#hour)
@@ -41,7 +41,7 @@ export class UsualHours {
     return hasEnded
   }
 
-  /** What is usual now, and how far beyond it a value must be to be unusual; `undefined` until enough was seen. */
+  /** The usual range now, and the `room` by which an unusual value exceeds it. Undefined without enough days. */
   usual(nowMs: number): { readonly low: number; readonly high: number; readonly room: number } | undefined {
     const days = this.#hours[Math.floor(nowMs / hourMs) % 24] ?? []
     if (days.length < minDays) return undefined
@@ -54,8 +54,8 @@ export class UsualHours {
   #keep(hour: number): boolean {
     const values = sorted([...this.#minutes.values()])
     if (values.length < minMinutes) return false
-    const cut = Math.floor(values.length * share)
-    const range = [Math.floor(hour / 24), short(values[cut]), short(values.at(-1 - cut))] as const
+    const cut = Math.floor(values.length * trimmedShare)
+    const range = [Math.floor(hour / 24), rounded(values[cut]), rounded(values.at(-1 - cut))] as const
     const days = this.#hours[hour % 24]
     days?.push(range)
     if ((days?.length ?? 0) > maxDays) days?.shift()
@@ -67,6 +67,6 @@ function sorted(values: readonly number[]): number[] {
   return values.toSorted((a, b) => a - b)
 }
 
-function short(value = 0): number {
+function rounded(value = 0): number {
   return Number(value.toPrecision(4))
 }

@@ -10,15 +10,15 @@ import { HttpReceiver, type Receiver, type Signal } from './otlp-receiver.ts'
 
 export interface ClusterReceiverOptions {
   readonly world: World
-  /** `host:port` of the nodes, as they are known now. */
+  /** Returns the `host:port` of each node that is known now. */
   addresses(): readonly string[]
   readonly credentials?: Credentials | undefined
   readonly tls?: TlsOptions | undefined
 }
 
-const anyHost: readonly string[] = ['0.0.0.0', '::']
+const wildcardHosts: readonly string[] = ['0.0.0.0', '::']
 
-/** The HTTP face of some node: any will do. Found by asking the nodes, and again when it fails. */
+/** Sends telemetry to the HTTP port of any node of the cluster. After a failure, it looks for a node again. */
 export class ClusterReceiver implements Receiver {
   readonly #options: ClusterReceiverOptions
   #receiver: Promise<HttpReceiver> | undefined
@@ -28,14 +28,14 @@ export class ClusterReceiver implements Receiver {
   }
 
   post(...request: Parameters<Receiver['post']>): Promise<Buffer> {
-    return this.#ask((receiver) => receiver.post(...request))
+    return this.#withReceiver((receiver) => receiver.post(...request))
   }
 
   isAlthing(signal: Signal): Promise<boolean> {
-    return this.#ask((receiver) => receiver.isAlthing(signal))
+    return this.#withReceiver((receiver) => receiver.isAlthing(signal))
   }
 
-  async #ask<T>(call: (receiver: Receiver) => Promise<T>): Promise<T> {
+  async #withReceiver<T>(call: (receiver: Receiver) => Promise<T>): Promise<T> {
     const finding = (this.#receiver ??= this.#find())
     try {
       return await call(await finding)
@@ -56,7 +56,7 @@ export class ClusterReceiver implements Receiver {
   async #find(): Promise<HttpReceiver> {
     const { addresses, world } = this.#options
     const all = addresses()
-    // Not all programs the same one.
+    // Start at a random node, so that not all programs pick the same one.
     const first = world.random.integer(0, Math.max(0, all.length - 1))
     const problems: string[] = []
     for (const address of [...all.slice(first), ...all.slice(0, first)]) {
@@ -78,7 +78,7 @@ export class ClusterReceiver implements Receiver {
       const { httpAddress } = await client.status()
       if (httpAddress === undefined) return undefined
       const { host, port } = parseAddress(httpAddress)
-      return formatAddress(anyHost.includes(host) ? parseAddress(address).host : host, port)
+      return formatAddress(wildcardHosts.includes(host) ? parseAddress(address).host : host, port)
     } finally {
       client.close()
     }

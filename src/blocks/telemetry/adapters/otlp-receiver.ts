@@ -6,40 +6,40 @@ import { isAlthingError, AlthingError, invalidArgument, refusal } from '../../..
 import { receiverHeader } from '../otlp/otlp-messages.ts'
 import type { PostClient } from './post-client.ts'
 
-/** Takes OTLP, and what else is posted to it. */
+/** A destination for telemetry. It accepts OTLP, OpenTelemetry's protocol, and Althing's own JSON routes. */
 export interface Receiver {
-  /** Resolves with the body of the answer. Rejects with a `retryable` error where the same may be sent again. */
+  /** Resolves with the response's body. Rejects with a `retryable` error if the request may be sent again. */
   post(path: string, body: Uint8Array, type: 'application/x-protobuf' | 'application/json'): Promise<Buffer>
-  /** Whether it is an Althing node or console. An empty export of the signal finds out. */
+  /** Whether the receiver is an Althing node or console. It finds out by exporting an empty batch of `signal`. */
   isAlthing(signal: Signal): Promise<boolean>
   close(): Promise<void>
 }
 
 export interface HttpReceiverOptions {
-  /** The paths are added to it. */
+  /** The base URL, to which each request's path is appended. */
   readonly url: string
-  /** Of the URL itself: nothing is added. */
+  /** True if `url` is the full URL of one signal, so that no OTLP path is appended. */
   readonly isWhole?: boolean
   readonly headers?: Readonly<Record<string, string>>
-  /** Long bodies of OTLP are sent with gzip. The nodes' other routes take none. */
+  /** Compresses large OTLP bodies with gzip. The nodes' other routes do not accept gzip. */
   readonly isPacked: boolean
-  /** PEM of the authorities of its certificate; default: those of Node.js. */
+  /** The certificate authorities to trust, as PEM. Default: those of Node.js. */
   readonly ca?: string | undefined
 }
 
-/** By OTLP, what was refused so may be sent again. */
+/** The statuses after which OTLP allows a retry. */
 const retryable: readonly number[] = [429, 502, 503, 504]
-/** Shorter bodies gain nothing. */
-const minPackedBytes = 1_024
-/** A receiver may be upgraded, so every hundredth question asks it again. */
-const askEvery = 100
+/** Shorter bodies gain nothing from compression. */
+const minGzipBytes = 1_024
+/** The receiver may be upgraded, so every hundredth call of `isAlthing` probes it again. */
+const probeEvery = 100
 const pack = promisify(gzip)
 
 export class HttpReceiver implements Receiver {
   readonly #options: HttpReceiverOptions
   #client: Promise<PostClient> | undefined
   #isAlthing = false
-  #questions = 0
+  #checks = 0
 
   constructor(options: HttpReceiverOptions) {
     this.#options = options
@@ -49,7 +49,7 @@ export class HttpReceiver implements Receiver {
     const { url, isWhole = false, headers, isPacked, ca } = this.#options
     const base = url.replace(isWhole ? /\/v1\/\w+\/*$/ : /\/+$/, '')
     const target = isWhole && path.startsWith('/v1/') ? url : `${base}${path}`
-    const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < minPackedBytes
+    const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < minGzipBytes
     this.#client ??= import('./post-client.ts').then((module) => new module.PostClient(url, ca))
     const client = await this.#client
     const fields = { ...headers, 'content-type': type, ...(isPlain ? {} : { 'content-encoding': 'gzip' }) }
@@ -66,12 +66,12 @@ export class HttpReceiver implements Receiver {
   }
 
   async isAlthing(signal: Signal): Promise<boolean> {
-    if (!this.#isAlthing && this.#questions % askEvery === 0)
+    if (!this.#isAlthing && this.#checks % probeEvery === 0)
       await this.post(`/v1/${signal}`, new Uint8Array(), 'application/x-protobuf').catch((error: unknown) => {
-        // Another back end may refuse an empty export, which answers the question too.
+        // Another backend may refuse an empty export, which also shows that it is not Althing.
         if (!isAlthingError(error, 'failed')) throw error
       })
-    this.#questions += 1
+    this.#checks += 1
     return this.#isAlthing
   }
 
@@ -85,15 +85,15 @@ export type Signal = 'traces' | 'logs' | 'metrics'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** The user's own back end: `to`, else as the environment says, by OpenTelemetry's variables too. Throws `invalid-argument`. */
+/** Finds the user's own backend in `to`, `$ALTHING_OTLP` or OpenTelemetry's variables. Throws `invalid-argument`. */
 export function backEndOf(
   to: string | undefined,
   signal: Signal,
   env: Environment = process.env,
 ): HttpReceiverOptions | undefined {
   const isGiven = (name: string): boolean => (env[name] ?? '') !== ''
-  const own = `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}`
-  const name = ['ALTHING_OTLP', `${own}_ENDPOINT`, 'OTEL_EXPORTER_OTLP_ENDPOINT'].find(isGiven)
+  const prefix = `OTEL_EXPORTER_OTLP_${signal.toUpperCase()}`
+  const name = ['ALTHING_OTLP', `${prefix}_ENDPOINT`, 'OTEL_EXPORTER_OTLP_ENDPOINT'].find(isGiven)
   const url = to ?? (name === undefined ? undefined : env[name])
   if (url === undefined) return undefined
   const field = to === undefined ? (name ?? '') : 'traces.to'
@@ -105,13 +105,13 @@ export function backEndOf(
     )
   return {
     url,
-    isWhole: field === `${own}_ENDPOINT`,
-    headers: headersIn(env[`${own}_HEADERS`] ?? env['OTEL_EXPORTER_OTLP_HEADERS'] ?? ''),
-    isPacked: (env[`${own}_COMPRESSION`] ?? env['OTEL_EXPORTER_OTLP_COMPRESSION']) === 'gzip',
+    isWhole: field === `${prefix}_ENDPOINT`,
+    headers: headersIn(env[`${prefix}_HEADERS`] ?? env['OTEL_EXPORTER_OTLP_HEADERS'] ?? ''),
+    isPacked: (env[`${prefix}_COMPRESSION`] ?? env['OTEL_EXPORTER_OTLP_COMPRESSION']) === 'gzip',
   }
 }
 
-/** `name=value,name=value`, URL-encoded. */
+/** Parses headers in the URL-encoded form `name=value,name=value`. */
 function headersIn(text: string): Record<string, string> {
   const pairs = text.split(',').filter((pair) => pair.includes('='))
   return Object.fromEntries(

@@ -6,11 +6,11 @@ import type { Timer, World } from '../../../core/contracts/world.ts'
 
 export interface OutboxOptions<T> {
   readonly world: Pick<World, 'timers' | 'random' | 'logger'>
-  /** For the log: `spans`. */
+  /** What the items are called in the log, such as `traces`. */
   readonly what: string
-  /** Items are tried again after an error that says so (`retryable`), and in smaller batches after `too-large`. */
+  /** Sends a batch. It is retried after a `retryable` error, and in smaller batches after `too-large`. */
   send(items: readonly T[]): Promise<Rejection | void>
-  /** An unreachable receiver is no warning. */
+  /** Logs an unreachable receiver at debug level instead of as a warning. */
   readonly isQuiet?: boolean
 }
 
@@ -22,20 +22,20 @@ export interface Rejection {
 
 export interface OutboxStats {
   readonly sent: number
-  /** For want of room, or as nobody took them. */
+  /** The items dropped because the outbox was full or the receiver refused them. */
   readonly dropped: number
   readonly waiting: number
 }
 
 const maxWaiting = 10_000
-/** Few enough to be written without holding up the program. */
+/** A batch is small enough to be encoded without holding up the program. */
 const maxBatch = 250
 const gatherMs = 500
-const pauses = { minMs: 500, maxMs: 30_000 }
-/** For what waits when the program ends. */
+const retryBackoff = { minMs: 500, maxMs: 30_000 }
+/** How long `close` waits for the remaining items to be sent. */
 const closeMs = 3_000
 
-/** What is to be sent in batches, without its owner waiting. Bounded: what comes when it is full is dropped, and counted. */
+/** A bounded queue that sends items in batches, in the background. When full, it drops and counts new items. */
 export class Outbox<T> {
   readonly #options: OutboxOptions<T>
   readonly #backoff: Backoff
@@ -46,18 +46,17 @@ export class Outbox<T> {
   #timer: Timer | undefined
   #sending: Promise<void> | undefined
   #isClosed = false
-  #isTroubled = false
+  #isFailing = false
 
   constructor(options: OutboxOptions<T>) {
     this.#options = options
-    this.#backoff = new Backoff(options.world.random, pauses)
+    this.#backoff = new Backoff(options.world.random, retryBackoff)
   }
 
   get stats(): OutboxStats {
     return { sent: this.#sent, dropped: this.#dropped, waiting: this.#waiting.length }
   }
 
-  /** Returns at once. */
   add(items: readonly T[]): void {
     const room = this.#isClosed ? 0 : Math.max(0, maxWaiting - this.#waiting.length)
     this.#drop({
@@ -68,7 +67,7 @@ export class Outbox<T> {
     if (this.#waiting.length > 0 && this.#sending === undefined) this.#arm(gatherMs)
   }
 
-  /** Sends what waits, for some seconds at most. Idempotent. */
+  /** Sends the waiting items, for a few seconds at most. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
@@ -88,7 +87,7 @@ export class Outbox<T> {
     this.#sending ??= this.#sendBatches().finally(() => {
       this.#sending = undefined
       if (this.#waiting.length > 0 && !this.#isClosed)
-        this.#arm(this.#isTroubled ? this.#backoff.nextMs() : gatherMs)
+        this.#arm(this.#isFailing ? this.#backoff.nextMs() : gatherMs)
     })
     return this.#sending
   }
@@ -100,7 +99,7 @@ export class Outbox<T> {
       try {
         const rejection = await this.#options.send(batch)
         this.#sent += batch.length - (rejection?.count ?? 0)
-        this.#isTroubled = false
+        this.#isFailing = false
         if (rejection) this.#drop(rejection)
         this.#backoff.reset()
       } catch (error) {
@@ -108,7 +107,7 @@ export class Outbox<T> {
           size = Math.ceil(batch.length / 2)
           continue
         }
-        this.#tell(error)
+        this.#logFailure(error)
         if (asAlthingError(error).retryable) return
         this.#dropped += batch.length
       }
@@ -117,19 +116,19 @@ export class Outbox<T> {
     }
   }
 
-  /** Logs whenever the total has doubled. An outage has its own line. */
+  /** Counts dropped items, and logs whenever the total has doubled. An outage is logged separately. */
   #drop({ count, reason }: Rejection): void {
     this.#dropped += count
-    if (count === 0 || this.#isClosed || this.#isTroubled || this.#dropped < 2 * this.#reported) return
+    if (count === 0 || this.#isClosed || this.#isFailing || this.#dropped < 2 * this.#reported) return
     this.#reported = this.#dropped
     const { world, what } = this.#options
     world.logger.log('warn', `some exported ${what} were dropped`, { total: this.#dropped, reason })
   }
 
-  /** Once for all failures in a row. */
-  #tell(error: unknown): void {
-    if (this.#isTroubled) return
-    this.#isTroubled = true
+  /** Logs only the first of consecutive failures. */
+  #logFailure(error: unknown): void {
+    if (this.#isFailing) return
+    this.#isFailing = true
     const { world, what, isQuiet } = this.#options
     world.logger.log(
       isQuiet === true && asAlthingError(error).retryable ? 'debug' : 'warn',

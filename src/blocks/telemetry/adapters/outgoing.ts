@@ -9,19 +9,19 @@ import { openedStores } from '../../../core/block/opened-store.ts'
 import { rejectedSpans } from '../otlp/otlp-messages.ts'
 
 export interface OutgoingOptions {
-  /** Where it is a cluster's, its nodes take what is sent. */
+  /** If this is the store of an Althing cluster, the cluster's nodes receive the telemetry. */
   readonly store: Store
   readonly world: World
-  /** URL of a back end that takes OpenTelemetry's protocol. Default: `$ALTHING_OTLP` or `$OTEL_EXPORTER_OTLP_ENDPOINT`, else none. */
+  /** The URL of an OTLP backend. Default: `$ALTHING_OTLP` or `$OTEL_EXPORTER_OTLP_ENDPOINT`, else none. */
   readonly to?: string | undefined
-  /** What the nodes are shown, as for the store. */
+  /** The credentials for the nodes, the same as for the store. */
   readonly credentials?: Credentials | undefined
   readonly tls?: TlsOptions | undefined
 }
 
-/** What a program sends of one kind: to the nodes of its cluster, and to the user's own back end. */
+/** Exports one kind of telemetry to the cluster's nodes, the user's own backend, and consoles in this process. */
 export class Outgoing<T> {
-  /** Any node of the cluster; absent where the store has none. */
+  /** The receiver for the cluster's nodes. Undefined if the store is not an Althing cluster. */
   readonly nodes: Receiver | undefined
   readonly #receivers: readonly Receiver[]
   readonly #outboxes: readonly Outbox<T>[]
@@ -29,7 +29,7 @@ export class Outgoing<T> {
   /** For the consoles of this process, which start after the store has opened. */
   readonly #toConsoles: Outbox<T>
 
-  /** Throws `invalid-argument`. */
+  /** Throws `invalid-argument` if the backend's URL is invalid. */
   constructor(
     options: OutgoingOptions,
     signal: Signal | 'counts',
@@ -54,7 +54,7 @@ export class Outgoing<T> {
         await receiver.post(`/v1/${signal}`, encode(items, isForNodes), 'application/x-protobuf'),
       )
     }
-    // The export of traces reports the same outages, and an SDK's endpoint need not speak HTTP.
+    // Counts fail quietly: the trace export reports the same outages, and an SDK's endpoint may not speak HTTP.
     const isQuiet = signal === 'counts'
     this.#outboxes = this.#receivers.map(
       (receiver) => new Outbox<T>({ world, what: signal, isQuiet, send: (items) => sendTo(receiver, items) }),
@@ -66,25 +66,24 @@ export class Outgoing<T> {
     this.#toConsoles = new Outbox<T>({ world, what: signal, send })
   }
 
-  /** Of the nodes first, then of the back end. */
+  /** The statistics of the nodes' outbox, and then of the backend's. */
   get stats(): readonly OutboxStats[] {
     return this.#outboxes.map(({ stats }) => stats)
   }
 
-  /** Returns at once. */
   add(items: readonly T[]): void {
     for (const outbox of this.#outboxes) outbox.add(items)
     if (openedStores.get(this.#store)?.collectors !== undefined) this.#toConsoles.add(items)
   }
 
-  /** Sends what still waits. */
+  /** Sends the waiting items, and closes the connections. */
   async close(): Promise<void> {
     await Promise.all([...this.#outboxes, this.#toConsoles].map((outbox) => outbox.close()))
     await Promise.all(this.#receivers.map((receiver) => receiver.close()))
   }
 }
 
-/** OTLP's partial success has the same fields for all signals. */
+/** Reads OTLP's "partial success" from a response. It has the same fields for all signals. */
 function rejectionIn(answer: Uint8Array): Rejection | undefined {
   try {
     const { partialSuccess } = rejectedSpans.decode(answer)

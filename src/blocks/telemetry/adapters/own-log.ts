@@ -6,7 +6,7 @@ export interface ProgramLog extends Logger {
   write(line: string): void
 }
 
-/** For a program whose lines stay with it. */
+/** The {@link ProgramLog} of a program that does not export its logs. It only writes to `logger`. */
 export function ownLog(logger: Logger): ProgramLog {
   return { log: (level, message, fields) => logger.log(level, message, fields), write: () => {} }
 }

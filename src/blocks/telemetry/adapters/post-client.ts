@@ -5,11 +5,11 @@ import { uninstrumented } from '../../../core/contracts/tracing.ts'
 
 const connectMs = 2_000
 const silenceMs = 10_000
-/** Shorter than most servers keep an idle connection. */
+/** Idle connections are closed after this time, which is shorter than most servers keep them. */
 const idleMs = 4_000
 const maxAnswerBytes = 1_024 * 1_024
 
-/** Posts to one server. It uses Node's own client, because loading undici would block the application for about 40 ms. */
+/** Posts to one server with Node's own client, since loading undici would block the application for about 40 ms. */
 export class PostClient {
   readonly #agent: Agent
   #isClosed = false

@@ -13,7 +13,7 @@ interface CountedGrowth extends CounterGrowth {
 const maxSeries = 1_000
 const sendMs = 5_000
 
-/** Sums what a program counts, and sends it to the nodes of its cluster, and to a back end. */
+/** Sums what a program counts with `count()`, and exports the sums to its cluster's nodes and to a backend. */
 export class ProcessCounters {
   readonly #options: OutgoingOptions
   readonly #origin: Origin
@@ -24,7 +24,7 @@ export class ProcessCounters {
   #sentMs: number
   #timer: Timer | undefined
 
-  /** Throws `invalid-argument`. */
+  /** Throws `invalid-argument` if the backend's URL is invalid. */
   constructor(options: OutgoingOptions, { service, instance }: Origin) {
     const { clock } = options.world
     this.#options = options
@@ -38,7 +38,7 @@ export class ProcessCounters {
     })
   }
 
-  /** Sends what still waits. */
+  /** Sends the last counts. */
   async close(): Promise<void> {
     this.#stop()
     this.#timer?.cancel()
@@ -63,7 +63,7 @@ export class ProcessCounters {
   }
 }
 
-/** Nodes add up what comes from all processes; other back ends know each process, and want its sums. */
+/** Nodes get deltas, which they add up over all processes. Other backends get each process's cumulative sums. */
 function encode(startMs: number) {
   return (grown: readonly CountedGrowth[], isForNodes: boolean): Uint8Array => {
     const sums = isForNodes ? grown : grown.map((each) => ({ ...each, by: each.total, fromMs: startMs }))

@@ -5,7 +5,7 @@ import { addDuration, emptyCount, otherName, type WorkCount } from '../counts/wo
 import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 
 const periodMs = 1_000
-/** For each kind of work, in one period. */
+/** The most names that are counted separately, for each kind of work and period. */
 const maxNames = 500
 
 /** Counts all work of this process, and sends the counts to the nodes and consoles that get its traces. */
@@ -30,7 +30,7 @@ export class ProgramCounts implements WorkMeter {
     addDuration(this.#counts.get(kind)?.get(name) ?? this.#begin(kind, name), durationMs, hasFailed)
   }
 
-  /** Sends what still waits. */
+  /** Sends the last counts. */
   async close(): Promise<void> {
     this.#stop()
     this.#timer?.cancel()

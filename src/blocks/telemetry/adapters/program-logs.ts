@@ -7,17 +7,14 @@ import { logs } from '../otlp/otlp-messages.ts'
 import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 import type { ProgramLog } from './own-log.ts'
 
-/**
- * Sends an application's log lines to its Althing cluster, and to an OpenTelemetry backend if one is
- * configured.
- */
+/** Sends an application's log lines to its Althing cluster, and to an OpenTelemetry backend if there is one. */
 export class ProgramLogs implements ProgramLog {
   readonly #options: OutgoingOptions
   readonly #origin: Pick<LogLine, 'service' | 'instance'>
   readonly #outgoing: Outgoing<LogLine>
   readonly #logger: CollectedLogger
 
-  /** Throws `invalid-argument`. */
+  /** Throws `invalid-argument` if the backend's URL is invalid. */
   constructor(options: OutgoingOptions, { service, instance }: Pick<LogLine, 'service' | 'instance'>) {
     this.#options = options
     this.#origin = { service, instance }

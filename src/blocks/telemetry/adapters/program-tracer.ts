@@ -49,7 +49,7 @@ export interface ProgramTracerParts extends StoreParts {
 
 const maxNameChars = 256
 
-/** The checked options, with their defaults. Throws `invalid-argument`. */
+/** Validates the tracing options and fills in the defaults. Throws `invalid-argument`. */
 export function traceRules(options: TraceOptions, program: string) {
   if (typeof options !== 'object' || options === null)
     throw invalidArgument('traces', options, 'true, false or an object of options')
@@ -97,20 +97,20 @@ export function startTracing(parts: ProgramTracerParts, options: TraceOptions): 
   }
 }
 
+/** Sends spans to the application's OpenTelemetry SDK instead. */
 function bridged(api: OpenTelemetryApi, { clock }: World): { close(): Promise<void> } {
   const bridge = new OpenTelemetryBridge(api, clock)
   bridge.start()
   return { close: async () => bridge.stop() }
 }
 
-/** Traces this process, and sends what is kept to the nodes of its cluster and to a back end. */
+/** Traces this process with Althing's own tracer, and exports the kept spans to its cluster and to a backend. */
 class ProgramTracer {
   readonly #tracer: Tracer
   readonly #sink: SpanSink
   readonly #counters: ProcessCounters
   readonly #untraceDrivers: () => void
 
-  /** Throws `invalid-argument`. */
   constructor({ program, ...parts }: ProgramTracerParts, options: TraceOptions) {
     const { to, ...rules } = traceRules(options, program)
     const onChosen = rules.sampling === 'head' ? undefined : (traceId: string) => this.#tracer.choose(traceId)
@@ -128,7 +128,7 @@ class ProgramTracer {
     if (options.pg !== undefined) tracePg(options.pg)
   }
 
-  /** Sends what still waits. */
+  /** Stops tracing, and sends the remaining spans and counters. */
   async close(): Promise<void> {
     this.#tracer.stop()
     this.#untraceDrivers()

@@ -8,15 +8,18 @@ import type { OutboxStats } from './outbox.ts'
 import { Outgoing, type OutgoingOptions } from './outgoing.ts'
 
 export interface SpanSinkOptions extends OutgoingOptions {
-  /** Another process keeps this trace for what came of it. */
+  /** Called when another process has chosen to keep a trace because of its outcome, such as a failure. */
   readonly onChosen?: ((traceId: string) => void) | undefined
 }
 
-/** From one exchange of chosen traces to the next. */
+/** How often the ids of chosen traces are exchanged with the cluster. */
 const exchangeMs = 1_000
 const maxChosen = 1_000
 
-/** Sends spans to the nodes of the cluster, and to the user's own back end. */
+/**
+ * Exports spans to the cluster's nodes and to the user's own backend. It also exchanges with the nodes the ids of the
+ * traces that were chosen to be kept, so that every process sends its part of them.
+ */
 export class SpanSink {
   readonly #options: SpanSinkOptions
   readonly #outgoing: Outgoing<Span>
@@ -24,13 +27,12 @@ export class SpanSink {
   #mark: string | undefined
   #timer: Timer | undefined
 
-  /** Throws `invalid-argument`. */
+  /** Throws `invalid-argument` if the backend's URL is invalid. */
   constructor(options: SpanSinkOptions) {
     this.#options = options
     this.#outgoing = new Outgoing(options, 'traces', (spans) => traces.encode(toOtlpSpans(spans)))
     const { timers, logger } = options.world
     const { nodes } = this.#outgoing
-    // The traces of others lack this program's part then.
     const failed = (error: unknown): void =>
       logger.log(
         'debug',
@@ -44,7 +46,7 @@ export class SpanSink {
     return this.#outgoing.stats
   }
 
-  /** Returns at once. Beyond a bound, spans are dropped. */
+  /** Queues spans for export. If too many are waiting, they are dropped. */
   add(spans: readonly Span[]): void {
     this.#outgoing.add(spans)
   }

@@ -1,3 +1,4 @@
+// Explains why a request was slow: it splits the trace's critical path into waits, and attributes each to a cause.
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { type AttributeValue, bytesAttribute } from '../../../core/contracts/tracing.ts'
 import { withoutValues } from '../tracing/query-text.ts'
@@ -15,28 +16,28 @@ export type WaitKind = (typeof waitKinds)[number]
 export interface Wait {
   readonly kind: WaitKind
   readonly ms: number
-  /** What it was about: the lock, the operation, the database. */
+  /** What the wait was for, such as the lock or the operation. */
   readonly subject: string
-  /** Who caused it, as far as that is known: the holder of the lock, the instance. */
+  /** Who caused the wait, if that is known: the lock's holder, or an instance. */
   readonly by: string
-  /** The span that waited longest of them. */
+  /** The span with the longest part of this wait. */
   readonly spanId: string
 }
 
 export interface Explanation {
   readonly traceId: string
   readonly totalMs: number
-  /** The longest first. Together they are the whole time. */
+  /** The waits, longest first. They add up to `totalMs`. */
   readonly waits: readonly Wait[]
-  /** Names the bottleneck. */
+  /** A sentence that names the bottleneck. */
   readonly sentence: string
 }
 
-/** Attributes that say how much of a span's time was spent on what. Spans that wait carry them. */
+/** The span attributes that say how much of a span's time went into each kind of wait. */
 export const waitAttributes = {
   /** Who held the lock or the permits. */
   holder: 'althing.lock.holder',
-  /** When the event loop of the span's process was blocked, and for how long: `AT+FOR AT+FOR`, in milliseconds from the start of the span. */
+  /** When the process's event loop was blocked: `START+LENGTH START+LENGTH`, in milliseconds from the span's start. */
   loop: 'althing.loop.blocked',
   /** Milliseconds for which the write waited for a disk. */
   disk: 'althing.disk.sync_ms',
@@ -56,30 +57,30 @@ export const waitAttributes = {
 
 /** Milliseconds for which the process was busy during the span, with any request. */
 export const busyAttribute = 'althing.loop.busy_ms'
-/** Shorter spans do not have it. */
+/** Spans shorter than this do not carry {@link busyAttribute}. */
 export const measuredMs = 1
-/** A process that idled for longer had time for the request, so the request was waiting. */
+/** A process that was busy for less than this fraction of a span had time for the request, which was waiting. */
 const busyShare = 0.8
 
-/** The machine whose disk it was. */
+/** The attribute that names the machine with the slow disk. */
 export const diskOf = 'althing.disk.of'
 
 const measured = ['leader', 'loop', 'disk', 'retry', 'limit'] as const satisfies readonly WaitKind[]
-/** These lie at the start of their span, before any of its code has run. */
+/** These waits come at the start of their span, before any of its code has run. */
 const leading = ['admission', 'queue', 'mailbox'] as const
 
-/** `with` spends its own time on the work of its caller. */
-const lines = {
+/** What the waiter waits for, by the block in the span's name. */
+const awaitedThings = {
   locks: 'lock',
   semaphores: 'semaphore',
   barriers: 'barrier',
   latches: 'latch',
   elections: 'election',
 } as const
-/** Who waits in a line waits on while its loop is blocked. */
+/** Matches the spans that wait for a lock or the like. `with` is left out, since its time is the caller's work. */
 export const locking = /^althing\.(locks|semaphores|barriers|latches|elections)\.(?!with$)/
 
-/** Why the request of these spans took so long. `undefined` when there are none. */
+/** Explains why the request of these spans took so long. Returns `undefined` if there are no spans. */
 export function explain(spans: readonly Span[]): Explanation | undefined {
   const root = mainRoot(spans)
   return root && explanationOf(root)
@@ -91,13 +92,13 @@ export function explanationOf(root: SpanNode): Explanation {
   return { traceId, totalMs: durationMs, waits, sentence: sentenceOf(waits[0], durationMs) }
 }
 
-/** Time that a request waited for a span itself, and for how much of it the loop of its process was blocked. */
+/** A span's time on the critical path, without its children, and how much of it the event loop was blocked. */
 interface OwnTime {
   ms: number
   loopMs: number
 }
 
-/** The own time of each span on the path, by what it was spent on. */
+/** Splits the own time of each span on a critical path by cause. */
 export function waitsOn(path: readonly Stretch[]): Wait[] {
   const pauses: Wait[] = []
   const times = new Map<SpanNode, OwnTime>()
@@ -116,7 +117,7 @@ export function waitsOn(path: readonly Stretch[]): Wait[] {
       pauses.push({ ...pause, ms: endMs - startMs, spanId: node.span.spanId })
       continue
     }
-    // A request waits to be begun while the loop of the process that is to answer it is blocked.
+    // A request cannot begin while the server's event loop is blocked. Attribute that time to the server's span.
     const isSent = next !== undefined && node.children.includes(next.node) && next.node.span.kind === 'server'
     const unbegunMs = isSent ? blockedMs(next, startMs, endMs) : 0
     if (isSent && unbegunMs > 0) add(next.node, unbegunMs, unbegunMs)
@@ -147,18 +148,19 @@ function leadingWait(stretch: Stretch): Wait | undefined {
   return { ...wait, kind, subject: subjectOf(span) + note }
 }
 
-/** Then only a block at the end delayed it. A process that idled during a call had no answer to read. */
+/** Whether the span was waiting for another party, so that only a blocked loop at its end can have delayed it. */
 function waitsOnOthers(span: Span): boolean {
   const hasIdled = busyAttribute in span.attributes && idleMsOf(span) > (1 - busyShare) * span.durationMs
   return locking.test(span.name) || (span.kind === 'client' && hasIdled)
 }
 
-/** The size of a response that takes a process noticeable time to parse. */
+/** Describes the size of a response that takes noticeable time to parse, or returns `undefined`. */
 export function largeResponseOf({ kind, attributes }: Span): string | undefined {
   const rows = numberIn(attributes['db.response.returned_rows'])
   const bytes = numberIn(attributes[bytesAttribute])
   if (kind !== 'client') return undefined
-  return rows >= 1_000 ? `${rows} rows` : bytes >= 250_000 ? `${Math.round(bytes / 1_000)} kB` : undefined
+  if (rows >= 1_000) return `${rows} rows`
+  return bytes >= 250_000 ? `${Math.round(bytes / 1_000)} kB` : undefined
 }
 
 export type Cause = Pick<Wait, 'kind' | 'subject' | 'by'>
@@ -170,7 +172,7 @@ const workflowWaits = new Map<unknown, WaitKind>([
   ['child', 'query'],
 ])
 
-/** The gap between two attempts, which the first of them explains. */
+/** Explains a gap between two attempts by how the first of them ended. */
 function pauseIn(
   { node, endMs, aheadMs }: Stretch,
   previous: Stretch | undefined,
@@ -201,18 +203,18 @@ function pauseIn(
     : undefined
 }
 
-/** A call that was throttled or refused has failed, though its server has not. A missing resource is an answer. */
+/** A throttled or refused call counts as failed, though its server is healthy. A 404 counts as an answer. */
 export function hasFailed({ error, kind, attributes }: Span): boolean {
   const status = Number(attributes['http.response.status_code'] ?? attributes['http.status_code'])
   return error !== undefined || (kind === 'client' && status >= 400 && status !== 404)
 }
 
-/** An answer that came during a block is seen so long after it at most. */
+/** An answer that arrives while the loop is blocked is read at most this long after the block. */
 const seenMs = 50
 /** Sending a call keeps a process busy for less than this. */
 const unreadMs = 5
 
-/** For how long the loop was blocked between the two moments; `atEnd`: by the block that delayed the end. */
+/** How long the loop was blocked between two times. With `atEnd`, only a block that delayed the end counts. */
 function blockedMs({ node, aheadMs }: Stretch, fromMs: number, toMs: number, atEnd = false): number {
   const blocks = String(node.span.attributes[waitAttributes.loop] ?? '')
   let sumMs = 0
@@ -255,7 +257,7 @@ function idleMsOf({ durationMs, attributes }: Span): number {
   return durationMs - numberIn(attributes[busyAttribute])
 }
 
-/** The least time for which the process was busy outside the span's children. */
+/** A lower bound on the time for which the process was busy outside the span's children. */
 function ownBusyMs({ span, children }: SpanNode): number {
   let busyMs = numberIn(span.attributes[busyAttribute])
   let coveredMs = span.startMs
@@ -269,7 +271,7 @@ function ownBusyMs({ span, children }: SpanNode): number {
   return busyMs
 }
 
-/** What a span's own time was, but for what was measured. */
+/** The cause of the part of a span's own time that no attribute accounts for. */
 export function restOf({ span, children, attempts }: SpanNode): Cause {
   const subject = subjectOf(span)
   const holder = span.attributes[waitAttributes.holder]
@@ -285,7 +287,7 @@ export function restOf({ span, children, attempts }: SpanNode): Cause {
   return { kind: 'network', subject, by: `${placeOf(span)} and ${placeOf(answering.span)}` }
 }
 
-/** Waits of the same kind, for the same thing, through the same process are one. The longest of them names the span. */
+/** Merges the waits with the same kind, subject and culprit. The longest of them supplies the span's id. */
 function sumOfWaits(waits: readonly Wait[]): readonly Wait[] {
   const sums = new Map<string, Wait>()
   for (const wait of [...waits].sort((a, b) => b.ms - a.ms)) {
@@ -350,20 +352,20 @@ function subjectOf({ name, attributes }: Span): string {
   if (statement !== undefined && system !== 'redis')
     return shortened(withoutValues(String(statement), system))
   const about = attributes['althing.subject']
-  const line = locking.exec(name)?.[1]
-  if (line !== undefined && about !== undefined)
-    return `the ${lines[line as keyof typeof lines]} ${String(about)}`
+  const block = locking.exec(name)?.[1]
+  if (block !== undefined && about !== undefined)
+    return `the ${awaitedThings[block as keyof typeof awaitedThings]} ${String(about)}`
   return about === undefined || name.endsWith(` ${String(about)}`) ? name : `${name} ${String(about)}`
 }
 
-/** An ORM's list of columns would hide the table. */
+/** Shortens a long statement by leaving out its columns, since an ORM's list of them would hide the table. */
 function shortened(statement: string): string {
   return statement.length <= 160
     ? statement
     : statement.replace(/^(select ).{60,}?( from )/i, '$1…$2').slice(0, 240)
 }
 
-/** Many SDKs still use the older name. */
+/** The HTTP method. Many SDKs still use the older attribute name. */
 export function methodOf(attributes: Span['attributes']): AttributeValue | undefined {
   return attributes['http.request.method'] ?? attributes['http.method']
 }

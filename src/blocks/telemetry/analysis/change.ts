@@ -1,3 +1,4 @@
+// Describes a significant shift between two time windows (see shifts.ts) as a `Change`, and puts it into words.
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { sum } from '../../../core/base/sum.ts'
 import { type Cause, largeResponseOf, type Wait } from './bottleneck.ts'
@@ -23,8 +24,8 @@ export interface Change extends Wait {
   readonly sentence: string
 }
 
-/** A statement about the affected requests holds for at least this share of them. */
-const most = 0.8
+/** A statement about the affected requests must hold for at least this fraction of them. */
+const majority = 0.8
 const minRepeats = 3
 /** The subject of a change that concerns a server as a whole. */
 export const mostCalls = 'most calls'
@@ -41,7 +42,7 @@ export function changeOf(shift: Shift): Omit<Change, 'sentence'> {
     change: kindOf(shift),
     kind: isBusy && shift.test === 'time' ? 'work' : kind,
     subject,
-    by: count >= most * affected.length || !by.startsWith(span.service) ? by : services,
+    by: count >= majority * affected.length || !by.startsWith(span.service) ? by : services,
     ms: shift.addedMs,
     service: span.service,
     routes: tally(affected.map(({ route }) => route)).map(([route]) => route),
@@ -78,18 +79,18 @@ function kindOf({ test, affected, before }: Shift): Change['change'] {
   return test === 'calls' ? 'frequent' : 'slower'
 }
 
-/** A trait of the affected requests that the others lack. If all are affected, one that is new, such as a version. */
+/** Finds a trait that only the affected requests have. If all are affected, a new one, such as a version. */
 function traitOf({ affected, before, after }: Shift): string | undefined {
   const isAffected = new Set(affected.map(({ request }) => request))
   const routes = new Set(affected.map(({ route }) => route))
-  const common = tally(affected.flatMap(traitsOf)).filter(([, count]) => count >= most * affected.length)
+  const common = tally(affected.flatMap(traitsOf)).filter(([, count]) => count >= majority * affected.length)
   for (const side of [after, before]) {
     const others = side.filter(({ request, route }) => routes.has(route) && !isAffected.has(request))
     const counts = new Map(tally(others.flatMap(traitsOf)))
     const found = common.find(([trait, count]) => {
       const otherCount = counts.get(trait) ?? 0
       return (
-        otherCount <= (1 - most) * others.length &&
+        otherCount <= (1 - majority) * others.length &&
         chanceOf(count, affected.length, otherCount, others.length) < 1e-3
       )
     })

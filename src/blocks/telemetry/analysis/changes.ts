@@ -1,3 +1,4 @@
+// Compares the traces of two time windows, and ranks the causes that became slower, more frequent or less reliable.
 import { grouped } from '../../../core/base/grouped.ts'
 import { sum } from '../../../core/base/sum.ts'
 import { type Change, changeOf, mostCalls, sentenceOf } from './change.ts'
@@ -7,16 +8,16 @@ import { quantile, tally } from './statistics.ts'
 
 export interface Window {
   readonly observations: readonly Observation[]
-  /** All requests, before sampling, or 0 if unknown. */
+  /** The number of requests before sampling, or 0 if it is unknown. */
   readonly requests: number
 }
 
 const maxChanges = 10
-/** Beyond this, a general slowdown is itself the news. */
+/** A general slowdown is discounted only up to this factor. Beyond it, the slowdown itself is reported. */
 const maxSlowdown = 3
 /** In the ranking, a failed request weighs as much as this delay. */
 const failureMs = 1_000
-/** These waits grow when something else holds the resource for longer, and by far more than that. */
+/** These waits are symptoms: they grow, up to `maxAmplification`-fold, when something holds a resource longer. */
 const queueing: readonly string[] = ['pool', 'queue', 'mailbox', 'limit', 'lock', 'retry']
 const maxAmplification = 50
 
@@ -34,7 +35,7 @@ class Profile {
     this.#requests = grouped(distinct, routeKey)
   }
 
-  /** The requests that have the cause, or else all requests of these routes. The others spent nothing on it. */
+  /** The cause's observations. With `routes`, it adds an empty one for each other request of those routes. */
   side(like: Observation, key: string, routes?: readonly string[]): Side {
     const seen = this.causes.get(key) ?? []
     if (routes === undefined) return seen
@@ -61,9 +62,9 @@ function routeKey({ request, route }: Observation): string {
   return `${request.service}\n${route}`
 }
 
-/** What became slower, more frequent or less reliable, the likeliest cause first. */
+/** Returns the changes, the likeliest cause first. */
 export function findChanges(earlier: Window, later: Window): Change[] {
-  // Subjects that hardly recur, such as paths with names in them, are compared together.
+  // Subjects that hardly recur, such as paths that contain names, are compared as one group.
   const uses = new Map(tally([...earlier.observations, ...later.observations].map(({ key }) => key)))
   const keyOf = ({ key, subject }: Observation): string =>
     Number(uses.get(key)) > 2 ? key : key.slice(0, key.length - subject.length)
@@ -80,7 +81,7 @@ export function findChanges(earlier: Window, later: Window): Change[] {
     const routes = [...new Set(seen.map(routeKey))]
     const isNew = !before.causes.has(key)
     const all = sides(calls === 0 || isNew ? routes : undefined)
-    // Each route makes its own number of calls, and the mix of routes may change.
+    // Compare call counts by route, since each route makes its own number and the mix of routes may change.
     const isCall =
       calls > 0 && kind !== 'pool' && (span.kind === 'client' || span.name.startsWith('althing.'))
     const repeats = isCall ? routes.map((route) => moreCalls(sides([route]), drift)) : []
@@ -92,7 +93,7 @@ export function findChanges(earlier: Window, later: Window): Change[] {
   return ranked(byServer(shifts, after)).slice(0, maxChanges)
 }
 
-/** If most statements of a server slowed alike, the server or the link to it is one cause. */
+/** If most statements to a server slowed alike, merges them into one cause: the server, or the link to it. */
 function byServer(shifts: readonly Shift[], { causes }: Profile): Shift[] {
   const serverOf = ([first]: Side): string =>
     first?.kind === 'query' ? `${first.span.service}\n${first.by}` : ''
@@ -102,7 +103,7 @@ function byServer(shifts: readonly Shift[], { causes }: Profile): Shift[] {
     const delays = parts.map(({ affected }) => quantile(affected.map(msPerCall), 0.5))
     const isMost = parts.length >= Math.max(3, (2 / 3) * (statements.get(server) ?? 0))
     if (server === '' || !isMost || Math.max(...delays) > 2 * quantile(delays, 0.5)) return parts
-    // A request with several statements is one piece of evidence.
+    // Count a request only once, even if it has several statements.
     const all = (side: 'before' | 'after' | 'affected'): Side => [
       ...new Map(
         parts.flatMap((part) => part[side]).map((each) => [each.request, { ...each, subject: mostCalls }]),
@@ -140,7 +141,7 @@ function weightOf({ test, affected, addedMs }: Shift): number {
   return addedMs + failureMs * failed.length
 }
 
-/** By added time. A cause is credited with the waits that it explains, so it comes before them. */
+/** Ranks the changes by added time. A cause is credited with the waits that it explains, so it ranks above them. */
 function ranked(shifts: readonly Shift[]): Change[] {
   const all = shifts.map((shift) => ({
     change: changeOf(shift),
@@ -165,7 +166,7 @@ function ranked(shifts: readonly Shift[]): Change[] {
     .map(({ change }) => ({ ...change, sentence: sentenceOf(change) }))
 }
 
-/** If several links of one service slowed alike, the fault is at that end. */
+/** If several links of one service slowed alike, blames that service. */
 function nameSharedEnd(
   all: readonly { change: Omit<Change, 'sentence'>; readonly callee: string | undefined }[],
 ): void {
@@ -182,7 +183,10 @@ function nameSharedEnd(
     if ([link.change.service, link.callee].includes(shared)) link.change = { ...link.change, by: shared }
 }
 
-/** A handler that awaits something untraced looks busy while other code blocks the loop. A culprit stands alone, and is slow each time. */
+/**
+ * Whether a handler only seems busy, because it awaits something untraced while other code blocks the loop. A real
+ * culprit is the only one, and is slow each time.
+ */
 function isBystander(change: Omit<Change, 'sentence'>, all: readonly (typeof change)[]): boolean {
   const others = all.filter((other) => other !== change && other.service === change.service)
   if (change.kind !== 'work' || !others.some(({ kind }) => kind === 'loop')) return false

@@ -1,8 +1,9 @@
+// Builds the tree of a trace's spans, and finds its critical path: the spans that the request really waited for.
 import type { Span } from '../tracing/span.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { abandonedAttribute } from '../../../core/contracts/tracing.ts'
 
-/** A span with those that began in its course. */
+/** A span with its child spans. */
 export interface SpanNode {
   readonly span: Span
   readonly children: readonly SpanNode[]
@@ -10,12 +11,12 @@ export interface SpanNode {
   readonly attempts?: readonly SpanNode[]
 }
 
-/** A stretch of time in which the request waited for the work of one span itself, and for none of its children. */
+/** An interval in which the request waited for one span itself, and for none of its children. */
 export interface Stretch {
   readonly node: SpanNode
   readonly startMs: number
   readonly endMs: number
-  /** How far the clock of these times is ahead of the span's own. */
+  /** The correction for clock skew: how far these times are ahead of the span's own clock. */
   readonly aheadMs: number
 }
 
@@ -25,15 +26,15 @@ interface Branch {
   attempts?: Branch[]
 }
 
-/** Clocks of machines differ: a child may seem to begin before its parent, or to end after it. */
+/** Builds the span tree, and returns its roots. With clock skew, a child may seem to lie outside its parent. */
 export function spanTree(spans: readonly Span[]): readonly SpanNode[] {
   const nodes = new Map<string, Branch>()
   for (const span of spans) if (!nodes.has(span.spanId)) nodes.set(span.spanId, { span, children: [] })
   const roots: SpanNode[] = []
   for (const node of nodes.values()) {
-    const above = node.span.parentId === undefined ? undefined : nodes.get(node.span.parentId)
-    if (above === undefined || above === node) roots.push(node)
-    else above.children.push(node)
+    const parent = node.span.parentId === undefined ? undefined : nodes.get(node.span.parentId)
+    if (parent === undefined || parent === node) roots.push(node)
+    else parent.children.push(node)
   }
   const byStart = (a: SpanNode, b: SpanNode): number => a.span.startMs - b.span.startMs
   for (const node of nodes.values()) node.children = nested(node.children.sort(byStart))
@@ -50,7 +51,7 @@ export function spanTree(spans: readonly Span[]): readonly SpanNode[] {
   return roots.sort(byStart)
 }
 
-/** Some instrumentations record a handler beside its calls, not above them. Our own spans have the right parents. */
+/** Moves calls below their handler, since some instrumentations record them as its siblings. Ours do not. */
 function nested(siblings: readonly Branch[]): Branch[] {
   let handler: Branch | undefined
   return siblings.filter((node) => {
@@ -88,8 +89,8 @@ export function mainRoot(spans: readonly Span[]): SpanNode | undefined {
 }
 
 /**
- * What the end of `root` waited for, from its start to its end without a gap: going back from the end, the child that ended last was waited for, and before it the one that
- * ended last before that one began.
+ * Returns what `root` waited for, from its start to its end without a gap. It works backwards from the end: first the
+ * child that ended last, then the child that ended last before that one began, and so on.
  */
 export function criticalPath(root: SpanNode): readonly Stretch[] {
   const { startMs, durationMs } = root.span
@@ -98,23 +99,23 @@ export function criticalPath(root: SpanNode): readonly Stretch[] {
 
 /** SDKs round start times to milliseconds. */
 const roundingMs = 1.5
-/** A span may be ended a little after its caller has gone on: by this share of its length. */
+/** A span may end a little after its caller has continued, by up to this fraction of its length. */
 const lateShare = 0.1
-/** Spans below spans; deeper ones count as work of those above. */
+/** Spans nested deeper than this count as work of their ancestors. */
 const maxDepth = 200
 
 function pathWithin(
   { node, startMs: fromMs, endMs: toMs, aheadMs }: Stretch,
-  above: readonly SpanNode[],
+  ancestors: readonly SpanNode[],
 ): Stretch[] {
   const path: Stretch[] = []
-  const own = (startMs: number, endMs: number): void => {
+  const addOwn = (startMs: number, endMs: number): void => {
     if (endMs > startMs) path.push({ node, startMs, endMs, aheadMs })
   }
-  const attempts = node.attempts?.filter((attempt) => !above.includes(attempt)) ?? []
-  // Reads that look for the result run beside the work.
+  const attempts = node.attempts?.filter((attempt) => !ancestors.includes(attempt)) ?? []
+  // While `result()` waits, follow the work's attempts. Its children are only reads that poll for the result.
   const isAwaited = attempts.length > 0
-  const parts = (above.length >= maxDepth ? [] : isAwaited ? attempts : node.children).map(
+  const parts = (ancestors.length >= maxDepth ? [] : isAwaited ? attempts : node.children).map(
     (part): Stretch => {
       const partAheadMs = aheadMs + (isAwaited ? workerAheadOf(attempts, node) : aheadOf(part, node))
       return {
@@ -133,18 +134,18 @@ function pathWithin(
     // The last part of a span that failed is often the call that it gave up on.
     const isCutOff = cursorMs === toMs && hasGivenUp && part.node.span.kind !== 'consumer'
     const lateMs = part.endMs - (cursorMs === toMs ? Math.max(toMs, endOf(node) + aheadMs) : cursorMs)
-    // It ran beside one that was waited for, or went on after the answer.
-    const isBeside = lateMs > toleranceMs(part.node)
-    if ((isBeside && !isAwaited && !isCutOff) || endMs <= startMs) continue
-    own(endMs, cursorMs)
-    path.push(...pathWithin({ ...part, startMs, endMs }, [...above, node]))
+    // Skip a part that ran in parallel with an awaited one, or that continued after the answer.
+    const isParallel = lateMs > toleranceMs(part.node)
+    if ((isParallel && !isAwaited && !isCutOff) || endMs <= startMs) continue
+    addOwn(endMs, cursorMs)
+    path.push(...pathWithin({ ...part, startMs, endMs }, [...ancestors, node]))
     cursorMs = startMs
   }
-  own(fromMs, cursorMs)
+  addOwn(fromMs, cursorMs)
   return path.sort((a, b) => a.startMs - b.startMs)
 }
 
-/** A result arrives just after the last attempt, whatever the worker's clock says. */
+/** Estimates a worker's clock skew, by assuming that the result arrived just after the last attempt ended. */
 function workerAheadOf(attempts: readonly SpanNode[], caller: SpanNode): number {
   const last = attempts.at(-1) as SpanNode
   const isFinal = last.span.error === undefined && !('althing.workflow.waits_in' in last.span.attributes)
@@ -160,10 +161,10 @@ function endOf({ span }: SpanNode): number {
   return span.startMs + span.durationMs
 }
 
-/** Even with clocks that agree, a server may write down its end so long after its caller has. */
+/** Even if the clocks agree, a server may record its end this much later than its caller does. */
 const jitterMs = 10
 
-/** On another machine a span has times of another clock. Its length is right, so it is moved into the middle of the call that led to it. */
+/** Estimates the clock skew of a span from another process. Its length is right, so it is centred in its parent. */
 function aheadOf({ span }: SpanNode, { span: above }: SpanNode): number {
   // A job or message may really begin after its sender has ended.
   const isAwaited = span.kind !== 'consumer' || above.name === 'althing.bus.request'
@@ -171,7 +172,7 @@ function aheadOf({ span }: SpanNode, { span: above }: SpanNode): number {
   if (span.durationMs >= above.durationMs) return above.kind === 'client' ? above.startMs - span.startMs : 0
   const earlyMs = Math.max(0, above.startMs - span.startMs)
   const lateMs = Math.max(0, span.startMs + span.durationMs - above.startMs - above.durationMs)
-  // In the middle, half of a wait for a blocked server would seem to be lost on the way back.
+  // Shift as little as possible here. Centring would blame half of a wait for a blocked server on the way back.
   if (earlyMs + lateMs <= jitterMs) return earlyMs - lateMs
   return above.startMs + (above.durationMs - span.durationMs) / 2 - span.startMs
 }

@@ -7,11 +7,11 @@ export interface DiskStall {
   readonly endMs: number
 }
 
-/** Shorter writes are those of any disk. */
+/** Writes that are faster than this are normal for any disk. */
 const noticedMs = 10
 const maxStalls = 1_000
 
-/** The latest slow writes of a node, for those who wait for them. */
+/** Remembers a node's latest slow disk writes, so that traces can show which requests waited for them. */
 export class DiskStalls {
   readonly #clock: Clock
   readonly #node: string
@@ -22,7 +22,7 @@ export class DiskStalls {
     this.#node = node
   }
 
-  /** Of the write that has just ended. */
+  /** Records the duration of a write that has just ended. */
   add(ms: number): void {
     if (ms < noticedMs) return
     const endMs = this.#clock.wallMs()

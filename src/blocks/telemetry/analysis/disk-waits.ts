@@ -2,13 +2,16 @@ import type { DiskStall } from './disk-stalls.ts'
 import type { Span } from '../tracing/span.ts'
 import { diskOf, locking, waitAttributes } from './bottleneck.ts'
 
-/** A lock that nobody held takes writes of its own. */
+/** Whether a span waited for a write to the cluster: a transaction, or taking a lock that nobody held. */
 const isWrite = ({ name, attributes }: Span): boolean =>
   attributes['db.system.name'] === 'althing'
     ? attributes['db.operation.name'] === 'txn'
     : locking.test(name) && attributes[waitAttributes.holder] === undefined
 
-/** Has the writes to the cluster say how long they waited for disks. A write waits for a majority of the nodes, so for the slowest disk of the fastest majority. */
+/**
+ * Adds to the spans of writes how long they waited for disks. A write needs a majority of the nodes, so it waits for
+ * the slowest disk of the fastest majority.
+ */
 export function withDiskWaits(
   spans: readonly Span[],
   stalls: readonly DiskStall[],
@@ -25,7 +28,7 @@ export function withDiskWaits(
     const slowestFirst = [...waits].sort((a, b) => b[1] - a[1])
     const [node, ms] = slowestFirst[Math.ceil(nodes / 2) - 1] ?? []
     if (node === undefined || ms === undefined) return span
-    const own = { [waitAttributes.disk]: Math.round(ms), [diskOf]: node }
-    return { ...span, attributes: { ...span.attributes, ...own } }
+    const diskAttributes = { [waitAttributes.disk]: Math.round(ms), [diskOf]: node }
+    return { ...span, attributes: { ...span.attributes, ...diskAttributes } }
   })
 }

@@ -1,3 +1,4 @@
+// Splits traces into observations, one for each request and cause, which changes.ts compares between time windows.
 import { withoutIds } from '../../../core/base/without-ids.ts'
 import type { Span } from '../tracing/span.ts'
 import {
@@ -14,25 +15,25 @@ import { routeOf } from './routes.ts'
 
 /** All that one request or job spent on one cause. A span's own time, busy or not, is `unexplained` here. */
 export interface Observation extends Cause {
-  /** The same for this cause in other requests and on other instances. */
+  /** Identifies the cause across requests and instances. */
   readonly key: string
   /** The span at which the request entered its service. */
   readonly request: Span
   readonly route: string
-  /** The called service, for a link. */
+  /** The called service, if the cause is a call to another service. */
   readonly callee: string | undefined
-  /** The longest of its spans. */
+  /** The longest span with this cause. */
   span: Span
   ms: number
   /** The part of `ms` in which the process was busy. */
   busyMs: number
-  /** 0 for a wait within a span, such as a backlog. */
+  /** The number of spans with this cause. It is 0 for a wait within a span, such as a backlog. */
   calls: number
-  /** Failures that began here, not in a span below. */
+  /** The failures that began here, and not in a child span. */
   readonly errors: string[]
 }
 
-/** Splits a trace by cause. Calls beside the critical path count too, since they may be on it in the other window. */
+/** Splits a trace by cause. Calls off the critical path count too, since they may be on it in the other window. */
 export function observe(spans: readonly Span[]): Observation[] {
   const places = withRequests(spans)
   const found = new Map<string, Observation>()
@@ -77,7 +78,7 @@ export function observe(spans: readonly Span[]): Observation[] {
   for (const wait of allWaits(places.map(({ node }) => node))) {
     const own = observed.get(wait.spanId)
     if (own === undefined) continue
-    // A block of the loop in a span's own time is likely its own code. During a small call, it is other code.
+    // A blocked loop in a span's own time is probably its own code. During a small call, it is other code.
     const isBusy =
       own.kind === 'unexplained' && (wait.kind === 'work' || (wait.kind === 'loop' && wait.subject !== ''))
     const isParsing = wait.kind === 'loop' && largeResponseOf(own.span) !== undefined
@@ -90,7 +91,7 @@ export function observe(spans: readonly Span[]): Observation[] {
   return [...found.values()]
 }
 
-/** Each span, with the one at which its request entered the service. */
+/** Pairs each span with the span at which its request entered the service. */
 function withRequests(spans: readonly Span[]): { node: SpanNode; request: Span }[] {
   const places = spanTree(spans).map((node) => ({ node, request: node.span }))
   for (const { node, request } of places)
@@ -107,7 +108,7 @@ function hasFailure({ span, children }: SpanNode): boolean {
   return hasFailed(span) || children.some((child) => hasFailed(child.span))
 }
 
-/** Each span counts on the first path that leads through it. */
+/** The waits on the critical paths of all spans. Each span counts only on the first path through it. */
 function allWaits(parentsFirst: readonly SpanNode[]) {
   const seen = new Set<SpanNode>()
   return parentsFirst.flatMap((node) => {

@@ -1,3 +1,4 @@
+// Summarises traces by route and by service, for `althing latency` and `althing service-map`.
 import { grouped } from '../../../core/base/grouped.ts'
 import { addCount, countKey, percentileMs, type WorkCount } from '../counts/work-count.ts'
 import { quantile } from './statistics.ts'
@@ -13,11 +14,11 @@ export interface RouteReport {
   readonly failed: number
   readonly p50Ms: number
   readonly p99Ms: number
-  /** The figures describe only the kept traces, because the service sent no counts. */
+  /** True if the numbers describe only the kept traces, because the service sent no counts. */
   readonly isSampled: boolean
-  /** Of the slowest tenth, and of five at least, the longest waits over all of them first. */
+  /** The waits of the slowest tenth of the requests (at least five), summed, longest first. */
   readonly waits: readonly Wait[]
-  /** Those of the slowest tenth, the slowest first. */
+  /** The slowest requests, slowest first. */
   readonly slowest: readonly Pick<Explanation, 'traceId' | 'totalMs' | 'sentence'>[]
 }
 
@@ -31,10 +32,10 @@ export interface ServiceLink {
 }
 
 const waitsShown = 5
-/** One request may have been slow for a reason of its own. */
+/** At least this many slow requests are explained, since a single one may be an outlier. */
 const minSlow = 5
 const slowestShown = 10
-/** Counts arrive up to a second after their traces. */
+/** Counts are used if they cover this fraction of the traces. They arrive up to a second after the traces. */
 const countedShare = 0.8
 
 /** Reports by service and route, the busiest first. */
@@ -53,7 +54,7 @@ export function routeReports(
   const counted = counts.reduce(addCount, new Map<string, WorkCount>())
   const reports = [...traced].map(([key, requests]): RouteReport => {
     const count = counted.get(key)
-    // With fewer counts than traces, some processes send none.
+    // Fewer counts than traces mean that some processes send no counts.
     return {
       ...reportOf(requests),
       ...(count !== undefined && count.total >= countedShare * requests.length && metricsOf(count)),
@@ -71,7 +72,7 @@ function metricsOf(count: WorkCount) {
   return { requests: count.total, failed: count.failed, p50Ms, p99Ms, isSampled: false }
 }
 
-/** The first span of a trace, and the HTTP requests that services behind it served. */
+/** A trace's root span, and the HTTP requests that downstream services served. */
 function requestsIn(spans: readonly Span[]): SpanNode[] {
   const nodes = [...spanTree(spans)]
   for (const { children } of nodes) nodes.push(...children)
@@ -100,7 +101,7 @@ function reportOf(requests: readonly SpanNode[]): RouteReport {
   }
 }
 
-/** Over all explanations; whoever waited longest stands for the rest. */
+/** Sums the waits of all explanations by kind and place, longest first. The first wait of each group represents it. */
 function longestOf(explanations: readonly Explanation[]): Wait[] {
   const sums = new Map<string, Wait>()
   for (const wait of explanations.flatMap(({ waits }) => waits)) {
@@ -111,22 +112,22 @@ function longestOf(explanations: readonly Explanation[]): Wait[] {
   return [...sums.values()].sort((a, b) => b.ms - a.ms)
 }
 
-/** A write waits for the disks of several nodes, now for this one, now for that. */
+/** Where a wait happened. Disk waits are one group, since a write waits for a different node's disk each time. */
 function placeOf({ kind, subject, by }: Wait): string {
   if (kind === 'disk') return ''
   return kind === 'lock' ? subject : by
 }
 
-/** Who calls whom, the busiest first. */
+/** Lists which service calls which, the busiest link first. */
 export function serviceMap(traces: readonly (readonly Span[])[]): readonly ServiceLink[] {
   const links = new Map<string, { readonly from: string; readonly to: string; readonly calls: Span[] }>()
   for (const spans of traces) {
     const byId = new Map(spans.map((span) => [span.spanId, span]))
     for (const span of spans) {
-      const above = span.parentId === undefined ? undefined : byId.get(span.parentId)
-      if (above === undefined || above.service === span.service) continue
-      const key = JSON.stringify([above.service, span.service])
-      const link = links.get(key) ?? { from: above.service, to: span.service, calls: [] }
+      const parent = span.parentId === undefined ? undefined : byId.get(span.parentId)
+      if (parent === undefined || parent.service === span.service) continue
+      const key = JSON.stringify([parent.service, span.service])
+      const link = links.get(key) ?? { from: parent.service, to: span.service, calls: [] }
       link.calls.push(span)
       links.set(key, link)
     }

@@ -1,4 +1,5 @@
-// Each test sets a bar from the earlier window, and asks whether clearly more requests pass it now.
+// Statistical tests for whether one cause became slower, more frequent or less reliable between two time windows.
+// Each sets a bar from the earlier window, and asks whether clearly more requests exceed it now.
 // See docs/decisions/0166-changes-are-tested-by-cause.md.
 import { sum } from '../../../core/base/sum.ts'
 import type { Observation } from './observations.ts'
@@ -19,7 +20,7 @@ export interface Shift extends Sides {
   readonly addedMs: number
 }
 
-/** What holds for all causes at once. The factors are at least 1. */
+/** The background change that affects all causes at once. The factors are at least 1. */
 export interface Drift {
   /** By how much nearly all operations have slowed, as on a busy machine. */
   readonly slowdown: number
@@ -29,12 +30,12 @@ export interface Drift {
   readonly delays: ReadonlyMap<string, readonly number[]>
 }
 
-/** A report tests hundreds of causes. */
+/** The significance level. It is low because a report tests hundreds of causes. */
 const maxChance = 1e-4
-/** Noise rarely adds this much, so fewer requests suffice. */
+/** Noise rarely adds this much time, so fewer requests suffice as evidence. */
 const drastic = { ms: 250, factor: 10, maxChance: 0.02 }
 const rare = { maxTraces: 20, ms: 50, maxChance: 2e-3 }
-/** The rarer the slow requests, the more time each must lose. */
+/** Each bar is `factor` times the earlier `share` quantile, plus `addedMs`. Rarer slow requests must lose more time. */
 const bars = [
   { share: 0.5, factor: 1.5, addedMs: 10, minAffected: 0.5 },
   { share: 0.9, factor: 2, addedMs: 40, minAffected: 0.02 },
@@ -69,14 +70,14 @@ export function slower(sides: Sides, drift: Drift): Shift | undefined {
       affectedBefore: usual.filter((ms) => ms > barMs).length,
       addedMs: lostMs,
     }
-    if (isLasting && isClear(shift, drift, isDrastic ? drastic.maxChance : maxChance)) return shift
+    if (isLasting && isSignificant(shift, drift, isDrastic ? drastic.maxChance : maxChance)) return shift
     if (typicalMs > Math.max(rare.ms, drastic.factor * medianMs) && standsOut(shift, drift, medianMs))
       return shift
   }
   return undefined
 }
 
-/** A rare call has too few traces to show its own noise, so it is measured against that of all calls. */
+/** The test for a rare call, which has too few traces to show its own noise. It uses the noise of all calls. */
 function standsOut(
   { affected, affectedBefore, before, after }: Shift,
   { delays }: Drift,
@@ -109,9 +110,9 @@ export function moreCalls(sides: Sides, drift: Drift): Shift | undefined {
       affectedBefore: usual.filter((calls) => calls > bar).length,
       addedMs,
     }
-    // A cache whose entries expire together misses now and then.
+    // Require a rise in the mean too: a cache whose entries expire together causes occasional extra calls.
     const extraCalls = sum(sides.after.map(({ calls }) => calls)) / sides.after.length - meanCalls
-    if (extraCalls >= 0.3 && isClear(shift, drift, maxChance)) return shift
+    if (extraCalls >= 0.3 && isSignificant(shift, drift, maxChance)) return shift
   }
   return undefined
 }
@@ -127,11 +128,11 @@ export function moreErrors(sides: Sides, drift: Drift): Shift | undefined {
     affectedBefore,
     addedMs: sum(affected.map(({ ms }) => ms)),
   }
-  return isClear(shift, drift, affectedBefore === 0 ? 100 * maxChance : maxChance) ? shift : undefined
+  return isSignificant(shift, drift, affectedBefore === 0 ? 100 * maxChance : maxChance) ? shift : undefined
 }
 
-/** The share of affected requests has at least doubled, and not by chance. */
-function isClear(
+/** Whether the fraction of affected requests has at least doubled, and not by chance. */
+function isSignificant(
   { affected, affectedBefore, before, after }: Shift,
   { thinning }: Drift,
   chance: number,
@@ -141,7 +142,7 @@ function isClear(
   return chanceOf(affected.length, size, affectedBefore, before.length) < chance
 }
 
-/** Whether they go on through much of the window, unlike a burst of noise. */
+/** Whether the affected requests continue through much of the window, unlike a burst of noise. */
 function isSpread(affected: Side, all: Side): boolean {
   const widthMs = (side: Side): number => {
     const starts = side.map(({ span }) => span.startMs)
@@ -150,7 +151,7 @@ function isSpread(affected: Side, all: Side): boolean {
   return widthMs(affected) >= Math.min(stall.spreadMs, widthMs(all) / 2)
 }
 
-/** The most observations that do not overlap in time. */
+/** Counts separate episodes: observations that do not overlap in time. */
 function episodesOf(observations: readonly Observation[]): number {
   let count = 0
   let endMs = -Infinity

@@ -1,7 +1,7 @@
 import { grouped } from '../../../core/base/grouped.ts'
 import { sum } from '../../../core/base/sum.ts'
 
-/** By nearest rank, or 0 of nothing. */
+/** The quantile by nearest rank, or 0 if there are no values. */
 export function quantile(values: readonly number[], share: number): number {
   return Float64Array.from(values).sort()[Math.max(1, Math.ceil(share * values.length)) - 1] ?? 0
 }

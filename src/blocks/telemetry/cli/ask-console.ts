@@ -6,7 +6,7 @@ import { backEndOf } from '../adapters/otlp-receiver.ts'
 
 const timeoutMs = 30_000
 
-/** Where the store has no nodes, runs a read at the console that `$ALTHING_OTLP` names. */
+/** Wraps a read, so that it goes to the console at `$ALTHING_OTLP` if the store has no nodes to ask. */
 export function orAtConsole<Input extends Fields, Answer extends z.ZodType>(
   operation: Operation<Input, Answer>,
   path = operation.http?.slice('GET '.length) ?? '',

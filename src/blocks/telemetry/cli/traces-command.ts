@@ -1,3 +1,4 @@
+// Registers the telemetry commands of the CLI, such as `althing traces`, `althing latency` and `althing logs`.
 import type { Command } from 'commander'
 import { operations as counterOperations } from '../server/counters/counter-operations.ts'
 import { operations as logOperations } from '../server/logs/log-operations.ts'
@@ -6,19 +7,16 @@ import { formatChanges } from '../server/traces/format-traces.ts'
 import { orAtConsole } from './ask-console.ts'
 import { registerOperation } from '../../operation-command.ts'
 
-/** `althing traces` */
 export function registerTracesCommand(program: Command): void {
   registerOperation(program, 'traces', orAtConsole(operations.list, '/traces'))
 }
 
-/** `althing trace` */
 export function registerTraceCommand(program: Command): void {
   registerOperation(program, 'trace', orAtConsole(operations.get))
 }
 
-/** `althing latency` */
 export function registerLatencyCommand(program: Command): void {
-  // The text leads with the changes, while `--json` stays the list of routes.
+  // The text output starts with the changes, while `--json` gives only the list of routes.
   let lead = ''
   const latency: typeof operations.latency = {
     ...operations.latency,
@@ -31,17 +29,14 @@ export function registerLatencyCommand(program: Command): void {
   registerOperation(program, 'latency', latency)
 }
 
-/** `althing service-map` */
 export function registerServiceMapCommand(program: Command): void {
   registerOperation(program, 'serviceMap', orAtConsole(operations.serviceMap))
 }
 
-/** `althing logs` */
 export function registerLogsCommand(program: Command): void {
   registerOperation(program, 'logs', orAtConsole(logOperations.list, '/logs'))
 }
 
-/** `althing figures` */
 export function registerFiguresCommand(program: Command): void {
   registerOperation(program, 'figures', orAtConsole(counterOperations.list, '/figures'))
 }

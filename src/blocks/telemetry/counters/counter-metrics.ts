@@ -2,14 +2,14 @@ import type { Registry } from 'prom-client'
 import { type MetricValue, registerMetric } from '../../../core/metrics/metric-table.ts'
 import type { CounterTotals } from './counter-totals.ts'
 
-/** The node says these itself. */
-const ownLabels: readonly string[] = ['cluster', 'node', 'service']
+/** The node sets these labels itself, so a counter's labels of the same name get the prefix `exported_`. */
+const reservedLabels: readonly string[] = ['cluster', 'node', 'service']
 
-/** What programs count, as metrics of a node: `orders_total{service,country}`. */
+/** Exposes the programs' counters as Prometheus metrics, such as `orders_total{service,country}`. */
 export class CounterMetrics {
   readonly #totals: CounterTotals
   readonly #registry: Registry
-  /** By name of the metric, then by labels: different names may be the same once they are written as Prometheus has them. */
+  /** The values by metric name and then by labels. Different counters can end up with the same Prometheus name. */
   #values = new Map<string, Map<string, MetricValue>>()
 
   constructor(totals: CounterTotals, registry: Registry) {
@@ -17,11 +17,11 @@ export class CounterMetrics {
     this.#registry = registry
   }
 
-  /** As of now. */
+  /** Reads the current totals, and registers a metric for each new name. */
   refresh(): void {
     this.#values = new Map()
     for (const { name: counter, service, labels: given, total } of this.#totals.all) {
-      const name = `${plain(counter).replace(/_total$/, '')}_total`
+      const name = `${prometheusName(counter).replace(/_total$/, '')}_total`
       const labels = { ...labelsOf(given), service }
       const values = this.#values.get(name) ?? new Map<string, MetricValue>()
       const key = JSON.stringify(labels)
@@ -40,13 +40,13 @@ export class CounterMetrics {
 function labelsOf(labels: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(labels).map(([label, value]) => {
-      const name = plain(label)
-      return [ownLabels.includes(name) ? `exported_${name}` : name, value]
+      const name = prometheusName(label)
+      return [reservedLabels.includes(name) ? `exported_${name}` : name, value]
     }),
   )
 }
 
-/** A name that Prometheus takes. */
-function plain(name: string): string {
+/** Turns a name into one that Prometheus accepts. */
+function prometheusName(name: string): string {
   return name.replaceAll(/[^a-zA-Z0-9_]/g, '_').replace(/^(?=[0-9])/, '_')
 }

@@ -1,13 +1,13 @@
 import type { Clock } from '../../../core/contracts/world.ts'
 
-/** One figure of one service with the same labels. */
+/** Identifies one series: a counter of one service, with one set of labels. */
 export interface CounterSeries {
   readonly name: string
   readonly service: string
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** How much was counted. */
+/** A series with its total, and its increase in the last minute. */
 export interface CounterTotal extends CounterSeries {
   readonly total: number
   readonly lastMinute: number
@@ -16,19 +16,19 @@ export interface CounterTotal extends CounterSeries {
 interface Series {
   readonly counter: CounterSeries
   total: number
-  /** What came in each of the last slots of time. */
+  /** The increase in each of the latest time slots. */
   recent: { readonly slot: number; by: number }[]
 }
 
 const slotMs = 10_000
 const slotsInMinute = 6
 const maxTextChars = 200
-/** Of those that other programs send, the rest is left out. */
+/** Further labels of a counter are left out. */
 const maxLabels = 16
-/** OpenTelemetry's name for what has no place of its own. */
+/** OpenTelemetry's label for the series that collects whatever exceeds the limit on series. */
 const overflow = { otel_metric_overflow: 'true' }
 
-/** Sums of what was counted. Beyond the bound, other labels are counted as one. */
+/** Sums application counters by series. Beyond `maxSeries`, new label sets share one overflow series. */
 export class CounterTotals {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #maxSeries: number
@@ -73,7 +73,7 @@ export class CounterTotals {
     const known = this.#series.get(key)
     if (known !== undefined) return known
     if (this.#series.size >= this.#maxSeries && counter.labels !== overflow) {
-      // Of the names that come later too, all is counted as one.
+      // Beyond twice the limit, new names also share one series.
       const isNamed = this.#series.size < this.#maxSeries * 2
       return this.#seriesOf({
         ...counter,

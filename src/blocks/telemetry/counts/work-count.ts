@@ -1,6 +1,6 @@
 import type { WorkKind } from '../../../core/contracts/work-meter.ts'
 
-/** All work of one name that ended in some period. Plain JSON. */
+/** The count and the durations of all work of one name, such as a route, that ended in one period. Plain JSON. */
 export interface WorkCount {
   readonly kind: WorkKind
   readonly service: string
@@ -14,9 +14,9 @@ export interface WorkCount {
   readonly buckets: Record<string, number>
 }
 
-/** Work whose name found no room is counted under this one. */
+/** Work is counted under this name once there are too many names. */
 export const otherName = '(other)'
-/** So a percentile is off by at most 2.2 %. */
+/** With this many histogram buckets per doubling, a percentile is off by at most 2.2 %. */
 const bucketsPerDoubling = 16
 const firstBucketMs = 0.01
 
@@ -52,7 +52,7 @@ export function addCount(sums: Map<string, WorkCount>, count: WorkCount): Map<st
   return sums.set(countKey(count), sum)
 }
 
-/** Shortest first. */
+/** The histogram as durations with their counts, shortest first. */
 export function durationsOf({ buckets }: WorkCount): (readonly [ms: number, times: number])[] {
   return Object.entries(buckets).map(([bucket, times]) => [
     firstBucketMs * 2 ** (Number(bucket) / bucketsPerDoubling),
@@ -60,7 +60,7 @@ export function durationsOf({ buckets }: WorkCount): (readonly [ms: number, time
   ])
 }
 
-/** By nearest rank. */
+/** Estimates a percentile by nearest rank. `share` is from 0 to 1. */
 export function percentileMs(count: WorkCount, share: number): number {
   let left = share * count.total
   return durationsOf(count).find(([, times]) => (left -= times) <= 0)?.[0] ?? 0

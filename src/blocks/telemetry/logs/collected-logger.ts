@@ -3,7 +3,7 @@ import type { Logger, LogLevel, World } from '../../../core/contracts/world.ts'
 import { bounded, plainFields, textOf } from '../../../core/metrics/plain-fields.ts'
 import type { LogLine } from './log-line.ts'
 
-/** Writes as another logger does, and hands each line on to be kept. Those for the makers of a program (`debug`) are only written. */
+/** Writes each line to the world's logger, and also passes it to `keep` for export. `debug` lines are not kept. */
 export class CollectedLogger implements Logger {
   readonly #world: Pick<World, 'clock' | 'logger'>
   readonly #origin: Pick<LogLine, 'service' | 'instance'>
@@ -23,14 +23,14 @@ export class CollectedLogger implements Logger {
     const { clock, logger } = this.#world
     logger.log(level, message, fields)
     if (level === 'debug') return
-    const place = currentTrace()
+    const trace = currentTrace()
     this.#keep({
       atMs: clock.wallMs(),
       level,
       message: bounded(textOf(message)),
       ...this.#origin,
       fields: plainFields(fields),
-      ...(place === undefined ? {} : { traceId: place.traceId, spanId: place.spanId }),
+      ...(trace === undefined ? {} : { traceId: trace.traceId, spanId: trace.spanId }),
     })
   }
 }

@@ -11,7 +11,7 @@ export interface LogLine {
   readonly service: string
   readonly instance: string
   readonly fields: Readonly<Record<string, AttributeValue>>
-  /** The operation in whose course it was written. */
+  /** The trace and span during which the line was written. */
   readonly traceId?: string
   readonly spanId?: string
 }

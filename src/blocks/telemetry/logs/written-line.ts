@@ -6,7 +6,7 @@ import type { LogLine } from './log-line.ts'
 /** OTLP holds nanoseconds in 64 bits. */
 const maxAtMs = 2 ** 63 / 1_000_000
 
-/** By the names that loggers and syslog use. Any other is `info`. */
+/** Maps the level names of loggers and syslog to ours. Any other name means `info`. */
 const levels = new Map<string, LogLevel>([
   ...['silly', 'trace', 'debug', 'verbose'].map((name) => [name, 'debug'] as const),
   ...['warn', 'warning'].map((name) => [name, 'warn'] as const),
@@ -15,7 +15,7 @@ const levels = new Map<string, LogLevel>([
   ),
 ])
 
-/** A line as a logger writes it: JSON by the names that pino, bunyan and winston use. Any other text is a message. */
+/** Parses a line from another logger: JSON with the fields of pino, bunyan or winston, or else a plain message. */
 export function writtenLine(
   text: string,
   origin: Pick<LogLine, 'service' | 'instance'>,
@@ -33,9 +33,9 @@ export function writtenLine(
     hostname: __,
     ...fields
   } = parsed(text)
-  const place = currentTrace()
-  const traceId = typeof trace_id === 'string' ? trace_id : place?.traceId
-  const spanId = typeof span_id === 'string' ? span_id : place?.spanId
+  const trace = currentTrace()
+  const traceId = typeof trace_id === 'string' ? trace_id : trace?.traceId
+  const spanId = typeof span_id === 'string' ? span_id : trace?.spanId
   return {
     atMs: timeOf(time ?? timestamp) ?? nowMs,
     level: levelOf(level),
@@ -70,5 +70,6 @@ function levelOf(level: unknown): LogLevel {
   if (typeof level === 'string') return levels.get(level.toLowerCase()) ?? 'info'
   if (typeof level !== 'number') return 'info'
   if (level >= 50) return 'error'
-  return level >= 40 ? 'warn' : level >= 30 ? 'info' : 'debug'
+  if (level >= 40) return 'warn'
+  return level >= 30 ? 'info' : 'debug'
 }

@@ -1,14 +1,15 @@
+// Converts the attributes of spans, logs and counters to and from OTLP, OpenTelemetry's protocol.
 import type { AttributeValue } from '../../../core/contracts/tracing.ts'
 import { bounded, textOf } from '../../../core/metrics/plain-fields.ts'
 import type { OtlpAttribute, OtlpValue, SentAttribute } from './otlp-messages.ts'
 
-/** Bounds of what others send; the rest is left out. */
+/** The limits for received attributes. Anything beyond them is cut off. */
 const maxAttributes = 128
 const maxKey = 256
 
 export type Attributes = Readonly<Record<string, AttributeValue>>
 
-/** Programs may pass any value: empty ones are left out, and other odd ones become text. */
+/** Leaves out `null` and `undefined`, and turns values of unsupported types into text. */
 export function toOtlpAttributes(attributes: Readonly<Record<string, unknown>>): SentAttribute[] {
   return Object.entries(attributes)
     .filter(([, value]) => value !== undefined && value !== null)
@@ -31,7 +32,7 @@ export function fromOtlpAttributes(attributes: readonly OtlpAttribute[]): Attrib
   return Object.fromEntries(entries)
 }
 
-/** Lists become JSON, bytes Base64. `undefined`: it has no value. */
+/** Converts a value. Lists and maps become JSON, bytes become Base64, and an empty value becomes `undefined`. */
 export function fromOtlpValue(value: OtlpValue | undefined): AttributeValue | undefined {
   const plain = plainValue(value)
   if (plain === undefined || typeof plain === 'boolean' || Number.isFinite(plain))

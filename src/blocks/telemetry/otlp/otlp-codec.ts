@@ -1,3 +1,4 @@
+// Decodes the bodies of OTLP requests into spans, log lines and counters. A malformed body throws `corrupt`.
 import { errorText } from '../../../core/base/error-text.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { LogLine } from '../logs/log-line.ts'
@@ -10,17 +11,14 @@ import { fromOtlpSpans, type Received } from './otlp-spans.ts'
 /** How the body of a request is written: `application/x-protobuf` or `application/json`. */
 export type OtlpFormat = 'protobuf' | 'json'
 
-/** Throws `corrupt`. */
 export function decodeSpans(body: Uint8Array, format: OtlpFormat): Received<Span> {
   return fromOtlpSpans(format === 'json' ? traces.fromJson(jsonOf(body)) : traces.decode(body))
 }
 
-/** Throws `corrupt`. */
 export function decodeLogs(body: Uint8Array, format: OtlpFormat): readonly LogLine[] {
   return fromOtlpLogs(format === 'json' ? logs.fromJson(jsonOf(body)) : logs.decode(body))
 }
 
-/** Throws `corrupt`. */
 export function decodeCounters(body: Uint8Array, format: OtlpFormat): Received<CounterGrowth> {
   return fromOtlpSums(format === 'json' ? metrics.fromJson(jsonOf(body)) : metrics.decode(body))
 }

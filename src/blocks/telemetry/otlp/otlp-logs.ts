@@ -1,3 +1,4 @@
+// Converts log lines to and from OTLP, OpenTelemetry's protocol.
 import type { LogLevel } from '../../../core/contracts/world.ts'
 import type { LogLine } from '../logs/log-line.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
@@ -14,13 +15,13 @@ import {
 } from './otlp-resource.ts'
 import { isId } from './otlp-spans.ts'
 
-/** The lowest number of each level; there are four to each. */
+/** The lowest OTLP severity number of each level. Each level spans four numbers. */
 const severities: Readonly<Record<LogLevel, number>> = { debug: 5, info: 9, warn: 13, error: 17 }
 
 export function toOtlpLogs(lines: readonly LogLine[]): SentLogs {
-  const resourceLogs = Array.from(byOrigin(lines), (own) => ({
-    resource: toOtlpResource(own[0] as Origin),
-    scopeLogs: [{ scope: ownScope, logRecords: own.map(toOtlpRecord) }],
+  const resourceLogs = Array.from(byOrigin(lines), (group) => ({
+    resource: toOtlpResource(group[0] as Origin),
+    scopeLogs: [{ scope: ownScope, logRecords: group.map(toOtlpRecord) }],
   }))
   return { resourceLogs }
 }
@@ -61,6 +62,6 @@ function fromOtlpRecord(record: ReceivedLogRecord, origin: Origin): LogLine {
 function levelOf(severity: number): LogLevel {
   if (severity >= severities.error) return 'error'
   if (severity >= severities.warn) return 'warn'
-  // 0: not said.
+  // 0 means unspecified.
   return severity >= severities.info || severity === 0 ? 'info' : 'debug'
 }

@@ -15,10 +15,8 @@ import {
   utf8,
 } from '../../../core/contracts/protobuf.ts'
 
-/*
- * The messages of OTLP, the protocol of OpenTelemetry, with the fields that are written or read here. In JSON they have the same names: ids are hexadecimal there
- * too, and 64-bit integers texts.
- */
+// The protocol buffer messages of OTLP, OpenTelemetry's protocol, with only the fields that Althing writes or reads.
+// OTLP's JSON form has the same names, with ids in hexadecimal and 64-bit integers as strings.
 
 interface SentValue {
   readonly stringValue?: string
@@ -27,7 +25,7 @@ interface SentValue {
   readonly doubleValue?: number
 }
 
-/** As received: one of the fields, or none. */
+/** A received `AnyValue`. At most one of the fields is set. */
 export interface OtlpValue {
   readonly stringValue?: string | undefined
   readonly boolValue?: boolean | undefined
@@ -51,7 +49,7 @@ const plainValue = {
   bytesValue: optional(7, bytes),
 }
 
-/** Lists in lists are read so deep; what is deeper is left out. */
+/** Nested lists and maps are read to this depth. Anything deeper is left out. */
 const maxDepth = 3
 
 function valueOf(depth: number): Message<SentValue, OtlpValue> {
@@ -141,10 +139,10 @@ export const metrics = message({
   ),
 })
 
-/** Our receivers answer with this header. It tells a sender that they take counts of work, and sums as deltas. */
+/** Althing's receivers answer with this header. It tells a sender that they accept work counts and delta sums. */
 export const receiverHeader = 'althing-receiver'
 
-/** What a receiver answers: how many it did not take, and why. */
+/** A receiver's response: how many items it rejected, and why. */
 export const rejectedSpans = message({
   partialSuccess: one(1, message({ rejectedSpans: one(1, int), errorMessage: one(2, utf8) })),
 })

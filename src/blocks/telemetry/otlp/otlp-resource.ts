@@ -1,15 +1,16 @@
+// Conversions that all OTLP signals share: the sender's identity (OTLP's "resource") and timestamps.
 import { grouped } from '../../../core/base/grouped.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { type Attributes, fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
 import type { OtlpAttribute, SentAttribute } from './otlp-messages.ts'
 
-/** Who sends: the program, and which of its processes. */
+/** The sender of telemetry: a program, and one of its processes. */
 export interface Origin {
   readonly service: string
   readonly instance: string
 }
 
-/** As the scope of all that is sent. */
+/** The instrumentation scope of everything that Althing sends. */
 export const ownScope = { name: 'althing' }
 
 export function toOtlpResource({ service, instance }: Origin): { attributes: SentAttribute[] } {
@@ -33,7 +34,7 @@ export function byOrigin<T extends Origin>(all: readonly T[]): Iterable<readonly
 
 /** Nanoseconds since 1970, as OTLP has them. */
 export function toNanos(ms: number): string {
-  // The fraction apart: all of it as nanoseconds is more than a number holds exactly.
+  // Convert the fraction separately: the whole time in nanoseconds is too large for a number to hold exactly.
   const whole = Math.floor(ms)
   return String(BigInt(whole) * 1_000_000n + BigInt(Math.round((ms - whole) * 1_000_000)))
 }

@@ -1,3 +1,4 @@
+// Converts spans to and from OTLP, OpenTelemetry's protocol.
 import type { OperationKind } from '../../../core/contracts/tracing.ts'
 import type { Span, SpanLink } from '../tracing/span.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
@@ -14,19 +15,19 @@ import {
 } from './otlp-resource.ts'
 
 const kinds: readonly OperationKind[] = ['internal', 'server', 'client', 'producer', 'consumer']
-const failed = 2
+const errorStatus = 2
 const maxLinks = 128
 
-/** What was received, as far as it could be taken. */
+/** The received items that were valid, and the number of those that were not. */
 export interface Received<T> {
   readonly taken: readonly T[]
   readonly rejected: number
 }
 
 export function toOtlpSpans(spans: readonly Span[]): SentTraces {
-  const resourceSpans = Array.from(byOrigin(spans), (own) => ({
-    resource: toOtlpResource(own[0] as Origin),
-    scopeSpans: [{ scope: ownScope, spans: own.map(toOtlpSpan) }],
+  const resourceSpans = Array.from(byOrigin(spans), (group) => ({
+    resource: toOtlpResource(group[0] as Origin),
+    scopeSpans: [{ scope: ownScope, spans: group.map(toOtlpSpan) }],
   }))
   return { resourceSpans }
 }
@@ -37,18 +38,18 @@ function toOtlpSpan(span: Span): SentSpan {
     traceId,
     spanId,
     name,
-    // 0: unspecified.
+    // OTLP's kinds start at 1, since 0 means unspecified.
     kind: kinds.indexOf(kind) + 1,
     startTimeUnixNano: toNanos(startMs),
     endTimeUnixNano: toNanos(startMs + durationMs),
     attributes: toOtlpAttributes(attributes),
     links,
     ...(parentId === undefined ? {} : { parentSpanId: parentId }),
-    ...(error === undefined ? {} : { status: { code: failed, message: error } }),
+    ...(error === undefined ? {} : { status: { code: errorStatus, message: error } }),
   }
 }
 
-/** Spans without valid ids are rejected. */
+/** Converts received spans, and rejects those without valid ids. */
 export function fromOtlpSpans({ resourceSpans }: ReceivedTraces): Received<Span> {
   const taken: Span[] = []
   let rejected = 0
@@ -57,7 +58,7 @@ export function fromOtlpSpans({ resourceSpans }: ReceivedTraces): Received<Span>
     const version = resource?.attributes.filter(({ key }) => key === 'service.version') ?? []
     for (const given of scopeSpans.flatMap((scope) => scope.spans)) {
       const span = version.length === 0 ? given : { ...given, attributes: [...version, ...given.attributes] }
-      if (isPlace(span)) taken.push(fromOtlpSpan(span, origin))
+      if (hasValidIds(span)) taken.push(fromOtlpSpan(span, origin))
       else rejected += 1
     }
   }
@@ -76,22 +77,22 @@ function fromOtlpSpan(span: ReceivedSpan, origin: Origin): Span {
     ...origin,
     startMs,
     durationMs: Math.max(0, fromNanos(span.endTimeUnixNano) - startMs),
-    ...(span.status?.code === failed ? { error: errorOf(span) } : {}),
+    ...(span.status?.code === errorStatus ? { error: errorOf(span) } : {}),
     attributes: fromOtlpAttributes(span.attributes),
-    links: links.filter(isPlace).slice(0, maxLinks),
+    links: links.filter(hasValidIds).slice(0, maxLinks),
   }
 }
 
-/** Where the status has no message, the exception that was recorded has one. */
+/** A failed span's error text: its status message, or else that of the recorded exception. */
 function errorOf({ status, events, attributes }: ReceivedSpan): string {
   const exception = events.findLast(({ name }) => name === 'exception')
-  const said = [
+  const candidates = [
     status?.message,
     valueOf(exception?.attributes, 'exception.message'),
     valueOf(exception?.attributes, 'exception.type'),
     valueOf(attributes, 'error.type'),
   ]
-  return bounded(said.find((text) => text !== undefined && text !== '') ?? 'failed')
+  return bounded(candidates.find((text) => text !== undefined && text !== '') ?? 'failed')
 }
 
 function valueOf(attributes: ReceivedSpan['attributes'] | undefined, key: string): string | undefined {
@@ -99,7 +100,7 @@ function valueOf(attributes: ReceivedSpan['attributes'] | undefined, key: string
   return value === undefined ? undefined : String(value)
 }
 
-function isPlace({ traceId, spanId }: SpanLink): boolean {
+function hasValidIds({ traceId, spanId }: SpanLink): boolean {
   return isId(traceId, 32) && isId(spanId, 16)
 }
 

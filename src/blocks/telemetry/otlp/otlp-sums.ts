@@ -1,3 +1,4 @@
+// Converts application counters to and from OTLP's sums.
 import { mapValues } from '../../../core/base/map-values.ts'
 import type { CounterSeries } from '../counters/counter-totals.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
@@ -14,7 +15,7 @@ import {
 } from './otlp-resource.ts'
 import type { Received } from './otlp-spans.ts'
 
-/** By how much a figure of a process has grown. Times are milliseconds since 1970. */
+/** How much a counter of one process has grown. Times are milliseconds since 1970. */
 export interface CounterGrowth extends CounterSeries, Origin {
   readonly fromMs: number
   readonly toMs: number
@@ -24,15 +25,15 @@ export interface CounterGrowth extends CounterSeries, Origin {
 const delta = 1
 const cumulative = 2
 
-/** As sums: `delta` for receivers that add up, else `cumulative`, with the whole of each figure as its growth. */
+/** Encodes counters as delta or cumulative sums. For a cumulative sum, `by` must be the counter's total. */
 export function toOtlpSums(counters: readonly CounterGrowth[], isDelta: boolean): SentMetrics {
   const aggregationTemporality = isDelta ? delta : cumulative
-  const resourceMetrics = Array.from(byOrigin(counters), (own) => ({
-    resource: toOtlpResource(own[0] as Origin),
+  const resourceMetrics = Array.from(byOrigin(counters), (group) => ({
+    resource: toOtlpResource(group[0] as Origin),
     scopeMetrics: [
       {
         scope: ownScope,
-        metrics: own.map(({ name, labels, fromMs, toMs, by }) => ({
+        metrics: group.map(({ name, labels, fromMs, toMs, by }) => ({
           name,
           sum: {
             dataPoints: [
@@ -53,7 +54,7 @@ export function toOtlpSums(counters: readonly CounterGrowth[], isDelta: boolean)
   return { resourceMetrics }
 }
 
-/** All else than growth is rejected. */
+/** Accepts monotonic delta sums, and rejects all other data points. */
 export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<CounterGrowth> {
   const taken: CounterGrowth[] = []
   let rejected = 0
@@ -76,7 +77,7 @@ export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<Cou
           by,
         })
       }
-      // Of another kind: a gauge, a histogram.
+      // The metric is of another kind, such as a gauge or a histogram.
       if (sum === undefined) rejected += 1
     }
   }

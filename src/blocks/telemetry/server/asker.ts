@@ -1,7 +1,7 @@
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { OperationContext } from '../../../core/block/operation.ts'
 
-/** Asks the nodes, which keep traces and logs in their memory. */
+/** Returns the function that queries the nodes for traces and logs, or one that rejects if the store has no nodes. */
 export function asker(ask: OperationContext['ask']): NonNullable<OperationContext['ask']> {
   return (
     ask ??

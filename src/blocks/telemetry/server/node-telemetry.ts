@@ -25,35 +25,35 @@ export interface NodeTelemetryOptions {
   readonly world: World
   readonly node: TelemetryHost
   readonly clusterId: string
-  /** Lines of this node, and of the programs that send it theirs. */
+  /** The log lines of this node, and of the programs that send theirs to it. */
   readonly logs: LogStore
-  /** Sums of what programs count, as they were sent to this node. */
+  /** The sums of the application counters that were sent to this node. */
   readonly figures: CounterTotals
   readonly counts?: CountStore
   /** Slow writes to the disk of this node. */
   readonly stalls?: DiskStalls
-  /** Bounds of the traces kept here. */
+  /** The limits on the traces that this node keeps. */
   readonly traces?: Omit<TraceStoreOptions, 'clock'>
-  /** Another process keeps this trace for what came of it. */
+  /** Called when another process has chosen to keep a trace because of its outcome, such as a failure. */
   onChosen?(traceId: string): void
 }
 
-/** In an answer with all spans of many traces. */
+/** The most spans in an answer that holds many whole traces. */
 const maxSpans = 20_000
-/** How long the list of connected nodes is reused. A node's status is costly, and overload makes many traces slow enough to keep. */
+/** How long the list of connected nodes is cached. Reading it is costly, and overload brings many traces to keep. */
 const ownersMs = 250
 
-const spansForm = z.array(spanForm)
-const idsForm = z.array(z.string().length(32)).max(maxTraces)
-/** `isHere`: what this node has itself. */
-const findForm = z.object({ question: traceQuestionForm, isHere: z.boolean().optional() })
-const getForm = z.object({ traceId: z.string(), isHere: z.boolean().optional() })
-const timeForm = z.object({ fromMs: z.number(), toMs: z.number() })
-const chooseForm = z.object({ ids: idsForm, mark: z.string().max(64).optional() })
+const spansSchema = z.array(spanForm)
+const idsSchema = z.array(z.string().length(32)).max(maxTraces)
+/** With `isHere`, a node answers only from its own memory, and does not ask the others. */
+const findSchema = z.object({ question: traceQuestionForm, isHere: z.boolean().optional() })
+const getSchema = z.object({ traceId: z.string(), isHere: z.boolean().optional() })
+const timeSchema = z.object({ fromMs: z.number(), toMs: z.number() })
+const chooseSchema = z.object({ ids: idsSchema, mark: z.string().max(64).optional() })
 
 /**
- * A node's part in keeping the cluster's traces. All spans of a trace are kept by one node, in its memory: with the node they are lost. Any node takes spans, and answers
- * for all.
+ * A node's part in keeping the cluster's traces. One node, chosen by the trace's id, keeps all spans of a trace in
+ * its memory, so they are lost with that node. Any node accepts spans, and answers queries for the whole cluster.
  */
 export class NodeTelemetry {
   readonly #options: NodeTelemetryOptions
@@ -62,7 +62,7 @@ export class NodeTelemetry {
   readonly #counts: CountStore
   readonly #chosen: ChosenTraces
   readonly #others: OtherMembers
-  #known: { readonly owners: Rendezvous; readonly untilMs: number } | undefined
+  #ownerCache: { readonly owners: Rendezvous; readonly untilMs: number } | undefined
 
   static async start(options: NodeTelemetryOptions): Promise<NodeTelemetry> {
     return new NodeTelemetry(options, await createKeyHash())
@@ -81,7 +81,7 @@ export class NodeTelemetry {
     node.operators.register(this.#calls(), { isAudited: false })
   }
 
-  /** Has the spans kept where they belong. Those of a node that does not answer are kept here. Returns how many this node dropped. */
+  /** Sends spans to their traces' nodes, or keeps them here if those do not answer. Returns the number dropped here. */
   async add(spans: readonly Span[]): Promise<number> {
     const owners = this.#owners()
     const parts = grouped(spans, ({ traceId }) => owners.owner(traceId) ?? '')
@@ -94,24 +94,24 @@ export class NodeTelemetry {
     return dropped.reduce((sum, count) => sum + count, 0)
   }
 
-  /** This process keeps the trace for what came of it: the others are told. */
+  /** Tells the other processes that this one keeps a trace because of its outcome. */
   choose(traceId: string): void {
     this.#choose([traceId])
   }
 
-  /** The newest first. */
+  /** Finds the matching traces on all nodes, newest first. */
   async find(question: TraceQuestion): Promise<readonly TraceSummary[]> {
     const others = await this.#others.ask<TraceSummary>('telemetry.find', { question, isHere: true })
     const summaries = [...this.#traces.find(question), ...others]
     return mergedSummaries(summaries).slice(0, question.limit)
   }
 
-  /** Empty where no node has it. */
+  /** Returns a trace's spans from all nodes, or none if no node has the trace. */
   async get(traceId: string): Promise<readonly Span[]> {
     const others = await this.#others.ask<Span>('telemetry.get', { traceId, isHere: true })
     const all = [...this.#traces.get(traceId), ...others]
     const spans = [...new Map(all.map((span) => [span.spanId, span])).values()]
-    return [...(await this.#explained(spans))].sort((a, b) => a.startMs - b.startMs)
+    return [...(await this.#withDiskWaits(spans))].sort((a, b) => a.startMs - b.startMs)
   }
 
   async close(): Promise<void> {
@@ -129,11 +129,11 @@ export class NodeTelemetry {
   /** All spans of the newest traces that match. */
   async #spansOf(question: TraceQuestion): Promise<readonly Span[]> {
     const others = await this.#others.ask<Span>('telemetry.spans', { question, isHere: true })
-    return await this.#explained([...this.#spansHere(question), ...others])
+    return await this.#withDiskWaits([...this.#spansHere(question), ...others])
   }
 
-  /** With what the nodes know of the time in which they were made. */
-  async #explained(spans: readonly Span[]): Promise<readonly Span[]> {
+  /** Adds the waits for slow disks that the nodes recorded during these spans. */
+  async #withDiskWaits(spans: readonly Span[]): Promise<readonly Span[]> {
     if (spans.length === 0) return spans
     const fromMs = spans.reduce((least, { startMs }) => Math.min(least, startMs), Number.POSITIVE_INFINITY)
     const toMs = spans.reduce((most, { startMs, durationMs }) => Math.max(most, startMs + durationMs), 0)
@@ -161,73 +161,73 @@ export class NodeTelemetry {
         return rejected + (await this.add(taken))
       },
       'telemetry.keep': async (argument) => {
-        this.#keep(checkedDocument('spans', spansForm, argument) as readonly Span[])
+        this.#keep(checkedDocument('spans', spansSchema, argument) as readonly Span[])
         return null
       },
       'telemetry.find': async (argument) => {
-        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        const { question, isHere = false } = checkedDocument('question', findSchema, argument)
         return plain(isHere ? this.#traces.find(question) : await this.find(question))
       },
       'telemetry.spans': async (argument) => {
-        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        const { question, isHere = false } = checkedDocument('question', findSchema, argument)
         return plain(isHere ? this.#spansHere(question) : await this.#spansOf(question))
       },
       'telemetry.sample': async (argument) => {
-        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        const { question, isHere = false } = checkedDocument('question', findSchema, argument)
         const own = this.#traces.sample(question, maxSpans / Math.max(1, this.#options.node.members.length))
         if (isHere) return plain(own)
         const others = await this.#others.ask<Span>('telemetry.sample', { question, isHere: true })
-        return plain(await this.#explained([...own, ...others]))
+        return plain(await this.#withDiskWaits([...own, ...others]))
       },
       'telemetry.counts.add': async (argument) => {
         this.#counts.add(checkedDocument('counts', countsForm, argument).counts)
         return {}
       },
       'telemetry.counts': async (argument) => {
-        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        const { question, isHere = false } = checkedDocument('question', findSchema, argument)
         const others = isHere ? [] : await this.#others.ask('telemetry.counts', { question, isHere: true })
         return plain([...this.#counts.between(question.sinceMs, question.untilMs), ...others])
       },
       'telemetry.get': async (argument) => {
-        const { traceId, isHere = false } = checkedDocument('trace', getForm, argument)
+        const { traceId, isHere = false } = checkedDocument('trace', getSchema, argument)
         return plain(isHere ? this.#traces.get(traceId) : await this.get(traceId))
       },
       'telemetry.stalls': async (argument) => {
-        const { fromMs, toMs } = checkedDocument('time', timeForm, argument)
+        const { fromMs, toMs } = checkedDocument('time', timeSchema, argument)
         return plain(this.#options.stalls?.between(fromMs, toMs) ?? [])
       },
       'telemetry.choose': async (argument) => {
-        const { ids, mark } = checkedDocument('traces', chooseForm, argument)
+        const { ids, mark } = checkedDocument('traces', chooseSchema, argument)
         this.#choose(ids)
         return plain(this.#chosen.since(mark))
       },
       'telemetry.chosen': async (argument) => {
-        this.#learn(checkedDocument('traces', idsForm, argument))
+        this.#learn(checkedDocument('traces', idsSchema, argument))
         return null
       },
     }
   }
 
   #choose(ids: readonly string[]): void {
-    const news = this.#learn(ids)
-    if (news.length > 0) void this.#others.ask('telemetry.chosen', news)
+    const newIds = this.#learn(ids)
+    if (newIds.length > 0) void this.#others.ask('telemetry.chosen', newIds)
   }
 
   #learn(ids: readonly string[]): readonly string[] {
-    const news = this.#chosen.add(ids)
-    for (const id of news) this.#options.onChosen?.(id)
-    return news
+    const newIds = this.#chosen.add(ids)
+    for (const id of newIds) this.#options.onChosen?.(id)
+    return newIds
   }
 
-  /** Of the nodes that answer, each trace has one that keeps it, the same for all who see the same nodes. */
+  /** Maps each trace to one of the connected nodes. Nodes that see the same members agree on the mapping. */
   #owners(): Rendezvous {
     const { node, world } = this.#options
     const nowMs = world.clock.monotonicMs()
-    if (this.#known !== undefined && nowMs < this.#known.untilMs) return this.#known.owners
+    if (this.#ownerCache !== undefined && nowMs < this.#ownerCache.untilMs) return this.#ownerCache.owners
     const owners = new Rendezvous(this.#hash)
     for (const { id, isConnected } of node.status().members)
       if (isConnected || id === node.id) owners.add(String(id))
-    this.#known = { owners, untilMs: nowMs + ownersMs }
+    this.#ownerCache = { owners, untilMs: nowMs + ownersMs }
     return owners
   }
 }

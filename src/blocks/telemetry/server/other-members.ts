@@ -4,7 +4,7 @@ import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import type { Member } from '../../../cluster/transport/peer-transport.ts'
 import { MemberClients } from '../../../server/http/cluster/member-clients.ts'
 
-/** A node, or a console outside the nodes, which has no members. */
+/** What keeps telemetry: a node, or a standalone console, whose list of members is empty. */
 export interface TelemetryHost extends Pick<ClusterNode, 'id' | 'members' | 'operators'> {
   readonly access?: ClusterNode['access']
   status(): Pick<ReturnType<ClusterNode['status']>, 'members'>
@@ -16,10 +16,10 @@ export interface OtherMembersOptions {
   readonly clusterId: string
 }
 
-/** A member that takes longer is left out. */
+/** A member that takes longer to answer is left out of the result. */
 const timeoutMs = 2_000
 
-/** The other nodes of the cluster, as one node asks them for what each keeps in its memory. */
+/** Calls the cluster's other nodes, each of which keeps part of the telemetry in its memory. */
 export class OtherMembers {
   readonly #node: TelemetryHost
   readonly #clients: MemberClients
@@ -35,7 +35,7 @@ export class OtherMembers {
     })
   }
 
-  /** False: it may not have heard. */
+  /** Calls one member. Returns false if it may not have received the call, or if `id` is not another member's. */
   async tell(id: number, call: string, argument: unknown): Promise<boolean> {
     const member = this.#all.find((each) => each.id === id)
     if (member === undefined) return false
@@ -47,7 +47,7 @@ export class OtherMembers {
     }
   }
 
-  /** The lists of all, as far as they answer. */
+  /** Calls all other members, and concatenates the lists of those that answer. */
   async ask<T>(call: string, argument: unknown): Promise<readonly T[]> {
     const answers = await Promise.allSettled(
       this.#all.map((member) =>

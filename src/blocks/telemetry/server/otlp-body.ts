@@ -1,4 +1,4 @@
 import { z } from 'zod'
 
-/** A body of OTLP, unpacked, as it is handed to the part of the node that keeps what is in it. */
+/** The decompressed body of an OTLP request, as the HTTP route passes it to the node's telemetry calls. */
 export const otlpBody = z.object({ body: z.instanceof(Uint8Array), format: z.enum(['protobuf', 'json']) })

@@ -11,7 +11,7 @@ import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 import { startConsoleTelemetry } from './console-telemetry.ts'
 import type { StoreContext } from '../../../server/http/store-context.ts'
 
-/** Of a body, unpacked too: reading it takes the node some tenths of a second. */
+/** The largest body, also after decompression. Decoding that much takes the node a few tenths of a second. */
 const maxBytes = 2 * 1_024 * 1_024
 const unpack = promisify(gunzip)
 
@@ -20,7 +20,7 @@ const formats: Readonly<Record<string, OtlpFormat>> = {
   'application/json': 'json',
 }
 
-/** What programs send of themselves, by OpenTelemetry's protocol (OTLP/HTTP). */
+/** The HTTP routes to which programs send their telemetry, mostly in OpenTelemetry's protocol (OTLP/HTTP). */
 function otlpRoutes({ node }: StoreContext): Route[] {
   return [
     otlpRoute(node, {
@@ -81,9 +81,9 @@ interface OtlpRoute {
   readonly id: string
   readonly tag: string
   readonly summary: string
-  /** The node's own call that takes the body, and answers with how many things in it were not taken. */
+  /** The node's call that takes the body, and returns how many of its items were rejected. */
   readonly call: string
-  /** How OTLP names their number in JSON, and why. */
+  /** OTLP's JSON field for the number of rejected items, and the reason to report. */
   readonly refused?: readonly [field: string, reason: string]
 }
 
@@ -103,7 +103,7 @@ function otlpRoute(node: StoreContext['node'], { call, refused, ...route }: Otlp
     handle: async ({ body, context }) => {
       const { headers } = context.req.raw
       const format = formatOf(headers.get('content-type'))
-      const rejected = await sent(async () =>
+      const rejected = await blamingSender(async () =>
         node.operate(call, { body: await unpacked(body, headers.get('content-encoding')), format }),
       )
       const count = Number(rejected)
@@ -135,8 +135,8 @@ async function unpacked(body: Uint8Array, encoding: string | null): Promise<Uint
   }
 }
 
-/** A body that is not of its form is the sender's mistake. */
-async function sent<T>(work: () => Promise<T>): Promise<T> {
+/** Reports a malformed body as the sender's mistake, `invalid-argument`, instead of as `corrupt`. */
+async function blamingSender<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (error) {

@@ -8,9 +8,10 @@ import { LogStore } from './logs/log-store.ts'
 import { NodeTelemetry } from './node-telemetry.ts'
 import { CountStore } from './counts/count-store.ts'
 
-/** Figures of programs that are told apart, by their labels. */
+/** The most counter series that a node keeps apart. */
 export const maxCounters = 2_000
 
+/** Makes a node keep traces, logs and counters, both its own and those that programs send. */
 export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
   const origin = { service: 'althing', instance: `node-${id}` }
   const counters = new CounterTotals(given.clock, maxCounters)
@@ -25,7 +26,7 @@ export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
     wrapLogger: (logger) => new CollectedLogger({ ...given, logger }, origin, (line) => logs.add([line])),
     synced: (ms) => stalls.add(ms),
     start: async (node, world) => {
-      // Of the HTTP API: a node's part in the store costs too little time for spans.
+      // This traces the node's HTTP API. Its store operations are too short to be worth spans.
       const tracer: Tracer = new Tracer({
         world,
         ...origin,
@@ -45,7 +46,8 @@ export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
         onChosen,
       })
       return {
-        // Only now: before Node.js 24 the first traced operation makes every later promise dearer, and starting up calls methods of blocks.
+        // Start tracing only now: before Node.js 24, the first traced operation slows every later promise, and
+        // startup calls traced methods.
         started: () => tracer.start(),
         close: async () => {
           tracer.stop()

@@ -1,3 +1,4 @@
+// Records spans for the application's calls through database drivers: pg, mysql2, ioredis and node-redis.
 import { tracingChannel } from 'node:diagnostics_channel'
 import {
   bytesAttribute,
@@ -38,11 +39,12 @@ const channels = [
   ['mysql2:pool:connect', 'mysql', 'pool.connect'],
 ] as const
 
-/** Shared, so that a second tracer adds no second span. */
+/** The span of each driver's call object. It is shared, so that a second tracer adds no second span. */
 const calls = new WeakMap<
   object,
   { readonly caller: Operation | undefined; readonly span: Operation | undefined; leave?(): void }
 >()
+/** Marks the application's `pg` modules that are wrapped already. */
 const wrapped = new WeakSet<object>()
 
 /** Traces the calls that drivers publish on diagnostics channels. Returns the function that stops it. */
@@ -58,7 +60,7 @@ export function traceDrivers(): () => void {
       asyncStart(call: PublishedCall): void {
         const known = calls.get(call)
         end(known?.span, undefined, call.result)
-        // Its callbacks run in the context of whichever request opened or released the connection.
+        // mysql2 runs callbacks in the context of the request that opened or released the connection. Restore ours.
         if (known !== undefined && system === 'mysql') known.leave ??= enterOperation(known.caller)
       },
       asyncEnd: (call: PublishedCall) => calls.get(call)?.leave?.(),
@@ -70,7 +72,7 @@ export function traceDrivers(): () => void {
   return () => stops.forEach((stop) => stop())
 }
 
-/** `pg` publishes nothing, so its methods are wrapped, for good. While nothing is traced, they only pass calls on. */
+/** Wraps the methods of `pg` for good, since it has no diagnostics channels. Without tracing they only forward. */
 export function tracePg({ Client, Pool }: PgModule): void {
   if (wrapped.has(Client)) return
   wrapped.add(Client)
@@ -91,10 +93,10 @@ function wrap(prototype: object, method: string, action: string): void {
     if ((config.submit ?? config.callback) !== undefined) return original.apply(this, args)
     const caller = currentOperation()
     const span = begin('postgresql', action, { query: config.text ?? args[0], serverAddress: this.host })
-    const at = args.findIndex((arg) => typeof arg === 'function')
-    const callback = args[at] as Method | undefined
+    const callbackIndex = args.findIndex((arg) => typeof arg === 'function')
+    const callback = args[callbackIndex] as Method | undefined
     if (callback !== undefined)
-      args[at] = function (...results) {
+      args[callbackIndex] = function (...results) {
         end(span, results[0], results[1])
         // A pool calls back in the context of the request that released the connection.
         return withinOperation(caller, () => callback.apply(this, results))
@@ -123,7 +125,7 @@ function begin(
   { command, batchMode, query, serverAddress }: PublishedCall,
 ): Operation | undefined {
   const caller = currentOperation()
-  // Calls to our own store have their span already.
+  // Calls to Althing's own store already have a span.
   if (caller === undefined || caller.kind === 'client' || caller.name.startsWith('althing.store.'))
     return undefined
   const text = typeof query === 'string' ? withoutValues(query, system) : undefined
@@ -134,7 +136,7 @@ function begin(
   return beginOperation({ name, kind: 'client', attributes })
 }
 
-/** Servers quote values in their messages, so only the error's code is recorded. */
+/** Ends a span. It records only the error's code, since servers quote values in their messages. */
 function end(span: Operation | undefined, error: unknown, result?: unknown): void {
   if (span === undefined) return
   const rows: unknown = Array.isArray(result) ? result : Object(result).rows

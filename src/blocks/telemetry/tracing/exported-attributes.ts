@@ -2,7 +2,7 @@ import { isSecretName, mask, maskedPath } from '../../../core/base/masking.ts'
 import type { AttributeValue, TracedOperation } from '../../../core/contracts/tracing.ts'
 import { plainValue } from '../../../core/metrics/plain-fields.ts'
 
-/** The subject and the attributes of an operation, without credentials. Only spans that are kept pay for this. */
+/** An operation's subject and attributes, with credentials masked. Only spans that are kept pay for this. */
 export function exportedAttributes({
   name,
   subject,
@@ -10,7 +10,7 @@ export function exportedAttributes({
 }: TracedOperation): Record<string, AttributeValue> {
   const all: Record<string, AttributeValue> = subject === undefined ? {} : { 'althing.subject': subject }
   Object.assign(all, attributes)
-  // A key may end in the id of a session, or in the token of a link.
+  // Mask store keys too, since a key may end in a session's id or a link's token.
   const keyAttribute = name.startsWith('althing.store.') ? 'althing.subject' : 'db.query.summary'
   for (const [field, value] of Object.entries(all))
     if (typeof value === 'string')
@@ -21,7 +21,7 @@ export function exportedAttributes({
   return all
 }
 
-/** In `/reset/:token`, even a short token is masked. */
+/** Masks the path segments whose route parameter has a secret name, as in `/reset/:token`, however short. */
 function withoutSecretParameters(path: string, route: string): string {
   const names = route.split('/').map((segment) => /^[:{[](\w+)/.exec(segment)?.[1] ?? '')
   return path

@@ -1,6 +1,6 @@
 const perSecond = 10
 
-/** Admits the first ten of each second. Pure. */
+/** A simple rate limit for kept traces: it admits the first ten calls in each second. Pure. */
 export class FewPerSecond {
   #second = 0
   #count = 0

@@ -3,22 +3,22 @@ import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import type { Sampler } from '../../../core/contracts/tracing.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
-/** A request that never ends must not keep the promise hooks on. */
+/** A sampled request is traced for at most this long, so one that never ends cannot keep promise hooks on. */
 const maxFollowedMs = 60_000
 const maxRun = 32
-/** Runs grow when they come faster than this, and shrink when they come slower. */
+/** Runs get longer if they recur faster than `min`, and shorter if they recur slower than `max`. */
 const cycleMs = { min: 100, max: 400 }
 const unsampled = /^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f][02468ace]$/
 
 /**
- * Decides at the start of a request. It follows the caller's decision, if there is one.
- * A busy process samples runs of consecutive requests. They overlap, so the promise hooks are on for a much shorter time.
+ * Decides at the start of a request whether to trace it, and follows the caller's decision if there is one. A busy
+ * process samples runs of consecutive requests. These overlap, so the costly promise hooks are on for much less time.
  */
 export class HeadSampler implements Sampler {
   readonly hear: Sampler['hear']
   readonly #world: Pick<World, 'clock' | 'random' | 'timers'>
   readonly #share: number
-  /** Ends each sample that is still followed. */
+  /** The functions that stop tracing the sampled requests in flight. */
   readonly #ends = new Set<() => void>()
   #skips = 0
   #run = 1
@@ -54,12 +54,12 @@ export class HeadSampler implements Sampler {
     }
   }
 
-  /** The timers of unfinished requests would keep the process alive. */
+  /** Stops tracing the unfinished requests, whose timers would keep the process alive. */
   stop(): void {
     for (const end of this.#ends) end()
   }
 
-  /** Each sampled request brings its own gap, so the length of a run does not change the share. */
+  /** Plans the next run. Each of its requests adds its own gap, so a run's length does not change the sampled share. */
   #planRun(): void {
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs - this.#plannedMs < cycleMs.min) this.#run = Math.min(2 * this.#run, maxRun)
@@ -70,7 +70,7 @@ export class HeadSampler implements Sampler {
     for (let i = 0; i < this.#run; i++) this.#skips += this.#gap()
   }
 
-  /** Geometric gaps equal an independent draw for each request, but cost an unsampled one only a decrement. */
+  /** Draws a geometric gap. That equals a draw for each request, but costs an unsampled one only a decrement. */
   #gap(): number {
     return Math.floor(Math.log1p(-this.#world.random.float()) / Math.log1p(-this.#share))
   }

@@ -3,11 +3,11 @@ import type { LocalTrace } from './local-trace.ts'
 const maxTraces = 5_000
 const maxOperations = 50_000
 
-/** Traces that other processes know of, and may still ask for. At its bounds the oldest are forgotten. */
+/** Holds the unsampled traces that other processes know, and may still choose to keep. It forgets the oldest first. */
 export class KnownTraces {
   readonly #byId = new Map<string, LocalTrace>()
-  /** In the order of their coming; each takes the place of one that was forgotten. */
-  readonly #places: (LocalTrace | undefined)[] = []
+  /** A ring buffer of the traces, in order of arrival. */
+  readonly #ring: (LocalTrace | undefined)[] = []
   #next = 0
   #oldest = 0
   #operations = 0
@@ -17,28 +17,28 @@ export class KnownTraces {
   }
 
   add(trace: LocalTrace): void {
-    if (this.#places[this.#next] !== undefined) this.#forgetOldest()
+    if (this.#ring[this.#next] !== undefined) this.#forgetOldest()
     trace.isKnown = true
-    this.#places[this.#next] = trace
+    this.#ring[this.#next] = trace
     this.#next = (this.#next + 1) % maxTraces
     this.#byId.set(trace.id, trace)
     this.count(trace.ended.length)
   }
 
-  /** So many operations more wait in these traces, or fewer. */
+  /** Adjusts the number of ended operations that these traces hold. The change may be negative. */
   count(operations: number): void {
     this.#operations += operations
     while (this.#operations > maxOperations) this.#forgetOldest()
   }
 
   #forgetOldest(): void {
-    const trace = this.#places[this.#oldest] as LocalTrace
-    this.#places[this.#oldest] = undefined
+    const trace = this.#ring[this.#oldest] as LocalTrace
+    this.#ring[this.#oldest] = undefined
     this.#oldest = (this.#oldest + 1) % maxTraces
     this.#byId.delete(trace.id)
     trace.isKnown = false
     this.#operations -= trace.ended.length
-    // What is under way there goes on, and can still be kept for what comes of it.
-    if (trace.underWay === 0) trace.take()
+    // A trace with operations in flight continues, and may still be kept because of its outcome.
+    if (trace.inFlight === 0) trace.take()
   }
 }

@@ -2,33 +2,33 @@ import type { TraceContext } from '../../../core/contracts/trace-context.ts'
 import type { TracedOperation } from '../../../core/contracts/tracing.ts'
 import type { RandomIds } from './random-ids.ts'
 
-/** What the traces of a process have in common. */
+/** What all traces of one tracer share. */
 export interface TraceHome {
   readonly ids: RandomIds
-  /** Share of the traces that are sampled: 0..1. */
+  /** The fraction of traces that are sampled, from 0 to 1. */
   readonly share: number
   readonly program: string
-  /** Other processes know of this trace from now on. */
+  /** Notes that other processes know this trace's id from now on. */
   tell(trace: LocalTrace): void
 }
 
-/** Those of one trace in one process that wait for its end; what comes after them is left out. */
+/** The most ended operations that a trace buffers in one process. Later ones are dropped. */
 const maxOperations = 1_000
 const none: TracedOperation[] = []
 
-/** Operations of one trace in this process. Most are forgotten at their end, so they get an id only when somebody asks for it. */
+/** The part of a trace in this process. Most traces are discarded at their end, so the id is created on demand. */
 export class LocalTrace {
   readonly home: TraceHome
-  /** From the start, by its id or because who called has said so, or for what came of it. */
+  /** Whether the trace will be exported: it was sampled by its id or by the caller, or chosen for its outcome. */
   isKept: boolean
-  /** To other processes, which may ask for it. */
+  /** Whether other processes know the trace's id, and so may still choose to keep it. */
   isKnown = false
-  underWay = 0
-  /** Operations that found the trace full. */
+  inFlight = 0
+  /** The number of operations dropped because the trace was full. */
   dropped = 0
   /** The newest call to another server. */
   lastCall: TracedOperation | undefined
-  /** Ended, and neither kept nor dropped yet. */
+  /** The operations that have ended, and are neither exported nor discarded yet. */
   ended = none
   readonly #draw: number
   #id: string | undefined
@@ -37,8 +37,8 @@ export class LocalTrace {
     this.home = home
     this.#id = remote?.traceId
     this.#draw = remote === undefined ? home.ids.number() : drawOf(remote.traceId)
-    const isAsked = remote !== undefined && (remote.flags & 1) === 1
-    this.isKept = isAsked || this.#draw >= (1 - home.share) * 2 ** 32
+    const isSampledByCaller = remote !== undefined && (remote.flags & 1) === 1
+    this.isKept = isSampledByCaller || this.#draw >= (1 - home.share) * 2 ** 32
   }
 
   get id(): string {
@@ -46,7 +46,7 @@ export class LocalTrace {
     return this.#id
   }
 
-  /** False: the trace is full. Parents end last, and still get in: without them the trace would fall apart. */
+  /** Buffers an ended operation, or returns false if the trace is full. Parents always fit, to keep the tree whole. */
   add(operation: TracedOperation, { above, isParent }: Place): boolean {
     if (this.ended.length >= maxOperations && !isParent) return false
     if (above !== undefined) above.isParent = true
@@ -62,25 +62,25 @@ export class LocalTrace {
   }
 }
 
-/** The highest 32 of the 56 bits that are random in the ids of all systems that keep to the standard. OpenTelemetry samples by the same bits, from above. */
+/** The top 32 of a trace id's 56 bits that the W3C standard makes random. OpenTelemetry samples by the same bits. */
 function drawOf(traceId: string): number {
   return Number.parseInt(traceId.slice(18, 26), 16)
 }
 
-/** The place of an operation in its trace. */
+/** An operation's position in its trace, with its timing. It is the operation's trace context. */
 export class Place implements TraceContext {
   readonly trace: LocalTrace
-  /** `undefined` for what came from elsewhere, or began the trace. */
+  /** The parent in this process. Undefined if the operation began the trace, or was called from another process. */
   readonly above: Place | undefined
-  /** The operation elsewhere that asked for this, or for the one above. */
+  /** The operation in another process that called this one or its local root. */
   readonly remote: TraceContext | undefined
   readonly startedMs: number
   durationMs = 0
-  /** The loop's total idle time at the start. After the end, its idle time during the operation. */
+  /** The event loop's total idle time at the start. After the end, its idle time during the operation. */
   idleMs = 0
-  /** The trace holds an operation right below this one. */
+  /** Whether the trace holds a child of this operation. */
   isParent = false
-  /** Recorded while it still ran. */
+  /** Whether the operation was recorded while it was still running. */
   isUnfinished = false
   #spanId: string | undefined
 
@@ -96,7 +96,7 @@ export class Place implements TraceContext {
     this.startedMs = startedMs
   }
 
-  /** Whoever reads it tells others. */
+  /** Reading the id marks the trace as known to other processes, since it is read in order to be sent. */
   get traceId(): string {
     if (!this.trace.isKnown) this.trace.home.tell(this.trace)
     return this.trace.id
@@ -107,7 +107,7 @@ export class Place implements TraceContext {
     return this.#spanId
   }
 
-  /** Those asked from now on keep what is kept here. The id is random. */
+  /** The W3C trace flags: "random id" (2), plus "sampled" (1) once the trace is kept. */
   get flags(): number {
     return this.trace.isKept ? 3 : 2
   }

@@ -3,17 +3,17 @@ import { untilTickMs } from '../../../core/contracts/beat.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
 const everyMs = 20
-/** While nothing is traced, only a block that delays the next request matters. Up to this much of it is missed. */
+/** The slower check while nothing is traced. It may miss this much of a block that delays the next request. */
 const idleEveryMs = 250
 const idleAfterMs = 500
-/** Shorter delays are those of any busy process. */
+/** Shorter delays are normal in any busy process. */
 const noticedMs = 10
 const maxBlocks = 256
-/** In the attributes of one span. */
+/** The most blocks that one span's attribute lists. */
 const maxNamed = 20
-/** What came during a block is begun so long after it at most. */
+/** A request that arrived during a block starts at most this long after the block. */
 const backlogMs = 50
-/** A request may have waited so long to be begun. */
+/** How far before a span's start a block is counted, since the request may have waited that long. */
 const beforeMs = 60_000
 
 interface Block {
@@ -21,7 +21,7 @@ interface Block {
   readonly endMs: number
 }
 
-/** When the event loop of this process was blocked lately: a timer that comes late tells. */
+/** Records when this process's event loop was recently blocked, by measuring how late a timer fires. */
 export class LoopBlocks {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #blocks: Block[] = []
@@ -46,7 +46,7 @@ export class LoopBlocks {
     this.#timer = timers.after(delayMs, () => this.start())
   }
 
-  /** A traced operation has begun. The loop is watched closely until it ends. */
+  /** Notes that a traced operation has begun. The loop is checked frequently until it ends. */
   began(nowMs: number): void {
     this.#operations++
     if (this.#timer === undefined || this.#dueMs <= nowMs + everyMs) return
@@ -65,9 +65,9 @@ export class LoopBlocks {
     this.#dueMs = Number.POSITIVE_INFINITY
   }
 
-  /** Those between the two moments, the latest first: `AT+FOR` in milliseconds, from the first moment on. Empty where there were none. */
+  /** Lists the blocks that delayed a span, latest first, as `START+LENGTH` in milliseconds from `startMs`. */
   between(startMs: number, endMs: number): string {
-    // The timer of a block that has just ended is still to come.
+    // Include a block that has only just ended, whose timer has not fired yet.
     const latest = { startMs: this.#dueMs, endMs: this.#world.clock.monotonicMs() }
     const found: string[] = []
     const add = (block: Block): void => {

@@ -72,7 +72,7 @@ const kinds: Readonly<Record<OperationKind, number>> = {
   producer: 3,
   consumer: 4,
 }
-const failed = 2
+const errorStatus = 2
 /** The context keys of `@opentelemetry/core`. */
 const suppressKey = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING')
 const requestKey = Symbol.for('OpenTelemetry SDK Context Key RPC_METADATA')
@@ -88,11 +88,11 @@ interface SdkRequest {
   route?: AttributeValue | undefined
 }
 
-/** An operation as a span of the program's own OpenTelemetry SDK. */
+/** An operation's trace context, backed by a span of the program's own OpenTelemetry SDK. */
 class SdkPlace implements TraceContext {
   readonly span: OtelSpan
   readonly baggage: string | undefined
-  /** Set if the span is the SDK's own. */
+  /** Set if the SDK's HTTP instrumentation created the span, and will end it. */
   request: SdkRequest | undefined
   idleMs = 0
   readonly #context: ReturnType<OtelSpan['spanContext']>
@@ -120,7 +120,7 @@ class SdkPlace implements TraceContext {
   }
 }
 
-/** Shows the operations of all blocks to the OpenTelemetry SDK that the program has: it samples and exports them as its own. */
+/** Passes the operations of all blocks to the program's OpenTelemetry SDK, which samples and exports them. */
 export class OpenTelemetryBridge {
   readonly #api: OpenTelemetryApi
   readonly #clock: Clock
@@ -136,7 +136,7 @@ export class OpenTelemetryBridge {
   start(): void {
     subscribe(operationsChannel, this.#listen)
     suppressors.push(this.#suppress)
-    this.#stopCounting = takeCounts((figure) => this.#count(figure))
+    this.#stopCounting = takeCounts((increment) => this.#count(increment))
   }
 
   stop(): void {
@@ -169,7 +169,7 @@ export class OpenTelemetryBridge {
 
   #begin(operation: TracedOperation): void {
     const { kind, attributes, cause, remote, earlierMs = 0 } = operation
-    // What a loop asks of the store after its span has ended is its own upkeep.
+    // Skip the calls that a background loop makes after its span has ended.
     if (kind === 'client' && cause?.outcome !== undefined) return
     const isRequest = kind === 'server' && 'http.request.method' in attributes
     const active = this.#api.context.active() as OtelContext
@@ -208,7 +208,7 @@ export class OpenTelemetryBridge {
     return span
   }
 
-  /** Spans of the program come first: its own instrumentation has read what came with the request. */
+  /** Finds a span's parent. The SDK's active span wins, since its instrumentation has read the request's headers. */
   #parentOf({ cause, remote, kind }: TracedOperation): unknown {
     const { trace, context } = this.#api
     // A message may arrive on one of our own, uninstrumented connections.
@@ -225,7 +225,7 @@ function end(operation: TracedOperation, span: OtelSpan): void {
   const { name, outcome, error } = operation
   span.updateName(bounded(name))
   span.setAttributes(exportedAttributes(operation))
-  if (outcome === 'failed') span.setStatus({ code: failed, message: bounded(textOf(error)) })
+  if (outcome === 'failed') span.setStatus({ code: errorStatus, message: bounded(textOf(error)) })
   span.end()
 }
 

@@ -1,7 +1,8 @@
+// Removes the values from SQL statements, so that spans record no user data.
 const maxLength = 2_000
 const comment = String.raw`--.*|/\*[^]*?(?:\*/|$)`
 const number = String.raw`(?<![\w$])(?:\d[\w.]*|true\b|false\b)`
-/** A literal that was cut off reaches to the end. */
+/** Matches a quoted literal with backslash escapes. One that was cut off reaches to the end of the text. */
 const escaped = (quote: string): string =>
   String.raw`${quote}(?:[^${quote}\\]|\\[^]?|${quote}${quote})*(?:${quote}|$)`
 
@@ -15,7 +16,7 @@ const mysqlTokens = new RegExp(
   'gi',
 )
 
-/** A statement without its literals and comments. Lists of any length look the same. */
+/** Replaces literals with `?`, and drops comments. Lists of any length become the same text. */
 export function withoutValues(statement: string, system: unknown): string {
   return statement
     .slice(0, maxLength)

@@ -2,7 +2,7 @@ import type { Random } from '../../../core/contracts/world.ts'
 
 const poolBytes = 4_096
 
-/** Random ids as hexadecimal text. Draws many bytes at once: each draw from the system costs more than an id. */
+/** Generates hexadecimal ids for traces and spans. It draws random bytes in bulk, since each draw is costly. */
 export class RandomIds {
   readonly #random: Pick<Random, 'bytes'>
   #pool = Buffer.alloc(0)

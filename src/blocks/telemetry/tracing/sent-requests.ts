@@ -6,12 +6,12 @@ import { beginSent, endHttp } from '../../../core/contracts/http-tracing.ts'
 import { type TraceContext, traceHeaders } from '../../../core/contracts/trace-context.ts'
 import { currentOperation, isHeadSampling, type Operation } from '../../../core/contracts/tracing.ts'
 
-/** A request of undici, by which `fetch` of Node.js sends too. */
+/** A request of undici, which Node's `fetch` also uses. */
 interface UndiciRequest {
   readonly origin?: string | URL
   readonly method: string
   readonly path: string
-  /** A text, or names and values in turn. */
+  /** One string, or alternating names and values. */
   readonly headers: string | readonly string[]
   addHeader(name: string, value: string): void
 }
@@ -27,26 +27,26 @@ interface NodeMessage {
   readonly response: IncomingMessage
 }
 
-/** Shared, so that a second tracer adds no second span. */
+/** The span of each of Node's request objects. It is shared, so that a second tracer adds no second span. */
 const nodeRequests = new WeakMap<ClientRequest, Operation | undefined>()
 
-/** Traces requests that operations send with `fetch`, undici or `node:http`, and tells the servers of the trace. */
+/** Traces the requests that operations send with `fetch`, undici or `node:http`, and adds the trace headers. */
 export class SentRequests {
-  readonly #underWay = new WeakMap<UndiciRequest, { readonly operation: Operation; status: number }>()
+  readonly #inFlight = new WeakMap<UndiciRequest, { readonly operation: Operation; status: number }>()
   readonly #listeners = {
     'undici:request:create': ({ request }: UndiciMessage) => this.#begin(request),
     'undici:request:headers': ({ request, response }: UndiciMessage) => {
-      const sent = this.#underWay.get(request)
+      const sent = this.#inFlight.get(request)
       if (sent !== undefined) sent.status = response?.statusCode ?? 0
     },
     'undici:request:trailers': ({ request }: UndiciMessage) => {
-      const sent = this.#underWay.get(request)
+      const sent = this.#inFlight.get(request)
       if (sent !== undefined) endHttp(sent.operation, sent.status)
     },
     'undici:request:error': ({ request, error }: UndiciMessage) =>
-      this.#underWay.get(request)?.operation.end('failed', error),
+      this.#inFlight.get(request)?.operation.end('failed', error),
     'http.client.request.created': ({ request }: NodeMessage) => this.#beginNode(request),
-    // Node.js 20 publishes only this one, when the headers have gone.
+    // Node.js 20 publishes only this event, after the headers have been sent.
     'http.client.request.start': ({ request }: NodeMessage) => this.#beginNode(request),
     'http.client.response.finish': ({ request, response }: NodeMessage) => {
       const operation = nodeRequests.get(request)
@@ -93,12 +93,12 @@ export class SentRequests {
       const context = currentScope()?.trace
       if (context !== undefined && !isTracedAlready(request)) addHeaders(request, context)
     }
-    // What belongs to no operation is the program's own upkeep: the sending of spans, too.
+    // Skip requests outside any operation. They are background work, such as the export of spans.
     if (currentOperation() === undefined || isTracedAlready(request)) return
     const { method, path, origin = '' } = request
     const operation = beginSent({ method, target: path }, new URL(origin).host)
     if (operation === undefined) return
-    this.#underWay.set(request, { operation, status: 0 })
+    this.#inFlight.set(request, { operation, status: 0 })
     addHeaders(request, operation.context)
   }
 }
@@ -107,7 +107,7 @@ function addHeaders(request: UndiciRequest, context: TraceContext | undefined): 
   for (const [name, value] of Object.entries(traceHeaders(context))) request.addHeader(name, value)
 }
 
-/** By another tracer. */
+/** Whether another tracer has already added a `traceparent` header. */
 function isTracedAlready({ headers }: UndiciRequest): boolean {
   return typeof headers === 'string'
     ? /^traceparent:/im.test(headers)

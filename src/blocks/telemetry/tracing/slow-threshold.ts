@@ -1,6 +1,6 @@
-/** Names remembered; past it the one that was seen first is forgotten, and learnt anew. */
+/** The most names that are remembered. Beyond that, the oldest is forgotten and must be learnt again. */
 const maxNames = 1_000
-/** Nothing is slow before so many were seen. */
+/** No operation counts as slow until this many of its name have been seen. */
 const minSeen = 100
 
 interface Estimate {
@@ -8,13 +8,13 @@ interface Estimate {
   ms: number
 }
 
-/** Knows which operations are slow for their name. Constant memory for each name. Pure. */
+/** Decides whether an operation is slow for its name, from a running quantile in constant memory per name. Pure. */
 export class SlowThreshold {
   readonly #estimates = new Map<string, Estimate>()
   readonly #share: number
   readonly #factor: number
 
-  /** `share`: of a name's operations, about so many lie above its threshold. Those above `factor` times the threshold are slow. */
+  /** About `share` of a name's operations exceed its threshold. Those above `factor` times the threshold are slow. */
   constructor(share = 0.01, factor = 1) {
     this.#share = share
     this.#factor = factor
@@ -25,7 +25,7 @@ export class SlowThreshold {
     estimate.seen += 1
     const isAbove = durationMs > estimate.ms
     const isSlow = durationMs > this.#factor * estimate.ms
-    // In balance where that share lies above: with a hundredth, a step up weighs as much as 99 steps down.
+    // The estimate settles where `share` lies above it: for 1 %, one step up equals 99 steps down.
     const step = 0.05 * estimate.ms + 0.001
     estimate.ms += isAbove ? step * (1 - this.#share) : -step * this.#share
     return isSlow && estimate.seen > minSeen

@@ -4,7 +4,7 @@ import type { AttributeValue, OperationKind } from '../../../core/contracts/trac
 export interface Span {
   readonly traceId: string
   readonly spanId: string
-  /** Absent for the first of a trace. */
+  /** Absent for a trace's root span. */
   readonly parentId?: string
   readonly name: string
   readonly kind: OperationKind
@@ -14,7 +14,7 @@ export interface Span {
   /** Milliseconds since 1970, fractional. */
   readonly startMs: number
   readonly durationMs: number
-  /** What it failed with; absent where it succeeded. */
+  /** The error message, if the operation failed. */
   readonly error?: string
   readonly attributes: Readonly<Record<string, AttributeValue>>
   /** Operations that led to this one without waiting for it. */

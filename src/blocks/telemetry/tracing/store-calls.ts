@@ -3,16 +3,17 @@ import type { Operation as StoreOperation, Store } from '../../../core/contracts
 import { currentOperation, isTraced, traceOperation } from '../../../core/contracts/tracing.ts'
 
 /**
- * Has the reads and transactions of a store traced, where an operation asks for them: what the store's clients do by themselves, such as the renewal of leases, is left out. Returns the way to
- * stop.
+ * Traces the reads and transactions that operations make on a store, but not background calls such as lease renewals.
+ * It replaces the methods in place, because a wrapper would lose the store's identity and its engine's own members.
+ * Returns the function that restores them.
  */
 export function traceStore(store: Store, system: string): () => void {
   const range = store.range.bind(store)
   const txn = store.txn.bind(store)
   const call = <T>(operation: string, key: ByteString | undefined, work: () => T): T => {
-    // Calls of the typed store say all this themselves.
-    const above = currentOperation()
-    if (above === undefined || above.name.startsWith('althing.store.')) return work()
+    // The typed store's calls already have a span with these details.
+    const caller = currentOperation()
+    if (caller === undefined || caller.name.startsWith('althing.store.')) return work()
     const summary = key === undefined ? operation : `${operation} ${readable(key)}`
     const attributes = {
       'db.system.name': system,
@@ -21,8 +22,8 @@ export function traceStore(store: Store, system: string): () => void {
     }
     return traceOperation({ name: `${operation} ${system}`, kind: 'client', attributes }, work)
   }
-  // A closure over the arguments would cost untraced calls an allocation too.
-  const own: Pick<Store, 'range' | 'txn'> = {
+  // Bind the arguments instead of capturing them: a closure would cost untraced calls an allocation too.
+  const tracedMethods: Pick<Store, 'range' | 'txn'> = {
     range: (request, options) =>
       isTraced() ? call('range', request.key, range.bind(store, request, options)) : range(request, options),
     txn: (request, options) =>
@@ -30,7 +31,7 @@ export function traceStore(store: Store, system: string): () => void {
         ? call('txn', firstKey(request.then), txn.bind(store, request, options))
         : txn(request, options),
   }
-  Object.assign(store, own)
+  Object.assign(store, tracedMethods)
   return () => void Object.assign(store, { range, txn })
 }
 
@@ -38,7 +39,7 @@ function firstKey(operations: readonly StoreOperation[] = []): ByteString | unde
   return operations[0]?.key
 }
 
-/** Keys need not be text. */
+/** Shows a key as text, or in hexadecimal if it is not valid text. */
 function readable(key: ByteString): string {
   try {
     return textFromByteString(key)

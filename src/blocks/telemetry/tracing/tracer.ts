@@ -22,34 +22,36 @@ import { SentRequests } from './sent-requests.ts'
 import { SlowThreshold } from './slow-threshold.ts'
 import type { Span, SpanLink } from './span.ts'
 
-/** Of the traces, unless a program says otherwise. */
+/** The default fraction of traces that are sampled. */
 export const sampledShare = 0.1
 
-/** A request that takes so many times the median of its name is an outlier. */
+/** A request that takes this many times the median of its name is an outlier. */
 const outlierFactor = 5
-/** The two clocks may differ by this much through rounding and scheduling alone. */
+/** The wall clock and the monotonic clock may differ by this much through rounding and scheduling alone. */
 const maxDriftMs = 5
-const outwaitMs = 1_000
+/** How long a kept trace waits for a call that is still running when its request has ended. */
+const hangingCallMs = 1_000
 const idleReadMs = 0.1
 
 export interface TracerOptions {
   readonly world: Pick<World, 'clock' | 'random' | 'timers'>
-  /** Name of the program, and of this process of it. */
+  /** The program's name. `instance` names this process. */
   readonly service: string
   readonly instance: string
-  /** Share of the traces that are kept whatever comes of them, the same ones in every process: 0..1. */
+  /** The fraction of traces, from 0 to 1, that are kept whatever their outcome. All processes pick the same ones. */
   readonly share: number
   /** Default `'tail'`. */
   readonly sampling?: 'head' | 'tail'
-  /** Takes what is kept. */
+  /** Receives the spans that are kept. */
   keep(spans: readonly Span[]): void
-  /** This process keeps a trace for what came of it. The others that have a part in it should, too. */
+  /** Called when this process keeps a trace for its outcome, so that the other processes in it can do the same. */
   chosen(traceId: string): void
 }
 
 /**
- * Makes traces of the operations that all blocks publish. Tail sampling decides at the end, and keeps the sampled, the failed and the slowest.
- * Head sampling hears only sampled requests, and keeps them all. With several tracers in a process, an operation belongs to the one that was started first.
+ * Builds traces from the operations that all blocks publish. Tail sampling decides when a trace ends, and keeps the
+ * sampled, the failed and the slowest. Head sampling sees only sampled requests, and keeps them all. With several
+ * tracers in a process, an operation belongs to the one that was started first.
  */
 export class Tracer implements TraceHome {
   readonly share: number
@@ -61,10 +63,10 @@ export class Tracer implements TraceHome {
   readonly #sent: SentRequests
   readonly #known = new KnownTraces()
   readonly #median = new SlowThreshold(0.5, outlierFactor)
-  /** Requests that are kept besides the sampled ones. */
+  /** Limit the requests that are kept besides the sampled ones: the first of each second, and the outliers. */
   readonly #few = new FewPerSecond()
   readonly #outliers = new FewPerSecond()
-  /** Wall time of the zero of the monotonic clock. */
+  /** The wall time at which the monotonic clock was zero. */
   #originMs: number
   readonly #idle = { totalMs: 0, readMs: -Infinity }
   #removeSampler: (() => void) | undefined
@@ -101,7 +103,7 @@ export class Tracer implements TraceHome {
     this.#blocks.stop()
   }
 
-  /** Another process keeps this trace: its part here is kept too, ended or not. */
+  /** Keeps this process's part of a trace, ended or not, because another process has chosen the trace. */
   choose(traceId: string): void {
     const trace = this.#known.get(traceId)
     if (trace === undefined || trace.isKept) return
@@ -110,7 +112,7 @@ export class Tracer implements TraceHome {
   }
 
   tell(trace: LocalTrace): void {
-    // Those that are kept are told so with the id.
+    // A kept trace need not be remembered: the other processes get the "sampled" flag with its id.
     if (!trace.isKept) this.#known.add(trace)
   }
 
@@ -125,12 +127,12 @@ export class Tracer implements TraceHome {
 
   #begin(operation: TracedOperation): void {
     const cause = operation.cause?.context
-    // A loop or a timer that outlives its trace begins new ones, or that trace would never end.
-    const above = cause instanceof Place && cause.trace.underWay > 0 ? cause : undefined
-    // What such a loop asks of others by itself is its own upkeep.
+    // A loop or timer that outlives its trace starts new traces. Otherwise that trace would never end.
+    const above = cause instanceof Place && cause.trace.inFlight > 0 ? cause : undefined
+    // The calls that such a loop makes by itself are background work, and are not traced.
     if (cause !== undefined && above === undefined && operation.kind === 'client') return
     const trace = above?.trace ?? this.#traceOf(operation)
-    trace.underWay += 1
+    trace.inFlight += 1
     if (operation.kind === 'client') trace.lastCall = operation
     const nowMs = this.#options.world.clock.monotonicMs()
     this.#blocks.began(nowMs)
@@ -159,7 +161,7 @@ export class Tracer implements TraceHome {
     return trace
   }
 
-  /** Where few requests come, a sample of them would say little: the first ones of each second are kept. */
+  /** Keeps the first requests of each second, since a sample would say little about a service with little traffic. */
   #isAmongFew(): boolean {
     return this.share > 0 && this.#few.admits(this.#options.world.clock.monotonicMs())
   }
@@ -169,23 +171,26 @@ export class Tracer implements TraceHome {
     place.durationMs = this.#options.world.clock.monotonicMs() - place.startedMs
     place.idleMs = this.#idleMs(place.startedMs + place.durationMs) - place.idleMs
     this.#blocks.ended(place.startedMs + place.durationMs)
-    trace.underWay -= 1
+    trace.inFlight -= 1
     if (!trace.isKept && this.#isRemarkable(operation, place)) {
       trace.isKept = true
       if (trace.isKnown) detached(() => this.#options.chosen(trace.id))
     }
-    if (trace.isKept || trace.isKnown || trace.underWay > 0) {
+    if (trace.isKept || trace.isKnown || trace.inFlight > 0) {
       const isAdded = trace.add(operation, place)
       if (isAdded && trace.isKnown) this.#known.count(1)
       if (!isAdded) trace.dropped += 1
     }
-    if (trace.underWay > 0) return place.above === undefined ? this.#outwait(operation, trace) : undefined
+    if (trace.inFlight > 0) return place.above === undefined ? this.#flushLater(operation, trace) : undefined
     if (trace.isKept) this.#flush(trace)
     else if (!trace.isKnown) trace.take()
   }
 
-  /** A call that hangs, as on an exhausted pool, must not hide its request. If the request gave up, it is the likely cause. */
-  #outwait({ outcome, attributes }: TracedOperation, trace: LocalTrace): void {
+  /**
+   * Exports a trace although a call still hangs, as on an exhausted pool. If the request gave up, that call is the
+   * likely cause, and is recorded as unfinished.
+   */
+  #flushLater({ outcome, attributes }: TracedOperation, trace: LocalTrace): void {
     const { lastCall } = trace
     if (!trace.isKept || lastCall === undefined || lastCall.outcome !== undefined) return
     const hanging = outcome === 'failed' || abandonedAttribute in attributes ? lastCall : undefined
@@ -201,14 +206,14 @@ export class Tracer implements TraceHome {
       }
       this.#flush(trace)
     }
-    detached(() => this.#options.world.timers.after(outwaitMs, record))
+    detached(() => this.#options.world.timers.after(hangingCallMs, record))
   }
 
-  /** Only whole requests, and what was asked of others: a part that was slow or failed in one that did well matters to nobody. */
+  /** Whether an operation makes its trace worth keeping: a slow or failed request, or a failed remote call. */
   #isRemarkable({ outcome, kind, name }: TracedOperation, { above, startedMs, durationMs }: Place): boolean {
     if (outcome === 'failed' && (above === undefined || kind !== 'internal')) return true
     if (above !== undefined) return false
-    // After one incident, the slowest hundredth is so slow that it would hide the next.
+    // Also compare with the median: after one incident, the 99th percentile is so high that it would hide the next.
     const isOutlier = kind === 'server' && this.#median.isSlow(name, durationMs)
     return this.#slow.isSlow(name, durationMs) || (isOutlier && this.#outliers.admits(startedMs + durationMs))
   }
@@ -222,7 +227,7 @@ export class Tracer implements TraceHome {
     detached(() => this.#options.keep(spans))
   }
 
-  /** The monotonic clock stands still while the machine sleeps, and the wall clock can be set. */
+  /** Resynchronises with the wall clock, which can be set, and which runs on while the machine sleeps. */
   #followWallClock(): void {
     const { clock } = this.#options.world
     const originMs = clock.wallMs() - clock.monotonicMs()
@@ -263,8 +268,8 @@ export class Tracer implements TraceHome {
   }
 }
 
-/** `left`: what began this one had ended, with its whole trace. */
-function linksOf({ links = [] }: TracedOperation, left: TraceContext | undefined): readonly SpanLink[] {
-  const all = left === undefined ? links : [left, ...links]
+/** An operation's links. `endedCause` is the operation that started it, if that one's whole trace had already ended. */
+function linksOf({ links = [] }: TracedOperation, endedCause: TraceContext | undefined): readonly SpanLink[] {
+  const all = endedCause === undefined ? links : [endedCause, ...links]
   return all.map(({ traceId, spanId }) => ({ traceId, spanId }))
 }

@@ -6,9 +6,9 @@ import { decodeCounters } from '../../otlp/otlp-codec.ts'
 import { otlpBody } from '../otlp-body.ts'
 import type { OtherMembers } from '../other-members.ts'
 
-const listForm = z.object({ isHere: z.boolean().optional() })
+const listSchema = z.object({ isHere: z.boolean().optional() })
 
-/** A node adds up the figures that programs send to it. The sum over all nodes is what was counted. */
+/** Registers a node's calls for counters. Each node sums what programs send to it, and a query adds up all nodes. */
 export function registerCounterCalls(
   totals: CounterTotals,
   others: OtherMembers,
@@ -25,7 +25,7 @@ export function registerCounterCalls(
         return rejected
       },
       'telemetry.figures.list': async (argument) => {
-        const { isHere = false } = checkedDocument('question', listForm, argument)
+        const { isHere = false } = checkedDocument('question', listSchema, argument)
         if (isHere) return totals.all as unknown as Plain
         const theirs = await others.ask<CounterTotal>('telemetry.figures.list', { isHere: true })
         return summed([...totals.all, ...theirs]) as unknown as Plain
@@ -35,7 +35,7 @@ export function registerCounterCalls(
   )
 }
 
-/** The most frequent first. */
+/** Merges the nodes' totals by series, the fastest-growing first. */
 function summed(counters: readonly CounterTotal[]): readonly CounterTotal[] {
   const sums = new Map<string, CounterTotal>()
   for (const counter of counters) {

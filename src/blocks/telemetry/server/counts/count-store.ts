@@ -27,7 +27,7 @@ export const countsForm = z.object({
   ),
 })
 
-/** Counts up to each age are kept in periods of this length. */
+/** Older counts are merged into coarser periods: up to each age, a period has this length. */
 const resolutions = [
   { ageMs: 180_000, periodMs: 1_000 },
   { ageMs: 1_200_000, periodMs: 10_000 },
@@ -35,7 +35,7 @@ const resolutions = [
   { ageMs: 86_400_000, periodMs: 900_000 },
 ]
 const maxNames = 2_000
-/** Beyond this many counts, the oldest periods leave early. */
+/** Beyond this many counts, the oldest periods are dropped early. */
 const maxCounts = 30_000
 const secondsBounds = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60, 600, 3_600, 86_400]
 const metrics: Readonly<Record<WorkKind, readonly [label: string, what: string]>> = {
@@ -45,9 +45,9 @@ const metrics: Readonly<Record<WorkKind, readonly [label: string, what: string]>
   actor_call: ['method', 'actor calls'],
 }
 
-/** The work that applications have counted: by time for the reports, and in total for Prometheus. */
+/** Keeps the work counts that applications send: by period for latency reports, and in total for Prometheus. */
 export class CountStore {
-  /** What this receiver was sent, and did not keep. */
+  /** The spans and metric points that this node received but did not keep. */
   readonly dropped = { spans: 0, metrics: 0 }
   readonly #clock: Clock
   readonly #totals = new Map<string, WorkCount>()
@@ -63,12 +63,12 @@ export class CountStore {
       const hasRoom = this.#totals.size < maxNames || this.#totals.has(countKey(given))
       const count = hasRoom ? given : { ...given, service: '', name: otherName }
       addCount(this.#totals, count)
-      if (count.kind === 'request' || count.kind === 'job') this.#file(count, this.#periodOf(count.atMs))
+      if (count.kind === 'request' || count.kind === 'job') this.#addTo(count, this.#periodOf(count.atMs))
     }
     if (this.#periods.size > periods) this.#compact()
   }
 
-  /** Of the periods that overlap the window, with one sum for each name. */
+  /** Sums the periods that overlap a time window, with one count for each name. */
   between(sinceMs = 0, untilMs = Infinity): readonly WorkCount[] {
     const firstMs = Math.max(this.#periodOf(sinceMs) ?? 0, sinceMs > this.#clock.wallMs() ? sinceMs : 0)
     const periods = [...this.#periods].filter(([atMs]) => atMs >= firstMs && atMs <= untilMs)
@@ -110,14 +110,14 @@ export class CountStore {
     )
   }
 
-  /** `undefined` if it is too old. A sender's clock may be ahead. */
+  /** The start of the period that holds a time, or `undefined` if it is too old. A future time counts as now. */
   #periodOf(atMs: number): number | undefined {
     const nowMs = this.#clock.wallMs()
     const { periodMs } = resolutions.find(({ ageMs }) => nowMs - atMs < ageMs) ?? {}
     return periodMs && Math.floor(Math.min(atMs, nowMs) / periodMs) * periodMs
   }
 
-  #file(count: WorkCount, periodMs: number | undefined): void {
+  #addTo(count: WorkCount, periodMs: number | undefined): void {
     if (periodMs !== undefined)
       this.#periods.set(periodMs, addCount(this.#periods.get(periodMs) ?? new Map(), count))
   }
@@ -129,7 +129,7 @@ export class CountStore {
       const periodMs = room < 0 ? undefined : this.#periodOf(atMs)
       if (periodMs === atMs) continue
       this.#periods.delete(atMs)
-      for (const count of sums.values()) this.#file(count, periodMs)
+      for (const count of sums.values()) this.#addTo(count, periodMs)
     }
   }
 }

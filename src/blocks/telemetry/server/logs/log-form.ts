@@ -1,3 +1,4 @@
+// The schemas of a log line and of a log search, for the HTTP API and the CLI.
 import { z } from 'zod'
 import type { Describes } from '../../../../core/block/operation.ts'
 import type { LogLine } from '../../logs/log-line.ts'

@@ -22,7 +22,7 @@ export const operations = {
   }),
 }
 
-/** The newest last, as in a file. */
+/** Prints the newest line last, as in a log file. */
 function formatLogs(lines: readonly LogLine[]): string {
   if (lines.length === 0) return 'no line matches\n'
   const rows = lines

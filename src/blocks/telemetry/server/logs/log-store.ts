@@ -3,22 +3,22 @@ import type { LogLine } from '../../logs/log-line.ts'
 
 export interface LogStoreOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Memory for lines, as estimated (default 16 MiB). */
+  /** The estimated memory that the lines may use. Default: 16 MiB. */
   readonly bytesMax?: number
-  /** Lines leave so long after they have come (default a day). */
+  /** How long a line is kept after its arrival. Default: a day. */
   readonly maxAgeMs?: number
 }
 
-/** What is looked for; absent fields match all. */
+/** A log search. An absent field matches all lines. */
 export interface LogQuestion {
-  /** Part of the message or of a field, in capitals or not. */
+  /** Text to find in the message or in a field, ignoring case. */
   readonly text?: string | undefined
   readonly service?: string | undefined
-  /** This one and worse. */
+  /** The minimum level. */
   readonly level?: LogLevel | undefined
-  /** Id of a trace. */
+  /** A trace id. */
   readonly trace?: string | undefined
-  /** In milliseconds since 1970. */
+  /** The time range, in milliseconds since 1970. */
   readonly sinceMs?: number | undefined
   readonly untilMs?: number | undefined
   readonly limit: number
@@ -26,14 +26,14 @@ export interface LogQuestion {
 
 interface StoredLine {
   readonly line: LogLine
-  readonly cameMs: number
+  readonly arrivedMs: number
   readonly bytes: number
 }
 
 const defaults = { bytesMax: 16 * 1_024 * 1_024, maxAgeMs: 24 * 3_600_000 }
 const levels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error']
 
-/** Log lines in memory. The first that came leaves first. */
+/** Keeps a node's log lines in memory, within limits on size and age. The oldest are dropped first. */
 export class LogStore {
   readonly #options: Required<LogStoreOptions>
   readonly #lines: StoredLine[] = []
@@ -52,25 +52,25 @@ export class LogStore {
   }
 
   add(lines: readonly LogLine[]): void {
-    const cameMs = this.#options.clock.monotonicMs()
-    // A string that was cut from a longer text keeps all of that in memory, uncounted. A copy does not.
+    const arrivedMs = this.#options.clock.monotonicMs()
+    // Copy the lines: a string sliced from a longer text would keep all of that text in memory, uncounted.
     for (const line of structuredClone(lines)) {
       const bytes = bytesOf(line)
-      this.#lines.push({ line, cameMs, bytes })
+      this.#lines.push({ line, arrivedMs, bytes })
       this.#bytes += bytes
     }
     this.#makeRoom()
   }
 
-  /** The newest that match, newest first. */
+  /** Returns the newest matching lines, newest first. */
   find(question: LogQuestion): LogLine[] {
     this.#makeRoom()
-    const isMeant = matcherOf(question)
+    const matches = matcherOf(question)
     const found: LogLine[] = []
-    // Lines of several programs come a little out of order: they are put right below.
+    // Lines from several programs arrive slightly out of order, so the result is sorted below.
     for (let i = this.#lines.length - 1; i >= 0 && found.length < question.limit; i--) {
       const { line } = this.#lines[i] as StoredLine
-      if (isMeant(line)) found.push(line)
+      if (matches(line)) found.push(line)
     }
     return newestFirst(found)
   }
@@ -79,8 +79,8 @@ export class LogStore {
     const { clock, bytesMax, maxAgeMs } = this.#options
     const oldestMs = clock.monotonicMs() - maxAgeMs
     let gone = 0
-    for (const { cameMs, bytes } of this.#lines) {
-      if (this.#bytes <= bytesMax && cameMs > oldestMs) break
+    for (const { arrivedMs, bytes } of this.#lines) {
+      if (this.#bytes <= bytesMax && arrivedMs > oldestMs) break
       this.#bytes -= bytes
       gone += 1
     }
@@ -106,7 +106,7 @@ function matcherOf({ text = '', service, level = 'debug', trace, ...times }: Log
     (sought === '' || has(line.message) || Object.values(line.fields).some(has))
 }
 
-/** About what a line takes in memory. */
+/** Estimates a line's size in memory. */
 function bytesOf({ message, fields }: LogLine): number {
   let bytes = 250 + message.length
   for (const [key, value] of Object.entries(fields))

@@ -8,9 +8,9 @@ import { type LogQuestion, type LogStore, newestFirst } from './log-store.ts'
 import { otlpBody } from '../otlp-body.ts'
 import type { OtherMembers } from '../other-members.ts'
 
-const findForm = z.object({ question: logQuestionForm, isHere: z.boolean().optional() })
+const findSchema = z.object({ question: logQuestionForm, isHere: z.boolean().optional() })
 
-/** A node's part in keeping the cluster's logs: a line stays, in memory, with the node that took it, and any node answers for all. */
+/** Registers a node's calls for logs. Each node keeps the lines that it receives, and a search asks all nodes. */
 export function registerLogCalls(store: LogStore, others: OtherMembers, operators: OperatorCalls): void {
   const find = async (question: LogQuestion): Promise<readonly LogLine[]> => {
     const theirs = await others.ask<LogLine>('telemetry.logs.find', { question, isHere: true })
@@ -24,7 +24,7 @@ export function registerLogCalls(store: LogStore, others: OtherMembers, operator
         return 0
       },
       'telemetry.logs.find': async (argument) => {
-        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        const { question, isHere = false } = checkedDocument('question', findSchema, argument)
         return (isHere ? store.find(question) : await find(question)) as unknown as Plain
       },
     },

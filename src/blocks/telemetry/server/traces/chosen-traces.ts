@@ -1,35 +1,38 @@
-/** Ids remembered; whoever asks later misses the older ones. */
+/** The most ids that are remembered. A process that asks too late misses the older ones. */
 const maxIds = 10_000
 
-/** Traces that some process keeps for what came of them, for the others that have a part in them and ask from time to time. Pure. */
+/**
+ * The ids of the traces that some process keeps because of their outcome, such as a failure. The other processes poll
+ * this list, so that they keep their parts of those traces too. Pure.
+ */
 export class ChosenTraces {
   readonly #ids = new Set<string>()
-  /** Tells this list from that of another node. */
-  readonly #list: string
-  /** How many have left the list at its older end. */
-  #gone = 0
+  /** Distinguishes this list's cursors from those of another node's list. */
+  readonly #listId: string
+  /** How many ids have been dropped from the older end. */
+  #dropped = 0
 
   constructor(list: string) {
-    this.#list = list
+    this.#listId = list
   }
 
-  /** Returns those that are news. */
+  /** Adds ids, and returns those that were not known yet. */
   add(ids: readonly string[]): readonly string[] {
-    const news = ids.filter((id) => !this.#ids.has(id))
-    for (const id of news) this.#ids.add(id)
+    const newIds = ids.filter((id) => !this.#ids.has(id))
+    for (const id of newIds) this.#ids.add(id)
     for (const id of this.#ids) {
       if (this.#ids.size <= maxIds) break
       this.#ids.delete(id)
-      this.#gone += 1
+      this.#dropped += 1
     }
-    return news
+    return newIds
   }
 
-  /** Those that came after `mark`, which an earlier answer gave; none for a mark of elsewhere. */
+  /** Returns the ids added after the cursor `mark`, and a new cursor. Another list's cursor gives no ids. */
   since(mark: string | undefined): { readonly ids: readonly string[]; readonly mark: string } {
-    const end = this.#gone + this.#ids.size
+    const end = this.#dropped + this.#ids.size
     const [list, seen] = mark?.split(':') ?? []
-    const known = list === this.#list ? Number(seen) : end
-    return { ids: [...this.#ids].slice(Math.max(0, known - this.#gone)), mark: `${this.#list}:${end}` }
+    const known = list === this.#listId ? Number(seen) : end
+    return { ids: [...this.#ids].slice(Math.max(0, known - this.#dropped)), mark: `${this.#listId}:${end}` }
   }
 }

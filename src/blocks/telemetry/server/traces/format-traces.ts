@@ -1,3 +1,4 @@
+// Formats traces, latency reports and the service map as text for the CLI.
 import { formatDurationMs } from '../../../../core/base/duration.ts'
 import { formatTable } from '../../../../core/base/format-table.ts'
 import { formatTime } from '../../../../core/base/format-time.ts'
@@ -27,7 +28,7 @@ export function formatTraces(traces: readonly TraceSummary[]): string {
   return formatTable([['TRACE', 'BEGAN', 'TOOK', 'SERVICE', 'OPERATION', 'SPANS', 'ERROR'], ...rows])
 }
 
-/** The operations as a tree, with when each began after the first. */
+/** Prints the spans as a tree, each with its start relative to the first. */
 export function formatTrace({
   explanation,
   spans,
@@ -38,16 +39,16 @@ export function formatTrace({
   const startMs = Math.min(...spans.map((span) => span.startMs))
   const rows: string[][] = []
   // No recursion: a chain of spans may be deeper than the stack.
-  const open = spanTree(spans)
+  const stack = spanTree(spans)
     .map((node) => ({ node, depth: 0 }))
     .reverse()
-  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
     const { span, children } = next.node
     const { name, service, durationMs, error = '', attributes } = span
     const operation = `${'· '.repeat(next.depth)}${name} ${attributes['althing.subject'] ?? ''}`.trim()
     const began = `+${formatDurationMs(span.startMs - startMs)}`
     rows.push([began, formatDurationMs(durationMs), service, operation, error])
-    for (const node of children.toReversed()) open.push({ node, depth: Math.min(maxIndent, next.depth + 1) })
+    for (const node of children.toReversed()) stack.push({ node, depth: Math.min(maxIndent, next.depth + 1) })
   }
   const table = formatTable([['BEGAN', 'TOOK', 'SERVICE', 'OPERATION', 'ERROR'], ...rows])
   return `${explanation === undefined ? '' : `${textLines([explanation.sentence])}\n`}${table}`

@@ -1,13 +1,14 @@
+// The schemas of a span, a trace summary and a trace search, for the HTTP API and the CLI.
 import { z } from 'zod'
 import type { Describes } from '../../../../core/block/operation.ts'
 import type { Span } from '../../tracing/span.ts'
 import type { TraceQuestion } from './trace-store.ts'
 
-const place = { traceId: z.string(), spanId: z.string() }
+const spanIds = { traceId: z.string(), spanId: z.string() }
 
 export const spanForm = z
   .object({
-    ...place,
+    ...spanIds,
     parentId: z.string().optional().describe('id of the parent span; absent for the root span'),
     name: z.string(),
     kind: z.enum(['internal', 'server', 'client', 'producer', 'consumer']),
@@ -17,7 +18,7 @@ export const spanForm = z
     durationMs: z.number(),
     error: z.string().optional().describe('error message, if the span failed'),
     attributes: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])),
-    links: z.array(z.object(place)).describe('linked spans, which caused this one without waiting for it'),
+    links: z.array(z.object(spanIds)).describe('linked spans, which caused this one without waiting for it'),
   })
   .meta({ id: 'Span' }) satisfies Describes<Span>
 
@@ -39,8 +40,7 @@ export const traceSummary = z
 
 export const maxTraces = 1_000
 
-/** Default of `limit`. */
-const limitDefault = 50
+const defaultLimit = 50
 
 export const traceQuestion = {
   service: z.string().max(256).optional().describe('only traces that involve this service'),
@@ -69,7 +69,7 @@ export const traceQuestion = {
     .int()
     .min(1)
     .max(maxTraces)
-    .default(limitDefault)
+    .default(defaultLimit)
     .describe('maximum number of results, newest first'),
 }
 

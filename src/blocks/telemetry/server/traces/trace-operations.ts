@@ -104,7 +104,7 @@ const since = z
   .optional()
   .describe('only the most recent period of this length, such as 10m')
 const compared = { service, since, sinceMs, untilMs }
-/** Reports are made of the newest so many. */
+/** The input of a report, which is built from the newest `limit` traces. */
 const reported = { ...compared, limit: limit.default(500) }
 const id = z
   .string()

@@ -5,26 +5,26 @@ import { aboutOf, summaryOf, type TraceSummary } from './trace-summary.ts'
 
 export interface TraceStoreOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Memory for spans, as estimated (default 64 MiB). */
+  /** The estimated memory that the spans may use. Default: 64 MiB. */
   readonly bytesMax?: number
-  /** Traces leave so long after their first span has come (default a day). */
+  /** How long a trace is kept after its first span has arrived. Default: a day. */
   readonly maxAgeMs?: number
 }
 
-/** What is looked for; absent fields match all. */
+/** A trace search. An absent field matches all traces. */
 export interface TraceQuestion {
-  /** With `operation` and `attribute`: one span has all of them. */
+  /** One span must match all of `service`, `operation` and `attribute`. */
   readonly service?: string | undefined
-  /** Part of a span's name, or of what it is about. */
+  /** Text to find in a span's name or subject. */
   readonly operation?: string | undefined
   /** `NAME=VALUE`, or `NAME` with any value. */
   readonly attribute?: string | undefined
-  /** `failed`: some operation in it did. `remarkable`: that, or it was slow for its name. */
+  /** `failed` means that some span failed. `remarkable` also includes traces that were slow for their name. */
   readonly outcome?: 'succeeded' | 'failed' | 'remarkable' | undefined
-  /** Of the whole trace. */
+  /** The range of the whole trace's duration. */
   readonly durationMsMin?: number | undefined
   readonly durationMsMax?: number | undefined
-  /** When it began, in milliseconds since 1970. */
+  /** The range of the trace's start, in milliseconds since 1970. */
   readonly sinceMs?: number | undefined
   readonly untilMs?: number | undefined
   readonly limit: number
@@ -32,39 +32,39 @@ export interface TraceQuestion {
 
 interface StoredTrace {
   readonly spans: Map<string, Span>
-  readonly cameMs: number
-  /** Picked by its time of arrival alone, to show later what was usual. */
+  readonly arrivedMs: number
+  /** Whether the trace was picked by its arrival time alone, as an unbiased sample of what is usual. */
   readonly isBaseline: boolean
   bytes: number
   summary: TraceSummary | undefined
 }
 
-/** Traces by id, in the order in which they leave. */
-interface Shelf {
+/** A group of traces by id, in the order in which they will be evicted. */
+interface Tier {
   readonly traces: Map<string, StoredTrace>
   bytes: number
 }
 
 const defaults = { bytesMax: 64 * 1_024 * 1_024, maxAgeMs: 24 * 3_600_000 }
-/** Of one trace; what comes after them is left out. */
-const spansMax = 10_000
-/** Of the memory, this share is for traces that are neither slow nor failed, however many of the others come. */
+/** The most spans of one trace. Later ones are dropped. */
+const maxSpansPerTrace = 10_000
+/** This fraction of the memory is reserved for traces that are neither slow nor failed. */
 const ordinaryShare = 0.25
-/** Of the traces that come, so many count as slow: most of the slow ones are sent for being slow, so they are no small part. */
+/** The fraction of arriving traces that count as slow. It is large, since many are sent because they are slow. */
 const slowShare = 0.1
-/** Baseline traces that have lost their place get this much more memory. */
+/** Evicted baseline traces are kept in this much extra memory, as a fraction of the limit. */
 const baselineShare = 0.125
 const baselineEveryMs = 300
 
-/** Traces in memory. Whole traces leave, the first that came first; failed and slow ones stay longer than the others. */
+/** Keeps a node's traces in memory. It evicts whole traces, oldest first, and keeps failed and slow ones longer. */
 export class TraceStore {
   readonly #options: Required<TraceStoreOptions>
   readonly #slow = new SlowThreshold(slowShare)
-  readonly #ordinary: Shelf = { traces: new Map(), bytes: 0 }
-  readonly #remarkable: Shelf = { traces: new Map(), bytes: 0 }
-  readonly #baseline: Shelf = { traces: new Map(), bytes: 0 }
+  readonly #ordinary: Tier = { traces: new Map(), bytes: 0 }
+  readonly #remarkable: Tier = { traces: new Map(), bytes: 0 }
+  readonly #baseline: Tier = { traces: new Map(), bytes: 0 }
   #baselineDueMs = -Infinity
-  /** Of the traces that came up to then, mostly the slow and failed ones are left. */
+  /** Evictions have reached this arrival time, so the earlier traces that remain are mostly slow or failed. */
   #thinnedMs = -Infinity
   #leftOut = 0
 
@@ -81,21 +81,21 @@ export class TraceStore {
     return { traces, bytes: this.#bytes, leftOut: this.#leftOut }
   }
 
-  /** A span that comes again is kept once. */
+  /** Adds spans. A span that arrives twice is kept once. */
   add(spans: readonly Span[]): void {
-    // A string that was cut from a message or a longer text keeps all of that in memory, uncounted. A copy does not.
+    // Copy the spans: a string sliced from a longer text would keep all of that text in memory, uncounted.
     for (const span of structuredClone(spans)) this.#add(span)
     this.#makeRoom()
   }
 
-  /** Empty where there is no such trace. */
+  /** Returns a trace's spans, or none if the trace is unknown. */
   get(traceId: string): readonly Span[] {
     this.#makeRoom()
     const trace = this.#remarkable.traces.get(traceId) ?? this.#ordinary.traces.get(traceId)
     return [...(trace?.spans.values() ?? [])]
   }
 
-  /** The newest that match, newest first. */
+  /** Returns the newest matching traces, newest first. */
   find(question: TraceQuestion): TraceSummary[] {
     this.#makeRoom()
     const found: TraceSummary[] = []
@@ -112,7 +112,7 @@ export class TraceStore {
   sample(question: TraceQuestion, maxSpans: number): Span[] {
     const found = [this.#baseline, this.#ordinary, this.#remarkable]
       .flatMap(({ traces }) => [...traces.values()])
-      .filter((trace) => (trace.isBaseline || trace.cameMs > this.#thinnedMs) && matches(question, trace))
+      .filter((trace) => (trace.isBaseline || trace.arrivedMs > this.#thinnedMs) && matches(question, trace))
     const step = Math.max(1, found.reduce((sum, { spans }) => sum + spans.size, 0) / maxSpans)
     return found.filter((_, i) => i % step < 1).flatMap(({ spans }) => [...spans.values()])
   }
@@ -124,10 +124,10 @@ export class TraceStore {
   #add(span: Span): void {
     const { traceId, spanId } = span
     const isKnownRemarkable = this.#remarkable.traces.has(traceId)
-    const shelf = isKnownRemarkable ? this.#remarkable : this.#ordinary
-    const trace = shelf.traces.get(traceId) ?? this.#begin(traceId)
+    const tier = isKnownRemarkable ? this.#remarkable : this.#ordinary
+    const trace = tier.traces.get(traceId) ?? this.#begin(traceId)
     if (trace.spans.has(spanId)) return
-    if (trace.spans.size >= spansMax) {
+    if (trace.spans.size >= maxSpansPerTrace) {
       this.#leftOut += 1
       return
     }
@@ -135,17 +135,17 @@ export class TraceStore {
     trace.spans.set(spanId, span)
     trace.summary = undefined
     trace.bytes += bytes
-    shelf.bytes += bytes
-    // Asked of each first operation, so that it learns what is usual.
+    tier.bytes += bytes
+    // Ask for every root span, so that the threshold learns what is usual.
     const isSlow = span.parentId === undefined && this.#slow.isSlow(span.name, span.durationMs)
     if (!isKnownRemarkable && (isSlow || span.error !== undefined)) this.#keepLonger(traceId, trace)
   }
 
   #begin(traceId: string): StoredTrace {
-    const cameMs = this.#options.clock.monotonicMs()
-    const isBaseline = cameMs >= this.#baselineDueMs
-    if (isBaseline) this.#baselineDueMs = cameMs + baselineEveryMs
-    const trace: StoredTrace = { spans: new Map(), cameMs, isBaseline, bytes: 0, summary: undefined }
+    const arrivedMs = this.#options.clock.monotonicMs()
+    const isBaseline = arrivedMs >= this.#baselineDueMs
+    if (isBaseline) this.#baselineDueMs = arrivedMs + baselineEveryMs
+    const trace: StoredTrace = { spans: new Map(), arrivedMs, isBaseline, bytes: 0, summary: undefined }
     this.#ordinary.traces.set(traceId, trace)
     return trace
   }
@@ -159,18 +159,18 @@ export class TraceStore {
   #makeRoom(): void {
     const { clock, bytesMax, maxAgeMs } = this.#options
     const oldestMs = clock.monotonicMs() - maxAgeMs
-    for (const shelf of [this.#ordinary, this.#remarkable, this.#baseline])
-      for (const [traceId, { cameMs }] of shelf.traces) {
-        if (cameMs > oldestMs) break
-        remove(shelf, traceId)
+    for (const tier of [this.#ordinary, this.#remarkable, this.#baseline])
+      for (const [traceId, { arrivedMs }] of tier.traces) {
+        if (arrivedMs > oldestMs) break
+        remove(tier, traceId)
       }
     while (this.#bytes > bytesMax) {
       const isOrdinaryNext = this.#ordinary.bytes > bytesMax * ordinaryShare || this.#remarkable.bytes === 0
-      const shelf = isOrdinaryNext ? this.#ordinary : this.#remarkable
-      const [first = ''] = shelf.traces.keys()
-      const trace = shelf.traces.get(first) as StoredTrace
-      remove(shelf, first)
-      this.#thinnedMs = Math.max(this.#thinnedMs, trace.cameMs)
+      const tier = isOrdinaryNext ? this.#ordinary : this.#remarkable
+      const [first = ''] = tier.traces.keys()
+      const trace = tier.traces.get(first) as StoredTrace
+      remove(tier, first)
+      this.#thinnedMs = Math.max(this.#thinnedMs, trace.arrivedMs)
       if (!trace.isBaseline || this.#baseline.traces.has(first)) continue
       this.#baseline.traces.set(first, trace)
       this.#baseline.bytes += trace.bytes
@@ -182,12 +182,12 @@ export class TraceStore {
   }
 }
 
-function remove(shelf: Shelf, traceId: string): void {
-  shelf.bytes -= shelf.traces.get(traceId)?.bytes ?? 0
-  shelf.traces.delete(traceId)
+function remove(tier: Tier, traceId: string): void {
+  tier.bytes -= tier.traces.get(traceId)?.bytes ?? 0
+  tier.traces.delete(traceId)
 }
 
-/** About what a span takes in memory. */
+/** Estimates a span's size in memory. */
 function bytesOf({ name, error = '', attributes, links }: Span): number {
   let bytes = 400 + name.length + error.length + links.length * 150
   for (const [key, value] of Object.entries(attributes))
@@ -197,10 +197,10 @@ function bytesOf({ name, error = '', attributes, links }: Span): number {
 
 function matches(question: TraceQuestion, trace: StoredTrace): boolean {
   trace.summary ??= summaryOf([...trace.spans.values()])
-  return isMeant(question, trace.summary) && hasMeant(question, trace.spans)
+  return summaryMatches(question, trace.summary) && anySpanMatches(question, trace.spans)
 }
 
-function isMeant(question: TraceQuestion, { startMs, durationMs, failed }: TraceSummary): boolean {
+function summaryMatches(question: TraceQuestion, { startMs, durationMs, failed }: TraceSummary): boolean {
   const { outcome, durationMsMin = 0, durationMsMax = Infinity, sinceMs = 0, untilMs = Infinity } = question
   if (outcome !== undefined && outcome !== 'remarkable' && outcome !== (failed > 0 ? 'failed' : 'succeeded'))
     return false
@@ -208,7 +208,7 @@ function isMeant(question: TraceQuestion, { startMs, durationMs, failed }: Trace
   return startMs >= sinceMs && startMs <= untilMs
 }
 
-function hasMeant(
+function anySpanMatches(
   { service, operation, attribute }: TraceQuestion,
   spans: ReadonlyMap<string, Span>,
 ): boolean {

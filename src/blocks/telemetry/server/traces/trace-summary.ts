@@ -2,10 +2,10 @@ import type { Described } from '../../../../core/block/operation.ts'
 import type { Span } from '../../tracing/span.ts'
 import type { traceSummary } from './span-form.ts'
 
-/** A trace in a list. */
+/** The summary that a list of traces shows for each. */
 export type TraceSummary = Described<typeof traceSummary>
 
-/** Of one span or more. */
+/** Summarises a trace. `spans` must not be empty. */
 export function summaryOf(spans: readonly Span[]): TraceSummary {
   const root = spans.find(({ parentId }) => parentId === undefined)
   const first = root ?? spans.reduce((a, b) => (b.startMs < a.startMs ? b : a))
@@ -33,7 +33,7 @@ export function summaryOf(spans: readonly Span[]): TraceSummary {
   }
 }
 
-/** What an operation is about, where its name does not say so. */
+/** A span's subject, route or path, unless its name already contains that. */
 export function aboutOf({ name, attributes }: Span): string | undefined {
   const { 'althing.subject': subject, 'http.route': route, 'url.path': path } = attributes
   const about = String(subject ?? route ?? path ?? '')
@@ -44,7 +44,7 @@ function endOf({ startMs, durationMs }: Span): number {
   return startMs + durationMs
 }
 
-/** Newest first. Parts of one trace that different nodes have become one. */
+/** Merges the summaries of traces whose spans are on several nodes, and sorts them newest first. */
 export function mergedSummaries(all: readonly TraceSummary[]): TraceSummary[] {
   const merged = new Map<string, TraceSummary>()
   for (const summary of all) {

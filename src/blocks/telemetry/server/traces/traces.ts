@@ -29,11 +29,11 @@ export interface Comparison {
 const idAttributes = ['messaging.message.id', 'althing.workflow.id', 'althing.actor.id']
 const defaultWindowMs = 300_000
 const minTraces = 5
-/** The time before a window is as long as the window. With fewer traces than this, it grows. */
+/** The earlier window starts as long as the later one, and grows by these factors until it has enough traces. */
 const baseline = { traces: 30, lengths: [1, 4, 16, 256] }
 const tracesPerTurn = 50
 
-/** Asks the nodes, which keep traces in their memory. */
+/** Answers the operators' questions about traces, by querying the nodes that keep them in memory. */
 export class Traces {
   readonly #ask: NonNullable<OperationContext['ask']>
   readonly #world: World
@@ -93,7 +93,7 @@ export class Traces {
     const traces = await this.spansOf({ service, sinceMs, untilMs }, 'telemetry.sample')
     const observations: Observation[] = []
     for (const [i, spans] of traces.entries()) {
-      // A node has heartbeats to send meanwhile.
+      // Yield to the event loop, since a node has heartbeats to send.
       if (i % tracesPerTurn === 0) await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
       observations.push(...observe(spans))
     }
