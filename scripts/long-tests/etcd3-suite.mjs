@@ -35,7 +35,7 @@ const servers = await Promise.all(
       members,
       clusterId: 'etcd3',
       dataFolder: join(data, `${id}`),
-      doors: endpoints,
+      endpoints,
       endpointTls,
     })
   }),

@@ -1,3 +1,4 @@
+// `open()` and the `Althing` client that it returns. The client creates each block's service at its first use.
 import type { OpenBlobs } from './files/adapters/public-blobs.ts'
 import { type OwnClient, engineOf } from '../engines/open/own-client.ts'
 import { assertKnownOptions, warnOfNoEffect } from '../core/contracts/known-options.ts'
@@ -53,10 +54,10 @@ import { NodeDisk } from '../world/disk.ts'
 import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
 import { declaredAdapters } from './declared-adapters.ts'
-import { openedStores } from '../core/block/opened-store.ts'
+import { type OpenedStore, openedStores } from '../core/block/opened-store.ts'
 import { checkHomes, type HomePlaces, HomeStores } from '../engines/open/home-stores.ts'
 import { FailureReports } from '../core/block/failure-reports.ts'
-import { storedStarters, type StoredStarts } from '../core/block/pending-starts.ts'
+import type { StoredStarts } from '../core/block/pending-starts.ts'
 import { declared } from './declared.ts'
 import { asCommand } from '../core/contracts/format-level.ts'
 import { healthOf, StoreHealth } from '../core/contracts/store-health.ts'
@@ -214,7 +215,7 @@ type ClientOptions = Pick<
  */
 export async function open(target: string | OwnClient, options: OpenOptions = {}): Promise<Althing> {
   const { kind, url, source } = engineOf(target, options)
-  // Before anything is opened: what is open must be closed by someone.
+  // Validates the options first, so that a bad one leaves nothing open.
   maxStallMsOf(options)
   maxOutageMsOf(options)
   refuseOlderSetting(options.compatibility ?? (options.world as RetiredSetting | undefined)?.compatibility)
@@ -224,9 +225,9 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   assertKnownOptions(options, optionNames)
   warnOfOtherEngines(kind.schemes[0], options)
   if (options.logger !== undefined) applicationLogger(options.logger)
-  const dry = dryStartKey in options ? undefined : dryStart()
-  if (dry !== undefined) {
-    dry.opened(typeof target === 'string' ? target : undefined)
+  const dryRun = dryStartKey in options ? undefined : dryStart()
+  if (dryRun !== undefined) {
+    dryRun.opened(typeof target === 'string' ? target : undefined)
     const { silentEngine } = await lateModule(() => import('../engines/open/awaited-store.ts'))
     const { store, world } = silentEngine()
     const { configKeys, serverless } = options
@@ -244,9 +245,9 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
       const { openEventually } = await lateModule(() => import('../engines/open/awaited-store.ts'))
       return await openEventually({ scheme, source }, options, connect)
     })
-    const isOfProgram =
+    const isApplication =
       !(asCommand in options || asBinding in options) && simulatedPlaceOf(options) === undefined
-    if (isOfProgram && scheme !== 'memory' && options.serverless === undefined) warnOfServerlessHost()
+    if (isApplication && scheme !== 'memory' && options.serverless === undefined) warnOfServerlessHost()
     return clientOn({ store, world }, scheme, { ...options, ...observers, pairedLog, pairedBlobs, url })
       .althing
   } catch (error) {
@@ -269,7 +270,7 @@ async function openEngine(
   return engine
 }
 
-/** A cluster's client needs no help for this, and a local store is never down. */
+/** Whether to open an outside engine in the background. A cluster's client always does, and a local store is up. */
 function mayStartWithout(scheme: string, options: OpenOptions): boolean {
   const isOutside = !['memory', 'file', 'althing'].includes(scheme)
   return options.awaitStore === false && isOutside
@@ -329,7 +330,7 @@ async function observersOf(
   system: string,
   { traces = false, logs = false, ...options }: OpenOptions,
 ): Promise<Observers> {
-  // A tracer listens to the whole real process: it would hear every simulated one, and outlive its own.
+  // A tracer observes the whole real process. It would record every simulated process, and outlive its own.
   if ((traces === false && !logs) || simulatedPlaceOf(options) !== undefined) return {}
   const rules = typeof traces === 'boolean' ? {} : traces
   const { startTracing, traceRules } = await lateModule(
@@ -337,10 +338,10 @@ async function observersOf(
   )
   const { to, ...origin } = traceRules(rules, thisProgram)
   const { ProgramLogs } = await lateModule(() => import('./telemetry/adapters/program-logs.ts'))
-  const shown = { system, credentials: credentialsOf(options), tls: tlsOf(options) }
+  const connection = { system, credentials: credentialsOf(options), tls: tlsOf(options) }
   return {
-    ...(traces === false ? {} : { startTracer: (parts) => startTracing({ ...parts, ...shown }, rules) }),
-    ...(logs ? { startLogs: (parts) => new ProgramLogs({ ...parts, ...shown, to }, origin) } : {}),
+    ...(traces === false ? {} : { startTracer: (parts) => startTracing({ ...parts, ...connection }, rules) }),
+    ...(logs ? { startLogs: (parts) => new ProgramLogs({ ...parts, ...connection, to }, origin) } : {}),
   }
 }
 
@@ -362,21 +363,21 @@ export class Althing {
   readonly logs: ProgramLog
   readonly #parts: BlockParts
   /** The blocks used so far, in the order of their first use. */
-  readonly #made = new Map<BlockName, { close(): Promise<void> }>()
+  readonly #services = new Map<BlockName, { close(): Promise<void> }>()
   /** Consoles, which close with the blocks. */
   readonly #attached = new Set<{ close(): Promise<void> }>()
   #failures: FailureReports | undefined
   #notices: AcceptanceNotices | undefined
   readonly #tracing: { close(): Promise<void> } | undefined
   readonly #overloadReports: { close(): Promise<void> }
-  readonly #sentLogs: ProgramLogs | undefined
+  readonly #exportedLogs: ProgramLogs | undefined
   readonly #pairedLog: PairedLog | undefined
   readonly #pairedBlobs: PairedBlobs | undefined
   readonly #homes: HomeStores
-  readonly #shifts: WorkCalls | undefined
+  readonly #workCalls: WorkCalls | undefined
   #closing: Promise<void> | undefined
   #isLeaving = false
-  #mayPut = false
+  #hasCheckedPuts = false
 
   static {
     for (const name of Object.keys(blocks) as BlockName[])
@@ -395,17 +396,17 @@ export class Althing {
     this.#pairedLog = pairedLog
     this.#pairedBlobs = pairedBlobs
     this.#homes = new HomeStores(options, declaredAdapters)
-    this.#sentLogs = options.startLogs?.({ store: raw, world: given })
-    this.logs = this.#sentLogs ?? ownLog(given.logger)
-    const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
+    this.#exportedLogs = options.startLogs?.({ store: raw, world: given })
+    this.logs = this.#exportedLogs ?? ownLog(given.logger)
+    const logging = this.#exportedLogs === undefined ? given : { ...given, logger: this.#exportedLogs }
     const serverless = serverlessOf(options.serverless)
-    const shifts = (this.#shifts = serverless && new WorkCalls(logging, serverless.wake))
+    const shifts = (this.#workCalls = serverless && new WorkCalls(logging, serverless.wake))
     const world = withMaxOutage(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
     this.world = world
     followHealth(raw, world, base, options)
     this.store = new TypedStore(raw, plainCodec, world.clock, world.timers, () => {
-      if (!this.#mayPut) this.#require(keyRequirements)
-      this.#mayPut = true
+      if (!this.#hasCheckedPuts) this.#require(keyRequirements)
+      this.#hasCheckedPuts = true
     })
     this.#parts = {
       store: raw,
@@ -428,13 +429,14 @@ export class Althing {
       openDisk: world.isSimulated === true ? undefined : (folder) => new NodeDisk(folder),
       resilience: () => this.#block('resilience') as Blocks['resilience'],
     }
-    openedStores.set(raw, { url: options.url, parts: this.#parts, attached: this.#attached })
-    storedStarters.set(raw, async (...asked) => {
+    const deliverStoredStarts: OpenedStore['deliverStoredStarts'] = async (work, call) => {
       const [load] = Object.values(declared('starts'))
       const starts = load && ((await lateModule(load)) as StoredStarts)
-      return (await starts?.deliverStoredStarts(this.#parts, ...asked)) === true
-    })
-    shifts?.add(upkeepDuty(world, upkeepEveryMs, (signal) => this.#makeForUpkeep(signal)))
+      return (await starts?.deliverStoredStarts(this.#parts, work, call)) === true
+    }
+    const { url } = options
+    openedStores.set(raw, { url, parts: this.#parts, attached: this.#attached, deliverStoredStarts })
+    shifts?.add(upkeepDuty(world, upkeepEveryMs, (signal) => this.#createForUpkeep(signal)))
     this.#overloadReports = reportPlaces(this.#parts, this.#parts.program)
     this.#tracing = options.startTracer?.(this.#parts)
   }
@@ -445,18 +447,18 @@ export class Althing {
   }
 
   #block(name: BlockName): { close(): Promise<void> } {
-    const made = this.#made.get(name) ?? this.#make(blocks[name])
-    this.#made.set(name, made)
+    const made = this.#services.get(name) ?? this.#create(blocks[name])
+    this.#services.set(name, made)
     return made
   }
 
-  /** An invocation that only calls `work()` has not used the blocks whose housekeeping is due. */
-  async #makeForUpkeep(signal: AbortSignal): Promise<void> {
+  /** Creates the services whose housekeeping is due. An invocation that only calls `work()` has not used them. */
+  async #createForUpkeep(signal: AbortSignal): Promise<void> {
     // A role may lack these blocks, and each refused read would enter the audit log.
     if (this.raw.hasRole === true) return
     for (const name of Object.keys(blocks) as BlockName[]) {
       const service = blocks[name]
-      if (!('hasUpkeep' in service) || this.#made.has(name)) continue
+      if (!('hasUpkeep' in service) || this.#services.has(name)) continue
       try {
         if (await service.hasUpkeep(this.#parts, signal)) this.#block(name)
       } catch (error) {
@@ -465,7 +467,7 @@ export class Althing {
     }
   }
 
-  #make(service: (typeof blocks)[BlockName]): { close(): Promise<void> } {
+  #create(service: (typeof blocks)[BlockName]): { close(): Promise<void> } {
     this.#require(service.needs())
     const made = detached(() => service.create(this.#parts))
     if (this.#closing !== undefined) void made.close()
@@ -473,21 +475,21 @@ export class Althing {
     return made
   }
 
-  /** Throws `missing-guarantee`, or tells operators what this process has accepted. */
+  /** Throws `missing-guarantee`, or publishes for operators which missing guarantees this process has accepted. */
   #require(needs: Requirements): void {
     assertGuarantees(this.raw, needs, this.#parts)
-    const tell = ({ capabilities }: Store): void => {
+    const publishAccepted = ({ capabilities }: Store): void => {
       const missing = missingGuarantees(capabilities, needs)
       if (missing.length === 0 || this.#closing !== undefined) return
       this.#notices ??= detached(() => new AcceptanceNotices(this.#parts))
       detached(() => this.#notices?.publish(needs.recipe, missing))
     }
-    tell(this.raw)
+    publishAccepted(this.raw)
     const stop =
       this.raw.control?.whenOpen &&
       healthOf(this.raw).follow(() => {
         stop?.()
-        tell(this.raw)
+        publishAccepted(this.raw)
       })
   }
 
@@ -508,7 +510,7 @@ export class Althing {
    */
   async work(options: WorkOptions): Promise<WorkReport> {
     const lengthMs = workLengthMs(this.world.clock, options)
-    const shifts = this.#shiftsFor('work()')
+    const shifts = this.#workCallsFor('work()')
     if (this.#closing !== undefined) throw refusal('closed', 'the client is closed')
     return await keepingAlive(this.world, shifts.work(lengthMs))
   }
@@ -520,12 +522,12 @@ export class Althing {
    */
   workRoute(options: WorkRouteOptions): (request: Request) => Promise<Response> {
     const route = workRoute(this.world, (each) => this.work(each), options)
-    this.#shiftsFor('workRoute()')
+    this.#workCallsFor('workRoute()')
     return route
   }
 
-  #shiftsFor(call: string): WorkCalls {
-    if (this.#shifts !== undefined) return this.#shifts
+  #workCallsFor(call: string): WorkCalls {
+    if (this.#workCalls !== undefined) return this.#workCalls
     const message = `${call} needs the serverless option of open(); without it, this process works all the time`
     throw refusal('invalid-argument', message, { field: 'serverless' })
   }
@@ -541,7 +543,7 @@ export class Althing {
    */
   async leave(): Promise<void> {
     this.#isLeaving = true
-    await this.#drain(this.#made.get('discovery'))
+    await this.#drain(this.#services.get('discovery'))
   }
 
   /**
@@ -591,8 +593,8 @@ export class Althing {
   }
 
   async #drainAll(budget: ShutdownBudget): Promise<void> {
-    const others = [...this.#made].filter(([name]) => name !== 'discovery')
-    // Jobs do not wait for a store that cannot take the note.
+    const others = [...this.#services].filter(([name]) => name !== 'discovery')
+    // Not awaited: an unreachable store must not delay the draining of jobs.
     if (!this.#isLeaving) this.leave().catch(() => {})
     const ends = await Promise.allSettled(others.map(([, block]) => this.#drain(block, budget)))
     for (const end of ends) if (end.status === 'rejected') throw end.reason
@@ -620,14 +622,14 @@ export class Althing {
 
   async #close(): Promise<void> {
     this.#failures?.close()
-    const made = [...this.#made.values()].reverse()
+    const made = [...this.#services.values()].reverse()
     await Promise.allSettled(
       [...this.#attached, ...made, this.#notices, this.#overloadReports].map(async (each) => each?.close()),
     )
     try {
       await this.#parts.keeper.close()
       await this.#tracing?.close()
-      await this.#sentLogs?.close()
+      await this.#exportedLogs?.close()
     } finally {
       this.raw.control?.healthSlot?.health?.close()
       await Promise.all([
@@ -640,7 +642,7 @@ export class Althing {
   }
 }
 
-/** The blocks check only the store's guarantees. A store that can lose writes itself has had that check. */
+/** Refuses a separate log that is less durable than the store. The blocks check only the store's guarantees. */
 async function durableLog(log: Log, { store, accept }: BlockParts): Promise<Log> {
   const isWeaker = log.capabilities.durability === 'memory' && store.capabilities.durability !== 'memory'
   if (!isWeaker || accept?.includes('durable')) return log
@@ -663,9 +665,9 @@ function followHealth(
 }
 
 /**
- * @internal What `open` builds on an engine; simulations and tests build their clients here too. The constructor alone
- * follows no holders: a client that reaches a folder through its owner has the same URL, but must not take that owner for
- * dead. `memory:` dies with its process, and a sharded store ends a lease shard by shard.
+ * @internal Builds the client for `open`, simulations and tests. Unlike the constructor, it also tracks which lease
+ * holders are alive. A client that reaches a folder through its owner must not: it has the same URL, and would take
+ * that owner for dead. `memory:` dies with its process, and a sharded store ends a lease shard by shard.
  */
 export function clientOn(
   engine: Pick<Engine, 'store' | 'world'>,
@@ -699,7 +701,7 @@ function maxOutageMsOf({ maxOutage = '30s' }: OpenOptions): number | undefined {
 
 /** A simulated process keeps its own logger, since a real one does real I/O. */
 function applicationWorld(world: World, { logger }: OpenOptions): World {
-  // Failures are tracked by logger, so the blocks share that of the engine.
+  // Failures are tracked by logger, so the blocks must share the engine's logger.
   return logger === undefined || logger === Reflect.get(world.logger, 'given') || world.isSimulated === true
     ? world
     : { ...world, logger: applicationLogger(logger) }

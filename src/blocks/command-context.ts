@@ -1,3 +1,4 @@
+// Runs a block's operations from the command line: opens the store, builds their context, and prints the result.
 import type { z } from 'zod'
 import { visibleJson, visibleText } from '../core/base/visible-text.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -19,7 +20,7 @@ import { declared } from './declared.ts'
 import { openedStores } from '../core/block/opened-store.ts'
 import { withStore } from './command-store.ts'
 
-/** The node asks the others in its turn. */
+/** Allows for the node asking the other members in turn. */
 const askTimeoutMs = 10_000
 
 export interface ContextOptions extends TargetOptions {
@@ -44,7 +45,7 @@ export function runOperation<Input extends Fields, Answer extends z.ZodType>(
   })
 }
 
-/** For a command that combines operations. */
+/** Runs an operation and returns its answer, for a command that combines several. */
 export function answerOf<Input extends Fields, Answer extends z.ZodType>(
   context: OperationContext,
   operation: Operation<Input, Answer>,
@@ -54,7 +55,7 @@ export function answerOf<Input extends Fields, Answer extends z.ZodType>(
   return operation.run(context, input as Given<Input>, call)
 }
 
-/** Opens the store for operations, and closes it afterwards. */
+/** Opens the store, runs `work` with an operation context on it, and closes the store. */
 export function withContext<T>(
   options: ContextOptions,
   work: (context: OperationContext, url: string) => Promise<T>,
@@ -70,7 +71,7 @@ export function withContext<T>(
       store,
       world,
       allowsScripts: true,
-      // Only when it is needed: the commands of other blocks work while that server is away.
+      // Connects at first use, so that the commands of other blocks work while that server is down.
       openLog:
         logUrl === undefined ? undefined : async () => (await (log ??= pairedLog(logUrl, world))).openLog(),
       openBlobs:
@@ -94,17 +95,17 @@ export function withContext<T>(
   })
 }
 
-/** The first that answers. Rejects with what the last one says. */
+/** Makes the call on the first node that succeeds. Rejects with the last node's error. */
 async function askAnyNode(world: World, url: string, call: string, argument: unknown): Promise<unknown> {
-  let problem: unknown
+  let lastError: unknown
   for (const address of addressesOf(url)) {
     try {
       return await withNode(world, address, (node) => node.operate(call, argument as Plain, askTimeoutMs))
     } catch (error) {
-      problem = error
+      lastError = error
     }
   }
-  throw problem
+  throw lastError
 }
 
 function indented(answer: unknown): string {

@@ -9,7 +9,7 @@ import { type TargetOptions, withOpened, throughOwner } from '../cli/target.ts'
 
 type StoreOptions = Pick<OpenOptions, 'accept' | 'configKeys' | 'clusterId' | 'mustExist' | 'timeout'>
 
-/** Opens the store, does the work, and closes it, whatever comes of it. Says so when it takes longer than a second. */
+/** Opens the store, runs `work`, and closes the store. Shows progress if opening takes over a second. */
 export function withStore<T>(
   options: TargetOptions,
   work: (althing: Althing, url: string) => Promise<T>,
@@ -51,11 +51,11 @@ async function openShared(url: string, world: World, options: StoreOptions): Pro
   return new Althing(store, world, { ...options, url })
 }
 
-/** A folder is opened in a world of its own: that of the command is the current folder. */
+/** Calls `open()` for a command. A `file:` store gets its own world, since `world` is rooted in the current folder. */
 export async function openStore(url: string, world?: World, options: StoreOptions = {}): Promise<Althing> {
   const { open } = await import('./althing.ts')
-  const own = url.startsWith('althing:')
+  const applicable = url.startsWith('althing:')
     ? options
     : { ...options, clusterId: undefined, mustExist: undefined }
-  return await open(url, { ...own, ...commandOptions, ...(!url.startsWith('file:') && { world }) })
+  return await open(url, { ...applicable, ...commandOptions, ...(!url.startsWith('file:') && { world }) })
 }

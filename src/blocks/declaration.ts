@@ -1,3 +1,4 @@
+// The contract by which a block declares its parts. Programs read these declarations, and never name a block.
 import type { Requirements } from '../core/block/guarantees.ts'
 import type { BlockOperations, OperationContext } from '../core/block/operation.ts'
 import type { BlockData } from '../core/contracts/block-data.ts'
@@ -30,13 +31,13 @@ export interface GroupFamily {
   readonly hint?: string
 }
 
-/** The command that follows from a table of operations. */
+/** Adjusts the command that is generated from a block's operations. */
 interface CommandGroup {
   readonly alias?: string
   readonly heading?: string
-  /** Subcommands that are more than an operation. */
+  /** Handwritten subcommands, beside the generated ones. */
   readonly more?: readonly (() => LateCommand)[]
-  /** `more` adds all subcommands: none follows from an operation by itself. */
+  /** True if `more` adds all subcommands, so that none is generated. */
   readonly isWhole?: boolean
 }
 
@@ -64,7 +65,7 @@ interface ServiceDeclaration {
   needs(): Requirements
   /** Called at the first use. The service is closed with the store. */
   create(parts: BlockParts): { close(): Promise<void> }
-  /** Whether the store has housekeeping for it. `work()` then creates the service, even if this process has not used it. */
+  /** Whether the store has housekeeping for it. If so, `work()` creates the service before its first use. */
   hasUpkeep?(parts: BlockParts, signal: AbortSignal): Promise<boolean>
 }
 
@@ -83,7 +84,7 @@ export interface Block {
   readonly nodeCalls?: ByName<CreateNodePlugin>
   /** Required with `node`: how the data that it keeps there is saved, verified and restored. */
   readonly backup?: ByName<() => BlockBackup>
-  /** For `migrate`, by the engines' contract that holds the data. */
+  /** How `althing migrate` moves the block's data, by the engine contract that holds it. */
   readonly movers?: {
     log?(options: TopicMoverOptions): LogMover
     jobs?(options: TopicMoverOptions): JobMover
@@ -93,11 +94,11 @@ export interface Block {
   readonly formatSteps?: ByName<() => Promise<FormatStep>>
   /** For `althing access role grant --block`: one entry for each service, and any narrower ones. */
   readonly permissions?: ByName<BlockPermissions>
-  /** For backup, migration, quotas and `doctor`. */
+  /** The keys, topics and blobs that it owns, for backup, migration, quotas and `doctor`. */
   readonly data: ByName<() => BlockData>
   /** Its keys that a full store must still take. */
   readonly reserve?: ByName<ReservedKeys>
-  /** HTTP routes, commands and the console's client follow from these. */
+  /** HTTP routes, commands and the console's client are generated from these. */
   readonly operations?: ByName<() => Promise<BlockOperations>>
   /** Parts of the `OperationContext` on which operations run. One block supplies each. */
   readonly operationContext?: {
@@ -109,7 +110,7 @@ export interface Block {
     /** Exports a `HomesPlugin`, for data that is spread over further stores. */
     homeTools?(): ServerModule
   }
-  /** Exports `StoredStarts`, so that a stop finds the work that it has committed. One block supplies it. */
+  /** Exports `StoredStarts`, by which a shutdown finds the work that this process committed. One block supplies it. */
   readonly starts?: ByName<() => Promise<object>>
   /** Each exports `BlockMetrics`. */
   readonly metrics?: ByName<() => ServerModule>
@@ -119,7 +120,7 @@ export interface Block {
   readonly background?: ByName<() => ServerModule>
   /** For `doctor` and the health page. */
   readonly findings?: ByName<(members: readonly MemberAnswer[]) => Finding[]>
-  /** For `doctor` on a cluster: what only a client can find out. `quotaBytes`: the quota of each group. */
+  /** For `doctor` on a cluster: checks that need a client. `quotaBytes` is the quota of each group. */
   readonly storeFindings?: ByName<(store: Store, quotaBytes: number) => Promise<Finding[]>>
   /** For `doctor`, by the URL scheme of a server that only this block uses. Each exports a `CheckServer`. */
   readonly serverChecks?: ByName<() => ServerModule>

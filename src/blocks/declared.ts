@@ -16,7 +16,8 @@ export type Declared<Field extends KeysOfAny<AnyBlock>> = Intersection<
   Extract<AnyBlock, Record<Field, unknown>>[Field]
 >
 
-/** Call it with a literal: the build then leaves the other fields out of the caller's bundle. */
+// Merges one field of all blocks' declarations. Pass a literal, so that the build can leave the other fields out of
+// the caller's bundle.
 export function declared<Field extends KeysOfAny<AnyBlock>>(field: Field): Declared<Field> {
   return Object.assign(
     {},

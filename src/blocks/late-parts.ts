@@ -1,4 +1,4 @@
-// The published types of the blocks name these, so this file imports nothing.
+// The types of a block's lazily loaded parts. The published types name them, so this file imports nothing.
 
 /** The type of `plugin` is left open, which keeps the server's libraries out of the published types. */
 export type ServerModule = Promise<{ readonly plugin: object }>

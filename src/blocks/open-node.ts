@@ -25,16 +25,16 @@ export async function openClusterNode(options: ClusterNodeOptions): Promise<Clus
   const folder = await openNodeFolder({ world, directory, clusterId, nodeId: id, files })
   const { storage } = folder
   try {
-    const kept = storage.groups.get(ownGroup)
-    const beginning = kept?.restored.initialConfiguration ?? firstConfiguration(options)
-    const protocol = clusterProtocolOf(options, beginning)
-    const own = kept ?? (await storage.createGroup(ownGroup, beginning))
+    const storedGroup = storage.groups.get(ownGroup)
+    const initialConfiguration = storedGroup?.restored.initialConfiguration ?? firstConfiguration(options)
+    const protocol = clusterProtocolOf(options, initialConfiguration)
+    const group = storedGroup ?? (await storage.createGroup(ownGroup, initialConfiguration))
     const store = withReserve(options.store ?? {}, declaredAdapters())
-    const node = new ClusterNode({ ...options, directory, store }, folder, beginning, protocol, [
+    const node = new ClusterNode({ ...options, directory, store }, folder, initialConfiguration, protocol, [
       ...Object.values(declared('node')),
       ...Object.values(declared('nodeCalls')),
     ])
-    await node.start(own)
+    await node.start(group)
     return node
   } catch (error) {
     await storage.close()

@@ -1,3 +1,4 @@
+// Opens stores on Redis, NATS and PostgreSQL with the adapters of all blocks, and migrates PostgreSQL's schema.
 import type { Duration } from '../core/base/duration.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { refusal } from '../core/contracts/errors.ts'
@@ -53,7 +54,7 @@ export function openPostgresStore(world: World, options: PostgresStoreOptions): 
   return connectPostgres(world, options, declaredAdapters())
 }
 
-/** Each attempt makes the application's calls queue behind its request for a lock. */
+/** The pause between attempts. During each, the application's calls queue behind its request for a lock. */
 const migrationRetryMs = 10_000
 
 /**
@@ -104,19 +105,19 @@ export async function postgresMigrationSql(
   })
 }
 
-/** A store whose level is raised has them. They need the encoding UTF8. */
+/** Whether to create the tables of workflow runs. They need UTF8, and exist already at a raised format level. */
 async function wantsRunTables(client: PostgresClient, { schema }: Place): Promise<boolean> {
   const text = `select where getdatabaseencoding() = 'UTF8' or ${hasRelation(schema, 'run_migrations')}`
   return (await client.query({ text })).rows.length > 0
 }
 
-/** Returns false if locks have kept an update out. */
+/** Migrates once. Returns false if another session's locks blocked an update. */
 async function tryMigration(world: World, options: PostgresStoreOptions): Promise<boolean> {
   const migration = { wasBlocked: false }
   const adapters = declaredAdapters()
   const withTables = <T>(open?: (access: PostgresAccess) => T): typeof open =>
     open && ((access) => open({ ...access, needsTables: true }))
-  // It must not compact a history that the application keeps for longer.
+  // Turns compaction off, since the application may keep a longer history than the default.
   const store = await connectPostgres(
     world,
     { ...options, migrate: true, keepRevisions: 0, keepMs: 0 },

@@ -19,8 +19,8 @@ export function openLocalStore(options: LocalStoreOptions): Promise<LocalStore> 
 }
 
 /**
- * Opens a client of a cluster, whose leases can be renewed by a thread. Connects when first used; see {@link ClusterStore.connect}. Throws
- * `invalid-argument`.
+ * Opens a client of a cluster, whose leases can be renewed by a thread. It connects when first used; see {@link
+ * ClusterStore.connect}. Throws `invalid-argument`.
  */
 export function openClusterStore(world: World, options: ClusterStoreOptions): ClusterStore {
   return connectCluster(world, options, declaredAdapters() as EngineAdapters<ShardLink>)

@@ -11,32 +11,30 @@ import type { ResilienceService } from './resilience/resilience-service.ts'
 import type { TopicService } from './topics/topic-service.ts'
 import type { SecretKeys } from '../core/contracts/secret-keys.ts'
 
-/** What a service is made of. */
+/** The dependencies that `open()` passes to each block's service. */
 export interface BlockParts {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly accept: readonly Guarantee[]
-  /** What others see of who this is. */
+  /** The name under which other processes and operators see this process. */
   readonly program: string
-  /** Throws `invalid-argument` or `not-found` where the keys that were set up cannot be read. */
+  /** Returns the master keys. Throws `invalid-argument` or `not-found` if the configured keys cannot be read. */
   secrets(): SecretKeys
-  /** Requests to instances of services. */
+  /** Sends requests to instances of services. */
   readonly http: HttpClient
-  /** Where tasks run. Absent in the simulator. */
+  /** Opens the machine on which compute tasks run. Absent in the simulator. */
   readonly openMachine?: OpenMachine
   /** Where topics are kept. Default: in the store's own log. */
   readonly openLog?: () => Promise<Log>
   /** Where the bytes of files are kept. Default: in the store's own blobs. */
   readonly openBlobs?: () => Promise<Blobs>
-  /** Returns the store behind the name of a home of actors. */
+  /** Returns one of the further stores ("homes") that hold actors, by its name. */
   readonly openHome?: (name: string) => Promise<Store>
-  /** The policies of this program: other blocks add theirs. */
+  /** This client's resilience service, to which other blocks add their policies. */
   resilience(): ResilienceService
-  /** The topics of this program. */
   topics(): TopicService
-  /** The files of this program. */
   files(): FileService
-  /** Any folder of this machine. Absent in the simulator. */
+  /** Opens any folder of this machine. Absent in the simulator. */
   readonly openDisk?: (folder: string) => Disk
 }

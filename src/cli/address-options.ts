@@ -1,6 +1,6 @@
 import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 
-/** Starts what listens. When it cannot listen on an address, the failure names the option that the address came from. `addresses`: by option. */
+/** Runs `start`. If it cannot listen on one of `addresses`, the error names the option that gave that address. */
 export async function namingOptions<T>(
   addresses: Readonly<Record<string, string | undefined>>,
   start: () => Promise<T>,

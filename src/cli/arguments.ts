@@ -1,25 +1,26 @@
+// Parsers for the values of command-line options. Their errors name the option, which is passed as `field`.
 import { InvalidArgumentError } from 'commander'
 import { formatDurationMs } from '../core/base/duration.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../core/contracts/errors.ts'
 
-/** The number that a text is, or NaN. `Number` takes an empty text, as a variable without a value gives it, for 0. */
+/** Parses a number, or returns NaN. `Number` alone would read an empty shell variable as 0. */
 export function numberIn(text: string): number {
   return text.trim() === '' ? Number.NaN : Number(text)
 }
 
-/** Reads an option's text, or refuses it by the option's name. An option that was not given stays `undefined`. */
-export function wholeNumber(field: string, text: string, least?: 0 | 1): number
-export function wholeNumber(field: string, text: string | undefined, least?: 0 | 1): number | undefined
-export function wholeNumber(field: string, text: string | undefined, least: 0 | 1 = 1): number | undefined {
+/** Parses an integer of at least `min`. An option that was not given stays `undefined`. */
+export function wholeNumber(field: string, text: string, min?: 0 | 1): number
+export function wholeNumber(field: string, text: string | undefined, min?: 0 | 1): number | undefined
+export function wholeNumber(field: string, text: string | undefined, min: 0 | 1 = 1): number | undefined {
   if (text === undefined) return undefined
   const value = numberIn(text)
-  if (!Number.isSafeInteger(value) || value < least)
-    throw invalidArgument(field, text, `a whole number ${least === 0 ? '>= 0' : '> 0'}`)
+  if (!Number.isSafeInteger(value) || value < min)
+    throw invalidArgument(field, text, `a whole number ${min === 0 ? '>= 0' : '> 0'}`)
   return value
 }
 
-/** `NAME=VALUE` entries as an object. Throws `invalid-argument`, also where a name is given twice: one of the two would be lost. */
+/** Parses `NAME=VALUE` entries. Throws `invalid-argument`, also for a repeated name, which would lose a value. */
 export function entriesIn(field: string, texts: readonly string[]): Readonly<Record<string, string>> {
   const entries = texts.map((text): [string, string] => {
     const sign = text.indexOf('=')
@@ -33,7 +34,7 @@ export function entriesIn(field: string, texts: readonly string[]): Readonly<Rec
   return Object.fromEntries(entries)
 }
 
-/** Of an option that names what is acted on: the last of two values would leave out the first without a word. */
+/** An option parser that refuses a second, different value, which would silently replace the first. */
 export function once(value: string, former: string | undefined): string {
   if (former === undefined || former === value) return value
   throw new InvalidArgumentError(`It is given twice, before as '${former}': it takes one value.`)
@@ -44,12 +45,12 @@ export function requireOnce(field: string, names: readonly string[]): void {
   if (twice !== undefined) throw invalidArgument(field, `${twice} twice`, 'given once for each name')
 }
 
-/** Says on stderr how a text in words was read, since a lock or a lease depends on it; not where programs read the output. */
-export function durationMs(field: string, text: string, least?: 0 | 1): number
-export function durationMs(field: string, text: string | undefined, least?: 0 | 1): number | undefined
-export function durationMs(field: string, text: string | undefined, least: 0 | 1 = 1): number | undefined {
+/** Parses a duration. For a text in words it prints how it was read, except with `--json`: a lease may depend on it. */
+export function durationMs(field: string, text: string, min?: 0 | 1): number
+export function durationMs(field: string, text: string | undefined, min?: 0 | 1): number | undefined
+export function durationMs(field: string, text: string | undefined, min: 0 | 1 = 1): number | undefined {
   if (text === undefined) return undefined
-  const ms = durationArgument(field, text, least)
+  const ms = durationArgument(field, text, min)
   if (!/^[\d.]+(ms|[smhd])$/.test(text) && !process.argv.includes('--json'))
     process.stderr.write(`althing: ${field} is read as '${formatDurationMs(ms)}'\n`)
   return ms

@@ -1,7 +1,8 @@
+// Declares a command as a table of its arguments and options, from which its action's parameter type is inferred.
 import { type Command, Option } from 'commander'
 import { type TargetOptions, withTargetOptions } from './target.ts'
 
-/** In place of a default: nobody may leave the option out. */
+/** Stands in place of a default, and makes the option mandatory. */
 export const required = Symbol('required')
 
 type Help =
@@ -9,13 +10,13 @@ type Help =
   | readonly [
       help: string,
       byDefault: string | undefined | typeof required,
-      /** The values that it may have, or what reads each value that is typed, after the one before it. */
+      /** The allowed values, or a parser that gets each typed value and the previous one. */
       read?: readonly string[] | ((value: string, former: string | undefined) => string),
     ]
 
 /**
- * What a command takes, by what its user types, with the help on it: `<id>`, `[size]`, `--force`, `-r, --recursive`, `--address <address>`, `<keys...>`. Its action is given
- * each by its name: `--valid-for <duration>` as `validFor`, and all that an argument with dots takes as `rest`.
+ * Maps a command's arguments and options to their help: `<id>`, `[size]`, `--force`, `-r, --recursive`, `<keys...>`.
+ * The action gets each by name: `--valid-for <duration>` as `validFor`, and a variadic argument as `rest`.
  */
 export type Form = Readonly<Record<string, Help>>
 
@@ -53,7 +54,7 @@ type MaybeAbsent<Fields> = {
   [Name in keyof Fields]: undefined extends Fields[Name] ? Name : never
 }[keyof Fields]
 
-/** What the user of a command with this form has typed. */
+/** The parsed arguments and options of a command with this form. */
 export type Typed<Takes> = TargetOptions &
   Omit<Named<Takes>, MaybeAbsent<Named<Takes>>> &
   Partial<Pick<Named<Takes>, MaybeAbsent<Named<Takes>>>>
@@ -63,25 +64,19 @@ export interface CommandForm<Takes> {
   readonly takes?: Takes
   /** Shown below the help. */
   readonly more?: string
-  /** It calls no store or cluster that runs, and has no `--url` and `--json` but its own. */
+  /** The command needs no running store, so it does not get the shared `--url` and `--json` options. */
   readonly isLocal?: boolean
-  /** It writes nothing, so it may read from a store that is not this project's. */
+  /** The command writes nothing, so it may read from a store that is not this project's. */
   readonly onlyReads?: boolean
 }
 
-/** Adds a command, whose action is given arguments and options alike by name. */
+/** Adds a command. Its action gets both arguments and options by name, in one object. */
 export function addCommand<const Takes extends Form = Record<never, never>>(
   parent: Command,
   name: string,
-  {
-    about,
-    takes,
-    more = '',
-    isLocal = false,
-    onlyReads,
-    run,
-  }: CommandForm<Takes> & { run(typed: Typed<Takes>): Promise<void> },
+  form: CommandForm<Takes> & { run(typed: Typed<Takes>): Promise<void> },
 ): Command {
+  const { about, takes, more = '', isLocal = false, onlyReads, run } = form
   const command = parent.command(name).description(about).addHelpText('after', more)
   for (const [typed, help] of Object.entries<Help>(takes ?? {})) {
     const [text, byDefault, read] = typeof help === 'string' ? [help] : help

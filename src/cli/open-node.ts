@@ -3,7 +3,7 @@ import type { World } from '../core/contracts/world.ts'
 import { NodeClient, type NodeClientOptions } from '../cluster/client/node-client.ts'
 import { credentialsOf } from '../engines/open/client-security.ts'
 
-/** A connection to one node, showing what the environment says of who calls. */
+/** Connects to one node, with the credentials from the environment. */
 export function openNode(
   world: World,
   address: string,
@@ -12,7 +12,7 @@ export function openNode(
   return NodeClient.open(world, address, withDefaults({ credentials: credentialsOf({}) }, options))
 }
 
-/** Connects to one node for the length of `work`. */
+/** Connects to one node, runs `work`, and disconnects. */
 export async function withNode<T>(
   world: World,
   address: string,

@@ -1,9 +1,10 @@
+// Progress indicators for commands, on stderr. A terminal gets a spinner, and a log gets plain lines.
 import type { Timers } from '../core/contracts/world.ts'
 import yoctoSpinner from 'yocto-spinner'
 import { visibleText } from '../core/base/visible-text.ts'
 import { textLines } from '../core/base/text-lines.ts'
 
-/** Shows that something goes on while it takes longer than a moment. Silent with `--json` and where nobody looks. */
+/** Shows `text` while `work` runs, with the details that it reports. */
 export async function withProgress<T>(
   text: string,
   isShown: boolean,
@@ -26,10 +27,10 @@ export async function withProgress<T>(
   }
 }
 
-/** A moment that a person bears without a word. */
+/** Work that ends within this time shows no progress. */
 const quietMs = 1_000
 
-/** {@link withProgress} for work that is mostly quick: a word appears only once it has taken longer than a second. */
+/** Like {@link withProgress}, for work that is usually quick: `text` appears only after a second. */
 export async function withSlowProgress<T>(
   timers: Timers,
   text: string,
@@ -50,23 +51,23 @@ export async function withSlowProgress<T>(
   }
 }
 
-/** Where no terminal shows it, as in a log, a line is written so often. */
+/** How often a line is written when stderr is not a terminal. */
 const logEveryMs = 10_000
 const refreshMs = 250
 
-/** For work that may take long: after a second, shows what `tell` says of it, again and again. */
+/** For long work: shows the current result of `describe` at intervals. */
 export async function withLongProgress<T>(
   timers: Timers,
   isShown: boolean,
-  tell: () => string,
+  describe: () => string,
   work: () => Promise<T>,
 ): Promise<T> {
   if (!isShown) return await work()
   const { isTTY } = process.stderr
   let spinner: ReturnType<typeof yoctoSpinner> | undefined
   const show = (): void => {
-    if (isTTY) (spinner ??= startSpinner('')).text = visibleText(tell())
-    else process.stderr.write(textLines([`${tell()} ...`]))
+    if (isTTY) (spinner ??= startSpinner('')).text = visibleText(describe())
+    else process.stderr.write(textLines([`${describe()} ...`]))
     timer = timers.after(isTTY ? refreshMs : logEveryMs, show)
   }
   let timer = timers.after(isTTY ? quietMs : logEveryMs, show)

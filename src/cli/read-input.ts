@@ -1,19 +1,20 @@
+// Reads a command's input, which is the argument itself, standard input (`-`) or a file (`@FILE`).
 import { jsonMistake } from '../core/base/json-mistake.ts'
 import { readStart } from '../core/base/read-start.ts'
 import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import { readInputFile, textOf, tooLarge } from '../world/input-file.ts'
 
-/** Names under which a shell or a program hands over standard input: where that is a socket, it cannot be opened by them. */
+/** The paths that mean standard input. They cannot be opened as files when it is a socket. */
 const stdinNames = ['-', '/dev/stdin', '/dev/fd/0', '/proc/self/fd/0']
 const stdinName = 'standard input'
 
-/** An argument's bytes: itself, standard input (`-`), or a file (`@FILE`, `@-`). Rejects with `too-large`, or `not-found`. */
+/** Reads an argument's bytes. Rejects with `too-large` or `not-found`. */
 export async function readInput(argument: string, maxBytes: number): Promise<Uint8Array> {
   if (argument === '-') return readFile('-', maxBytes)
   return argument.startsWith('@') ? readFile(argument.slice(1), maxBytes) : Buffer.from(argument)
 }
 
-/** As {@link readInput}, decoded. Rejects with `invalid-argument` too, where a file is not text. */
+/** Like {@link readInput}, for text. Also rejects with `invalid-argument` if a file is not text. */
 export async function readTextInput(argument: string, maxBytes: number): Promise<string> {
   if (argument === '-') return readTextFile('-', maxBytes)
   return argument.startsWith('@') ? readTextFile(argument.slice(1), maxBytes) : argument
@@ -25,7 +26,7 @@ export async function readTextFile(file: string, maxBytes: number): Promise<stri
   return textOf(bytes, stdinNames.includes(file) ? stdinName : file)
 }
 
-/** An argument that is a JSON document, or names one. Rejects with `invalid-argument` and the place of the mistake too. */
+/** Like {@link readTextInput}, for JSON. A syntax error rejects with `invalid-argument` and its position. */
 export async function readJsonInput(field: string, argument: string, maxBytes: number): Promise<unknown> {
   const text = await readTextInput(argument, maxBytes)
   try {

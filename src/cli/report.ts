@@ -4,7 +4,7 @@ import { AlthingError, asAlthingError } from '../core/contracts/errors.ts'
 import { fileReason } from '../world/system-errors.ts'
 import { textLines } from '../core/base/text-lines.ts'
 
-/** Writes a failure to stderr (one JSON object with `--json`), and returns the exit code: 2 for wrong usage, 1 for all else. */
+/** Prints a command's failure to stderr, and returns the exit code: 2 for wrong usage, and otherwise 1. */
 export function reportFailure(error: unknown, asJson: boolean): number {
   const failure = asAlthingError(
     isSystemError(error) ? new Error(fileReason(error), { cause: error }) : error,
@@ -14,7 +14,7 @@ export function reportFailure(error: unknown, asJson: boolean): number {
   return failure.code === 'invalid-argument' ? 2 : 1
 }
 
-/** Of a file or a folder that a command uses itself. */
+/** Whether a system call failed, such as one on a file that the command uses. */
 function isSystemError(error: unknown): boolean {
   return error instanceof Error && 'syscall' in error
 }
@@ -25,19 +25,19 @@ function failureJson(error: AlthingError): string {
 
 export function failureText({ code, message }: AlthingError): string {
   const text = textLines([`althing: ${message} [${code}]`])
-  // A node cannot know how its caller takes a token: here it is the environment.
+  // The node cannot know how its caller supplies credentials, so the command adds that hint.
   return code === 'unauthenticated'
     ? `${text}Sign in with ALTHING_TOKEN, or with ALTHING_USER and ALTHING_PASSWORD. For PostgreSQL and Redis, put the login in the URL.\n`
     : text
 }
 
-/** What commander says of wrong usage, in the form of every other failure. */
+/** Formats one of commander's usage errors like every other failure. */
 export function usageFailure(text: string, asJson: boolean): string {
   const message = maskedText(text)
     .replace(/^error: /, '')
     .trim()
     .replaceAll('\n', ' ')
-    // The nearest spelling, `--dns-insecure`, would open another port.
+    // Commander would suggest the nearest spelling, `--dns-insecure`, which opens another port.
     .replace(
       /^unknown option '--door-(cert|key|insecure)\b[^']*'.*/,
       "unknown option '--door-$1' (Did you mean --endpoint-$1?)",

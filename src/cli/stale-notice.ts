@@ -1,4 +1,4 @@
-/** On standard error, so that scripts can still read the answer. */
+/** Warns that an answer was read without a quorum. It uses stderr, so that scripts can still parse the answer. */
 export function noteStale(): void {
   process.stderr.write('althing: STALE: the store has no quorum. This is its last known state\n')
 }

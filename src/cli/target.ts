@@ -1,3 +1,4 @@
+// Finds the store that a command works on: by `--url`, by `ALTHING_URL`, or among those that run in this project.
 import { withoutCredentials } from '../core/base/url-text.ts'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -14,7 +15,7 @@ import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
 import type { Store } from '../core/contracts/store.ts'
 
-/** What every command that talks to a store takes. */
+/** The options of every command that uses a store. */
 export interface TargetOptions {
   readonly url?: string
   readonly json?: boolean
@@ -23,21 +24,20 @@ export interface TargetOptions {
   readonly onlyReads?: boolean
 }
 
-/** A store found without being told which. */
-interface Found {
+interface FoundStore {
   readonly url: string
-  /** Shown to the nodes, so that none of another cluster answers in their place. */
+  /** Sent to the nodes, so that a node of another cluster cannot answer in their place. */
   readonly clusterId?: string
 }
 
-/** Where `up`, `demo`, `dev` and `node` keep their data when they are not told: the folders of a project in which a running store is looked for. */
+/** The default data folders of `up`, `demo`, `dev` and `node`, which are searched for a running store. */
 const dataFolders = ['data/up', 'data/demo', 'data/dev', 'data/node']
 /** Where the starter and the manual's examples keep a `file:` store. */
 const embeddedFolders = ['data/store', 'data']
-const usualAddress = '127.0.0.1:7400'
+const defaultAddress = '127.0.0.1:7400'
 
-/** These may read from a store that is not this project's. A block's command says so itself, with `onlyReads`. */
-const readers: readonly string[] = [
+/** Commands that may read from another project's store. A block's command declares `onlyReads` itself. */
+const readOnlyCommands: readonly string[] = [
   'get',
   'watch',
   'status',
@@ -52,7 +52,10 @@ const readers: readonly string[] = [
   'access token list',
 ]
 
-export function withTargetOptions(command: Command, onlyReads = readers.includes(nameOf(command))): Command {
+export function withTargetOptions(
+  command: Command,
+  onlyReads = readOnlyCommands.includes(nameOf(command)),
+): Command {
   if (onlyReads) command.setOptionValue('onlyReads', true)
   return withAcceptOption(command)
     .option(
@@ -62,7 +65,7 @@ export function withTargetOptions(command: Command, onlyReads = readers.includes
     .option('--json', 'print JSON')
 }
 
-/** These also take several words after `--accept`. Elsewhere that would swallow the command's arguments. */
+/** Commands whose `--accept` also takes several words. Elsewhere that would swallow the command's arguments. */
 const acceptsWords = ['lock', 'id new', 'actors add-home']
 
 export function withAcceptOption(command: Command): Command {
@@ -80,24 +83,24 @@ export function withAcceptOption(command: Command): Command {
   return command.addOption(option)
 }
 
-/** With the names of the commands above it, but not that of the program. */
+/** The command's full name without the program's, such as `member list`. */
 function nameOf(command: Command): string {
   const names: string[] = []
   for (let each = command; each.parent !== null; each = each.parent) names.unshift(each.name())
   return names.join(' ')
 }
 
-/** A world for a command: only what is wrong is worth a line. */
+/** Creates the world of a command, which logs only problems. */
 export function commandWorld(): World {
   return quietWorld('.', { tls: tlsOf({}) })
 }
 
-/** The URL asked for, that of the environment, or that of a store found here, which is then named on stderr. Rejects with `unavailable`. */
+/** Returns the store's URL, and prints it on stderr if it had to search. Rejects with `unavailable`. */
 export async function targetUrl(world: World, options: TargetOptions): Promise<string> {
   return (await findTarget(world, options)).url
 }
 
-async function findTarget(world: World, options: TargetOptions): Promise<Found> {
+async function findTarget(world: World, options: TargetOptions): Promise<FoundStore> {
   const given = options.url ?? process.env['ALTHING_URL']
   if (given !== undefined && given !== '') return { url: given }
   for (const folder of dataFoldersFrom(process.cwd())) {
@@ -105,54 +108,55 @@ async function findTarget(world: World, options: TargetOptions): Promise<Found> 
     const [first] = places
     if (first === undefined) continue
     const url = urlOf(places)
-    tell(options, `using ${url}, found in ${folder}`)
+    note(options, `using ${url}, found in ${folder}`)
     return { url, clusterId: first.cluster }
   }
-  const url = `althing://${usualAddress}`
-  const isThere = await answers(world, usualAddress)
+  const url = `althing://${defaultAddress}`
+  const isThere = await isNodeAt(world, defaultAddress)
   if (isThere && options.onlyReads === true) {
-    tell(options, `no store runs in this project, so this reads from ${url}`)
+    note(options, `no store runs in this project, so this reads from ${url}`)
     return { url }
   }
   for (const folder of dataFoldersFrom(process.cwd(), embeddedFolders)) {
     const store = await throughOwner(`file:${folder}`, world)
     if (store === undefined) continue
     await store.close()
-    tell(options, `using file:${folder}, through the process that has it open`)
+    note(options, `using file:${folder}, through the process that has it open`)
     return { url: `file:${folder}` }
   }
   throw refusal(
     'unavailable',
     isThere
-      ? `no store runs in this project. The one at ${usualAddress} may belong to another project. To write there, add --url ${url}`
+      ? `no store runs in this project. The one at ${defaultAddress} may belong to another project. To write there, add --url ${url}`
       : 'no store runs in this project. Start one with `althing dev` or `althing up`, or name one with --url or ALTHING_URL',
   )
 }
 
-/** Of `folder` and those above it, up to the top of the project: the first with a `package.json` or a `.git`. Of `folder` alone where there is none. */
+// Lists the data folders in `folder` and its parents, up to the project's root: the first with a `package.json` or a
+// `.git`. Outside a project, it lists only those in `folder`.
 function dataFoldersFrom(folder: string, names = dataFolders): readonly string[] {
   const dataFoldersIn = (project: string): string[] => names.map((name) => join(project, name))
   const projects = [folder]
   let last = folder
-  while (!isTop(last)) {
-    const above = dirname(last)
-    if (above === last) return dataFoldersIn(folder)
-    projects.push(above)
-    last = above
+  while (!isProjectRoot(last)) {
+    const parent = dirname(last)
+    if (parent === last) return dataFoldersIn(folder)
+    projects.push(parent)
+    last = parent
   }
   return projects.flatMap(dataFoldersIn)
 }
 
-function isTop(folder: string): boolean {
+function isProjectRoot(folder: string): boolean {
   return ['package.json', '.git'].some((name) => existsSync(join(folder, name)))
 }
 
-/** For a person: whoever reads JSON may read stderr too. */
-function tell({ json }: TargetOptions, text: string): void {
+/** Prints a note on stderr, except with `--json`, whose reader may parse stderr too. */
+function note({ json }: TargetOptions, text: string): void {
   if (json !== true) process.stderr.write(`althing: ${text}\n`)
 }
 
-/** Has something asked of the nodes of a cluster. Says `progress` when it takes longer than a second. */
+/** Finds the cluster and runs `work`. Shows `progress` if that takes over a second. */
 export function withCluster<T>(
   options: TargetOptions,
   progress: string,
@@ -164,6 +168,7 @@ export function withCluster<T>(
   return withSlowProgress(world.timers, progress, options.json !== true, ask)
 }
 
+/** Finds the store, opens it with `open`, runs `work`, and closes it. */
 export async function withOpened<Opened extends { close(): Promise<void> }, T>(
   options: TargetOptions,
   open: (url: string, world: World, found: { clusterId?: string; mustExist?: boolean }) => Promise<Opened>,
@@ -184,14 +189,14 @@ export async function withOpened<Opened extends { close(): Promise<void> }, T>(
   }
 }
 
-/** `undefined` unless the URL names a folder that a process of this user has open. */
+/** Connects through the process of this user that has a `file:` store open. Otherwise returns `undefined`. */
 export async function throughOwner(url: string, world: World): Promise<Store | undefined> {
   if (!url.startsWith('file:')) return undefined
   const { connectToOwner } = await import('../engines/local/owner-client.ts')
   return await connectToOwner(world, folderOf(url))
 }
 
-/** The addresses of the nodes in an `althing://` URL. Throws `invalid-argument` for that of another engine. */
+/** Lists the nodes in an `althing://` URL. Throws `invalid-argument` for the URL of another engine. */
 export function addressesOf(url: string): readonly string[] {
   if (!url.startsWith('althing://'))
     throw invalidArgument(
@@ -205,8 +210,8 @@ export function addressesOf(url: string): readonly string[] {
     .split(',')
 }
 
-/** A node that refuses the caller is there too: what it says of the refusal is worth more than that nobody answers. */
-async function answers(world: World, address: string): Promise<boolean> {
+/** Whether a node listens there. A refusal counts too, since its error helps more than "no store runs". */
+async function isNodeAt(world: World, address: string): Promise<boolean> {
   try {
     const { openNode } = await import('./open-node.ts')
     const client = await openNode(world, address, { timeoutMs: 1_000 })

@@ -1,7 +1,6 @@
 /**
- * Resolves with the first of: a signal that asks to end (Ctrl-C, SIGTERM, the terminal closing), or `ended`. A second Ctrl-C while the
- * caller cleans up ends the process at once. To be called before anything is started that must not be left behind: until then a signal ends
- * this process alone.
+ * Resolves at Ctrl-C, SIGTERM or SIGHUP, or when `ended` settles. A second Ctrl-C during cleanup exits at once. Call
+ * it before starting anything that needs cleanup: until then, a signal simply kills this process.
  */
 export function untilStopped<T>(ended: Promise<T> = new Promise<T>(() => {})): Promise<T | NodeJS.Signals> {
   return new Promise((resolve, reject) => {

@@ -1,6 +1,6 @@
 import { userInfo } from 'node:os'
 
-/** A user of a container may be a number without a name. */
+/** Returns the name of this process's user, or its number: a container's user may have no name. */
 export function userName(): string {
   try {
     return userInfo().username

@@ -6,7 +6,7 @@ import type { Block } from '../blocks/declaration.ts'
 import { refusal } from '../core/contracts/errors.ts'
 import type { HomesPlugin } from '../server/homes-plugin.ts'
 
-/** Loads one field of the blocks' declarations, in the order of their list. Each module checks the type of its own export. */
+/** Loads the blocks' plug-ins of one kind, in the order of their list. Each module checks its own export's type. */
 export function loadPlugins<Plugin>(
   modules: Readonly<Record<string, () => ServerModule>>,
 ): Promise<Plugin[]> {

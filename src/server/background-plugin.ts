@@ -3,7 +3,7 @@ import type { Logger, World } from '../core/contracts/world.ts'
 import type { MetricRegistry } from './metrics/metric-registry.ts'
 import type { NodeStores } from './node-stores.ts'
 
-/** What a block declares as `background`. It is called before the node opens, so that it can observe the recovery. */
+/** A block's service on each node. It is prepared before the node opens, so that it can observe the recovery. */
 export type BackgroundPlugin = (
   options: { id: number; clusterId: string; dns?: string; checks?: NodeChecks },
   world: World,
@@ -12,7 +12,7 @@ export type BackgroundPlugin = (
 
 export interface PreparedService {
   wrapLogger?(logger: Logger): Logger
-  /** A write took this long to become durable. */
+  /** Called with the time that a write took to become durable. */
   synced?(ms: number): void
   /** If it rejects, the server does not start. */
   start(node: ClusterNode, world: World, stores: NodeStores): Promise<BackgroundService>
@@ -21,11 +21,12 @@ export interface PreparedService {
 export interface BackgroundService {
   /** `host:port` as bound, if it answers over DNS. */
   readonly dnsAddress?: string | undefined
-  /** Every part of the server has started. */
+  /** Called once every part of the server has started. */
   started?(): void
   /** Called after the listeners have closed, and before the node does. */
   close(): Promise<void>
 }
 
-/** Which checks of instances a node may run for the cluster. `'all'`: programs too, which lets whoever may register a service run them on this machine. */
+// The health checks that a node may run for the cluster. `'all'` includes scripts, so anyone who may register a
+// service can run programs on this machine.
 export type NodeChecks = 'off' | 'network' | 'all'

@@ -1,3 +1,4 @@
+// The note `cluster.json` in a data folder lists where its nodes listen, so that commands can find them.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
@@ -7,7 +8,7 @@ import { storeDirectory } from '../engines/open/data-folder.ts'
 import { consoleAddress } from './http/access/console-token.ts'
 import { keptConsoleToken } from './kept-console-token.ts'
 
-/** A node that runs, or ran, on this machine. */
+/** The addresses of a node that runs, or ran, on this machine. */
 export interface NodePlace extends EndpointAddresses {
   readonly id: number
   /** `host:port` for clients. */
@@ -16,13 +17,13 @@ export interface NodePlace extends EndpointAddresses {
   readonly http?: string
   /** The cluster's id. Absent in notes of earlier versions. */
   readonly cluster?: string
-  /** In the note of a local cluster; absent: raft. */
+  /** Set for a local cluster. Absent means raft. */
   readonly protocol?: ConsensusProtocol
-  /** Where its data are, within the folder of the note (default: `node-ID`). */
+  /** Its data folder, relative to the note. Default: `node-ID`. */
   readonly folder?: string
 }
 
-/** Lies in a data folder and says where its nodes listen. It outlives them: {@link runningPlaces} tells which still run. */
+/** The note outlives the nodes. {@link runningPlaces} finds out which still run. */
 const noteFile = 'cluster.json'
 
 export function writeNote(dataFolder: string, places: readonly NodePlace[]): void {
@@ -31,7 +32,7 @@ export function writeNote(dataFolder: string, places: readonly NodePlace[]): voi
   renameSync(`${file}.tmp`, file)
 }
 
-/** `undefined` where there is none. Throws `corrupt`. */
+/** Returns `undefined` if the folder has no note. Throws `corrupt`. */
 export function readNote(dataFolder: string): readonly NodePlace[] | undefined {
   const file = join(dataFolder, noteFile)
   let text: string
@@ -44,7 +45,7 @@ export function readNote(dataFolder: string): readonly NodePlace[] | undefined {
   try {
     places = JSON.parse(text)
   } catch {
-    // Reported below, as any other content that is none of ours.
+    // Reported below, like any other malformed content.
   }
   if (Array.isArray(places) && places.length > 0 && places.every(isPlace)) return places
   throw new AlthingError(
@@ -58,10 +59,7 @@ export function storeFolderOf(dataFolder: string, { id, folder = `node-${id}` }:
   return join(dataFolder, folder, storeDirectory)
 }
 
-/**
- * Those nodes of the note that run now. A node holds the lock of its folder as long as it lives, so neither a note that was left behind nor a stranger on the same
- * port is taken for one.
- */
+/** Lists the nodes that still hold their folder's lock. A stale note or a stranger on the port cannot fool this. */
 export async function runningPlaces(dataFolder: string): Promise<readonly NodePlace[]> {
   const places = readNote(dataFolder) ?? []
   const holders = await Promise.all(places.map((place) => lockHolder(storeFolderOf(dataFolder, place))))
@@ -72,7 +70,7 @@ export function urlOf(places: readonly NodePlace[]): string {
   return `althing://${places.map(({ address }) => address).join(',')}`
 }
 
-/** What to say when a folder cannot be used because another process runs on it: also where that one listens. Other errors are given back. */
+/** Adds the other process's addresses to the error for a folder in use. Returns any other error unchanged. */
 export function alreadyRuns(dataFolder: string, error: unknown): unknown {
   const pid = isAlthingError(error, 'conflict') ? error.details?.['pid'] : undefined
   if (pid === undefined) return error
@@ -102,7 +100,7 @@ function isPlace(value: unknown): value is NodePlace {
   )
 }
 
-/** `host:port` of each protocol that a node speaks beside its own. */
+/** `host:port` of the etcd and ZooKeeper APIs of a node. */
 export interface EndpointAddresses {
   readonly etcd?: string | undefined
   readonly zookeeper?: string | undefined

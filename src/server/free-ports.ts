@@ -1,7 +1,7 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import { listenOn, ownPort } from '../world/listen-options.ts'
 
-/** So many TCP ports of 127.0.0.1 that nobody listened on just now; the first is `preferred` where that is free. */
+/** Finds `count` TCP ports of 127.0.0.1 that are free right now. The first is `preferred`, if that is free. */
 export async function freePorts(count: number, preferred = 0): Promise<number[]> {
   const wanted = Array.from({ length: count }, (_, i) => (i === 0 ? preferred : 0))
   const servers = await Promise.all(wanted.map((port) => listen(port).catch(() => listen(0))))

@@ -8,7 +8,7 @@ import { ServerCertificate } from './server-certificate.ts'
 
 export interface HttpListenerOptions {
   readonly server?: ServerOptions
-  /** Connections past which more are closed at once. Default: no bound. */
+  /** Connections beyond this number are closed at once. Default: no limit. */
   readonly connectionsMax?: number
   /** Serves HTTPS with these files; they are read again when they have changed. */
   readonly tls?: HttpTls
@@ -18,7 +18,7 @@ export interface HttpListenerOptions {
 }
 
 export interface HttpTls {
-  /** PEM. */
+  /** The path of a PEM file, like `keyFile`. */
   readonly certFile: string
   readonly keyFile: string
 }
@@ -29,7 +29,7 @@ export class HttpListener {
   readonly address: string
   readonly #server: Server
 
-  /** Rejects with `unavailable` when the address is taken. */
+  /** Serves a Fetch handler. Rejects with `unavailable` if the address is taken. */
   static async start(
     fetch: (request: Request) => Response | Promise<Response>,
     address: string,
@@ -37,10 +37,10 @@ export class HttpListener {
   ): Promise<HttpListener> {
     const { host } = parseAddress(address, 'listen')
     const listener = getRequestListener(fetch, { hostname: host })
-    return await HttpListener.serve((asked, reply) => void listener(asked, reply), address, options)
+    return await HttpListener.serve((request, response) => void listener(request, response), address, options)
   }
 
-  /** For a handler that needs the request as it came. */
+  /** Like {@link start}, for a handler that needs Node's raw request. */
   static async serve(
     handler: RequestListener,
     address: string,
@@ -66,7 +66,7 @@ export class HttpListener {
     this.address = address
   }
 
-  /** Cuts what is open. Idempotent. */
+  /** Stops listening, and destroys the open connections. Idempotent. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#server.close(() => resolve())

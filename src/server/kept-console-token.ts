@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import type { World } from '../core/contracts/world.ts'
 import { checkConsoleToken, newConsoleToken } from './http/access/console-token.ts'
 
-/** In a data folder, so that the console's address outlasts a restart. */
+/** The console's token is saved in this file of the data folder, so that its address survives a restart. */
 const tokenFile = 'console.token'
 
-/** `$ALTHING_CONSOLE_TOKEN`, or the token that is kept in the folder, or a new one. Throws `invalid-argument`. */
+/** Returns `$ALTHING_CONSOLE_TOKEN`, else the saved token, else a new one. Throws `invalid-argument`. */
 export function consoleTokenFor(dataFolder: string, world: Pick<World, 'random'>): string {
   const given = givenConsoleToken()
   if (given !== undefined) checkConsoleToken(given)
@@ -25,7 +25,7 @@ export function keptConsoleToken(dataFolder: string): string | undefined {
   }
 }
 
-/** Only the folder's owner can read the file. A token from the environment is not written down. */
+/** Saves the token in a file that only its owner can read, unless it came from the environment. */
 export function keepConsoleToken(dataFolder: string, token: string): void {
   if (token !== givenConsoleToken() && token !== keptConsoleToken(dataFolder))
     writeFileSync(join(dataFolder, tokenFile), `${token}\n`, { mode: 0o600 })

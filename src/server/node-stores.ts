@@ -23,8 +23,8 @@ export interface NodeStoresOptions {
 }
 
 /**
- * Opens clients of the cluster for the parts of a node. They reach their own node within the process, and the others over the network. Either way a
- * call passes the same session as any client's, with its checks and its retries.
+ * Opens cluster clients for the services of a node. They reach their own node in-process, and the others over the
+ * network. Either way, a call goes through a session like any client's, with its checks and retries.
  */
 export class NodeStores {
   readonly #options: NodeStoresOptions
@@ -34,18 +34,18 @@ export class NodeStores {
   constructor(options: NodeStoresOptions, adapters: EngineAdapters) {
     this.#adapters = adapters
     this.#options = options
-    this.#world = { ...options.world, network: shortCut(options.world.network, options.node) }
+    this.#world = { ...options.world, network: withInProcessRoute(options.world.network, options.node) }
   }
 
-  /** What the node shows to another. */
+  /** This node's credentials for calls to the others. */
   readonly credentials = (): Credentials => ({ nodeKey: this.#options.node.access.nodeKey })
 
-  /** With the rights of the node. The caller closes it. */
+  /** Opens a client with the node's own permissions. The caller closes it. */
   openOwn(): ClusterStore {
     return this.#open({ principal: nodeRef, credentials: this.credentials })
   }
 
-  /** The caller closes them. */
+  /** Returns a pool of clients that act in the names of this node's callers. Close it when done. */
   forCallers(): CallerStores {
     return new CallerStores({
       world: this.#options.world,
@@ -55,17 +55,17 @@ export class NodeStores {
     })
   }
 
-  /** A sharded store that exists, with a caller's rights. The caller closes it. */
+  /** Opens an existing sharded store with the permissions of `principal`. Close it when done. */
   openSharded(principal: PrincipalRef, name: string): Promise<Store> {
-    const options = this.#as({ principal, credentials: this.credentials })
+    const options = this.#optionsFor({ principal, credentials: this.credentials })
     return openExistingShards(this.#world, options, name, this.#adapters)
   }
 
   #open(speaker: NodeSpeaker): ClusterStore {
-    return connectCluster(this.#world, this.#as(speaker), this.#adapters)
+    return connectCluster(this.#world, this.#optionsFor(speaker), this.#adapters)
   }
 
-  #as(speaker: NodeSpeaker): ClusterStoreOptions {
+  #optionsFor(speaker: NodeSpeaker): ClusterStoreOptions {
     const { node, clusterId } = this.#options
     const address = node.advertised
     const endpoints = [address, ...node.members.map((member) => member.address)]
@@ -73,10 +73,10 @@ export class NodeStores {
   }
 }
 
-function shortCut(network: Network, node: ClusterNode): Network {
-  // It proves as much as the network would, so this node treats the caller as the others do.
+function withInProcessRoute(network: Network, node: ClusterNode): Network {
+  // The in-process connection proves the same identity as the network would, so all nodes treat the caller alike.
   const isSecured = network instanceof NodeNetwork && network.isSecured
-  const line = new InProcessLine(
+  const inProcess = new InProcessLine(
     node.address,
     isSecured ? { kind: 'secret', name: 'node', isNode: true } : undefined,
   )
@@ -86,7 +86,7 @@ function shortCut(network: Network, node: ClusterNode): Network {
       const isOwn = options?.as === 'node' && (address === node.address || address === node.advertised)
       if (!isOwn) return await network.connect(address, options)
       if (node.isClosing) throw refusal('unavailable', `${address}: this node is closing`)
-      return line.connect((connection) => node.accept(connection))
+      return inProcess.connect((connection) => node.accept(connection))
     },
   }
 }

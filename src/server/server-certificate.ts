@@ -32,7 +32,7 @@ export class ServerCertificate {
     )
   }
 
-  /** Makes a server that shows each new connection what the files hold then. */
+  /** Creates a server that presents the files' current contents to each new connection. */
   serve<Made extends Server>(create: (pems: Pems) => Made): Made {
     let served = this.#files.value
     const server = create(served)

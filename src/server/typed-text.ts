@@ -1,6 +1,6 @@
 import type { z } from 'zod'
 
-/** What the text of a query, a path or a command line means for this schema: a number or a flag where it wants one. A text that is none is left to the schema, which refuses it. */
+/** Converts a text from a URL or a command line to the schema's number or boolean. Other texts stay unchanged. */
 export function typedText(schema: z.ZodType, text: string): unknown {
   const kind = kindOf(schema)
   if (kind === 'number' && text.trim() !== '') {
@@ -13,7 +13,7 @@ export function typedText(schema: z.ZodType, text: string): unknown {
 
 const flags: Readonly<Record<string, boolean>> = { true: true, 1: true, '': true, false: false, 0: false }
 
-/** Of what is inside `optional`, `default` and `nullable`. */
+/** The name of a schema's type, inside any `optional`, `default` and `nullable`. */
 export function kindOf(schema: z.ZodType): string {
   const { type, innerType } = schema.def as { readonly type: string; readonly innerType?: z.ZodType }
   return innerType === undefined ? type : kindOf(innerType)

@@ -34,7 +34,7 @@ export type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
 export type { TraceSummary } from '../../../src/blocks/telemetry/server/traces/trace-summary.ts'
 export type { PolicySummary } from '../../../src/blocks/resilience/cluster/policy-overview.ts'
 export type { SessionWorker } from '../../../src/blocks/sessions/session-overview.ts'
-export type { Figures } from '../../../src/server/http/live/live-sample.ts'
+export type { LiveSample as Figures } from '../../../src/server/http/live/live-sample.ts'
 export type { LockExplanation, LockParty } from '../../../src/blocks/locks/lock-types.ts'
 export type {
   PermitParty,

@@ -68,7 +68,7 @@ export class EndpointFixture implements AsyncDisposable {
 
   /** `host:port` of a door, also while its node is stopped. */
   address(endpoint: EndpointName, index = 0): string {
-    const address = this.#options[index]?.doors?.[endpoint]
+    const address = this.#options[index]?.endpoints?.[endpoint]
     if (address === undefined) throw new Error(`node ${index} has no door ${endpoint}`)
     return address
   }
@@ -171,7 +171,7 @@ function nodesOf(
     members,
     clusterId,
     dataFolder: join(folder, `node-${id}`),
-    doors: Object.fromEntries(
+    endpoints: Object.fromEntries(
       doors.map((endpoint) => [endpoint, address(index, endpoint === 'etcd' ? 1 : 2)]),
     ),
     raft:

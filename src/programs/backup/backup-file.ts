@@ -3,10 +3,8 @@ import type { TakenBackup } from '../../server/backup/backup-types.ts'
 
 const readBytes = 1024 * 1024
 
-/**
- * Writes a backup durably: into a temporary file beside, which gets its name when it is whole and synced. After a failure there is no file of that name, or the
- * one that was there before.
- */
+// Writes a backup to a temporary file, and renames that once it is complete and synced. A failure leaves an earlier
+// file of that name untouched.
 export async function writeBackupFile(
   disk: Disk,
   path: string,
@@ -43,12 +41,12 @@ async function writeAll(
       for (const chunk of next.value) offset += chunk.byteLength
     }
   } finally {
-    // The node is told, when it was the disk that failed.
+    // Ends the backup on the node too, if the disk failed.
     await backup.return(undefined as never)
   }
 }
 
-/** The bytes of a file. Rejects with `not-found`. */
+/** Streams the bytes of a file. Rejects with `not-found`. */
 export async function* fileBytes(disk: Disk, path: string): AsyncGenerator<Uint8Array, void, undefined> {
   const file = await disk.open(path)
   try {

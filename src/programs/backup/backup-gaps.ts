@@ -6,10 +6,11 @@ import type { TakenBackup } from '../../server/backup/backup-types.ts'
 export interface Expected {
   readonly groups: readonly ListedGroup[]
   readonly wantsAll: boolean
-  /** From {@link partsElsewhere}. */
+  /** The data that other servers hold, from `partsElsewhere`. */
   readonly elsewhere: readonly string[]
 }
 
+/** Lists what a backup lacks, and why: it was unreadable, left out on request, or is stored elsewhere. */
 export function gapsOf(saved: Omit<TakenBackup, 'bytes'>, expected: Expected): BackupGap[] {
   const { manifest, groups } = saved
   const gaps: BackupGap[] = []

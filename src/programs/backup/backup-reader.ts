@@ -19,8 +19,9 @@ import { refuseNewerFormat } from '../../core/contracts/newer-format.ts'
 import type { BackupPart } from '../../server/backup/backup-types.ts'
 
 /**
- * Reads a backup part by part and checks each as it comes: checksums, order, digests, and that it ends where it says. What was handed out before a rejection is sound,
- * but the backup is not whole until `end` has come. Rejects with `corrupt`, naming `name` and the offset, or `incompatible-peer` for a newer format.
+ * Reads a backup part by part, and checks its checksums, order, digests and length. Each part is valid when it is
+ * yielded, but the backup is complete only after `end`. Rejects with `corrupt`, which names the file and offset, or
+ * with `incompatible-peer` for a newer format.
  */
 export async function* readBackup(
   source: AsyncIterable<Uint8Array>,
@@ -33,8 +34,7 @@ export async function* readBackup(
     while (!scan.isComplete) {
       const head = await bytes.take(blockHeadBytes)
       const data = await bytes.take(scan.dataLength(head))
-      const part = scan.block(head, data)
-      yield part
+      yield scan.block(head, data)
     }
     const rest = await bytes.take(1)
     if (rest.byteLength > 0) throw scan.corrupt('unexpected data after the end of the backup')
@@ -43,16 +43,16 @@ export async function* readBackup(
   }
 }
 
-/** What has been read of a backup, and what may come next. */
+/** The parser's state: the running checksums, and which kind of block may come next. */
 class BackupScan {
   isComplete = false
   readonly #name: string
   readonly #sections = [groupSection, ...declaredBackups().map(({ section }) => section)]
   readonly #digest = createHash('sha256')
   #offset = 0
-  #number = 0
+  #blockNumber = 0
   #checksum = 0
-  #last: number = 0
+  #lastKind: number = 0
   #groups = 0
   #hasFrames = false
   #group: { readonly digest: Hash; bytes: number } | undefined
@@ -94,15 +94,15 @@ class BackupScan {
     if (data.length < head.readUInt32LE(0))
       throw this.corrupt('the backup is truncated in the middle of a block')
     const kind = head.readUInt8(4)
-    const checksum = blockChecksum(this.#number, kind, data, this.#checksum)
+    const checksum = blockChecksum(this.#blockNumber, kind, data, this.#checksum)
     if (checksum !== head.readUInt32LE(5))
       throw this.corrupt('the backup is damaged: a block has a checksum mismatch; use another backup')
     const part = this.#part(kind, data)
     this.#digest.update(head)
     this.#digest.update(data)
-    this.#number++
+    this.#blockNumber++
     this.#checksum = checksum
-    this.#last = kind
+    this.#lastKind = kind
     this.#offset += head.length + data.length
     return part
   }
@@ -133,7 +133,7 @@ class BackupScan {
 
   #mayCome(kind: number): boolean {
     const { manifest, data, frames, groupEnd, end } = blockKinds
-    switch (this.#last) {
+    switch (this.#lastKind) {
       case 0:
         return kind === manifest
       case manifest:
@@ -167,7 +167,7 @@ class BackupScan {
     try {
       value = JSON.parse(textFromBytes(data))
     } catch {
-      // Said below.
+      // Reported below.
     }
     if (typeof value !== 'object' || value === null) throw this.corrupt('a block is not a JSON object')
     return value as T

@@ -1,6 +1,6 @@
 import { asBuffer } from '../../core/base/bytes.ts'
 
-/** Bytes taken in lengths of the taker's choice from a stream that comes in lengths of its own. */
+/** Reads exact numbers of bytes from a stream of chunks of any size. */
 export class ByteSource {
   readonly #chunks: AsyncIterator<Uint8Array>
   #gathered: Uint8Array[] = []
@@ -10,7 +10,7 @@ export class ByteSource {
     this.#chunks = source[Symbol.asyncIterator]()
   }
 
-  /** The next `length` bytes; fewer only at the end. */
+  /** Returns the next `length` bytes, or fewer at the end of the stream. */
   async take(length: number): Promise<Buffer> {
     while (this.#length < length) {
       const next = await this.#chunks.next()

@@ -1,7 +1,7 @@
 import { type Declared, declared } from '../../blocks/declared.ts'
 import type { BlockBackup, SavedParts } from '../../server/backup/block-backup.ts'
 
-/** In the order of their sections in a file. */
+/** The backup logic of all blocks, in the order of their sections in a file. */
 export function declaredBackups(): BlockBackup[] {
   // A block that runs on nodes and declares no backup does not compile.
   const backups: Record<keyof Declared<'node'>, () => BlockBackup> = declared('backup')

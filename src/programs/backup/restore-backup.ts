@@ -1,3 +1,4 @@
+// Plans the first state of a new cluster from a verified backup, and writes it to each member's storage.
 import { hash } from 'node:crypto'
 import { formatTime } from '../../core/base/format-time.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
@@ -31,10 +32,8 @@ export interface RestorePlan {
   readonly parts: readonly (readonly [BlockRestore, ReadonlyMap<GroupId, GroupBeginning>])[]
 }
 
-/**
- * What the new cluster begins with. Throws `invalid-argument` (the members), or `not-found` when the backup does not have what a cluster needs: the store
- * of group 1, or one group that takes its place. Throws `conflict` for files without their bytes.
- */
+// Throws `invalid-argument` for bad members, `not-found` if no saved group can become group 1, and `conflict` if the
+// backup has files without their bytes.
 export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
   const plan = planStores(backup, options)
   const groups = plan.groups.map((group) => {
@@ -45,14 +44,17 @@ export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions)
   return { ...plan, groups }
 }
 
-/** Names all that decides the first state of the new cluster. */
+/** A fingerprint of all that decides the new cluster's first state. */
 function originOf(
   { manifest, end, groups }: VerifiedBackup,
-  own: RestoredGroup,
+  mainGroup: RestoredGroup,
   options: RestorePlanOptions,
 ): string {
   const { group = groups[0]?.group, bumpRevision = bumpRevisionDefault } = options
-  const digest = hash('sha256', JSON.stringify([end.sha256, group, bumpRevision, own.configuration.voters]))
+  const digest = hash(
+    'sha256',
+    JSON.stringify([end.sha256, group, bumpRevision, mainGroup.configuration.voters]),
+  )
   return `the backup of ${formatTime(manifest.takenAtMs)} (restore ${digest.slice(0, 16)})`
 }
 
@@ -61,30 +63,32 @@ function planStores(backup: VerifiedBackup, options: RestorePlanOptions): Restor
   const ids = checkedIds(members)
   checkMemberCount('the number of members', protocol, ids.length)
   checkBump(bumpRevision)
-  const own = backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
-  const others = own.group === 1 ? backup.groups.filter((each) => each !== own) : []
-  const bumped = restoredState(own.state, bumpRevision)
-  const restores = declaredBackups().map((each) => each.plan({ backup, own, bumpRevision, options }))
-  const descriptors = descriptorsIn(own.state).filter(
+  const mainGroup =
+    backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
+  const others = mainGroup.group === 1 ? backup.groups.filter((each) => each !== mainGroup) : []
+  const bumped = restoredState(mainGroup.state, bumpRevision)
+  const restores = declaredBackups().map((each) =>
+    each.plan({ backup, own: mainGroup, bumpRevision, options }),
+  )
+  const descriptors = descriptorsIn(mainGroup.state).filter(
     (each) => restores.some((part) => part.restores?.(each)) || others.some(({ group }) => group === each.id),
   )
   const placement = placeRestored(descriptors, ids)
   const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]))
-  const ownState = restoredOwnState(bumped, ids, placement)
+  const mainState = restoredOwnState(bumped, ids, placement)
   const votersOf = (id: GroupId): NodeId[] => (placement.get(id) ?? []).toSorted((a, b) => a - b)
   const groups: RestoredGroup[] = [
     {
       id: 1,
       name: ownGroupName,
-      state: ownState,
+      state: mainState,
       configuration: { voters: ids, addresses, ...namedProtocol(protocol) },
     },
   ]
   for (const { group, name, state } of others) {
-    const voters = placement.get(group)
-    if (voters === undefined) continue
+    if (!placement.has(group)) continue
     const protocol = descriptors.find(({ id }) => id === group)?.protocol
-    const configuration = { voters: [...voters].sort((a, b) => a - b), ...(protocol && { protocol }) }
+    const configuration = { voters: votersOf(group), ...(protocol && { protocol }) }
     groups.push({ id: group, name, state: restoredState(state, bumpRevision), configuration })
   }
   const parts = restores.map((part) => {
@@ -93,10 +97,10 @@ function planStores(backup: VerifiedBackup, options: RestorePlanOptions): Restor
       .map(({ id, model, protocol }) => [id, { voters: votersOf(id), model, protocol }] as const)
     return [part, new Map(beginnings)] as const
   })
-  return { groups, from: own.group, parts }
+  return { groups, from: mainGroup.group, parts }
 }
 
-/** Writes the files that blocks keep beside the groups of member `node`: durable when resolved. */
+/** Durably writes the files that blocks keep beside the groups of member `node`. */
 export async function restoreFiles(
   world: World,
   directory: string,
@@ -108,8 +112,8 @@ export async function restoreFiles(
 }
 
 /**
- * Writes into the empty storage of member `node` what the plan gives it: durable when resolved. The node that is started on it finds the state as a snapshot that its log
- * begins after. Rejects with `conflict` when the storage is not empty. `readAgain` gives the backup once more, for the data of blocks.
+ * Durably writes the groups of member `node`, each as a snapshot with an empty log. `readAgain` streams the backup
+ * once more, for the blocks' data. Rejects with `conflict` if the storage is not empty.
  */
 export async function restoreNode(
   storage: NodeStorage,
@@ -131,12 +135,12 @@ export async function restoreNode(
       await beginWith(await storage.createGroup(id, configuration), configuration, writeSnapshot(state))
 }
 
-/** The id of a new cluster: members and clients of the old one are refused by it, whatever addresses it has. */
+/** Adds a random suffix, so that the new cluster refuses the old one's members and clients, at any address. */
 export function newClusterId(name: string, random: Random): string {
   return `${name}-${Buffer.from(random.bytes(6)).toString('hex')}`
 }
 
-/** The name that an id was made of. */
+/** Removes the suffix that {@link newClusterId} added. */
 export function clusterNameOf(clusterId: string): string {
   return clusterId.replace(/-[0-9a-f]{12}$/, '')
 }
@@ -144,10 +148,10 @@ export function clusterNameOf(clusterId: string): string {
 function onlyGroup(backup: VerifiedBackup, { group }: RestorePlanOptions): VerifiedBackup['groups'][number] {
   const [only] = backup.groups
   if (group === undefined && only !== undefined && backup.groups.length === 1) return only
-  const have = backup.groups.map((each) => `${each.group} (${each.name})`)
+  const available = backup.groups.map((each) => `${each.group} (${each.name})`)
   throw new AlthingError(
     'not-found',
-    `the backup has no group ${group ?? 1}; it has ${have.join(', ')}: choose one with --group as the store of the new cluster`,
+    `the backup has no group ${group ?? 1}; it has ${available.join(', ')}: choose one with --group as the store of the new cluster`,
   )
 }
 

@@ -15,14 +15,14 @@ import { chunksOf, endBackup, section, unreadable, wholeIn } from '../../server/
 import { declaredBackups } from './declared-backups.ts'
 import type { TakeBackupOptions, TakenBackup } from '../../server/backup/backup-types.ts'
 
-/** A node closes a backup that it does not hear of for a minute. */
+/** How often the open backups are touched, since a node closes one that is idle for a minute. */
 const touchEveryParts = 8
 
 /**
- * Reads a backup from the nodes, piece by piece as it is asked for, while they serve. Each group is as it was at one revision of its own, at or after
- * the moment of the call; two groups are not of one moment. Rejects with what the nodes answer; what was handed out is then no whole backup.
+ * Streams a backup from the nodes while they serve, as fast as the caller reads. Each group is saved at a revision of
+ * its own, at or after the call. After a rejection, the bytes so far are not a complete backup.
  *
- * The data of blocks comes with the cluster's own group, which lists it, and is read after all stores.
+ * The blocks' data belongs to group 1, which lists it, and is read after all stores.
  */
 export async function* takeBackup(
   options: TakeBackupOptions,
@@ -49,8 +49,8 @@ async function* takeParts(
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
   const writer = new BackupWriter()
   const { all: wantsAll = false } = options
-  const stores: Begun[] = []
-  const frozen = new Map<number | string, Begun>()
+  const stores: OpenStore[] = []
+  const frozen = new Map<number | string, OpenStore>()
   const gaps = await options.prepare?.(async (group) => {
     const node = options.groups.find((each) => each.group === group)?.node
     if (node === undefined || frozen.has(group))
@@ -65,8 +65,8 @@ async function* takeParts(
     )
   const [first] = stores
   if (first === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
-  const named = stores.flatMap(({ groups = [] }) => groups)
-  for (const { group, isStore } of wantsAll ? named : []) {
+  const listedGroups = stores.flatMap(({ groups = [] }) => groups)
+  for (const { group, isStore } of wantsAll ? listedGroups : []) {
     if (!isStore || stores.some((each) => each.group.group === group)) continue
     const node = options.nodeOf === undefined ? options.groups[0]?.node : await options.nodeOf(group)
     if (node !== undefined) stores.push(yield* takeStore({ writer, open, first }, node, group, options))
@@ -77,7 +77,7 @@ async function* takeParts(
   for (const each of stores.flatMap(({ savings }) => savings))
     if (each.write !== undefined) Object.assign(saved, yield* each.write(writer))
   const lacks = gapsOf(saved, {
-    groups: named,
+    groups: listedGroups,
     wantsAll,
     elsewhere: stores.flatMap((each) => each.elsewhere),
   })
@@ -89,8 +89,8 @@ async function* takeParts(
 interface Progress {
   readonly writer: BackupWriter
   readonly open: Set<BegunStore>
-  readonly first: Begun | undefined
-  readonly frozen?: Begun | undefined
+  readonly first: OpenStore | undefined
+  readonly frozen?: OpenStore | undefined
 }
 
 async function* takeStore(
@@ -98,7 +98,7 @@ async function* takeStore(
   node: CalledNode,
   wanted: number | string,
   options: TakeBackupOptions,
-): AsyncGenerator<Uint8Array[], Begun, undefined> {
+): AsyncGenerator<Uint8Array[], OpenStore, undefined> {
   const begun =
     frozen ??
     (await begin(node, wanted, options).catch((error: unknown) => {
@@ -122,11 +122,11 @@ async function* takeStore(
   return { ...begun, group }
 }
 
-function formatOf({ savings }: Begun): number {
+function formatOf({ savings }: OpenStore): number {
   return Math.max(oldestFormat, ...savings.flatMap(({ format }) => format ?? []))
 }
 
-interface Begun extends BegunStore {
+interface OpenStore extends BegunStore {
   readonly origin: Pick<BackupManifest, 'clusterId' | 'node' | 'version'>
   readonly group: BackupGroup
   readonly savings: readonly BlockSaving[]
@@ -139,36 +139,37 @@ async function begin(
   group: number | string,
   options: TakeBackupOptions,
   more: { joint?: true } = {},
-): Promise<Begun> {
+): Promise<OpenStore> {
   const { withoutAccess = false, serializable = false } = options
   const answer = answerFields(
     await node.operate('backup.begin', { group, withoutAccess, serializable, ...more }),
   )
-  const whole = wholeIn(answer)
-  const store = { node, id: whole('id'), answer }
+  const integer = wholeIn(answer)
+  const store = { node, id: integer('id'), answer }
   return {
     ...store,
-    savings: whole('group') === 1 ? declaredBackups().flatMap((each) => each.save(store, options) ?? []) : [],
+    savings:
+      integer('group') === 1 ? declaredBackups().flatMap((each) => each.save(store, options) ?? []) : [],
     groups: answer['groups'] as ListedGroup[] | undefined,
     elsewhere: (answer['elsewhere'] ?? []) as string[],
     origin: {
       clusterId: String(answer['clusterId']),
-      node: whole('node'),
+      node: integer('node'),
       version: String(answer['version']),
     },
     group: {
-      group: whole('group'),
+      group: integer('group'),
       name: String(answer['name']),
-      revision: whole('revision'),
-      compactRevision: whole('compactRevision'),
-      index: whole('index'),
-      keys: whole('keys'),
-      leases: whole('leases'),
+      revision: integer('revision'),
+      compactRevision: integer('compactRevision'),
+      index: integer('index'),
+      keys: integer('keys'),
+      leases: integer('leases'),
     },
   }
 }
 
-function manifestOf({ origin, savings }: Begun, options: TakeBackupOptions): BackupManifest {
+function manifestOf({ origin, savings }: OpenStore, options: TakeBackupOptions): BackupManifest {
   const { takenAtMs, withoutAccess = false, serializable = false, withoutMessages = false } = options
   return {
     ...origin,

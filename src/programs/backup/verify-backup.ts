@@ -14,8 +14,8 @@ import { readOf } from '../../server/backup/backup-sections.ts'
 import type { VerifiedGroup, VerifiedBackup, ScratchKeys } from '../../server/backup/backup-types.ts'
 
 /**
- * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the stores in memory, or large ones in `scratch`. Rejects with `corrupt`, naming
- * `name` and the offset, or `incompatible-peer`.
+ * Reads and checks a whole backup, and builds each group's state, so that a backup which passes can be restored.
+ * Large stores go to `scratch`. Rejects with `corrupt`, which names the file and offset, or `incompatible-peer`.
  */
 export async function verifyBackup(
   source: AsyncIterable<Uint8Array>,
@@ -24,22 +24,23 @@ export async function verifyBackup(
 ): Promise<VerifiedBackup> {
   let manifest: BackupManifest | undefined
   let end: BackupEnd | undefined
-  let open: SectionCheck | undefined
+  let section: SectionCheck | undefined
   const checks = declaredBackups().map((each) => each.check(name))
   const groups: VerifiedGroup[] = []
   for await (const part of readBackup(source, name)) {
     if (part.type === 'manifest') manifest = part.manifest
     else if (part.type === 'end') end = part.end
     else if ('data' in part) {
-      readOf(name, open?.name ?? '', () => open?.add(part.data, part.type))
-      await open?.makeRoom?.()
-    } else if (part.type === 'groupEnd') readOf(name, open?.name ?? '', () => open?.finish?.(part.end.bytes))
+      readOf(name, section?.name ?? '', () => section?.add(part.data, part.type))
+      await section?.makeRoom?.()
+    } else if (part.type === 'groupEnd')
+      readOf(name, section?.name ?? '', () => section?.finish?.(part.end.bytes))
     else {
-      open =
+      section =
         part.type === 'group'
           ? checkStore(part.group, groups, scratch)
           : checks.flatMap((each) => each.open(part) ?? [])[0]
-      if (open === undefined)
+      if (section === undefined)
         throw new AlthingError(
           'incompatible-peer',
           `${name} has a section (${part.type}) that this release cannot read`,
@@ -47,26 +48,28 @@ export async function verifyBackup(
     }
   }
   if (manifest === undefined || end === undefined) throw new AlthingError('corrupt', `${name} is truncated`)
-  const own = groups.find(({ group }) => group === 1)
+  const defaultStore = groups.find(({ group }) => group === 1)
   const backup = { manifest, groups, end, scratch } as Partial<VerifiedBackup> as VerifiedBackup
-  for (const each of checks) Object.assign(backup, each.finish(own))
+  for (const each of checks) Object.assign(backup, each.finish(defaultStore))
   return {
     ...backup,
     manifest: readOf(name, 'group 1 (the default store)', () =>
-      withGaps(backup.manifest, gapsIn(backup, own?.state)),
+      withGaps(backup.manifest, gapsIn(backup, defaultStore?.state)),
     ),
   }
 }
 
-/** Earlier releases state no gaps. Their backups were taken with `--all` if they have several groups. */
-function gapsIn(backup: VerifiedBackup, own: StoreState | undefined): readonly BackupGap[] {
+/** Lists the backup's gaps. Earlier releases recorded none, and used `--all` if they saved several groups. */
+function gapsIn(backup: VerifiedBackup, defaultStore: StoreState | undefined): readonly BackupGap[] {
   const { manifest, groups, end } = backup
   if (end.lacks !== undefined) return end.lacks.map(({ part, reason }) => ({ part, reason }))
   const listings = declaredBackups()
   const elsewhere =
-    own === undefined ? [] : groups.flatMap(({ state }) => partsElsewhere(state, own, listings))
+    defaultStore === undefined
+      ? []
+      : groups.flatMap(({ state }) => partsElsewhere(state, defaultStore, listings))
   const expected = {
-    groups: own === undefined ? [] : groupsIn(own, listings),
+    groups: defaultStore === undefined ? [] : groupsIn(defaultStore, listings),
     wantsAll: groups.length > 1,
     elsewhere,
   }
@@ -85,7 +88,7 @@ function checkStore(
   return {
     name: `group ${head.group}`,
     add: (data) => runToEnd(reader.add(data)),
-    makeRoom: () => spill.look(),
+    makeRoom: () => spill.spillIfNeeded(),
     finish(bytes) {
       const state = runToEnd(reader.finish())
       const { revision, current } = state.keys

@@ -21,7 +21,7 @@ const takes = {
   '--http-key <file>': 'private key for --http-cert (PEM)',
 } as const
 
-/** `althing console` */
+/** `althing console` serves the web console for a store on any engine, until Ctrl-C. */
 export function registerConsoleCommand(program: Command): void {
   addCommand(program, 'console', {
     about: 'serve the web console, the HTTP API, /metrics and alerts for a store on any engine',

@@ -4,15 +4,15 @@ import { endQuietlyWithReader } from '../../cli/output.ts'
 import { reportFailure, usageFailure } from '../../cli/report.ts'
 import { checkTypedValues } from './typed-values.ts'
 
-/** The program before any command is added. With `asJson`, wrong usage is reported as JSON. */
+/** Creates the `althing` program without its commands. With `asJson`, wrong usage is reported as JSON. */
 export function emptyProgram(asJson: boolean): Command {
   return (
     new Command('althing')
       .description('Run a cluster, use its store, and test distributed systems.')
       .version(version)
-      // The help of a command is longer than a terminal is high: it would push the mistake out of sight.
+      // Prints no help after an error, since a long help would scroll the error out of sight.
       .configureOutput({ outputError: (text, write) => write(usageFailure(text, asJson)) })
-      // Wrong usage is 2 everywhere, as with our own refusals; commander alone would say 1.
+      // Wrong usage exits with 2, like our own argument errors. Commander's default is 1.
       .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
       .hook('preAction', checkTypedValues)
   )

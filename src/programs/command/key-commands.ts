@@ -3,7 +3,7 @@ import { registerDelCommand } from './store/del-command.ts'
 import { registerGetCommand } from './store/get-command.ts'
 import { registerPutCommand } from './store/put-command.ts'
 
-/** The entry of `get`, `put` and `del`, which scripts call in loops. `scripts/build/key-commands.mjs` bundles it by itself. */
+/** The fast entry of `get`, `put` and `del`, for scripts. `scripts/build/key-commands.mjs` bundles it separately. */
 export function runKeyCommand(): Promise<void> {
   return runProcess((args, asJson) => {
     const program = emptyProgram(asJson)

@@ -16,12 +16,13 @@ const interopCommands: Readonly<Record<string, readonly (() => LateCommand)[]>> 
   ],
 }
 
-/** Adds `althing BLOCK OPERATION …` for all that the blocks declare, or for the one that is called. A command of that name that is there already stays. */
+// Generates `althing BLOCK OPERATION` for the block that is called, or else for all blocks. A handwritten command
+// with a block's name takes precedence.
 export async function operationCommands(called: string): Promise<readonly ((program: Command) => void)[]> {
-  const [meant = called] = Object.entries(extensions).find(([, { alias }]) => alias === called) ?? []
-  const declared = await declaredOperations(meant)
+  const [calledBlock = called] = Object.entries(extensions).find(([, { alias }]) => alias === called) ?? []
+  const blocks = await declaredOperations(calledBlock)
   return await Promise.all(
-    declared.map(async ([block, { about, operations }]) => {
+    blocks.map(async ([block, { about, operations }]) => {
       const extension = extensions[block]
       const loaders = [...(extension?.more ?? []), ...(interopCommands[block] ?? [])]
       const more = (await Promise.all(loaders.map((load) => load()))) as ((parent: Command) => void)[]

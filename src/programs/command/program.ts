@@ -1,3 +1,4 @@
+// Assembles the `althing` command. For a fast start, it loads only the subcommand that is called.
 import type { Command } from 'commander'
 import type { Block } from '../../blocks/declaration.ts'
 import { declared } from '../../blocks/declared.ts'
@@ -5,10 +6,10 @@ import { emptyProgram } from './frame.ts'
 
 type Register = (program: Command) => void | Promise<void>
 
-const ofBlocks: NonNullable<Block['commands']> = declared('commands')
+const blockCommands: NonNullable<Block['commands']> = declared('commands')
 const groups: NonNullable<Block['commandGroups']> = declared('commandGroups')
 
-/** Commands with more to them than the operations of a block. In the order of `althing --help`. A command's module is loaded when the command is called: most of them need much that the others do not. */
+/** The handwritten commands, in the order of `althing --help`. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> = {
   init: async () => (await import('./init/init-command.ts')).registerInitCommand,
   dev: async () => (await import('./cluster/dev-command.ts')).registerDevCommand,
@@ -41,11 +42,11 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   sim: async () => (await import('./simulator/sim-command.ts')).registerSimCommand,
   lab: async () => (await import('./simulator/lab-command.ts')).registerLabCommand,
   ...Object.fromEntries(
-    Object.entries(ofBlocks).map(([name, { load }]) => [name, load as () => Promise<Register>]),
+    Object.entries(blockCommands).map(([name, { load }]) => [name, load as () => Promise<Register>]),
   ),
 }
 
-/** Of the groups in `althing --help`. */
+/** The heading in `althing --help` for commands that have no other. */
 const blocksHeading = 'Use queues, locks and other blocks:'
 const headings: Readonly<Record<string, readonly string[]>> = {
   'Start:': ['init', 'dev', 'up', 'demo', 'node', 'join', 's3'],
@@ -68,13 +69,12 @@ const headings: Readonly<Record<string, readonly string[]>> = {
 }
 
 export interface ProgramOptions {
-  /** Wrong usage is told as JSON. */
+  /** Reports wrong usage as JSON. */
   readonly asJson?: boolean
-  /** The command that is called. Any other name, or none: all commands are loaded, for the help and to say what was meant. */
+  /** The subcommand that is called. If it is unknown or absent, all are loaded, for the help and for suggestions. */
   readonly called?: string | undefined
 }
 
-/** The whole command, or as much of it as one call needs. */
 export async function createProgram({ asJson = false, called = '' }: ProgramOptions = {}): Promise<Command> {
   const program = emptyProgram(asJson)
   for (const register of await registersFor(called)) await register(program)
@@ -82,7 +82,7 @@ export async function createProgram({ asJson = false, called = '' }: ProgramOpti
   return program.commandsGroup('More:').helpCommand(true)
 }
 
-/** A group of commands shows its overview when none is named: `althing queues` is `althing queues list`, like `althing locks`. */
+/** Adds the overview subcommand if none is named, so that `althing queues` means `althing queues list`. */
 export function withOverview(program: Command, args: readonly string[]): readonly string[] {
   const [called = '', next] = args
   const group = program.commands.find((each) => [each.name(), ...each.aliases()].includes(called))
@@ -96,18 +96,18 @@ export function withOverview(program: Command, args: readonly string[]): readonl
 function headingOf(command: string): string {
   return (
     Object.keys(headings).find((heading) => headings[heading]?.includes(command)) ??
-    (ofBlocks[command] ?? groups[command])?.heading ??
+    (blockCommands[command] ?? groups[command])?.heading ??
     blocksHeading
   )
 }
 
 async function registersFor(called: string): Promise<readonly Register[]> {
   if (['--version', '-V'].includes(called)) return []
-  const own = Object.hasOwn(commandLoaders, called) ? commandLoaders[called] : undefined
-  if (own !== undefined) return [await own()]
+  const handwritten = Object.hasOwn(commandLoaders, called) ? commandLoaders[called] : undefined
+  if (handwritten !== undefined) return [await handwritten()]
   const { operationCommands } = await import('./operation-commands.ts')
-  const declared = await operationCommands(called)
-  return declared.length === 1
-    ? declared
-    : [...(await Promise.all(Object.values(commandLoaders).map((load) => load()))), ...declared]
+  const generated = await operationCommands(called)
+  return generated.length === 1
+    ? generated
+    : [...(await Promise.all(Object.values(commandLoaders).map((load) => load()))), ...generated]
 }

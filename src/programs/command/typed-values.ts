@@ -2,13 +2,11 @@ import type { Command } from 'commander'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { expandHome } from '../../world/home-folder.ts'
 
-/** Kinds of values, as the help names them, that may be empty. A variable of a script without a value means something else everywhere: `--limit ""` is not 0, nor `--data ""` this folder. */
+/** The kinds of option that may be empty. Elsewhere, as in `--limit ""`, an empty value is a script's mistake. */
 const maybeEmpty = ['argv', 'names', 'text', 'url', 'version', 'zone']
 const paths = ['file', 'folder']
 
-/**
- * Before a command runs: what was typed for its options and arguments is a value of its kind, and paths lead to the home folder where they say so. Throws `invalid-argument`.
- */
+/** Runs before each command: refuses empty or garbled values with `invalid-argument`, and expands `~` in paths. */
 export function checkTypedValues(_program: Command, command: Command): void {
   for (const option of command.options) {
     if (command.getOptionValueSource(option.attributeName()) !== 'cli' || option.isBoolean()) continue
@@ -36,7 +34,7 @@ function checked(
   if (typeof typed !== 'string') return typed
   if (typed === '' && !isEmptyAllowed)
     throw invalidArgument(field, typed, 'a value; leave it out to use the default')
-  // What the terminal sent as another encoding has lost its letters already.
+  // Text that the terminal sent in another encoding has already lost its characters.
   if (/[\0\uFFFD\p{Surrogate}]/u.test(typed))
     throw invalidArgument(field, typed, 'text in UTF-8; read other bytes from a file or standard input')
   return paths.includes(kind) ? expandHome(typed) : typed

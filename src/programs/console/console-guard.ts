@@ -21,26 +21,27 @@ export interface Visitor {
   /** Empty if unknown. */
   readonly name: string
   readonly isReadOnly: boolean
-  /** A browser may have sent the credentials by itself, as it does with cookies. */
+  /** True if a browser may have sent the credentials by itself, as it does with cookies. */
   readonly isAmbient: boolean
-  /** Whether the caller may still read the same. Absent: always. */
+  /** Whether the caller still has the same read access. If absent, it always has. */
   readonly isStillAllowed?: () => Promise<boolean>
 }
+
+type ConsoleCaller = HttpCaller & { readonly visitor: Visitor }
 
 const recheckMs = 30_000
 
 export interface ConsoleAccess {
-  /** Some routes need no sign-in, so requests must name this machine as their host. */
+  /** True if some routes need no sign-in. Requests must then name this machine as their host. */
   readonly isOpen: boolean
   /** Throws for a request that must be refused. */
-  identify(asked: AskedRoute): Visitor
+  identify(call: AskedRoute): Visitor
 }
 
 /** Admits requests to a console outside the nodes. All its callers share one store and its permissions. */
 export class ConsoleGuard implements RouteGuard {
   readonly #parts: OpenedStore['parts']
   readonly #access: ConsoleAccess
-  readonly #visitors = new WeakMap<HttpCaller, Visitor>()
   readonly #services = new Map<unknown, { close(): Promise<void> }>()
   readonly #closing = sharedAbortController()
   readonly #sharded = new ShardedStores(() =>
@@ -54,7 +55,7 @@ export class ConsoleGuard implements RouteGuard {
 
   /** The caller of the current request. */
   get visitor(): Visitor {
-    return this.#visitors.get(currentCaller()) as Visitor
+    return (currentCaller() as ConsoleCaller).visitor
   }
 
   checkOrigin(request: Request, changesState: boolean): void {
@@ -62,11 +63,11 @@ export class ConsoleGuard implements RouteGuard {
     assertSameOrigin(request, changesState)
   }
 
-  async admit(asked: AskedRoute): Promise<AdmittedRequest> {
-    const { request, route, changesState } = asked
+  async admit(call: AskedRoute): Promise<AdmittedRequest> {
+    const { request, route, changesState } = call
     // The app checks only the API's paths, and /metrics is not one of them.
     this.checkOrigin(request, changesState)
-    const visitor = this.#access.identify(asked)
+    const visitor = this.#access.identify(call)
     if (changesState && visitor.isReadOnly && route.id !== 'login')
       throw refusal('permission-denied', 'this console is read-only')
     if (changesState && visitor.isAmbient && !request.headers.has(pageHeader))
@@ -76,7 +77,8 @@ export class ConsoleGuard implements RouteGuard {
       )
     this.#closing.signal.throwIfAborted()
     const revoked = new AbortController()
-    const caller: HttpCaller = {
+    const caller: ConsoleCaller = {
+      visitor,
       principal: ['anonymous'],
       store: this.#parts.store,
       sharded: this.#sharded,
@@ -85,11 +87,10 @@ export class ConsoleGuard implements RouteGuard {
       revoked: revoked.signal,
       hold: () => this.#hold(visitor, revoked),
     }
-    this.#visitors.set(caller, visitor)
     return { caller, name: visitor.name, release: () => {} }
   }
 
-  /** Revokes an answer that streams on, once the console closes or its caller loses access. Returns what ends that. */
+  /** Revokes a streaming response once the console closes or its caller loses access. Returns a function to stop. */
   #hold({ isStillAllowed }: Visitor, revoked: AbortController): () => void {
     const held = new LinkedSignal([this.#closing.signal])
     const watch = async (): Promise<void> => {

@@ -4,7 +4,7 @@ import { plainRoute, type Route } from '../../server/http/route.ts'
 import type { ConsoleGuard } from './console-guard.ts'
 import type { EngineMonitor } from './engine-monitor.ts'
 
-/** The routes that take the place of a node's own. */
+/** The routes of a console outside the nodes, which replace a node's snapshot, doctor and health routes. */
 export function consoleRoutes(monitor: EngineMonitor, guard: ConsoleGuard): Route[] {
   return [
     plainRoute({

@@ -20,7 +20,7 @@ export interface EngineView {
   readonly hasBlobs: boolean
 }
 
-/** As a node's snapshot, of a cluster without members. */
+/** A node's live snapshot, for a cluster without members. */
 export type EngineSnapshot = Omit<LiveSnapshot, 'traffic'> & { readonly engine: EngineView }
 
 const timeoutMs = 2_500
@@ -28,7 +28,7 @@ const snapshotAgeMs = 500
 /** An examination opens a connection and makes about twenty calls. */
 const examinationAgeMs = 60_000
 
-/** Reports on a store of any engine. Callers share its reads, and it reads nothing while nobody asks. */
+/** Builds the console's snapshots and findings for any engine. Callers share its reads, and it never polls. */
 export class EngineMonitor {
   /** The store's URL, without its login and query. */
   readonly name: string
@@ -54,26 +54,26 @@ export class EngineMonitor {
     this.#plugins = plugins
     this.#readers = plugins.flatMap((each) => each.live?.(context) ?? [])
     this.snapshot = cached(world.clock, snapshotAgeMs, () => this.#take())
-    const logged = stuckLog(world)
-    const ofStore = async () => [
+    const logStuck = stuckLog(world)
+    const examineOpened = async () => [
       ...(await examineStore(store, world, isReadOnly)),
       ...(await orUnchecked('the homes', (await loadHomesPlugin()).findings(opened.parts))),
       ...(await orUnchecked('hosts and workers', processFindings(store))),
-      ...logged(await workFindings(opened.parts)),
+      ...logStuck(await workFindings(opened.parts)),
     ]
     const examine = async (): Promise<Finding[]> =>
       bySeverity(
         await (url === undefined
-          ? ofStore()
-          : examineServer(url, world, ofStore).catch(async (error: unknown) => [
+          ? examineOpened()
+          : examineServer(url, world, examineOpened).catch(async (error: unknown) => [
               unchecked("the server's settings", error),
-              ...(await ofStore()),
+              ...(await examineOpened()),
             ])),
       )
     this.#examination = cached(world.clock, examinationAgeMs, examine, () => this.#outages)
   }
 
-  /** The findings of `althing doctor`. An outage shows at once. */
+  /** Returns the findings of `althing doctor`. They are cached, but an outage shows at once. */
   async examine(): Promise<{ readonly revision: number | null; readonly findings: readonly Finding[] }> {
     try {
       const revision = await this.revision()
@@ -98,11 +98,9 @@ export class EngineMonitor {
       this.examine(),
       merged(this.#readers.map((reader) => reader(part))),
     ])
-    const parts = {
-      ...read,
-      ...(await merged(this.#plugins.map((each) => each.derive?.(read)))),
-    } as LiveParts
-    const ofBlocks = await merged(this.#plugins.map((each) => each.figures?.(this.#context, parts)))
+    const derived = await merged(this.#plugins.map((each) => each.derive?.(read)))
+    const parts = { ...read, ...derived } as LiveParts
+    const blockMetrics = await merged(this.#plugins.map((each) => each.sample?.(this.#context, parts)))
     const at = world.clock.wallMs()
     return {
       ...parts,
@@ -113,7 +111,7 @@ export class EngineMonitor {
       },
       cluster: { clusterId: this.name, leader: 0, members: [], at },
       processes: null,
-      figures: { ...ofBlocks, atMs: at },
+      figures: { ...blockMetrics, atMs: at },
       findings: findings.filter(({ severity }) => severity !== 'ok'),
       problems,
     }

@@ -1,3 +1,4 @@
+// Mounts the web console inside an application on Express, Fastify, Hono, NestJS, or any `fetch` handler.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { getRequestListener } from '@hono/node-server'
 import type { FastifyInstance } from 'fastify'
@@ -173,8 +174,14 @@ export function fetchConsole<Native extends Request = Request>(
   return async (request) => {
     if (!`${new URL(request.url).pathname}/`.startsWith(base))
       return new Response(`The console's path is ${path}.\n`, { status: 404 })
-    const asked = { request, target: request.url, base, outgoing: undefined, body: async () => request.body }
-    return await mounted.answer(await mounted.visitorOf(request, rest), asked)
+    const mountedRequest = {
+      request,
+      target: request.url,
+      base,
+      outgoing: undefined,
+      body: async () => request.body,
+    }
+    return await mounted.answer(await mounted.visitorOf(request, rest), mountedRequest)
   }
 }
 
@@ -210,10 +217,10 @@ function answerOnNode<Native>(
   mounted: MountedConsole<Native>,
   visitor: Visitor | undefined,
   incoming: IncomingMessage,
-  asked: Omit<MountedRequest, 'request'> & { readonly outgoing: ServerResponse },
+  mountedRequest: Omit<MountedRequest, 'request'> & { readonly outgoing: ServerResponse },
 ): Promise<void> {
-  const answer = (request: Request) => mounted.answer(visitor, { ...asked, request })
-  return getRequestListener(answer, { overrideGlobalObjects: false })(incoming, asked.outgoing)
+  const answer = (request: Request) => mounted.answer(visitor, { ...mountedRequest, request })
+  return getRequestListener(answer, { overrideGlobalObjects: false })(incoming, mountedRequest.outgoing)
 }
 
 function bodyOf(incoming: ParsedMessage): Awaited<ReturnType<MountedRequest['body']>> {

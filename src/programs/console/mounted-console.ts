@@ -5,7 +5,6 @@ import { lateModule } from '../../core/base/late-module.ts'
 import type { OpenedStore } from '../../core/block/opened-store.ts'
 import { type AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { AskedRoute } from '../http/access/http-access.ts'
-import { bareMounts } from '../http/console-files.ts'
 import { httpStatusOf } from '../../server/http/http-status.ts'
 import type { Visitor } from './console-guard.ts'
 import type { MountConsoleOptions } from './console-options.ts'
@@ -17,20 +16,21 @@ export interface MountedRequest {
   readonly request: Pick<Request, 'method' | 'headers' | 'signal'>
   /** The whole path and query, as received. */
   readonly target: string
-  /** Where the console is mounted. Only the number of its segments counts, so it may be a pattern. */
+  /** The path at which the console is mounted. Only its number of segments counts, so it may be a pattern. */
   readonly base: string
   /** Called only for an authorized request. `parsed` is what the application's body parser left. */
   body(): Promise<Uint8Array | AsyncIterable<Uint8Array> | { readonly parsed: unknown } | null>
   readonly outgoing: ServerResponse | undefined
 }
 
-/** More requests without the slash, each this soon after the last, look like a redirect loop. */
+/** More redirects than this, each within `gapMs` of the last, look like a redirect loop. */
 const loop = { redirects: 3, gapMs: 3_000 }
 
 /** A console behind an application's own authorization. */
 export class MountedConsole<Native> {
   readonly #options: MountConsoleOptions<Native>
   readonly #opened: OpenedStore
+  // Carries each request's visitor through the router, which passes on only the web `Request`.
   readonly #admitted = new WeakMap<Request, { readonly visitor: Visitor; readonly isParsed: boolean }>()
   #console: Promise<StoreConsole> | undefined
   #closing: Promise<void> | undefined
@@ -38,7 +38,7 @@ export class MountedConsole<Native> {
   #isSlashKept = false
   #bareRequests = { count: 0, lastMs: -Infinity }
 
-  /** One console for each store and settings. Each user passes its own options to {@link visitorOf}. */
+  /** Returns the one console for this store and these settings. Each user passes its options to {@link visitorOf}. */
   static shared<Native>(options: MountConsoleOptions<Native>): MountedConsole<Native> {
     const settings = `${options.readOnly} ${options.alerts}`
     for (const each of checkedStoreOf(options).attached)
@@ -56,7 +56,7 @@ export class MountedConsole<Native> {
     if (this.#opened.parts.world.isSimulated !== true) this.#startEarly()
   }
 
-  /** `undefined`: the application refuses the caller. Rejects with what its functions throw. */
+  /** Calls the application's `authorize`. Returns `undefined` if that refuses, and rejects if it throws. */
   async visitorOf(native: Native, options = this.#options): Promise<Visitor | undefined> {
     const { authorize, user, readOnly = false } = options
     const permission = await authorize(native)
@@ -65,28 +65,28 @@ export class MountedConsole<Native> {
     // `authorize` may find the session in the request's context, as it does in Next.js.
     const inRequest = captureContext()
     const isStillAllowed = async (): Promise<boolean> => {
-      const now = await inRequest(() => authorize(native))
-      return now === true || (now === 'read-only' && isReadOnly)
+      const current = await inRequest(() => authorize(native))
+      return current === true || (current === 'read-only' && isReadOnly)
     }
     return { name: user?.(native) ?? '', isReadOnly, isAmbient: true, isStillAllowed }
   }
 
-  async answer(visitor: Visitor | undefined, asked: MountedRequest): Promise<Response> {
+  async answer(visitor: Visitor | undefined, incoming: MountedRequest): Promise<Response> {
     if (visitor === undefined)
       return errorReply(refusal('permission-denied', 'you are not authorized to use this console'))
     if (this.#closing !== undefined) return errorReply(refusal('closed', 'the console is closed'))
-    if (asked.request.method === 'GET') annotate({ [pollingAttribute]: true })
-    const [, path = '', query = ''] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)$/s.exec(asked.target) ?? []
+    if (incoming.request.method === 'GET') annotate({ [pollingAttribute]: true })
+    const [, path = '', query = ''] = /^(?:\w+:\/\/[^/]*)?([^?]*)(.*)$/s.exec(incoming.target) ?? []
     const segments = path.split('/').slice(1)
-    const rest = segments.slice(asked.base.split('/').filter(Boolean).length)
-    // The page's links are relative. So is this redirect, because a proxy may have removed a prefix.
-    if (rest.length === 0 && (asked.outgoing !== undefined || this.#mayRedirect()))
+    const rest = segments.slice(incoming.base.split('/').filter(Boolean).length)
+    // Adds the trailing slash that relative links need. The redirect is relative, since a proxy may strip a prefix.
+    if (rest.length === 0 && (incoming.outgoing !== undefined || this.#mayRedirect()))
       return new Response(null, { status: 302, headers: { Location: `./${segments.at(-1)}/${query}` } })
     this.#isSlashKept ||= rest[0] === ''
-    const request = await this.#requestOf(`http://console/${rest.join('/')}${query}`, visitor, asked)
-    if (rest.length === 0) bareMounts.set(request, segments.at(-1) ?? '.')
+    const request = await this.#requestOf(`http://console/${rest.join('/')}${query}`, visitor, incoming)
+    const bareMount = rest.length === 0 ? (segments.at(-1) ?? '.') : undefined
     const { fetch } = await this.#started()
-    const response = await detached(() => fetch(request, { outgoing: asked.outgoing }))
+    const response = await detached(() => fetch(request, { outgoing: incoming.outgoing, bareMount }))
     // Shared caches must not bypass `authorize`, and compression middleware must not buffer event streams.
     const caching = response.headers.get('cache-control')?.replace(/^(public|private), /, '') ?? 'no-store'
     const isStream = response.headers.get('content-type') === 'text/event-stream'
@@ -104,7 +104,7 @@ export class MountedConsole<Native> {
     return this.#sharedAs !== undefined || process.env['NEXT_RUNTIME'] !== undefined
   }
 
-  /** False where the framework redirects back to the path without a slash, as Next.js does. */
+  /** False if the framework would redirect back to the path without a slash, as Next.js does. */
   #mayRedirect(): boolean {
     const { count, lastMs } = this.#bareRequests
     const nowMs = this.#opened.parts.world.clock.monotonicMs()
@@ -112,13 +112,13 @@ export class MountedConsole<Native> {
     return !this.#mayBeNext && (this.#isSlashKept || this.#bareRequests.count <= loop.redirects)
   }
 
-  /** Alerts and traces cannot wait for the first visitor. */
+  /** Starts at once, because alerts and traces cannot wait for the first visitor. */
   #startEarly(): void {
     const { logger } = this.#opened.parts.world
     const starting = this.#started().catch((error: unknown) =>
       logger.log('error', 'could not start the console', { error: errorText(error) }),
     )
-    // Collectors are called in turn, so this one holds telemetry back until the console has added its own.
+    // Collectors are called in turn, so this one holds back telemetry until the console has added its own.
     const wait = () => starting
     const collectors = (this.#opened.collectors ??= new Set()).add(wait)
     void starting.then(() => collectors.delete(wait))
@@ -126,17 +126,17 @@ export class MountedConsole<Native> {
 
   #started(): Promise<StoreConsole> {
     const { readOnly, alerts } = this.#options
-    const access = { isOpen: false, identify: (asked: AskedRoute) => this.#identify(asked) }
+    const access = { isOpen: false, identify: (incoming: AskedRoute) => this.#identify(incoming) }
     const start = () => startConsole(this.#opened, { mode: 'mounted', access, readOnly, alerts })
     return (this.#console ??= detached(() => lateModule(start)))
   }
 
-  async #requestOf(url: string, visitor: Visitor, asked: MountedRequest): Promise<Request> {
-    const { method, signal } = asked.request
-    const headers = new Headers([...asked.request.headers])
+  async #requestOf(url: string, visitor: Visitor, incoming: MountedRequest): Promise<Request> {
+    const { method, signal } = incoming.request
+    const headers = new Headers([...incoming.request.headers])
     // Next.js would compress a compressed reply again.
-    if (this.#mayBeNext && asked.outgoing === undefined) headers.delete('accept-encoding')
-    const given = method === 'GET' || method === 'HEAD' ? null : await asked.body()
+    if (this.#mayBeNext && incoming.outgoing === undefined) headers.delete('accept-encoding')
+    const given = method === 'GET' || method === 'HEAD' ? null : await incoming.body()
     const isParsed = given !== null && 'parsed' in given
     const body = isParsed ? JSON.stringify(given.parsed) : given
     if (isParsed) for (const name of ['content-length', 'content-encoding']) headers.delete(name)

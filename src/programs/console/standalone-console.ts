@@ -17,23 +17,23 @@ import type { ServeConsoleOptions } from './console-options.ts'
 import type { ConsoleServer } from './serve-console.ts'
 import { startConsole } from './store-console.ts'
 
-const usualAddress = '127.0.0.1:7500'
+const defaultAddress = '127.0.0.1:7500'
 
-/** Throws `invalid-argument`. `hint` says how to set the token. */
+/** Throws `invalid-argument` for a bad token, or a missing one on a public address. `hint` says how to set it. */
 export function checkToken(token: string | undefined, listen: string | undefined, hint: string): void {
-  parseAddress(listen ?? usualAddress, 'listen')
+  parseAddress(listen ?? defaultAddress, 'listen')
   if (token !== undefined) return checkConsoleToken(token)
-  if (isLoopback(listen ?? usualAddress)) return
+  if (isLoopback(listen ?? defaultAddress)) return
   const message = `other machines can reach ${listen}, so the console needs a token: ${hint}`
   throw refusal('invalid-argument', message, { field: 'token' })
 }
 
-/** Starts a console on its own port. */
+/** Starts a console on its own port, guarded by a token. */
 export async function listenAlone(
   opened: OpenedStore,
   options: Omit<ServeConsoleOptions, 'althing'>,
 ): Promise<ConsoleServer> {
-  const { listen = usualAddress, token, tls, readOnly = false, alerts } = options
+  const { listen = defaultAddress, token, tls, readOnly = false, alerts } = options
   checkToken(token, listen, 'set the option `token`')
   const { world } = opened.parts
   const { host: hostname, port } = parseAddress(listen, 'listen')
@@ -74,7 +74,7 @@ export async function listenAlone(
   return server
 }
 
-/** A generated token changes at each start, so probes and exporters cannot know it. */
+/** Requires the token or a session. Probes are exempt from a generated token, which changes at each start. */
 function tokenAccess(
   token: string,
   isGenerated: boolean,
@@ -83,9 +83,9 @@ function tokenAccess(
 ): ConsoleAccess {
   return {
     isOpen: isGenerated,
-    identify: (asked) => {
-      const { request, route } = asked
-      if (presentsToken(asked, token) || (isGenerated && route.needsNoToken === true))
+    identify: (call) => {
+      const { request, route } = call
+      if (presentsToken(call, token) || (isGenerated && route.needsNoToken === true))
         return { name: '', isReadOnly, isAmbient: false }
       if (request.headers.has('authorization') || logins.principal(request) === undefined)
         throw missingConsoleToken()

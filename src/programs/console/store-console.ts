@@ -39,7 +39,7 @@ const maxStreams = 256
 /** Half of Prometheus's default scrape timeout. */
 const scrapeTimeoutMs = 5_000
 
-/** Checks the options that all consoles share; `more` names the caller's own. Throws `invalid-argument`. */
+/** Checks the options that all consoles share, plus those named in `more`. Throws `invalid-argument`. */
 export function openedStoreOf(options: ConsoleOptions, more: readonly string[]): OpenedStore {
   const switches = { readOnly: options?.readOnly, alerts: options?.alerts }
   assertKnownOptions(options, ['althing', ...Object.keys(switches), ...more])
@@ -51,7 +51,7 @@ export function openedStoreOf(options: ConsoleOptions, more: readonly string[]):
   return opened
 }
 
-/** The pages, API, metrics and alerts that a node serves, on a store of any engine. It opens no port. */
+/** Builds the pages, API, metrics and alerts that a node would serve, for a store on any engine. It opens no port. */
 export async function startConsole(opened: OpenedStore, options: StoreConsoleOptions): Promise<StoreConsole> {
   const { store, world, openLog, openBlobs, openHome } = opened.parts
   const { readOnly = false, alerts = true, moreRoutes = [], alertsEveryMs } = options
@@ -80,16 +80,8 @@ export async function startConsole(opened: OpenedStore, options: StoreConsoleOpt
   const pages = new ConsoleFiles(undefined, options.mode)
   const { fetch } = createHttpApp({ world, access: guard }, quiet, { version, console: pages })
   const hasNodes = 'addresses' in store || opened.url?.startsWith('althing:') === true
-  const host = {
-    world,
-    store,
-    name: monitor.name,
-    opened,
-    calls,
-    metrics,
-    alertsEveryMs,
-    samples: alerts && !hasNodes ? samples : undefined,
-  }
+  const alerting = { alertsEveryMs, samples: alerts && !hasNodes ? samples : undefined }
+  const host = { world, store, name: monitor.name, opened, calls, metrics, ...alerting }
   const started: ({ close(): Promise<void> } | undefined)[] = [guard]
   const close = async (): Promise<void> =>
     void (await Promise.all(started.map(async (each) => await each?.close())))
@@ -114,8 +106,7 @@ async function metricsOf({ parts }: OpenedStore, monitor: EngineMonitor) {
   return {
     metrics,
     text: async (accept?: string) => await metrics.text(await readGauges(sources, scrape), accept),
-    samples: async (names: readonly string[]) => {
-      return await metrics.samples(names, await untraced(() => readGauges(sources, { ...scrape, names })))
-    },
+    samples: async (names: readonly string[]) =>
+      await metrics.samples(names, await untraced(() => readGauges(sources, { ...scrape, names }))),
   }
 }

@@ -6,6 +6,7 @@ import { type Finding, isLocal, ok, problem, warning } from '../../server/diagno
 import { groupFindings } from './group-findings.ts'
 import { learnerFindings } from './learner-findings.ts'
 import {
+  bestInformed,
   leaderAmong,
   type MemberAnswer,
   protocolAmong,
@@ -16,10 +17,10 @@ import { sightFindings } from './sight-findings.ts'
 import { versionFindings } from './version-findings.ts'
 
 const maxLagEntries = 10_000
-/** More changes of the leader in an hour than restarts and drills explain. */
+/** Restarts and drills explain at most this many leader changes in an hour. */
 const maxLeaderChanges = 5
 
-/** Whether the cluster serves, and what it can bear. */
+/** Checks for `althing doctor`: whether the cluster serves, and how many failures it can tolerate. */
 export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
   const leader = leaderAmong(members)
   return [
@@ -27,7 +28,7 @@ export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
     quorumFinding(members),
     ...machineFinding(members),
     ...rivalFindings(members),
-    ...electionFinding(leader ?? members.find(({ status }) => status !== undefined)?.status),
+    ...electionFinding(bestInformed(members)),
     ...groupFindings(members),
     ...(leader === undefined ? [] : followerFindings(leader)),
     ...sightFindings(members),
@@ -36,7 +37,7 @@ export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
 }
 
 function serviceFindings(members: readonly MemberAnswer[], leader: NodeStatus | undefined): Finding[] {
-  // A full disk has its own finding, and does not pass by itself.
+  // A full disk has its own finding, and does not clear by itself.
   const isFull = (node?: number): boolean =>
     members.some(({ id, status }) => id === node && status?.operations?.disk.isLow === true)
   const problems = statusProblems(members).filter(({ kind, node }) => kind !== 'not-ready' || !isFull(node))
@@ -47,15 +48,15 @@ function serviceFindings(members: readonly MemberAnswer[], leader: NodeStatus | 
   }
   const isReplaceable = !problems.some(({ kind }) => kind === 'no-quorum')
   return problems.map(({ message, kind, node }) => {
-    const heard = leader?.members.find(({ id }) => id === node)?.sinceReplyMs
+    const silentMs = leader?.members.find(({ id }) => id === node)?.sinceReplyMs
     const about = node === undefined ? {} : { node, subject: kind }
-    const judge = kind === 'not-ready' || kind === 'drill' ? warning : problem
-    if (kind !== 'silent') return judge('cluster', message, adviceFor[kind], about)
-    // Without a quorum nobody can be replaced: what is left then stands with the quorum's own finding.
+    const report = kind === 'not-ready' || kind === 'drill' ? warning : problem
+    if (kind !== 'silent') return report('cluster', message, adviceFor[kind], about)
+    // Without a quorum no member can be replaced. The quorum's own finding says what to do then.
     const hasCommand = node !== undefined && node !== 0 && isReplaceable
     return problem('cluster', message, isReplaceable ? adviceFor.silent : adviceFor.silentWithoutQuorum, {
       ...about,
-      forMs: heard,
+      forMs: silentMs,
       ...(hasCommand ? { command: `althing member replace ${node}` } : {}),
     })
   })
@@ -78,16 +79,16 @@ function quorumFinding(members: readonly MemberAnswer[]): Finding {
   const silent = voters.filter(({ status }) => status === undefined)
   const alive = total - silent.length
   const protocol = protocolAmong(members)
-  const spare = alive - quorumOf(protocol, total)
-  if (spare < 0) {
+  const spareVoters = alive - quorumOf(protocol, total)
+  if (spareVoters < 0) {
     const advice =
       'start the missing nodes. Until then, reads work with --serializable. If the nodes are lost for good, save a copy and restore it as a new cluster (docs/operations/backup-and-recovery.md)'
     const command = 'althing backup FILE --all --serializable'
     return problem('quorum', 'there is no quorum', advice, { command })
   }
-  if (total === 1 && spare === 0 && isLocal(voters))
+  if (total === 1 && spareVoters === 0 && isLocal(voters))
     return ok('quorum', 'one node on this machine: good for development, but it cannot tolerate a failure')
-  if (spare === 0) {
+  if (spareVoters === 0) {
     const message = 'if one more node fails, all writes stop'
     if (alive === total) {
       const advice = 'run three or five nodes: one or two nodes cannot tolerate a failure'
@@ -101,10 +102,13 @@ function quorumFinding(members: readonly MemberAnswer[]): Finding {
     const advice = 'run an odd number of voting nodes: add one, or remove one'
     return warning('quorum', message, advice, { command: 'althing member add' })
   }
-  return ok('quorum', `${spare} more ${spare === 1 ? 'node' : 'nodes'} may fail without losing the quorum`)
+  return ok(
+    'quorum',
+    `${spareVoters} more ${spareVoters === 1 ? 'node' : 'nodes'} may fail without losing the quorum`,
+  )
 }
 
-/** Several voters on one machine fail together. */
+/** Warns if so many voters share one machine that its failure ends the quorum. */
 function machineFinding(members: readonly MemberAnswer[]): Finding[] {
   const voters = votersAmong(members)
   const about = { subject: 'machines' }
@@ -118,17 +122,11 @@ function machineFinding(members: readonly MemberAnswer[]): Finding[] {
   const [host, count] = [...byHost].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
   if (count <= faultsTolerated(protocolAmong(members), voters.length)) return []
   const message = `${count} of ${voters.length} voting nodes run on ${host}: if it fails, all writes stop`
-  return [
-    warning(
-      'quorum',
-      message,
-      'run each node on its own machine, and the machines in places that fail independently',
-      about,
-    ),
-  ]
+  const advice = 'run each node on its own machine, and the machines in places that fail independently'
+  return [warning('quorum', message, advice, about)]
 }
 
-/** A term has one leader for ever, so this holds however long ago each member answered. */
+/** Finds two leaders in one term. That is never legal, however far apart the members answered. */
 function rivalFindings(members: readonly MemberAnswer[]): Finding[] {
   const leaders = new Map<number, Set<number>>()
   for (const { status } of members) {

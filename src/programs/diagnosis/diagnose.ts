@@ -11,7 +11,7 @@ import { declared } from '../../blocks/declared.ts'
 
 const order: readonly Severity[] = ['problem', 'warning', 'ok']
 
-/** What the figures say, most serious first: for `althing doctor`, the health page and its API alike. */
+/** Runs all checks on the members' statuses, for `althing doctor` and the health page. The worst come first. */
 export function diagnose(examination: Examination): Finding[] {
   const { members, accepted, nowMs } = examination
   const findings = [
@@ -34,7 +34,6 @@ function withinCapabilities(finding: Finding, protocol: ConsensusProtocol): Find
   return { ...finding, advice, command: 'althing backup FILE --all' }
 }
 
-/** Most serious first. */
 export function bySeverity(findings: readonly Finding[]): Finding[] {
   return findings.toSorted((a, b) => order.indexOf(a.severity) - order.indexOf(b.severity))
 }

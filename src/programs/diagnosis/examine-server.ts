@@ -10,7 +10,7 @@ import { type Finding, problem, unchecked } from '../../server/diagnosis/finding
 
 type ByScheme = Readonly<Record<string, (() => ServerModule) | undefined>>
 
-/** By the engine's first scheme. Each exports a `CheckServer`. */
+/** The server checks of each engine, by its first URL scheme. Each exports a `CheckServer`. */
 const storeChecks: ByScheme = {
   etcd: () => import('../../engines/etcd/etcd-checks.ts'),
   nats: () => import('../../engines/nats/nats-checks.ts'),
@@ -18,7 +18,7 @@ const storeChecks: ByScheme = {
   redis: () => import('../../engines/redis/redis-checks.ts'),
 }
 
-/** The server's own settings, followed by the examination of its store. Kafka and S3 have no store. */
+/** Checks a server's settings for `althing doctor`, and then its store. Kafka and S3 have no store. */
 export async function examineServer(
   url: string,
   world: World,
@@ -29,14 +29,14 @@ export async function examineServer(
     const settings = unchecked("the server's settings", "the store uses the application's own pool or client")
     return [{ ...settings, advice: "run `althing doctor` with the server's URL" }, ...(await examineStore())]
   }
-  const [, paired] =
+  const [, blockCheck] =
     Object.entries(declared('serverChecks')).find(([name]) => url.startsWith(`${name}:`)) ?? []
-  const load = paired ?? storeChecks[engineKindOf(url).schemes[0]]
+  const load = blockCheck ?? storeChecks[engineKindOf(url).schemes[0]]
   const check = (await load?.())?.plugin as CheckServer | undefined
   const checks = ((await check?.(url, world, isThorough)) ?? []).map((each) => ({ isCause: false, ...each }))
   const findings = checks.map(({ isCause: _isCause, ...each }): Finding => ({ check: 'store', ...each }))
   const isExplained = checks.some(({ isCause }) => isCause)
-  if (paired !== undefined || (!isOpen && lacksStore(findings))) return findings
+  if (blockCheck !== undefined || (!isOpen && lacksStore(findings))) return findings
   try {
     return [...findings, ...(await examineStore()).filter((each) => !(isExplained && each === inMemoryOnly))]
   } catch (error) {

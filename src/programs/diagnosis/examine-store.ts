@@ -8,7 +8,7 @@ import { guaranteeFindings } from './guarantee-findings.ts'
 import { withContents } from './space-findings.ts'
 
 const rounds = 9
-/** Half of what a lock with the shortest usual time to live has for a renewal. */
+/** Half the time that a lock with the shortest usual TTL has for a renewal. */
 const slowMs = 500
 
 export const inMemoryOnly = warning(
@@ -18,21 +18,27 @@ export const inMemoryOnly = warning(
 )
 
 /**
- * What can be said of a store on any engine, most of it by asking it: how fast it answers, what it guarantees, its bounds, and what programs have accepted. Unless `isReadOnly`, writes one key and deletes it. Never
- * rejects for what the store answers: that is a finding.
+ * Checks a store on any engine: its latency, guarantees and limits, and which missing guarantees applications have
+ * accepted. Unless `isReadOnly`, it writes and deletes one key. A store's error becomes a finding, not a rejection.
  */
 export async function examineStore(store: Store, world: World, isReadOnly = false): Promise<Finding[]> {
   const { capabilities } = store
-  const findings = [...described(capabilities)]
+  const findings = [...capabilityFindings(capabilities)]
   try {
     findings.push(
-      answering('reads', await medianMs(world, () => store.range({ key: probeKey(world), countOnly: true }))),
+      latencyFinding(
+        'reads',
+        await medianMs(world, () => store.range({ key: probeKey(world), countOnly: true })),
+      ),
     )
     if (!isReadOnly) {
       const key = probeKey(world)
       const value = new Uint8Array(0)
       findings.push(
-        answering('writes', await medianMs(world, () => store.txn({ then: [{ op: 'put', key, value }] }))),
+        latencyFinding(
+          'writes',
+          await medianMs(world, () => store.txn({ then: [{ op: 'put', key, value }] })),
+        ),
       )
       await store.txn({ then: [{ op: 'delete', key }] })
     }
@@ -42,20 +48,12 @@ export async function examineStore(store: Store, world: World, isReadOnly = fals
   } catch (error) {
     const { code, message } = asAlthingError(error)
     if (code === 'no-space') {
-      const full = problem(
-        'quota',
-        `the store is full: ${message}`,
-        'delete data, or give the engine more room',
-      )
+      const advice = 'delete data, or give the engine more room'
+      const full = problem('quota', `the store is full: ${message}`, advice)
       return [...findings, await withContents(full, store).catch(() => full)]
     }
-    findings.push(
-      problem(
-        'store',
-        `the store does not work: ${message} (${code})`,
-        'check that the engine runs, and that this program may write to it',
-      ),
-    )
+    const advice = 'check that the engine runs, and that this program may write to it'
+    findings.push(problem('store', `the store does not work: ${message} (${code})`, advice))
   }
   return findings
 }
@@ -64,7 +62,7 @@ function probeKey(world: World): string {
   return `/althing/doctor/${randomId(world)}`
 }
 
-function described(capabilities: StoreCapabilities): Finding[] {
+function capabilityFindings(capabilities: StoreCapabilities): Finding[] {
   const limits = limitsOf(capabilities)
   const clock =
     capabilities.timeAuthority === 'server'
@@ -74,7 +72,7 @@ function described(capabilities: StoreCapabilities): Finding[] {
           "leases expire by the clients' clocks: a clock that is ahead expires the leases of other clients early",
           'keep the clock skew far below your shortest TTL',
         )
-  const step = Math.max(limits.leaseTtlMsMin, capabilities.leaseTtlStepMs ?? 0)
+  const minTtlMs = Math.max(limits.leaseTtlMsMin, capabilities.leaseTtlStepMs ?? 0)
   return [
     capabilities.durability === 'memory'
       ? inMemoryOnly
@@ -88,20 +86,17 @@ function described(capabilities: StoreCapabilities): Finding[] {
     ),
     ok(
       'leases',
-      `leases last at least ${shownMs(step)} and expire at most ${shownMs(capabilities.leaseExpiryResolutionMs)} late`,
+      `leases last at least ${shownMs(minTtlMs)} and expire at most ${shownMs(capabilities.leaseExpiryResolutionMs)} late`,
     ),
     clock,
   ]
 }
 
-function answering(what: 'reads' | 'writes', ms: number): Finding {
-  const message = `${what} are answered in ${shownMs(ms)} (median of ${rounds} calls)`
+function latencyFinding(kind: 'reads' | 'writes', ms: number): Finding {
+  const message = `${kind} are answered in ${shownMs(ms)} (median of ${rounds} calls)`
   if (ms < slowMs) return ok('store', message)
-  return warning(
-    'store',
-    message,
-    'look for load, slow disks or a distant server. Slow renewals can lose leases',
-  )
+  const advice = 'look for load, slow disks or a distant server. Slow renewals can lose leases'
+  return warning('store', message, advice)
 }
 
 async function medianMs(world: World, call: () => Promise<unknown>): Promise<number> {

@@ -1,16 +1,16 @@
 import type { Finding } from '../../server/diagnosis/finding.ts'
 
-/** Findings remembered; there are some for each member, and a few for each group that is in trouble. */
-const findingsMax = 2_000
+/** The most findings that are tracked. There are some for each member, and a few for each troubled group. */
+const maxFindings = 2_000
 
-/** Remembers since when each thing has been wrong, from one examination to the next. */
+/** Tracks how long each warning or problem has lasted, across examinations. */
 export class FindingAges {
   readonly #sinceMs = new Map<string, number>()
 
-  /** The same findings, each that is wrong with the time for which it has been: measured where the finding itself says so, else since it was first found. */
+  /** Returns the findings with their ages. One that has no age of its own counts from when it was first found. */
   add(findings: readonly Finding[], nowMs: number): Finding[] {
-    const wrong = findings.filter(({ severity }) => severity !== 'ok').slice(0, findingsMax)
-    const present = new Set(wrong.map(keyOf))
+    const unhealthy = findings.filter(({ severity }) => severity !== 'ok').slice(0, maxFindings)
+    const present = new Set(unhealthy.map(keyOf))
     for (const key of this.#sinceMs.keys()) if (!present.has(key)) this.#sinceMs.delete(key)
     for (const key of present) if (!this.#sinceMs.has(key)) this.#sinceMs.set(key, nowMs)
     return findings.map((finding) => {
@@ -21,7 +21,7 @@ export class FindingAges {
   }
 }
 
-/** The findings with the ages that others, who have looked for longer, know of the same ones. */
+/** Fills in missing ages from `others`: the findings of nodes that have watched for longer. */
 export function withKnownAges(findings: readonly Finding[], others: readonly Finding[]): Finding[] {
   const ages = new Map<string, number>()
   for (const other of others) {
@@ -36,7 +36,7 @@ export function withKnownAges(findings: readonly Finding[], others: readonly Fin
   })
 }
 
-/** One thing that can be wrong, however bad it is at the moment. */
+/** Identifies a finding, regardless of its severity. */
 function keyOf({ check, node, subject }: Finding): string {
   return JSON.stringify([check, node, subject])
 }

@@ -7,14 +7,14 @@ import { declared } from '../../blocks/declared.ts'
 
 const command = 'althing group list'
 
-/** Groups that cannot decide, or have fewer copies than they should. */
+/** Finds the replication groups that have no majority, no leader or too few replicas. */
 export function groupFindings(members: readonly MemberAnswer[]): Finding[] {
   const troubled = leaderAmong(members)?.operations?.troubled ?? []
   const stopped = new Set(troubled.filter(({ trouble }) => trouble === 'no-majority').map(({ name }) => name))
   return [...troubledFindings(troubled), ...leaderlessFindings(members, stopped)]
 }
 
-/** One lost node troubles many partitions and shards alike, so the first of a topic or store speaks for the others. */
+/** Reports one finding for each topic or sharded store, since a lost node affects many of its groups alike. */
 function troubledFindings(troubled: readonly TroubledGroup[]): Finding[] {
   const alike = grouped(troubled, ({ name, trouble }) => `${trouble} ${familyOf(name)?.name ?? `:${name}`}`)
   return [...alike.values()].map(([first, ...others]) => {
@@ -25,14 +25,14 @@ function troubledFindings(troubled: readonly TroubledGroup[]): Finding[] {
   })
 }
 
-/** `undefined`: the group is a plain store. */
+/** The topic or sharded store to which a group belongs, or `undefined` for a plain store. */
 export function familyOf(group: string): GroupFamily | undefined {
   return Object.values(declared('groupFamilies')).flatMap((of) => of(group) ?? [])[0]
 }
 
 function troubledFinding(group: TroubledGroup): Finding {
   if (group.trouble === 'no-majority') return noMajority(group)
-  return group.trouble === 'few-copies' ? fewCopies(group) : moving(group)
+  return group.trouble === 'few-copies' ? fewReplicas(group) : moving(group)
 }
 
 function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Finding {
@@ -43,17 +43,17 @@ function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Fin
     inSync === undefined
       ? `group ${name} has no majority: ${answering} of its ${voters.length} voters answer`
       : `group ${name} has too few reachable in-sync replicas`
-  const some = inSync === undefined && missing < silentVoters.length ? `${missing} of ` : ''
+  const someOf = inSync === undefined && missing < silentVoters.length ? `${missing} of ` : ''
   const hint = familyOf(name)?.hint
   const advice =
-    `start ${some}${nodes(silentVoters)}, with the data it had. ` +
+    `start ${someOf}${nodes(silentVoters)}, with the data it had. ` +
     (hint === undefined ? '' : `${hint} `) +
     'If they are lost for good, save what is left and restore it as a new cluster (docs/operations/backup-and-recovery.md)'
   const about = { subject: name, forMs, command: 'althing backup FILE --all --serializable' }
   return problem('groups', message, advice, about)
 }
 
-function fewCopies({ name, forMs, members, silent, wanted }: TroubledGroup): Finding {
+function fewReplicas({ name, forMs, members, silent, wanted }: TroubledGroup): Finding {
   const message = `group ${name} has ${members.length} of ${wanted} replicas, on ${nodes(members)}`
   const advice =
     silent.length === 0
@@ -71,15 +71,15 @@ function moving({ name, forMs, members, voters, silent }: TroubledGroup): Findin
   return warning('groups', message, advice, { subject: name, forMs, command })
 }
 
-/** Groups of which nobody who has a copy knows a leader. */
+/** Finds the groups for which a member with a replica knows no leader. */
 function leaderlessFindings(members: readonly MemberAnswer[], except: ReadonlySet<string>): Finding[] {
   const answering = members.flatMap(({ status }) => (status?.operations === undefined ? [] : [status]))
   const names = new Set(answering.flatMap(({ operations }) => operations?.leaderless ?? []))
   return [...names]
     .filter((name) => !except.has(name))
     .map((name) => {
-      const those = answering.filter(({ operations }) => operations?.leaderless.includes(name) === true)
-      const message = `group ${name} has no leader, according to node ${those.map(({ id }) => id).join(', ')}`
+      const reporters = answering.filter(({ operations }) => operations?.leaderless.includes(name) === true)
+      const message = `group ${name} has no leader, according to node ${reporters.map(({ id }) => id).join(', ')}`
       const advice =
         'wait a second or two for an election. A majority of its replicas must be reachable, so start their nodes'
       return problem('groups', message, advice, { subject: name, command })

@@ -14,7 +14,7 @@ const providers = {
   openShards: 'on an Althing cluster',
 }
 
-/** Which recipes are safe on the store, which are not, and which of those run all the same. */
+/** Reports which blocks are safe on this engine, which are not, and which of those run anyway. */
 export function guaranteeFindings(
   capabilities: StoreCapabilities,
   accepted: readonly AcceptedWeakness[],
@@ -22,9 +22,9 @@ export function guaranteeFindings(
   store?: Store,
 ): Finding[] {
   const all = recipes.map((each) => ({ ...each, missing: missingGuarantees(capabilities, each) }))
-  const names = (some: typeof all): string => some.map(({ recipe }) => recipe).join(', ')
+  const names = (members: typeof all): string => members.map(({ recipe }) => recipe).join(', ')
   const safe = all.filter(({ missing }) => missing.length === 0)
-  const apart = safe.filter(
+  const needingProvider = safe.filter(
     ({ uses }) => store !== undefined && uses !== undefined && store[uses] === undefined,
   )
   const unsafe = all.filter(({ missing }) => missing.length > 0)
@@ -36,8 +36,8 @@ export function guaranteeFindings(
   const weakness = warning(
     'guarantees',
     [
-      `the store does not guarantee ${named(unsafe.flatMap(({ missing }) => missing))}`,
-      ...[...effects].map(([effect, some]) => `These blocks ${effect}: ${names(some)}`),
+      `the store does not guarantee ${quoted(unsafe.flatMap(({ missing }) => missing))}`,
+      ...[...effects].map(([effect, members]) => `These blocks ${effect}: ${names(members)}`),
       ...(accepted.length > 0 ? [`Running now: ${usersOf(accepted)}`] : []),
     ].join('. '),
     `change the set-up (docs/engines/README.md), or ${howToAccept(capabilities)}`,
@@ -45,20 +45,21 @@ export function guaranteeFindings(
   return [
     ok(
       'guarantees',
-      `blocks that are safe on this engine: ${names(safe.filter((each) => !apart.includes(each)))}`,
+      `blocks that are safe on this engine: ${names(safe.filter((each) => !needingProvider.includes(each)))}`,
     ),
-    ...[...grouped(apart, ({ uses = 'openShards' }) => providers[uses])].map(([provider, some]) =>
-      ok('guarantees', `blocks that are available only ${provider}: ${names(some)}`),
+    ...[...grouped(needingProvider, ({ uses = 'openShards' }) => providers[uses])].map(
+      ([provider, members]) =>
+        ok('guarantees', `blocks that are available only ${provider}: ${names(members)}`),
     ),
     ...(unsafe.length > 0 ? [weakness] : acceptedFindings(accepted, nowMs)),
   ]
 }
 
-/** These programs found the store unsafe when they opened it. */
+/** Reports the applications that found the store unsafe when they opened it. */
 function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number): Finding[] {
   if (accepted.length === 0) return []
-  const subject = named(accepted.flatMap(({ missing }) => missing))
-  // By the clocks of the programs.
+  const subject = quoted(accepted.flatMap(({ missing }) => missing))
+  // The start times come from the applications' clocks.
   const forMs = Math.max(0, nowMs - Math.min(...accepted.map(({ sinceMs }) => sinceMs)))
   const advice = 'check that your application tolerates this, or choose another engine'
   return [
@@ -72,6 +73,6 @@ function usersOf(accepted: readonly AcceptedWeakness[]): string {
   return `${used.join(', ')}, in ${counted(programs.length, 'program')}: ${programs.join('; ')}`
 }
 
-function named(guarantees: readonly string[]): string {
+function quoted(guarantees: readonly string[]): string {
   return [...new Set(guarantees)].map((name) => `'${name}'`).join(', ')
 }

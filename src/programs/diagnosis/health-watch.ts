@@ -10,20 +10,20 @@ import { detached } from '../../core/base/async-context.ts'
 
 export interface HealthWatchOptions {
   readonly world: World
-  /** Every member as it answers now. */
+  /** Asks every member for its status. */
   ask(): Promise<readonly MemberAnswer[]>
-  /** What programs have accepted on the cluster's own store. */
+  /** Reads the missing guarantees that applications have accepted on the default store. */
   accepted?(): Promise<readonly AcceptedWeakness[]>
-  /** The findings about the application. `isAsked` is false for a periodic examination, which may skip them. */
+  /** Finds the application's stuck work. `isAsked` is false for a periodic examination, which may skip this. */
   work?(isAsked: boolean): Promise<readonly Finding[]> | undefined
-  /** From one examination to the next, while nobody asks (default 5 s). */
+  /** The interval of periodic examinations. Default: 5 s. */
   readonly everyMs?: number
 }
 
 const everyMsDefault = 5_000
 const workEveryMs = 60_000
 
-/** Examines the cluster from one node, again and again, so that it is known since when something has been wrong. */
+/** Examines the cluster periodically from one node, so that each finding has an age. */
 export class HealthWatch {
   readonly #options: HealthWatchOptions
   readonly #ages = new FindingAges()
@@ -32,35 +32,30 @@ export class HealthWatch {
   #work: readonly Finding[] = []
   #workDueMs = -Infinity
   readonly #timer: Timer
-  readonly #logged: ReturnType<typeof stuckLog>
+  readonly #logStuck: ReturnType<typeof stuckLog>
 
   constructor(options: HealthWatchOptions) {
     this.#options = options
-    this.#logged = stuckLog(options.world)
+    this.#logStuck = stuckLog(options.world)
     const { timers, logger } = options.world
-    const failed = (error: unknown): void =>
-      logger.log(
-        'debug',
-        'the periodic health check of the cluster failed; trying again at the next interval',
-        { error },
-      )
+    const message = 'the periodic health check of the cluster failed; trying again at the next interval'
+    const failed = (error: unknown): void => logger.log('debug', message, { error })
     this.#timer = every(timers, options.everyMs ?? everyMsDefault, () => this.examine(false).catch(failed))
   }
 
-  /** As of the last examination, most serious first. */
+  /** The findings of the last examination, most serious first. */
   get findings(): readonly Finding[] {
     return this.#findings
   }
 
-  /** An examination now. */
   async examine(isAsked = true): Promise<readonly Finding[]> {
     const { ask, accepted } = this.#options
-    // It may need the quorum that an examination is to find missing.
+    // This read may need the very quorum that is missing, so a failure keeps the last result.
     this.#accepted = (await accepted?.().catch(() => undefined)) ?? this.#accepted
     return this.judge(await ask(), isAsked)
   }
 
-  /** The same of answers that somebody has just asked for. */
+  /** Like {@link examine}, with answers that the caller already has. */
   judge(members: readonly MemberAnswer[], isAsked = true): readonly Finding[] {
     const { clock } = this.#options.world
     const findings = diagnose({ members, nowMs: clock.wallMs(), accepted: this.#accepted })
@@ -69,13 +64,13 @@ export class HealthWatch {
     return this.#findings
   }
 
-  /** No examination waits for this, because it needs a quorum. */
+  /** Refreshes the findings on stuck work. No examination waits for this, because it needs a quorum. */
   async #readWork(isAsked: boolean): Promise<void> {
     const { work, world } = this.#options
     const reading = detached(() => work?.(isAsked))
     if (reading !== undefined) this.#workDueMs = world.clock.monotonicMs() + workEveryMs
     this.#work =
-      reading === undefined ? [] : this.#logged(await orUnchecked("the application's work", reading))
+      reading === undefined ? [] : this.#logStuck(await orUnchecked("the application's work", reading))
   }
 
   close(): void {

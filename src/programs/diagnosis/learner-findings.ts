@@ -1,12 +1,12 @@
 import type { MemberStatus } from '../../cluster/node/node-status.ts'
 import { type Finding, ok, warning } from '../../server/diagnosis/finding.ts'
 
-/** A learner that answered nothing for so long is not catching up. */
+/** A learner that is silent for this long is not catching up. */
 const silentMs = 10_000
-/** An empty node is sent a snapshot first; that takes its time. */
+/** Long enough for an empty node to receive a snapshot. */
 const maxCatchUpMs = 5 * 60_000
 
-/** How far a member without a vote is. */
+/** Reports how far a learner, which is a member without a vote, has caught up with the leader. */
 export function learnerFindings(learner: MemberStatus, lastIndex: number): Finding[] {
   const { id, matchIndex, state, sinceReplyMs, learnerForMs } = learner
   if (matchIndex === undefined) return []
@@ -23,10 +23,10 @@ export function learnerFindings(learner: MemberStatus, lastIndex: number): Findi
       ok('learner', `node ${id} is a learner, ${behind}${sent}: it receives data but does not vote`, about),
     ]
   }
-  const doing = `node ${id} is catching up, ${behind}${sent}`
+  const progress = `node ${id} is catching up, ${behind}${sent}`
   if (learnerForMs <= maxCatchUpMs)
-    return [ok('learner', `${doing}; it becomes a voter once it has caught up`, about)]
+    return [ok('learner', `${progress}; it becomes a voter once it has caught up`, about)]
   const advice =
     'the node is too slow for this load, or has a bad connection to the leader. Check its disk and network'
-  return [warning('learner', `${doing}: this is taking too long`, advice, about)]
+  return [warning('learner', `${progress}: this is taking too long`, advice, about)]
 }

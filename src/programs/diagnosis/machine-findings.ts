@@ -11,32 +11,26 @@ import {
 } from '../../server/diagnosis/finding.ts'
 import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 
-/** Clocks further apart than this make the times in locks, logs and traces misleading. No decision of Althing rests on them. */
+/** A greater skew makes the times in locks, logs and traces misleading. No decision of Althing depends on it. */
 const maxClockSkewMs = 500
 const loopDelayMsWarning = 50
 const loopDelayMsProblem = 500
 const diskSyncMsWarning = 10
 const diskSyncMsProblem = 100
 const heapShareWarning = 0.85
-/** A snapshot and some log segments of a middling store. */
+/** Room for a snapshot and some log segments of a medium store. */
 const freeBytesWarning = 1024 ** 3
 
-/** How the machines of the members do. */
+const memberChecks = [diskFindings, loopFinding, heapFinding, spaceFinding, leadershipFinding]
+
+/** Checks the members' machines for `althing doctor`: clocks, disks, event loops and heaps. */
 export function machineFindings({ members, disk }: Examination): Finding[] {
-  const own =
+  const localDisk =
     disk === undefined ? [] : [latencyFinding(`disk of ${disk.folder}, measured now`, disk.p99Ms, disk.p50Ms)]
-  const each = members.flatMap(({ status }) =>
-    status === undefined
-      ? []
-      : [
-          ...diskFindings(status),
-          ...loopFinding(status),
-          ...heapFinding(status),
-          ...spaceFinding(status),
-          ...leadershipFinding(status),
-        ],
-  )
-  return [...clockFindings(members), ...own, ...each]
+  const perMember = members
+    .flatMap(({ status }) => status ?? [])
+    .flatMap((status) => memberChecks.flatMap((check) => check(status)))
+  return [...clockFindings(members), ...localDisk, ...perMember]
 }
 
 function clockFindings(members: readonly MemberAnswer[]): Finding[] {
@@ -48,7 +42,7 @@ function clockFindings(members: readonly MemberAnswer[]): Finding[] {
   const fast = sorted.at(-1)
   if (slow === undefined || fast === undefined || slow === fast) return []
   const skewMs = fast.clockAheadMs - slow.clockAheadMs
-  // Each clock was read somewhere between the question and its answer.
+  // Each clock was read at some instant between the request and its reply.
   const boundMs = slow.boundMs + fast.boundMs
   const bound = shownMs(boundMs)
   if (skewMs - boundMs <= maxClockSkewMs)
@@ -121,11 +115,8 @@ function spaceFinding({ id, operations }: NodeStatus): Finding[] {
   if (freeBytes === undefined) return []
   if (freeBytes >= freeBytesWarning) return [ok('disk-space', `disk of node ${id}${left}`, { node: id })]
   const message = `the disk of node ${id} is filling up${left}`
-  return [
-    warning('disk-space', message, 'free disk space: the node needs room for its log and two snapshots', {
-      node: id,
-    }),
-  ]
+  const advice = 'free disk space: the node needs room for its log and two snapshots'
+  return [warning('disk-space', message, advice, { node: id })]
 }
 
 function leadershipFinding({ id, operations }: NodeStatus): Finding[] {

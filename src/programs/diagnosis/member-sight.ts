@@ -2,18 +2,18 @@ import { formatDurationMs } from '../../core/base/duration.ts'
 import type { MemberSight } from '../../cluster/node/node-status.ts'
 import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 
-/** How a member looks to the others, at worst. */
+/** The worst state in which the members' failure detectors see one member. */
 export interface SharedSight {
   readonly sight: MemberSight
-  /** Who sees it so. */
+  /** The members that report this state. */
   readonly by: readonly number[]
-  /** Those who see it at all. */
+  /** The number of members that report any state. */
   readonly among: number
 }
 
-const gravity = ['alive', 'recovered', 'left', 'degraded', 'suspect', 'failed'] as const
+const statesBySeverity = ['alive', 'recovered', 'left', 'degraded', 'suspect', 'failed'] as const
 
-/** What the others that answer say of the member; what it says itself where there is nobody else. `undefined`: nobody has seen it. */
+/** Combines the other members' views of one member. Uses its own view if there is no other. */
 export function sightAmong(answers: readonly MemberAnswer[], id: number): SharedSight | undefined {
   const all = answers.flatMap(({ id: by, status }) => {
     const sight = status?.members.find((member) => member.id === id)?.seen
@@ -21,13 +21,13 @@ export function sightAmong(answers: readonly MemberAnswer[], id: number): Shared
   })
   const others = all.filter(({ by }) => by !== id)
   const seen = others.length > 0 ? others : all
-  const [worst] = seen.toSorted((a, b) => gravityOf(b.sight) - gravityOf(a.sight))
+  const [worst] = seen.toSorted((a, b) => severityOf(b.sight) - severityOf(a.sight))
   if (worst === undefined) return undefined
   const by = seen.filter(({ sight }) => sight.state === worst.sight.state).map((each) => each.by)
   return { sight: worst.sight, by, among: seen.length }
 }
 
-/** In a few words: `alive`, `degraded (event-loop)`, `suspect (by 2)`, `failed for 3m`. */
+/** Formats a state, such as `alive`, `degraded (event-loop)`, `suspect (by 2)` or `failed for 3m`. */
 export function shownSight({ state, degraded, suspectedBy = [], forMs }: MemberSight): string {
   if (state === 'degraded') return `degraded (${degraded ?? 'slow'})`
   if (state === 'suspect') return `suspect (by ${suspectedBy.join(', ')})`
@@ -35,6 +35,6 @@ export function shownSight({ state, degraded, suspectedBy = [], forMs }: MemberS
   return state
 }
 
-function gravityOf({ state }: MemberSight): number {
-  return gravity.indexOf(state)
+function severityOf({ state }: MemberSight): number {
+  return statesBySeverity.indexOf(state)
 }

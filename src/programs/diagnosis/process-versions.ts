@@ -1,4 +1,4 @@
-// Hosts and workers put their version into a record that they keep anyway, so only the reader pays.
+// Lists the versions that processes run. Hosts and workers add theirs to a record that they keep anyway.
 import { declared } from '../../blocks/declared.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
@@ -11,13 +11,13 @@ import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 
 export interface ProcessVersion {
   readonly name: string
-  /** Null if it is too old to say. */
+  /** Null if the process is too old to report it. */
   readonly version: string | null
-  /** What it runs. `name` is that of the queue, actor type and so on, or empty. */
+  /** What the process runs. `name` is that of the queue, actor type and so on, or empty. */
   readonly roles: { readonly kind: WorkerKeys['kind'] | 'node'; readonly name: string }[]
 }
 
-/** For each name. Sessions have a record each, but their ids are random, so this many show every busy worker. */
+/** The most records read for each name. Sessions have random ids, so this many show every busy worker. */
 const maxRecords = 10_000
 const parallelReads = 16
 
@@ -29,7 +29,7 @@ export function nodeVersions(members: readonly MemberAnswer[]): ProcessVersion[]
   )
 }
 
-/** The running hosts and workers of a store, by name. Costs a few reads for each queue, actor type, topic and group. */
+/** Lists the running hosts and workers. Costs a few reads for each queue, actor type, topic and group. */
 export async function workerVersions(store: Store, call: CallOptions = {}): Promise<ProcessVersion[]> {
   const families = Object.values<() => BlockData>(declared('data')).flatMap((data) => data().workers ?? [])
   const ranges = (await Promise.all(families.map((family) => expand(store, family, [], call)))).flat()
@@ -67,12 +67,9 @@ async function expand(
 }
 
 function processIn(value: Uint8Array): Omit<ProcessVersion, 'roles'> {
+  const record = objectFromBytes<ProcessRecord & { instance: string }>(value) ?? {}
   // Cron calls its processes instances.
-  const {
-    instance,
-    program = instance,
-    althing,
-  } = objectFromBytes<ProcessRecord & { instance: string }>(value) ?? {}
+  const { instance, program = instance, althing } = record
   return {
     name: typeof program === 'string' && program !== '' ? program : 'unnamed',
     version: knownVersion(althing),

@@ -8,7 +8,7 @@ import {
   shownBytes,
   warning,
 } from '../../server/diagnosis/finding.ts'
-import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
+import { bestInformed, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { fullBackupAtMs } from '../../cluster/backup/last-backup.ts'
 
 const dayMs = 24 * 60 * 60 * 1_000
@@ -16,7 +16,7 @@ const maxBackupAgeMs = 7 * dayMs
 const certificateMsWarning = 30 * dayMs
 const certificateMsProblem = 3 * dayMs
 
-/** What protects the data: access control, backups, copies that are the same. */
+/** Checks what protects the data, for `althing doctor`: access control, certificates, backups and equal replicas. */
 export function safetyFindings({ members, nowMs }: Examination): Finding[] {
   return [
     ...accessFindings(members),
@@ -60,12 +60,12 @@ function certificateFindings({ id, status }: MemberAnswer, nowMs: number): Findi
       const message = `${name} expired ${formatDurationMs(-leftMs)} ago: new connections fail`
       return problem('certificates', message, advice, about)
     }
-    const judge = leftMs < certificateMsProblem ? problem : warning
-    return judge('certificates', `${name} expires in ${formatDurationMs(leftMs)}`, advice, about)
+    const report = leftMs < certificateMsProblem ? problem : warning
+    return report('certificates', `${name} expires in ${formatDurationMs(leftMs)}`, advice, about)
   })
 }
 
-/** Until the node restarts it goes on with what it has read before. */
+/** Reports unusable certificate files. Until it restarts, the node uses the ones that it read earlier. */
 function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
   return (status?.vitals?.unreadableCertificates ?? []).map(({ file, problem: why }) => {
     const message = `the certificate ${file} of node ${id} cannot be used: ${why}. The earlier one stays in use until it expires`
@@ -76,7 +76,7 @@ function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
 }
 
 function backupFinding(members: readonly MemberAnswer[], nowMs: number): Finding[] {
-  const known = leaderAmong(members) ?? members.find(({ status }) => status !== undefined)?.status
+  const known = bestInformed(members)
   if (known?.operations === undefined) return []
   const { lastBackup, incompleteBackup } = known.operations
   const advice = 'take a backup every day, keep it on another machine, and verify it'
@@ -127,7 +127,7 @@ function replicaFindings({ id, status }: MemberAnswer): Finding[] {
   )
 }
 
-/** One line for all the groups whose copies were found to be the same. */
+/** One finding for all groups whose replicas were found equal. */
 function soundFinding(members: readonly MemberAnswer[], nowMs: number): Finding[] {
   const sound = members
     .flatMap(({ status }) => status?.operations?.replicaChecks ?? [])
@@ -135,6 +135,6 @@ function soundFinding(members: readonly MemberAnswer[], nowMs: number): Finding[
   if (sound.length === 0) return []
   const groups = new Set(sound.map(({ group }) => group)).size
   const ageMs = Math.max(0, nowMs - Math.max(...sound.map(({ atMs }) => atMs)))
-  const what = groups === 1 ? 'the replicas of one group' : `the replicas of ${groups} groups`
-  return [ok('replicas', `${what} are the same; last compared ${formatDurationMs(ageMs)} ago`)]
+  const subject = groups === 1 ? 'the replicas of one group' : `the replicas of ${groups} groups`
+  return [ok('replicas', `${subject} are the same; last compared ${formatDurationMs(ageMs)} ago`)]
 }

@@ -2,45 +2,40 @@ import { type Finding, ok, warning } from '../../server/diagnosis/finding.ts'
 import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { type SharedSight, sightAmong } from './member-sight.ts'
 
-/** Whether the members see each other as they should: slow ones, and ones that some reach and others do not. */
+/** Checks how the members see each other. It finds slow ones, and those that only some can reach. */
 export function sightFindings(members: readonly MemberAnswer[]): Finding[] {
   const seen = members.flatMap((member) => {
     const shared = sightAmong(members, member.id)
     return shared === undefined ? [] : [{ member, shared }]
   })
   if (seen.length < 2) return []
-  const wrong = seen.flatMap(({ member, shared }) => findingOf(member, shared))
-  const isWhole =
+  const warnings = seen.flatMap(({ member, shared }) => findingOf(member, shared))
+  const areAllAlive =
     seen.length === members.length &&
     seen.every(({ shared: { sight } }) => sight.state === 'alive' || sight.state === 'recovered')
-  return wrong.length > 0 || !isWhole
-    ? wrong
+  return warnings.length > 0 || !areAllAlive
+    ? warnings
     : [ok('members', 'all nodes can reach each other, and none is slow')]
 }
 
 function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSight): Finding[] {
   const about = { node: id, subject: sight.state, forMs: sight.forMs }
-  const seers = by.length === among ? 'the other nodes' : `node ${by.join(' and ')}`
+  const observers = by.length === among ? 'the other nodes' : `node ${by.join(' and ')}`
   // A full disk has its own finding.
   if (sight.state === 'degraded' && sight.degraded === 'disk-full' && status?.operations?.disk.isLow === true)
     return []
-  if (sight.state === 'degraded')
-    return [
-      warning(
-        'members',
-        `node ${id} is degraded: ${meaningOf(sight.degraded)}`,
-        adviceFor(sight.degraded),
-        about,
-      ),
-    ]
-  // One that does not answer here either is told of as silent.
+  if (sight.state === 'degraded') {
+    const message = `node ${id} is degraded: ${meaningOf(sight.degraded)}`
+    return [warning('members', message, adviceFor(sight.degraded), about)]
+  }
+  // A member that does not answer us either is already reported as silent.
   if ((sight.state !== 'suspect' && sight.state !== 'failed') || status === undefined) return []
   const verb =
     sight.state === 'failed'
       ? 'could not reach it, although it responds to this command'
       : 'got no reply to a recent health probe of it'
   const advice = 'check the network between them, and the load of both'
-  return [warning('members', `node ${id}: ${seers} ${verb}`, advice, about)]
+  return [warning('members', `node ${id}: ${observers} ${verb}`, advice, about)]
 }
 
 const meanings: Readonly<Record<string, string>> = {

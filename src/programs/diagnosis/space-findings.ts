@@ -6,7 +6,7 @@ import { type Finding, shownBytes } from '../../server/diagnosis/finding.ts'
 
 const listedShare = 0.05
 
-/** Adds to a finding which blocks fill the store, and how to free each. Reads every key. */
+/** Adds to a quota finding which blocks fill the store, and how to free each. Reads every key. */
 export async function withContents(finding: Finding, store: Store, call: CallOptions = {}): Promise<Finding> {
   const { holdings } = await takeInventory(store, { ...call, without: ['topics', 'blobs'] })
   const total = holdings.reduce((sum, each) => sum + countedBytes(each), 0)

@@ -2,13 +2,13 @@ import type { NodeStatus } from '../../cluster/node/node-status.ts'
 import type { CrowdedStore } from '../../cluster/operating/operations-status.ts'
 import { spaceOf, storeBounds } from '../../cluster/store/store-admission.ts'
 import { type Finding, ok, problem, shownBytes, warning } from '../../server/diagnosis/finding.ts'
-import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
+import { bestInformed, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 
 const leasesShare = 0.8
 
-/** How near the store is to its bounds. */
+/** Checks how close a cluster's stores are to their limits: quota, leases and slow watchers. */
 export function storeFindings(members: readonly MemberAnswer[]): Finding[] {
-  const known = leaderAmong(members) ?? members.find(({ status }) => status !== undefined)?.status
+  const known = bestInformed(members)
   const watchers = members.flatMap(({ status }) => (status === undefined ? [] : watcherFinding(status)))
   return known === undefined ? watchers : [...quotaFinding(known), ...leaseFinding(known), ...watchers]
 }
@@ -17,7 +17,7 @@ function quotaFinding({ operations }: NodeStatus): Finding[] {
   if (operations === undefined) return []
   const { historyBytes, ...store } = operations.store
   const freed = `; compaction frees up to ${shownBytes(historyBytes)}`
-  // On a full disk every store calls itself full. That has a finding of its own, and no quota cures it.
+  // On a full disk every store reports itself full. That has its own finding, and no quota fixes it.
   const byQuota = ({ bytes, quotaBytes }: typeof store) =>
     operations.disk.isLow ? { state: spaceOf(bytes, quotaBytes, undefined).state } : {}
   return [
@@ -26,18 +26,12 @@ function quotaFinding({ operations }: NodeStatus): Finding[] {
   ]
 }
 
-function roomFinding(
-  {
-    name,
-    bytes,
-    quotaBytes,
-    state,
-  }: Omit<CrowdedStore, 'name' | 'state'> & {
-    readonly name: string | undefined
-    readonly state: 'ok' | CrowdedStore['state']
-  },
-  freed: string,
-): Finding {
+type StoreSpace = Omit<CrowdedStore, 'name' | 'state'> & {
+  readonly name: string | undefined
+  readonly state: 'ok' | CrowdedStore['state']
+}
+
+function roomFinding({ name, bytes, quotaBytes, state }: StoreSpace, freed: string): Finding {
   const store = name === undefined ? 'the store' : `group ${name}`
   const message = `${store} uses ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}`
   const group = name === undefined ? '' : ` --group ${name}`

@@ -7,7 +7,7 @@ import type { ProcessVersion } from './process-versions.ts'
 const finishUpgrade = 'finish the upgrade: run the same version everywhere (docs/operations/upgrades.md)'
 const maxNamed = 10
 
-/** Whether the members run the same version. */
+/** Checks that the members run the same version. */
 export function versionFindings(members: readonly MemberAnswer[]): Finding[] {
   const versions = new Map<string, number[]>()
   for (const { id, status } of members) {
@@ -24,7 +24,7 @@ export function versionFindings(members: readonly MemberAnswer[]): Finding[] {
   return [warning('version', message, finishUpgrade)]
 }
 
-/** One finding for each version that hosts and workers run. All but the newest are warnings, and one that is too old is a problem. */
+/** One finding for each version of hosts and workers. Older ones are warnings, or problems if too old. */
 export function workerFindings(workers: readonly ProcessVersion[]): Finding[] {
   const versions = [...new Set(workers.map(({ version }) => version))]
   versions.sort((a, b) => (b ?? '').localeCompare(a ?? '', 'en', { numeric: true }))

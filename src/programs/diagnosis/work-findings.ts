@@ -1,3 +1,4 @@
+// Finds the application's work that needs an operator: dead letters, parked workflows and repeated failures.
 import { z } from 'zod'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
@@ -35,7 +36,7 @@ const stuckWork = z.object({
 const report = z.object({ program: z.string(), failures: z.array(failure), stuck: stuckWork.optional() })
 type Report = z.infer<typeof report>
 
-/** What is stuck or keeps failing in the application's processes, by their own reports. Reads one page. */
+/** Reads one page of the reports in which processes list their stuck or failing work. */
 export async function processFindings(store: Store, call: ReadOptions = {}): Promise<Finding[]> {
   const page = { ...prefixRange(failureReportsPrefix), limit: maxReports, skipCount: true }
   const { kvs } = await store.range(page, call)
@@ -81,25 +82,25 @@ function reportedFailures(reports: readonly Report[]): Finding[] {
   })
 }
 
-/** Dead letters, parked workflows and the like. Costs as much as the blocks' metrics. */
+/** Asks each block for its findings. This costs as much as reading the blocks' metrics. */
 export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Finding[]> {
   const all = await loadBlockMetrics()
   const probes = untraced(() => all.map((block) => pairedFindings(block, parts)))
   const scrape = { ...parts, timeoutMs: 5_000 }
   const failures: unknown[] = []
-  const unread = (error: unknown) => void failures.push(error)
+  const onError = (error: unknown) => void failures.push(error)
   const examined = untraced(() =>
-    all.map(async ({ examine }) => (await examine?.(scrape).catch(unread)) ?? []),
+    all.map(async ({ examine }) => (await examine?.(scrape).catch(onError)) ?? []),
   )
   const blocks = all.filter(({ findings }) => findings !== undefined)
-  const gauges = await untraced(() => readGauges(blocks, scrape, unread))
-  const ofWork = blocks.map(({ table, findings }) => {
+  const gauges = await untraced(() => readGauges(blocks, scrape, onError))
+  const fromMetrics = blocks.map(({ table, findings }) => {
     const source = gauges.get(table)
     return source === undefined ? [] : (findings?.(source, parts.world.clock.wallMs()) ?? [])
   })
-  const found = [...(await Promise.all(probes)), ...ofWork, ...(await Promise.all(examined))]
+  const found = [...(await Promise.all(probes)), ...fromMetrics, ...(await Promise.all(examined))]
   if (failures.length > 0) found.push([unchecked('all blocks for stuck work', failures[0])])
-  return found.flatMap((some) => some.slice(0, maxFindings))
+  return found.flatMap((findings) => findings.slice(0, maxFindings))
 }
 
 async function pairedFindings(
@@ -113,8 +114,8 @@ async function pairedFindings(
   const timer = parts.world.timers.after(probeMs, () => limit.abort())
   try {
     let found: Finding[] = []
-    const unread = (error: unknown) => (found = [unchecked(`the owner of the ${option}`, error)])
-    await untilAborted(paired.probe(parts, limit.signal, unread), limit.signal)
+    const onError = (error: unknown) => (found = [unchecked(`the owner of the ${option}`, error)])
+    await untilAborted(paired.probe(parts, limit.signal, onError), limit.signal)
     return found
   } catch (error) {
     const { code, message, details } = asAlthingError(error)
@@ -128,7 +129,7 @@ async function pairedFindings(
   }
 }
 
-/** The leader looks regularly, for its alerts. Other nodes look only when asked. */
+/** Finds stuck work from a node. The leader checks periodically, for its alerts. Others check only when asked. */
 export function nodeWorkFindings(
   node: NonNullable<Scrape['node']>,
   parts: Omit<Scrape, 'timeoutMs'>,

@@ -1,3 +1,5 @@
+// The schemas of the HTTP API's responses, for the OpenAPI document and the tests. With `Describes`, the compiler
+// compares a schema with the type that is sent, so that no field is forgotten here.
 import { z } from 'zod'
 import { errorCodes, type ErrorCode } from '../../core/contracts/errors.ts'
 import type { Describes, Sent } from '../../core/block/operation.ts'
@@ -12,10 +14,6 @@ import { consensusProtocols } from '../../protocols/consensus.ts'
 import { checks, type Finding } from '../../server/diagnosis/finding.ts'
 import type { ProcessStatus } from '../node/supervisor.ts'
 
-/**
- * The forms of what the API answers, for the OpenAPI document and the tests. `Describes` makes the compiler compare each with the type of the value that is
- * sent, so that a field added there and forgotten here does not pass.
- */
 export const errorAnswer = z
   .object({
     error: z.object({

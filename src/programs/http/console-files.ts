@@ -6,12 +6,12 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 
-/** Where the build puts the console: beside the compiled sources, and below `dist` for sources that run uncompiled. */
+/** The built console is beside the compiled sources, or in `dist` if the sources run uncompiled. */
 const builtConsole = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? '../../../dist/console/' : '../../../console/', import.meta.url),
 )
 
-/** The page talks to its own node and loads nothing from anywhere else. Charts set the size of their boxes by style. */
+/** The page may reach only its own node. Inline styles are allowed, because charts size their boxes with them. */
 export const contentSecurityPolicy =
   "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; font-src 'self'; " +
   "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -21,12 +21,9 @@ In a bundled application: mark the package althing as external.
 The API is here all the same: /docs lists it.
 `
 
-/** Requests for a mount point without its trailing slash, with the last segment of their URL. */
-export const bareMounts = new WeakMap<Request, string>()
-
 export type ConsoleMode = 'standalone' | 'mounted'
 
-/** Serves the files of the console, and its page for every other path. */
+/** Serves the console's static files, and its page for every other path. */
 export class ConsoleFiles {
   readonly #folder: string
   readonly #mode: ConsoleMode | undefined
@@ -37,21 +34,22 @@ export class ConsoleFiles {
     this.#folder = folder.endsWith(sep) ? folder : folder + sep
   }
 
-  async serve(path: string, request: Request): Promise<Response> {
+  /** `bareMount` is the last segment of a mount point that was requested without its trailing slash. */
+  async serve(path: string, request: Request, bareMount?: string): Promise<Response> {
     const name = fileName(path)
     const file = name === undefined || name === 'index.html' ? undefined : await this.#read(name)
     if (file !== undefined && name !== undefined) return fileReply(name, file, request)
-    // A missing script or picture must not turn into a page.
+    // A missing script or image must give a 404, not the page.
     const isPage = name === 'index.html' || extname(name ?? '') === ''
     if (name === undefined || !isPage) return textReply(404, `There is no ${path} here.\n`)
     const page = await this.#read('index.html')
     return page === undefined
       ? textReply(404, notBuilt)
-      : fileReply('index.html', this.#placed(page, path, bareMounts.get(request)), request)
+      : fileReply('index.html', this.#withRootLinks(page, path, bareMount), request)
   }
 
-  /** The page's links are relative to the console's root, wherever that is mounted. */
-  #placed(page: Buffer, path: string, mount: string | undefined): Buffer {
+  /** Rewrites the page's relative links to point at the console's root, wherever that is mounted. */
+  #withRootLinks(page: Buffer, path: string, mount: string | undefined): Buffer {
     const here = mount === undefined ? './' : `./${mount.replaceAll(/["$&]/g, encodeURIComponent)}/`
     const root = '../'.repeat(Math.max(0, path.split('/').length - 2)) || here
     const mode = this.#mode === undefined ? '' : ` data-mode="${this.#mode}"`
@@ -67,7 +65,7 @@ export class ConsoleFiles {
   }
 }
 
-/** The file within the folder; undefined for a path that leads out of it or is not text. */
+/** Maps a path to a file in the folder. Returns `undefined` if it leads outside, or is not valid text. */
 function fileName(path: string): string | undefined {
   let decoded: string
   try {
@@ -82,12 +80,12 @@ function fileName(path: string): string | undefined {
   return name === '' || name.endsWith('/') ? `${name}index.html` : name
 }
 
-/** Files under `assets` carry a hash of their content in their name, and so never change. */
+/** Files under `assets` have a content hash in their name, so they can be cached forever. */
 async function fileReply(name: string, file: Buffer, request: Request): Promise<Response> {
-  const isPacked =
+  const isGzipped =
     /\.(js|css)$/.test(name) &&
     /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i.test(request.headers.get('accept-encoding') ?? '')
-  const tag = `"${createHash('sha256').update(file).digest('base64url').slice(0, 22)}${isPacked ? '-gzip' : ''}"`
+  const tag = `"${createHash('sha256').update(file).digest('base64url').slice(0, 22)}${isGzipped ? '-gzip' : ''}"`
   const headers = {
     'Content-Type': getMimeType(name) ?? 'application/octet-stream',
     'Cache-Control': name.startsWith('assets/') ? 'public, max-age=31536000, immutable' : 'no-cache',
@@ -97,7 +95,7 @@ async function fileReply(name: string, file: Buffer, request: Request): Promise<
     Vary: 'Accept-Encoding',
   }
   if (request.headers.get('if-none-match') === tag) return new Response(null, { status: 304, headers })
-  if (!isPacked) return new Response(new Uint8Array(file), { headers })
+  if (!isGzipped) return new Response(new Uint8Array(file), { headers })
   return new Response(new Uint8Array(await promisify(gzip)(file)), {
     headers: { ...headers, 'Content-Encoding': 'gzip' },
   })

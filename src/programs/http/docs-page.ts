@@ -1,14 +1,16 @@
 import type { Json, OpenApiDocument } from './openapi.ts'
 
-/** The OpenAPI document as a page to read: plain HTML, nothing from elsewhere, no script. */
+/** Renders the OpenAPI document as a plain HTML page, without scripts or outside resources. */
 export function docsPage(document: OpenApiDocument): string {
   const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({ path, method, operation })),
   )
   const tags = [...new Set(operations.map(({ operation }) => String((operation['tags'] as string[])[0])))]
   const sections = tags.map((tag) => {
-    const own = operations.filter(({ operation }) => (operation['tags'] as string[])[0] === tag)
-    const body = own.map(({ path, method, operation }) => operationHtml(path, method, operation)).join('\n')
+    const tagged = operations.filter(({ operation }) => (operation['tags'] as string[])[0] === tag)
+    const body = tagged
+      .map(({ path, method, operation }) => operationHtml(path, method, operation))
+      .join('\n')
     return `<h2>${escape(tag)}</h2>\n${body}`
   })
   const { title, version, description } = document.info
@@ -55,7 +57,7 @@ function json(value: unknown): string {
   return JSON.stringify(value, undefined, 2)
 }
 
-/** Backquotes mark code. */
+/** Escapes a text, and turns backquotes into `<code>`. */
 function prose(text: string): string {
   return escape(text).replaceAll(/`([^`]+)`/g, '<code>$1</code>')
 }

@@ -17,7 +17,7 @@ const settings = { place: 'http-api', concurrency: 2_048, maxBurst: 2_048, resti
 
 type Fetch = (request: Request, bindings: object) => Response | Promise<Response>
 
-/** Serves `fetch` behind admission control. */
+/** Serves `fetch` behind admission control, which queues and sheds API requests under overload. */
 export function admittedListener(
   world: World,
   routes: readonly Route[],
@@ -30,6 +30,7 @@ export function admittedListener(
     .filter(isVital)
     .map(({ method, path }) => `${method} ${path.replaceAll(/\{\w+\}/g, '[^/?]+')}`)
   const exempt = new RegExp(`^(?:\\w+ /(?!api/|v1/)|(?:${patterns.join('|')})(?:\\?|$))`, 'i')
+  // The admission of each response. Node.js owns the responses, so they cannot carry it as a field.
   const passes = new WeakMap<object, Pass>()
   const leave = (outgoing: { readonly closed: boolean }): void => {
     const pass = passes.get(outgoing)
@@ -40,7 +41,7 @@ export function admittedListener(
     try {
       return await fetch(request, bindings)
     } finally {
-      // An event stream holds no place while it lasts.
+      // Frees the slot here, so that an event stream does not hold it while it lasts.
       leave(bindings.outgoing)
     }
   }, options)
@@ -63,7 +64,7 @@ export function admittedListener(
   )
 }
 
-/** Renewals, health reports, and the calls that an operator needs during overload. */
+/** Routes that are never shed: renewals, health reports, and the calls that an operator needs under overload. */
 function isVital({ path, access, isQuiet = false }: Route): boolean {
   return (
     isQuiet ||

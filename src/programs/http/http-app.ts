@@ -1,3 +1,4 @@
+// Builds the Hono app of the HTTP API from a list of routes. It adds access checks, tracing and error responses.
 import type { IncomingMessage } from 'node:http'
 import { type Context, Hono, type MiddlewareHandler } from 'hono'
 import { exactJson } from '../../core/base/exact-json.ts'
@@ -21,13 +22,12 @@ import { operationRoutes } from './operation-routes.ts'
 import { readInput } from './route-input.ts'
 import { limitBodyTime } from './request-body.ts'
 import { type Route, takesStream } from '../../server/http/route.ts'
-import { clusterRoutes } from './cluster/cluster-routes.ts'
+import { clusterRoutes, statusRoutes } from './cluster/cluster-routes.ts'
 import { kvRoutes } from './store/kv-routes.ts'
 import { leaseRoutes } from './store/lease-routes.ts'
 import { liveRoutes } from './live/live-routes.ts'
 import { loginRoutes } from './access/login-routes.ts'
 import { localRoutes } from './cluster/local-routes.ts'
-import { statusRoutes } from './cluster/status-routes.ts'
 import { systemRoutes } from './cluster/system-routes.ts'
 import { txnRoutes } from './store/txn-routes.ts'
 import { watchRoutes } from './store/watch-routes.ts'
@@ -39,11 +39,11 @@ import type { StoreContext } from '../../server/http/store-context.ts'
 export interface HttpAppOptions {
   readonly version: string
   readonly console: ConsoleFiles
-  /** Told of each request that has been answered; `route` is the pattern, so that there are few of them. */
+  /** Called after each response. `route` is the path's pattern, so that it has few distinct values. */
   onRequest?(route: string, method: string, status: number, seconds: number): void
 }
 
-export type App = Hono<{ Variables: { route?: Route } }>
+export type App = Hono<{ Variables: { route?: Route }; Bindings: { bareMount?: string } }>
 
 interface AppContext {
   readonly world: World
@@ -78,7 +78,7 @@ export function storeRoutes(http: StoreContext): readonly Route[] {
   return [...kvRoutes(http), ...txnRoutes(http), ...leaseRoutes(http), ...watchRoutes(http)]
 }
 
-/** `callerName` returns an empty string if nobody has signed in. */
+/** The routes of all blocks. `callerName` returns an empty string if nobody has signed in. */
 export async function blockRoutes(
   http: StoreContext,
   callerName: () => string,
@@ -89,7 +89,7 @@ export async function blockRoutes(
     ...parts,
     store: http.store,
     world: http.world,
-    // Nobody can write in another's name: who has signed in is named too.
+    // Adds the signed-in user to a given name, so that nobody can sign as someone else.
     signer: (given) => {
       const name = callerName()
       if (name === '') return given
@@ -108,7 +108,7 @@ export async function blockRoutes(
 export function createHttpApp(http: AppContext, routes: readonly Route[], options: HttpAppOptions): App {
   const app: App = new Hono()
   let document: OpenApiDocument | undefined
-  // Made when it is first asked for: that takes longer than all else here.
+  // Built at first use, because it takes longer than all the rest of the start.
   const openApi = (): OpenApiDocument => (document ??= openApiDocument(routes, options.version))
   app.use(async (context, next) => {
     const startedMs = http.world.clock.monotonicMs()
@@ -119,18 +119,14 @@ export function createHttpApp(http: AppContext, routes: readonly Route[], option
     if (!context.res.headers.has('X-Content-Type-Options'))
       context.header('X-Content-Type-Options', 'nosniff')
     const seconds = (http.world.clock.monotonicMs() - startedMs) / 1_000
-    options.onRequest?.(
-      context.get('route')?.path ?? 'console',
-      context.req.method,
-      context.res.status,
-      seconds,
-    )
+    const pattern = context.get('route')?.path ?? 'console'
+    options.onRequest?.(pattern, context.req.method, context.res.status, seconds)
   })
   for (const route of routes) mount(app, route, http)
   app.get('/openapi.json', (context) => context.json(openApi()))
   app.get('/docs', (context) => context.html(docsPage(openApi())))
   app.all('/api/*', (context) => errorReply(context, noSuchRoute(context.req.method, context.req.path)))
-  app.get('*', (context) => options.console.serve(context.req.path, context.req.raw))
+  app.get('*', ({ req, env }) => options.console.serve(req.path, req.raw, env?.bareMount))
   app.onError((error, context) => {
     const failure = asAlthingError(error)
     if (failure.code === 'internal')
@@ -162,7 +158,7 @@ function mount(app: App, route: Route, http: AppContext): void {
   })
 }
 
-/** Errors have become answers by the time that this sees them. */
+/** Traces a route. Errors have already become responses when this middleware sees them. */
 function traced({ path, isQuiet = false }: Route): MiddlewareHandler {
   return async (context, next) => {
     const { method, path: target } = context.req
@@ -173,7 +169,7 @@ function traced({ path, isQuiet = false }: Route): MiddlewareHandler {
   }
 }
 
-/** Has the route handled in the name of its caller. */
+/** Admits the caller, runs the route's handler in its name, and audits the call if the route needs that. */
 async function serve(
   route: Route,
   context: Context,
@@ -199,8 +195,8 @@ async function serve(
     const isAudited = route.isAudited ?? (route.access === 'operator' && changesState)
     if (!isAudited) return await work()
     const argument = { ...input.params, ...input.query, ...(input.body as object | undefined) }
-    const who = { name: name === '' ? hostOf(remoteAddress) : name, remoteAddress }
-    const operation = { name: `http.${route.id}`, argument, caller: who }
+    const auditedCaller = { name: name === '' ? hostOf(remoteAddress) : name, remoteAddress }
+    const operation = { name: `http.${route.id}`, argument, caller: auditedCaller }
     return await access.audited(operation, work)
   } finally {
     release()
@@ -216,7 +212,7 @@ function remoteAddressOf(context: Context): string {
   return formatAddress(remoteAddress, remotePort)
 }
 
-/** OpenAPI's `{name}` as hono's `:name`; the key of an item and the path of a file may have slashes in them. */
+/** Turns OpenAPI's `{name}` into Hono's `:name`. Keys and file paths may contain slashes. */
 function honoPath(path: string): string {
   return path.replace(/\{(key|path)\}/, ':$1{.+}').replaceAll(/\{(\w+)\}/g, ':$1')
 }
@@ -229,7 +225,7 @@ function errorReply(context: Context, error: AlthingError): Response {
   return context.json({ error }, status)
 }
 
-/** Whole seconds. */
+/** The value of `Retry-After`, in whole seconds. */
 function retryAfterOf(error: AlthingError): string {
   return String(Math.max(1, Math.ceil(retryAfterMsOf(error) / 1_000)))
 }

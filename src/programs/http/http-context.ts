@@ -12,7 +12,7 @@ export interface HttpContext extends StoreContext {
   readonly node: ServedNode
   readonly members: MemberClients
   readonly access: HttpAccess
-  /** With the permissions that the current request's caller has in the main store. */
+  /** Opens a further store of actors, with the permissions that the current caller has in the main store. */
   readonly openHome: OpenHome
   readonly live: LiveFeed
   readonly health: HealthWatch
@@ -21,8 +21,8 @@ export interface HttpContext extends StoreContext {
   readonly control: ControlClient | undefined
   /** See `HttpPlugin.watchMetrics`. */
   readonly metricWatches: readonly { close(): Promise<void> }[]
-  /** Closes what was opened for the callers, and for the node itself. */
+  /** Closes the clients that were opened for the callers and for the node itself. */
   closeStores(): Promise<void>
-  /** Metrics as text in a format that `accept` names, and its media type. */
+  /** Renders the metrics in a format that `accept` lists. */
   metrics(accept?: string): Promise<{ readonly text: string; readonly contentType: string }>
 }

@@ -42,30 +42,30 @@ export interface HttpServerOptions {
   readonly version: string
   /** `host:port` of the supervisor of a local cluster. */
   readonly control?: string
-  /** Default: where the build puts it. */
+  /** The console's files. Default: where the build puts them. */
   readonly consoleFolder?: string
   /** Serves HTTPS. */
   readonly tls?: HttpTls
-  /** Serves other machines although access control may be off, and without TLS where `tls` is absent. */
+  /** Serves other machines even without access control or TLS. */
   readonly isHttpInsecure?: boolean
-  /** Callers must present it while access control is off. */
+  /** The token that callers must present while access control is off. */
   readonly consoleToken?: string | undefined
   readonly services?: readonly BackgroundService[]
   metrics(blocks: BlockGauges, accept?: string): ReturnType<HttpContext['metrics']>
-  /** Present values of metrics of this node; absent: it judges by no rules of alerts. */
+  /** Reads the node's current metrics. If absent, the node evaluates no alert rules. */
   samples?(names: readonly string[], blocks: BlockGauges): Promise<readonly Sample[]>
-  /** Default 10 s. */
+  /** How often alert rules are evaluated. Default: 10 s. */
   readonly alertsEveryMs?: number
   readonly onRequest?: NonNullable<HttpAppOptions['onRequest']>
 }
 
-/** A member that takes longer to say how it is counts as silent. */
+/** A member that takes longer to report its status counts as silent. */
 const memberTimeoutMs = 800
 const blocksTimeoutMs = 900
-/** Event streams open at a time. */
+/** The most event streams that may be open at once. */
 const maxStreams = 256
 
-/** The HTTP face of a node, listening. */
+/** A node's HTTP server, which serves the API, the metrics and the console. */
 export class HttpServer {
   readonly #listener: HttpListener
   readonly #context: HttpContext
@@ -100,19 +100,19 @@ export class HttpServer {
     return this.#listener.address
   }
 
-  /** What endangers the cluster, as this node found when it last looked. */
+  /** The findings of this node's last examination of the cluster. */
   get findings(): readonly Finding[] {
     return this.#context.health.findings
   }
 
-  /** Cuts the connections, event streams too. */
+  /** Closes all connections, including event streams. */
   async close(): Promise<void> {
     await this.#listener.close()
     await closeContext(this.#context)
   }
 }
 
-/** What the routes work with, for this node. The caller closes it ({@link closeContext}). */
+/** Builds the context of a node's routes. The caller closes it with {@link closeContext}. */
 export async function httpContext(options: HttpServerOptions): Promise<HttpContext> {
   const [plugins, blocks] = await Promise.all([loadHttpPlugins(), loadBlockMetrics()])
   const { world, node, clusterId, control, services, samples } = options
@@ -120,7 +120,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
   const openHome = (name: string) => homes.open(name)
   const nodeStores = new NodeStores(options, declaredAdapters())
   const { credentials } = nodeStores
-  const own = nodeStores.openOwn()
+  const nodeStore = nodeStores.openOwn()
   const stores = nodeStores.forCallers()
   const access = new HttpAccess({
     control: node.access,
@@ -137,37 +137,40 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     members: new MemberClients({ world, clusterId, members, timeoutMs: memberTimeoutMs, credentials }),
     control: control === undefined ? undefined : new ControlClient(control),
   }
-  const asked = { ...shared, node: servedNode(node), store: own }
+  const nodeContext = { ...shared, node: servedNode(node), store: nodeStore }
   const history = new MetricsHistory()
   const health = new HealthWatch({
     world,
     ask: async () => {
-      const [cluster, ofBlocks] = await Promise.all([
-        clusterView(asked),
-        merged(plugins.map((each) => each.figures?.(asked))),
+      const [cluster, blockMetrics] = await Promise.all([
+        clusterView(nodeContext),
+        merged(plugins.map((each) => each.sample?.(nodeContext))),
       ])
-      history.add(liveMetricsOf(cluster, ofBlocks))
+      history.add(liveMetricsOf(cluster, blockMetrics))
       return answersOf(cluster)
     },
-    accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
-    work: (isAsked) => nodeWorkFindings(node, { store: own, world, openHome }, isAsked),
+    accepted: () => acceptedWeaknesses(nodeStore, { consistency: 'serializable' }),
+    work: (isAsked) => nodeWorkFindings(node, { store: nodeStore, world, openHome }, isAsked),
   })
-  const snapshots = new LiveSnapshots({ ...asked, health, history }, plugins)
+  const snapshots = new LiveSnapshots({ ...nodeContext, health, history }, plugins)
   const gauges = (names?: readonly string[]) =>
-    readGauges(blocks, { names, node, store: own, world, openHome, timeoutMs: blocksTimeoutMs })
-  const here = samples && (async (names: readonly string[]) => await samples(names, await gauges(names)))
+    readGauges(blocks, { names, node, store: nodeStore, world, openHome, timeoutMs: blocksTimeoutMs })
+  const localSamples =
+    samples && (async (names: readonly string[]) => await samples(names, await gauges(names)))
   return {
     ...shared,
     health,
     history,
     node: servedNode(node, access),
-    store: new CurrentCallersStore(own.capabilities),
+    store: new CurrentCallersStore(nodeStore.capabilities),
     openHome: callersHomes(openHome, access),
-    closeStores: async () => void (await Promise.all([own.close(), stores.close(), homes.close()])),
+    closeStores: async () => void (await Promise.all([nodeStore.close(), stores.close(), homes.close()])),
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
     streams: new StreamSlots(maxStreams),
     metrics: async (accept) => options.metrics(await gauges(), accept),
-    metricWatches: plugins.flatMap((each) => (here && each.watchMetrics?.(here, asked, options)) ?? []),
+    metricWatches: plugins.flatMap(
+      (each) => (localSamples && each.watchMetrics?.(localSamples, nodeContext, options)) ?? [],
+    ),
   }
 }
 
@@ -184,7 +187,7 @@ function reachOf({ listen, isHttpInsecure = false }: HttpServerOptions): HttpRea
   return isHttpInsecure ? 'open' : 'protected'
 }
 
-/** The part of a node that its API uses. With `access` its copy is read as the caller may read it. */
+/** Adapts a node for the routes. With `access`, reads of its replica need the current caller's permission. */
 export function servedNode(node: ClusterNode, access?: HttpAccess): ServedNode {
   return {
     status: () => node.status(),
@@ -200,8 +203,11 @@ export function servedNode(node: ClusterNode, access?: HttpAccess): ServedNode {
         })
       }),
     operate: (name, argument) => {
-      const who = access?.control.principal(currentCaller().principal).name ?? ''
-      return node.operators.call([name, argument], { name: who === '' ? 'http' : who, remoteAddress: 'http' })
+      const callerName = access?.control.principal(currentCaller().principal).name ?? ''
+      return node.operators.call([name, argument], {
+        name: callerName === '' ? 'http' : callerName,
+        remoteAddress: 'http',
+      })
     },
   }
 }

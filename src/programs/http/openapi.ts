@@ -20,11 +20,11 @@ export interface OpenApiDocument extends Json {
     readonly schemas: Readonly<Record<string, Json>>
     readonly securitySchemes: Json
   }
-  /** Of each operation that does not say otherwise. */
+  /** The default for all operations. */
   readonly security: readonly Json[]
 }
 
-/** The OpenAPI 3.1 document of the routes: made from the schemas that check their requests. */
+/** Generates the OpenAPI 3.1 document from the schemas that validate the routes' requests. */
 export function openApiDocument(routes: readonly Route[], version: string): OpenApiDocument {
   const schemas: Record<string, Json> = {}
   schemaOf(errorAnswer, schemas)
@@ -46,7 +46,7 @@ export function openApiDocument(routes: readonly Route[], version: string): Open
     servers: [{ url: '.' }],
     paths,
     components: { schemas, securitySchemes },
-    // The last: nobody needs to sign in while access control is off.
+    // The empty entry: nobody needs to sign in while access control is off.
     security: [{ token: [] }, { password: [] }, {}],
   }
 }
@@ -56,7 +56,7 @@ const securitySchemes = {
   password: { type: 'http', scheme: 'basic' },
 }
 
-const who: Readonly<Record<RouteAccess, string>> = {
+const accessDescriptions: Readonly<Record<RouteAccess, string>> = {
   open: 'Requires no authentication.',
   caller: 'Requires authentication, and permissions on the keys involved.',
   overview: 'Requires `read` permission on all keys, or `admin`.',
@@ -72,7 +72,7 @@ function operation(route: Route, schemas: Record<string, Json>): Json {
     operationId: route.id,
     tags: [route.tag],
     summary: route.summary,
-    description: [route.description, who[route.access ?? 'caller']]
+    description: [route.description, accessDescriptions[route.access ?? 'caller']]
       .filter((part) => part !== undefined)
       .join(' '),
     ...(route.access === 'open' ? { security: [] } : {}),
@@ -130,7 +130,7 @@ function contentOf(answer: AnswerSpec, schemas: Record<string, Json>): Json {
   return { 'application/json': { schema: schemaOf(answer.json, schemas) } }
 }
 
-/** The schema as JSON Schema; those that have an id go into `schemas` and are referred to. */
+/** Converts to JSON Schema. A schema with an id goes into `schemas`, and a reference is returned. */
 function schemaOf(type: z.ZodType, schemas: Record<string, Json>): Json {
   const {
     $schema: _,
@@ -147,12 +147,12 @@ function schemaOf(type: z.ZodType, schemas: Record<string, Json>): Json {
     schemas[name] = relocated(each)
   const id = z.globalRegistry.get(type)?.id
   if (id === undefined) return relocated(schema)
-  // One that is also a part of others is among its own `$defs`, and `schema` only refers to it.
+  // A schema that others also use is among its own `$defs`, and `schema` then only refers to it.
   schemas[id] ??= relocated(schema)
   return { $ref: `#/components/schemas/${id}` }
 }
 
-/** References into a schema's own `$defs` lead to the document's components instead. */
+/** Points references to a schema's own `$defs` at the document's components. */
 function relocated(schema: Json): Json {
   return JSON.parse(JSON.stringify(schema).replaceAll('"#/$defs/', '"#/components/schemas/')) as Json
 }

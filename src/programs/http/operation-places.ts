@@ -8,7 +8,7 @@ export interface Place {
   readonly path: string
 }
 
-/** Where an operation is found: as it says, or by the names of block and operation. */
+/** The HTTP method and path of a block's operation: as declared, or else derived from its name. */
 export function placeOf(
   block: string,
   name: string,
@@ -23,7 +23,7 @@ export function placeOf(
   return { method: kind === 'read' ? 'get' : 'post', path: `/${block}${target}${action}` }
 }
 
-/** Of every operation, by block and name: for the console's client. */
+/** The method and path of every operation, by block and name, for the console's client. */
 export async function operationPlaces(): Promise<Readonly<Record<string, Readonly<Record<string, Place>>>>> {
   const blocks = (await declaredOperations()).map(([block, { operations }]) => {
     const places = Object.entries(operations).map(([name, each]) => [name, placeOf(block, name, each)])

@@ -6,7 +6,7 @@ import { callOptions, callTimeoutMs } from '../../server/http/store-context.ts'
 
 const maxBodyBytes = 8 * 1_024
 
-/** The routes of a block, as they follow from what it declares. */
+/** Generates the HTTP routes of a block from its declared operations. */
 export function operationRoutes(
   block: string,
   { tag = block, operations }: BlockOperations,
@@ -37,7 +37,7 @@ export function operationRoutes(
       isAudited: operation.isAudited ?? kind === 'change',
       handle: async ({ params, query, body, signal, context }) => {
         const given = { ...params, ...query, ...(body as object | undefined) }
-        // A change that has begun goes on when its caller leaves.
+        // A write that has begun continues if its caller disconnects.
         const call = kind === 'read' ? callOptions(signal) : { timeoutMs: callTimeoutMs }
         return await operation.run(
           operationContext,
@@ -49,7 +49,7 @@ export function operationRoutes(
   })
 }
 
-function fieldsOf(input: Fields, isMeant: (name: string) => boolean): Fields | undefined {
-  const fields = Object.entries(input).filter(([name]) => isMeant(name))
+function fieldsOf(input: Fields, isIncluded: (name: string) => boolean): Fields | undefined {
+  const fields = Object.entries(input).filter(([name]) => isIncluded(name))
   return fields.length === 0 ? undefined : Object.fromEntries(fields)
 }

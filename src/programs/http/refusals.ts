@@ -13,12 +13,12 @@ interface Reply {
 }
 
 /**
- * Answers shed requests. Through the router, a refusal would cost several times as much. Refusals go out in batches: most
+ * Answers shed requests without the router, which would cost several times as much. Refusals go out in batches: most
  * bodies have arrived by then and need no timer, and a client that retries at once cannot spin.
  */
 export class Refusals {
   readonly #timers: Timers
-  /** Shed requests share their error. */
+  /** A cache, since shed requests share their error. */
   readonly #replies = new WeakMap<AlthingError, Reply>()
   readonly #batch: (readonly [ServerResponse, Reply])[] = []
 

@@ -2,28 +2,28 @@ import type { IncomingMessage } from 'node:http'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Timers } from '../../core/contracts/world.ts'
 
-/** As long as Node.js gives a request by default. */
+/** The same as the default request timeout of Node.js. */
 const bodyMs = 300_000
 
-/** Cuts off a request whose body has not arrived in time. One that `isUnbounded` may take any time, while bytes keep coming. */
+/** Disconnects a request whose body is late. If `isUnbounded`, it may take any time while bytes keep arriving. */
 export function limitBodyTime(incoming: IncomingMessage, timers: Timers, isUnbounded: () => boolean): void {
   const { headers, socket } = incoming
   if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined) return
-  let seen = socket.bytesRead
-  const look = (): void => {
+  let lastBytesRead = socket.bytesRead
+  const check = (): void => {
     if (incoming.complete) return
-    if (isUnbounded() && socket.bytesRead > seen) timer = timers.after(bodyMs, look)
+    if (isUnbounded() && socket.bytesRead > lastBytesRead) timer = timers.after(bodyMs, check)
     else socket.destroy()
-    seen = socket.bytesRead
+    lastBytesRead = socket.bytesRead
   }
-  let timer = timers.after(bodyMs, look)
+  let timer = timers.after(bodyMs, check)
   incoming.once('close', () => timer.cancel())
 }
 
-/** From Node's own stream: as a web stream it would be read far ahead. Throws `aborted` when the body breaks off. */
+/** Streams a body from Node's own stream, since a web stream reads far ahead. Throws `aborted` if it breaks off. */
 export async function* streamedBody(incoming: IncomingMessage): AsyncGenerator<Uint8Array> {
   try {
-    // The connection stays, for the answer that says why the rest is not wanted.
+    // Keeps the connection open, so that a response can say why the rest was refused.
     yield* incoming.iterator({ destroyOnReturn: false })
     if (incoming.complete) return
   } catch {

@@ -15,7 +15,7 @@ import {
   takesStream,
 } from '../../server/http/route.ts'
 
-/** Reads and checks all that the route takes. Rejects with `invalid-argument` or `too-large`; nothing has been done then. */
+/** Reads and validates a request's path, query and body. Rejects with `invalid-argument` or `too-large`. */
 export async function readInput(
   route: Route,
   context: Context,
@@ -23,20 +23,13 @@ export async function readInput(
   const url = new URL(context.req.url)
   const params = parseTexts('path', route.params, pathParams(route.path, url.pathname))
   const query = parseTexts('query', route.query, queryFields(url.searchParams, route.query))
-  const body = takesStream(route)
-    ? bodyStream(context)
-    : route.body === undefined
-      ? undefined
-      : await readBody(route.body, context)
+  const body = takesStream(route) ? bodyStream(context) : route.body && (await readBody(route.body, context))
   if (route.method !== 'get' && route.isRead !== true) refuseIgnoredQuery(route, url.searchParams, body)
-  return { params, query, body, signal: context.req.raw.signal, context } as RouteInput<
-    Fields,
-    Fields,
-    unknown
-  >
+  const input = { params, query, body, signal: context.req.raw.signal, context }
+  return input as RouteInput<Fields, Fields, unknown>
 }
 
-/** A change must not go ahead without a filter or a dry run that its caller has asked for. */
+/** Refuses a write whose query has a filter or `dryRun` that the route would silently ignore. */
 function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown): void {
   const { query, body: spec } = route
   const fields = (spec !== undefined && 'json' in spec && (spec.json as Partial<Fields>).shape) || {}
@@ -44,22 +37,22 @@ function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown
     if (query?.shape[name] !== undefined) continue
     const schema = Object.hasOwn(fields, name) ? fields[name] : undefined
     if (schema !== undefined) {
-      const asked = schema.safeParse(typedText(schema, text)).data
-      const used: unknown = Reflect.get(body as object, name)
-      if (!isDeepStrictEqual(asked, used ?? false))
+      const inQuery = schema.safeParse(typedText(schema, text)).data
+      const inBody: unknown = Reflect.get(body as object, name)
+      if (!isDeepStrictEqual(inQuery, inBody ?? false))
         throw refused(name, `${name} is in the query, but belongs in the JSON body`)
     } else if (name === 'dryRun' && text !== 'false' && text !== '0')
       throw refused(name, 'dryRun is given, but this route has no dry run')
   }
 }
 
-/** A mounted console has only the web request. */
+/** A console that is mounted in an application has only the web request. */
 function bodyStream(context: Context): AsyncIterable<Uint8Array> {
   const { incoming } = context.env as Partial<HttpBindings>
   return incoming === undefined ? (context.req.raw.body ?? new Blob([]).stream()) : streamedBody(incoming)
 }
 
-/** The path as hono has matched it, decoded strictly: text that is not valid is refused, not passed on as it stands. */
+/** Extracts the parameters of a path. It decodes strictly, and refuses invalid UTF-8. */
 export function pathParams(pattern: string, pathname: string): Record<string, string> {
   const names = pattern.split('/')
   const parts = pathname.split('/')
@@ -104,7 +97,7 @@ async function readBody(spec: BodySpec, context: Context): Promise<unknown> {
   return parse('body', spec.json, value)
 }
 
-/** Stops reading at the first byte too many. */
+/** Reads the body, and stops as soon as it exceeds `maxBytes`. */
 async function readBytes(context: Context, maxBytes: number): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
@@ -125,7 +118,7 @@ function parse(where: string, schema: z.ZodType | undefined, given: unknown): un
   return schema === undefined ? {} : checkedDocument(where, schema, given)
 }
 
-/** The fields of a path or a query. */
+/** Converts and validates the fields of a path or a query. */
 function parseTexts(
   where: string,
   fields: Fields | undefined,

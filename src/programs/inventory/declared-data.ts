@@ -2,15 +2,15 @@ import { type Declared, declared } from '../../blocks/declared.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { blobsPrefix } from '../../core/contracts/file-marks.ts'
 
-/** `system`: the nodes, and what all blocks share. `user`: all that no block declares. */
+/** A block, or `system` for the nodes' and shared data, or `user` for all that no block declares. */
 export type DataOwner = keyof Declared<'data'> | 'system' | 'user'
 
-const ofBlocks = Object.entries(declared('data')).map(([name, data]) => [name, data()])
+const blockData = Object.entries(declared('data')).map(([name, data]) => [name, data()])
 
-/** A service that declares no data does not compile. */
+/** The keys, topics and blobs of each owner. The type makes a service without a declaration fail to compile. */
 export const declaredData: Readonly<Record<DataOwner | keyof Declared<'services'>, BlockData>> = {
   user: { keys: [{ prefix: '', lifetime: 'expiring' }], blobs: '', toFree: 'althing del PREFIX --prefix' },
-  ...(Object.fromEntries(ofBlocks) as Record<keyof Declared<'data'>, BlockData>),
+  ...(Object.fromEntries(blockData) as Record<keyof Declared<'data'>, BlockData>),
   system: {
     keys: [
       { prefix: '/althing/accepted/', lifetime: 'process' },

@@ -1,3 +1,4 @@
+// Finds the block that owns a key, a topic or a blob, by the prefixes that the blocks declare.
 import type { ByteString } from '../../core/base/bytes.ts'
 import type { BlockData, KeyFamily, Lifetime } from '../../core/contracts/block-data.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
@@ -25,7 +26,7 @@ export function familyOf(key: ByteString): OwnedFamily {
   return (mayBeDeclared ? families.findLast(({ pattern }) => pattern.test(key)) : families[0]) as OwnedFamily
 }
 
-/** Of this key as it is stored: one without a lease is `durable` or `local`. */
+/** How long this key lives. One without a lease is `durable` or `local`. */
 export function lifetimeOf(kv: KeyValue, { lifetime }: KeyFamily = familyOf(kv.key)): Lifetime {
   if (kv.lease === 0 && lifetime !== 'local') return 'durable'
   return typeof lifetime === 'function' ? lifetime(kv) : lifetime

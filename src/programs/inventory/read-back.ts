@@ -7,17 +7,18 @@ import { declaredData } from './declared-data.ts'
 import { familyOf } from './owners.ts'
 import { type Inventory, type InventoryRequest, takeInventory } from './take-inventory.ts'
 
+// Further problems are not reported.
 const maxProblems = 1_000
 
-/** Reads every key, message and blob of a store, and runs each block's own check. Resolves with the first 1,000 problems. */
+/** Verifies a restored store: reads every key, message and blob, and runs each block's check. */
 export async function readBack(
   store: Store,
   world: World,
   request: Omit<InventoryRequest, 'visit'> = {},
 ): Promise<Inventory & { readonly problems: readonly string[] }> {
   const problems: string[] = []
-  const report = (what: string) => (problem: unknown) => {
-    if (problems.length < maxProblems) problems.push(`${what}: ${errorText(problem)}`)
+  const report = (subject: string) => (problem: unknown) => {
+    if (problems.length < maxProblems) problems.push(`${subject}: ${errorText(problem)}`)
   }
   const key = (kv: KeyValue): void => {
     try {

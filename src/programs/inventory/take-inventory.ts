@@ -8,13 +8,13 @@ import { keysIn } from '../../core/block/range-pages.ts'
 import type { DataOwner } from './declared-data.ts'
 import { familyOf, lifetimeOf, ownerOf } from './owners.ts'
 
-/** What one block has in a store. */
+/** The data that one block has in a store. */
 export interface Holding {
   readonly owner: DataOwner
   keys: number
-  /** Of keys and values. */
+  /** The size of the keys and their values. */
   bytes: number
-  /** Of `keys`: those that end with a running process. */
+  /** How many of `keys` end with a running process. */
   processKeys: number
   readonly topics: string[]
   blobs: number
@@ -24,10 +24,10 @@ export interface Holding {
 export interface Inventory {
   /** The blocks that have data, the largest first. */
   readonly holdings: readonly Holding[]
-  /** The cluster's sharded stores, and its groups that are stores. Each has an inventory of its own. */
+  /** The cluster's further stores, here and in `groups`. Each needs an inventory of its own. */
   readonly shardedStores: readonly string[]
   readonly groups: readonly string[]
-  /** Absent: the cluster has no users and no roles. */
+  /** Absent if the cluster has no users and no roles. */
   readonly access?: { readonly users: number; readonly roles: number; readonly tokens: number }
   /** Parts that could not be listed, each with the reason. */
   readonly unknown: readonly string[]
@@ -39,7 +39,7 @@ export interface InventoryRequest extends CallOptions {
   readonly without?: readonly ('keys' | 'topics' | 'blobs' | 'shards')[]
   /** Makes an operator's call to the cluster. Without it, groups and access data are not listed. */
   readonly operate?: ((name: 'group.list' | 'access.status') => Promise<unknown>) | undefined
-  /** Sees each thing that is counted. */
+  /** Callbacks for each item that is counted. */
   readonly visit?: {
     key?(kv: KeyValue): void
     topic?(topic: TopicSettings, log: Log): Promise<void>
@@ -47,25 +47,26 @@ export interface InventoryRequest extends CallOptions {
   }
 }
 
-/** Counts all that a live store holds. It reads page by page, so it is no snapshot. Changes nothing. */
+/** Counts a live store's data by block, and changes nothing. It reads page by page, so it is no snapshot. */
 export async function takeInventory(store: Store, request: InventoryRequest = {}): Promise<Inventory> {
   const { without = [], operate } = request
-  const census = new Census(request)
-  if (!without.includes('keys')) await census.keys(store)
-  if (!without.includes('topics')) await census.part('topics', store.openLog?.(), (log) => census.topics(log))
+  const counter = new InventoryCounter(request)
+  if (!without.includes('keys')) await counter.keys(store)
+  if (!without.includes('topics'))
+    await counter.part('topics', store.openLog?.(), (log) => counter.topics(log))
   if (!without.includes('blobs'))
-    await census.part('blobs', store.openBlobs?.(), (blobs) => census.blobs(blobs))
+    await counter.part('blobs', store.openBlobs?.(), (blobs) => counter.blobs(blobs))
   const shards = without.includes('shards') ? undefined : store.openShards?.()
-  const sharded = await census.part('sharded stores', shards, (admin) => admin.list(census.call))
-  const groups = (await census.ask('groups', operate?.('group.list'))) as ListedGroup[] | undefined
-  const access = (await census.ask('users and roles', operate?.('access.status'))) as Inventory['access']
+  const sharded = await counter.part('sharded stores', shards, (admin) => admin.list(counter.call))
+  const groups = (await counter.ask('groups', operate?.('group.list'))) as ListedGroup[] | undefined
+  const access = (await counter.ask('users and roles', operate?.('access.status'))) as Inventory['access']
   const { users = 0, roles = 0, tokens = 0 } = access ?? {}
   return {
-    holdings: [...census.holdings.values()].sort((a, b) => b.bytes - a.bytes),
+    holdings: [...counter.holdings.values()].sort((a, b) => b.bytes - a.bytes),
     shardedStores: sharded?.map(({ name }) => name) ?? [],
     groups: groups?.filter(({ model }) => model === undefined).map(({ name }) => name) ?? [],
     ...(users + roles > 0 && { access: { users, roles, tokens } }),
-    unknown: census.unknown,
+    unknown: counter.unknown,
   }
 }
 
@@ -74,7 +75,7 @@ interface ListedGroup {
   readonly model?: string
 }
 
-class Census {
+class InventoryCounter {
   readonly holdings = new Map<DataOwner, Holding>()
   readonly unknown: string[] = []
   readonly call: CallOptions
@@ -89,7 +90,7 @@ class Census {
     const { range = { key: '\u0001', end: null }, visit } = this.#request
     for await (const kv of keysIn(store, range, this.call)) {
       const family = familyOf(kv.key)
-      const holding = this.#of(family.owner)
+      const holding = this.#holdingOf(family.owner)
       holding.keys++
       holding.bytes += kv.key.length + kv.value.byteLength
       if (lifetimeOf(kv, family) === 'process') holding.processKeys++
@@ -99,7 +100,7 @@ class Census {
 
   async topics(log: Log): Promise<void> {
     for (const topic of await log.topics(this.call)) {
-      this.#of(ownerOf('topics', topic.name)).topics.push(topic.name)
+      this.#holdingOf(ownerOf('topics', topic.name)).topics.push(topic.name)
       await this.#request.visit?.topic?.(topic, log)
     }
   }
@@ -109,7 +110,7 @@ class Census {
     do {
       const page = await blobs.list({ after, ...this.call })
       for (const blob of page.blobs) {
-        const holding = this.#of(ownerOf('blobs', blob.key))
+        const holding = this.#holdingOf(ownerOf('blobs', blob.key))
         holding.blobs++
         holding.blobBytes += blob.size
         await this.#request.visit?.blob?.(blob, blobs)
@@ -119,27 +120,27 @@ class Census {
   }
 
   part<Part extends { close(): Promise<void> }, T>(
-    what: string,
+    subject: string,
     opening: Promise<Part> | undefined,
     count: (part: Part) => Promise<T>,
   ): Promise<T | undefined> {
     return this.ask(
-      what,
+      subject,
       opening?.then((part) => endingWith(count(part), () => part.close())),
     )
   }
 
-  async ask<T>(what: string, answer: Promise<T> | undefined): Promise<T | undefined> {
+  async ask<T>(subject: string, answer: Promise<T> | undefined): Promise<T | undefined> {
     try {
       return await answer
     } catch (error) {
       if (!isAlthingError(error) || error.code === 'aborted') throw error
-      this.unknown.push(`${what}: ${errorText(error)}`)
+      this.unknown.push(`${subject}: ${errorText(error)}`)
       return undefined
     }
   }
 
-  #of(owner: DataOwner): Holding {
+  #holdingOf(owner: DataOwner): Holding {
     let holding = this.holdings.get(owner)
     if (holding === undefined) {
       holding = { owner, keys: 0, bytes: 0, processKeys: 0, topics: [], blobs: 0, blobBytes: 0 }

@@ -1,10 +1,11 @@
+// The tables of a node's Prometheus metrics. Each entry maps a name and labels to a help text and a reader.
 import type { NodeStatus, NodeVitals, OwnGroupStatus } from '../../cluster/node/node-status.ts'
 import type { OperationsStatus } from '../../cluster/operating/operations-status.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import type { LoopDelay } from '../../core/contracts/vitals.ts'
 import { type MetricTable, seconds } from '../../core/metrics/metric-table.ts'
 
-/** What a node is like at the moment its metrics are asked for. */
+/** A node's state at the moment of a scrape. */
 export type NodeGauges = OwnGroupStatus &
   Pick<NodeStatus, 'clients' | 'doors' | 'isReady' | 'members' | 'operations'> &
   Partial<Pick<NodeStatus, 'groups'>> & { readonly vitals?: Pick<NodeVitals, 'certificates'> }
@@ -98,7 +99,7 @@ export const memberMetrics: MetricTable<NodeGauges> = {
   ],
 }
 
-/** A table for each node, since its counters remember their last readings. */
+/** Creates a new table for each node, since its counters remember their last readings. */
 export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
   store_bytes: ['Size of the default store, as counted against its quota', ({ store }) => store.bytes],
   store_history_bytes: [
@@ -158,7 +159,7 @@ export const upkeepMetrics = (): MetricTable<OperationsStatus> => ({
   rate_limited_total: ['Requests refused by rate limits', neverFalling((now) => now.rateLimitedTotal)],
 })
 
-/** A group that goes takes its counts along: the sum may go back, a counter may not. */
+/** Makes a counter of a sum over groups. The sum drops when a group is removed, but a counter must not. */
 function neverFalling(read: (now: OperationsStatus) => number): (now: OperationsStatus) => number {
   let total = 0
   let last = 0

@@ -2,12 +2,12 @@ import type { World } from '../../core/contracts/world.ts'
 import type { RecentQuantile } from './recent-quantile.ts'
 
 const tickMs = 3
-/** A tick that takes longer was held up by the processor. */
+/** A tick that takes longer than this was delayed by a busy processor. */
 const maxTickMs = 5
-/** So many slow writes are a hiccup, even if there are few others. */
+/** This many slow writes are ignored, even if there are few others. */
 const outliers = 2
 
-/** How long a write takes, without the time in which this process could not run: a busy process sees the end of a fast write late. */
+/** Times a write, without the time in which this process could not run: a busy process sees a fast write end late. */
 export async function diskWaitMs(
   { clock, timers }: Pick<World, 'clock' | 'timers'>,
   write: () => Promise<void>,
@@ -33,7 +33,7 @@ export async function diskWaitMs(
   return waitedMs
 }
 
-/** The 99th percentile. Of a few writes that would be the slowest one, so the slowest two never count. */
+/** The 99th percentile, but without the slowest two writes, which would otherwise decide it for a small sample. */
 export function usualWaitMs(waits: RecentQuantile): number {
   return waits.count <= outliers ? 0 : (waits.at(Math.min(0.99, 1 - (outliers + 0.5) / waits.count)) ?? 0)
 }

@@ -2,18 +2,18 @@ import type { Disk, DiskFile, World } from '../../core/contracts/world.ts'
 import { diskWaitMs } from './disk-wait.ts'
 
 export interface DiskMeter {
-  /** Told of each sync of a file, writes that sync included. `waitMs` is the disk's own share; bulk writes and syncs outside the sample have none. */
+  /** Called after each sync or durable write. `waitMs` is the disk's share, and only known for small sampled ones. */
   synced(seconds: number, waitMs: number | undefined): void
-  /** Bytes of a file were read or written. */
+  /** Called with the number of bytes read or written. */
   transferred(bytes: number): void
 }
 
-/** Snapshots, new log segments and blocks of files take long on the best disk. */
+/** Writes of this size, such as snapshots and new log segments, are slow on any disk. */
 const bulkBytes = 512 * 1024
-/** Finding the disk's own share takes a timer, so at most one sync of a file in this time is sampled. */
+/** Measuring the disk's share needs a timer, so at most one sync of a file is sampled in this time. */
 const sampleMs = 20
 
-/** The same disk, with a clock at every sync: how long a durable write takes is what decides the speed of a store. */
+/** Wraps a node's disk to time each sync, since the latency of durable writes decides a store's speed. */
 export function measureDisk(world: World, meter: DiskMeter): Disk {
   const { disk } = world
   return {

@@ -3,13 +3,13 @@ import type { NodeMetrics } from './node-metrics.ts'
 import type { MachineEffect, MachineEvent } from '../../protocols/machine.ts'
 import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
 
-/** Batches on their way through the log whose time is taken; past it some are not measured. */
+/** The most batches in flight that are timed. Further ones are not measured. */
 const maxBatches = 4_096
 
-/** Counts and times what a raft group does. */
+/** Creates the observer that counts and times a consensus group's proposals, commits and elections. */
 export function metricsObserver(clock: Clock, metrics: NodeMetrics): GroupObserver {
   const meter = new RaftMeter(clock, metrics)
-  // Observers are put together by spreading, which takes an object's own members only.
+  // Observers are merged by spreading, which would skip the methods of a class.
   return {
     stepped: (event, effects) => meter.stepped(event, effects),
     applied: (index) => meter.applied(index),
@@ -20,7 +20,7 @@ class RaftMeter {
   readonly #clock: Clock
   readonly #metrics: NodeMetrics
   #leader = 0
-  /** In the order of their indexes. */
+  /** The batches in flight, in log order. */
   #batches: { readonly lastIndex: number; readonly startedMs: number }[] = []
   #applyingSinceMs: number | undefined
 
@@ -31,7 +31,7 @@ class RaftMeter {
 
   stepped(event: MachineEvent, effects: readonly MachineEffect[]): void {
     if (event.type === 'read') this.#metrics.reads.inc()
-    for (const effect of effects) this.#performing(effect)
+    for (const effect of effects) this.#onEffect(effect)
   }
 
   applied(index: number): void {
@@ -48,7 +48,7 @@ class RaftMeter {
     if (done > 0) this.#batches.splice(0, done)
   }
 
-  #performing(effect: MachineEffect): void {
+  #onEffect(effect: MachineEffect): void {
     switch (effect.type) {
       case 'proposalsAppended':
         this.#metrics.proposals.inc(effect.count)
@@ -70,7 +70,7 @@ class RaftMeter {
   }
 
   #stateChanged({ role, leader }: Extract<MachineEffect, { type: 'stateChanged' }>): void {
-    // What a deposed leader had under way may be overwritten: its indexes say nothing any more.
+    // A deposed leader's batches may be overwritten, so their indexes mean nothing any more.
     if (role !== 'leader') this.#batches = []
     if (role === 'candidate') this.#metrics.elections.inc()
     if (leader !== 0 && leader !== this.#leader) this.#metrics.leaderChanges.inc()

@@ -14,20 +14,20 @@ import { OperationMeter } from './operation-meter.ts'
 export interface NodeMetricsOptions extends ProcessGauges {
   /** Labels on every metric. */
   readonly labels: Readonly<Record<string, string>>
-  /** Asked for once for each scrape. */
+  /** Called once for each scrape. */
   gauges(): NodeGauges
 }
 
-/** From a fast disk or a busy memory to what a person would notice. */
+/** From the latency of a fast disk up to a delay that a person notices. */
 const secondsBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
 ]
 
-/** The metrics of one node, in a registry of their own. Names begin with `althing_`; `docs/reference/metrics.md` tells what each means. */
+/** The Prometheus metrics of one node. `docs/reference/metrics.md` explains each. */
 export class NodeMetrics extends MetricRegistry {
-  /** Of this process, once it is started. */
+  /** Times the blocks' operations in this process, once it is started. */
   readonly operations = new OperationMeter()
-  readonly doors = new EndpointMeter()
+  readonly endpoints = new EndpointMeter()
   readonly proposals = this.#counter('raft_proposals_total', 'Commands that this node proposed as leader')
   readonly reads = this.#counter(
     'raft_reads_total',
@@ -49,11 +49,11 @@ export class NodeMetrics extends MetricRegistry {
   readonly syncSeconds = this.#histogram('disk_sync_seconds', 'Duration of disk syncs (fdatasync)')
   readonly #requests: Counter<'route' | 'method' | 'status'>
   readonly #requestSeconds: Histogram<'route' | 'method'>
-  #now: NodeGauges | undefined
+  #gauges: NodeGauges | undefined
 
   constructor(options: NodeMetricsOptions) {
     super(options.labels)
-    this.addCollector(() => ({ refresh: () => void (this.#now = options.gauges()) }))
+    this.addCollector(() => ({ refresh: () => void (this.#gauges = options.gauges()) }))
     const registers = [this.registry]
     this.#requests = new Counter({
       name: 'althing_http_requests_total',
@@ -68,11 +68,11 @@ export class NodeMetrics extends MetricRegistry {
       buckets: secondsBuckets,
       registers,
     })
-    registerTable(this.registry, memberMetrics, () => this.#now)
-    registerTable(this.registry, upkeepMetrics(), () => this.#now?.operations)
+    registerTable(this.registry, memberMetrics, () => this.#gauges)
+    registerTable(this.registry, upkeepMetrics(), () => this.#gauges?.operations)
     registerTable(this.registry, processMetrics, () => options)
     this.operations.register(this.registry)
-    this.doors.register(this.registry)
+    this.endpoints.register(this.registry)
   }
 
   requestAnswered(route: string, method: string, status: number, seconds: number): void {
@@ -85,11 +85,7 @@ export class NodeMetrics extends MetricRegistry {
   }
 
   #histogram(name: string, help: string): Histogram {
-    return new Histogram({
-      name: `althing_${name}`,
-      help,
-      buckets: secondsBuckets,
-      registers: [this.registry],
-    })
+    const registers = [this.registry]
+    return new Histogram({ name: `althing_${name}`, help, buckets: secondsBuckets, registers })
   }
 }

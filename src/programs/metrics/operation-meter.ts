@@ -7,7 +7,7 @@ import { type Exemplar, histogramValues, registerMetric } from '../../core/metri
 import { Histogram } from '../../core/metrics/histogram.ts'
 
 const secondsBounds = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60] as const
-/** More names are not told apart. */
+/** Operations beyond this many names are counted together, under `otherName`. */
 const maxNames = 500
 const otherName = 'althing.other.other'
 
@@ -15,7 +15,7 @@ class OperationMetrics extends Histogram {
   readonly labels: { readonly block: string; readonly operation: string }
   readonly exemplars: (Exemplar | undefined)[] = []
   readonly failures = new Map<string, number>()
-  /** Absent for operations that move none. */
+  /** The payload so far. Absent for operations without one. */
   bytes: number | undefined
 
   constructor(name: string) {
@@ -40,32 +40,24 @@ export class OperationMeter {
     unsubscribe(operationsChannel, this.#listen)
   }
 
-  /** Adds its metrics. */
   register(registry: Registry): void {
     const all = this.#metrics
     const name = 'althing_operation_seconds'
-    registerMetric(
-      registry,
-      name,
-      'histogram',
-      'Duration of Althing calls, such as acquiring a lock, by block and operation',
-      () => [...all.values()].flatMap((metrics) => histogramValues(name, metrics.labels, metrics)),
+    const secondsHelp = 'Duration of Althing calls, such as acquiring a lock, by block and operation'
+    registerMetric(registry, name, 'histogram', secondsHelp, () =>
+      [...all.values()].flatMap((metrics) => histogramValues(name, metrics.labels, metrics)),
     )
-    const help = 'Failed operations, by error code'
-    registerMetric(registry, 'althing_operation_failures_total', 'counter', help, () =>
+    const failuresHelp = 'Failed operations, by error code'
+    registerMetric(registry, 'althing_operation_failures_total', 'counter', failuresHelp, () =>
       [...all.values()].flatMap(({ labels, failures }) =>
         [...failures].map(([code, value]) => ({ labels: { ...labels, code }, value })),
       ),
     )
-    registerMetric(
-      registry,
-      'althing_operation_bytes_total',
-      'counter',
-      'Payload bytes of successful operations',
-      () =>
-        [...all.values()].flatMap(({ labels, bytes }) =>
-          bytes === undefined ? [] : [{ labels, value: bytes }],
-        ),
+    const bytesHelp = 'Payload bytes of successful operations'
+    registerMetric(registry, 'althing_operation_bytes_total', 'counter', bytesHelp, () =>
+      [...all.values()].flatMap(({ labels, bytes }) =>
+        bytes === undefined ? [] : [{ labels, value: bytes }],
+      ),
     )
   }
 
@@ -95,7 +87,7 @@ export class OperationMeter {
       const { code } = asAlthingError(error)
       metrics.failures.set(code, (metrics.failures.get(code) ?? 0) + 1)
     }
-    // Those are the traces that are kept.
+    // Only failed or sampled traces are kept, so only they make useful exemplars.
     if (context !== undefined && (hasFailed || (context.flags & 1) === 1)) {
       const labelSet = { trace_id: context.traceId }
       metrics.exemplars[bucket] = { labelSet, value: seconds, timestamp: clock.wallMs() / 1_000 }

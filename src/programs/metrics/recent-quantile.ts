@@ -1,4 +1,4 @@
-/** The last values of a measurement, for its quantiles of late. Keeps `size` of them. */
+/** A ring buffer of the last `size` values of a measurement, which computes their quantiles. */
 export class RecentQuantile {
   readonly #values: Float64Array
   #count = 0
@@ -17,7 +17,7 @@ export class RecentQuantile {
     return this.#count
   }
 
-  /** The nearest-rank quantile `q` (0..1) of the values kept; undefined while there are none. */
+  /** Returns the nearest-rank quantile `q` (0 to 1), or `undefined` while there are no values. */
   at(q: number): number | undefined {
     const kept = Math.min(this.#count, this.#values.length)
     this.#sorted ??= this.#values.slice(0, kept).sort()

@@ -23,15 +23,15 @@ export interface BlobMoverOptions {
   readonly range: KeyRange
 }
 
-/** What a pass has found. */
+/** The result of one pass over the blobs. */
 export interface BlobsPass {
   readonly blobs: number
   readonly bytes: number
-  /** Blobs that it had to copy or delete. */
+  /** The number of blobs that it had to copy or delete. */
   readonly differences: number
 }
 
-/** Kept in the new store for each copy, since every engine makes its own etags. */
+/** The etags of a blob and its copy, kept in the new store, since every engine makes its own etags. */
 interface Receipt {
   readonly key: string
   readonly from: string
@@ -39,28 +39,26 @@ interface Receipt {
 }
 
 const pageBlobs = 100
-/** A cluster's writer holds one block in memory. */
+/** Few, because a cluster's writer holds one block in memory for each. */
 const copiesAtOnce = 4
 const md5Form = /^[0-9a-f]{32}$/
 const withoutBlobs = 'leave the blobs out (--without-blobs)'
 
-/** Moves the blobs that an engine keeps itself to another engine. In the new one it deletes only its own copies. */
+/** Migrates the blobs that an engine stores itself to another engine. There, it deletes only its own copies. */
 export class BlobMover {
-  /** A pass has met the files of another store, which stay and must remain writable. */
+  /** True once a pass has met another store's files, which stay and must remain writable. */
   isShared = false
   readonly #options: BlobMoverOptions
   #blobs: { from?: Blobs | undefined; to?: Blobs | undefined } = {}
-  /** Both stores are of one cluster. Absent until there was a blob to move. */
-  #isOnePlace: boolean | undefined
+  /** Whether both stores share one cluster's blobs. Unknown until there is a blob to move. */
+  #isSamePlace: boolean | undefined
 
   constructor(options: BlobMoverOptions) {
     this.#options = options
   }
 
-  /**
-   * Leaves no change. Rejects with `missing-guarantee` when the new engine keeps no blobs. Rejects with `conflict` when both stores would
-   * share the bytes of files, or when a key is taken and `mustBeNew`.
-   */
+  // Checks that the blobs can move, and leaves no change. Rejects with `missing-guarantee` if the new engine has no
+  // blobs. Rejects with `conflict` if both stores would share files, or if `mustBeNew` and a key is taken.
   async check(mustBeNew: boolean): Promise<void> {
     await this.#assertFilesAreHere()
     for await (const page of this.#pages()) {
@@ -81,7 +79,7 @@ export class BlobMover {
     return from === undefined || to === undefined ? [] : lostCapabilities(from.capabilities, to.capabilities)
   }
 
-  /** The blobs that would move. */
+  /** Counts the blobs that would move. */
   async count(): Promise<{ readonly count: number; readonly bytes: number }> {
     const sum = { count: 0, bytes: 0 }
     for await (const page of this.#pages()) {
@@ -91,7 +89,7 @@ export class BlobMover {
     return sum
   }
 
-  /** Copies all that was written before the call. `isThorough`: it asks whether each copy is still there. */
+  /** Copies every blob that was written before the call. `isThorough` also checks that earlier copies still exist. */
   async pass(isThorough: boolean, signal?: AbortSignal): Promise<BlobsPass> {
     const tally = { blobs: 0, bytes: 0, differences: 0 }
     await this.#assertFilesAreHere()
@@ -99,9 +97,9 @@ export class BlobMover {
       const to = await this.#target()
       if (to === undefined) return tally
       const kvs = await this.#patiently(() => readKeys(this.#options.to, page.map(receiptKey), { signal }))
-      const left = page.map((blob, i) => ({ blob, receipt: kvs[i] && recordIn<Receipt>(kvs[i]) }))
-      while (left.length > 0) {
-        const steps = left.splice(0, copiesAtOnce).map(async ({ blob, receipt }) => {
+      const pending = page.map((blob, i) => ({ blob, receipt: kvs[i] && recordIn<Receipt>(kvs[i]) }))
+      while (pending.length > 0) {
+        const steps = pending.splice(0, copiesAtOnce).map(async ({ blob, receipt }) => {
           const isThere = async () => !isThorough || (await to.head(blob.key))?.etag === receipt?.to
           const isSame = receipt?.from === blob.etag && (await this.#patiently(isThere))
           if (!isSame) tally.differences++
@@ -115,23 +113,23 @@ export class BlobMover {
     return { ...tally, differences: tally.differences + (await this.#deleteGone(tally.blobs, signal)) }
   }
 
-  /** After the last pass. A store whose files have no bytes needs no identity yet, and will draw its own. */
+  /** Deletes the receipts. If no file has bytes, it also deletes the files' identity: the new store creates its own. */
   async finish(): Promise<void> {
     const { to } = this.#options
     const { identity, hasBytes } = await this.#files()
     const idle = identity !== undefined && !hasBytes ? [deleteKey(fileIdentityKey)] : []
-    if (idle.length === 0 && this.#isOnePlace === undefined && (await this.#receipts()) === 0) return
+    if (idle.length === 0 && this.#isSamePlace === undefined && (await this.#receipts()) === 0) return
     await this.#patiently(() => to.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }, ...idle] }))
   }
 
-  /** Lets go of the connections. The next call opens new ones. */
-  async rest(): Promise<void> {
+  /** Closes the connections. The next call opens new ones. */
+  async disconnect(): Promise<void> {
     const { from, to } = this.#blobs
     this.#blobs = {}
     await Promise.all([from?.close(), to?.close()])
   }
 
-  /** False: it was deleted meanwhile. */
+  /** Copies one blob, and writes its receipt. Returns false if the blob was deleted meanwhile. */
   async #copy({ key }: BlobInfo, to: Blobs, signal: AbortSignal | undefined): Promise<boolean> {
     try {
       const { info, body } = await (this.#blobs.from as Blobs).get(key, { signal })
@@ -146,10 +144,10 @@ export class BlobMover {
     }
   }
 
-  /** Each blob that stays has a receipt. So only more receipts than that call for a search. */
-  async #deleteGone(staying: number, signal: AbortSignal | undefined): Promise<number> {
+  /** Deletes the copies of deleted blobs. It searches only if there are more receipts than blobs. */
+  async #deleteGone(blobCount: number, signal: AbortSignal | undefined): Promise<number> {
     const { to: store } = this.#options
-    if ((await this.#receipts()) <= staying) return 0
+    if ((await this.#receipts()) <= blobCount) return 0
     const from = await this.#open('from')
     const to = await this.#open('to')
     let deleted = 0
@@ -176,21 +174,21 @@ export class BlobMover {
     return (await this.#patiently(() => this.#options.to.range(range))).count
   }
 
-  /** The blobs to move; no page is empty. Those of other stores' files stay. */
+  /** Lists the blobs to move, in non-empty pages. It skips the files of other stores. */
   async *#pages(signal?: AbortSignal): AsyncGenerator<readonly BlobInfo[]> {
     const { identity } = await this.#files()
-    const own = identity === undefined ? undefined : fileBlobsPrefix(identity)
-    const prefix = covers(this.#options.range, blobsPrefix) ? '' : own
+    const filesPrefix = identity === undefined ? undefined : fileBlobsPrefix(identity)
+    const prefix = covers(this.#options.range, blobsPrefix) ? '' : filesPrefix
     const from = prefix === undefined ? undefined : await this.#open('from')
     if (from === undefined) return
     const moves = ({ key }: BlobInfo) =>
-      !key.startsWith(fileBlobsPrefix()) || (own !== undefined && key.startsWith(own))
+      !key.startsWith(fileBlobsPrefix()) || (filesPrefix !== undefined && key.startsWith(filesPrefix))
     let after: string | undefined
     do {
       const list = await this.#patiently(() => from.list({ prefix, after, limit: pageBlobs, signal })).catch(
         (error: unknown) => {
-          // Rights that were enough to move a store without files must stay so.
-          if (own === undefined && isAlthingError(error, 'permission-denied')) return undefined
+          // A store without files can be migrated without the permission to list blobs.
+          if (filesPrefix === undefined && isAlthingError(error, 'permission-denied')) return undefined
           throw error
         },
       )
@@ -201,7 +199,7 @@ export class BlobMover {
     } while (after !== undefined)
   }
 
-  /** Of the old store, as far as they are moved. */
+  /** Reads the identity of the old store's files and whether any has bytes, if the files are in the range. */
   async #files(): Promise<{ readonly identity: string | undefined; readonly hasBytes: boolean }> {
     const { from, range } = this.#options
     if (!covers(range, fileIdentityKey)) return { identity: undefined, hasBytes: false }
@@ -221,12 +219,12 @@ export class BlobMover {
     const found = await this.#patiently(
       async () => await from?.list({ prefix: fileBlobsPrefix(identity), limit: 1 }),
     )
-    // The collector may just have taken the last.
+    // Checks again, since the garbage collector may just have deleted the last bytes.
     if (found?.blobs[0] === undefined && (await this.#files()).hasBytes)
-      throw shared('the old store keeps its file contents elsewhere, such as on S3')
+      throw sharedFilesError('the old store keeps its file contents elsewhere, such as on S3')
   }
 
-  /** `undefined`: the blobs are in their place already. */
+  /** Opens the new store's blobs. Returns `undefined` if they are the same place as the old store's. */
   async #target(): Promise<Blobs | undefined> {
     const to = await this.#open('to')
     if (to === undefined)
@@ -234,13 +232,13 @@ export class BlobMover {
         'missing-guarantee',
         `blobs and file contents cannot be moved: the new engine does not store blobs. To keep them where they are, ${withoutBlobs}`,
       )
-    this.#isOnePlace ??= await this.#probe(to)
-    if (!this.#isOnePlace) return to
-    if ((await this.#files()).hasBytes) throw shared('both stores keep their blobs in one cluster')
+    this.#isSamePlace ??= await this.#probe(to)
+    if (!this.#isSamePlace) return to
+    if ((await this.#files()).hasBytes) throw sharedFilesError('both stores keep their blobs in one cluster')
     return undefined
   }
 
-  /** Also shows early that the new engine takes a blob. */
+  /** Writes a test blob, and checks whether the old store sees it. This also proves that the new one is writable. */
   async #probe(to: Blobs): Promise<boolean> {
     const key = `${fileBlobsPrefix()}probe-${Buffer.from(this.#options.world.random.bytes(8)).toString('hex')}`
     await this.#patiently(() => to.put(key, new Uint8Array(1)))
@@ -266,7 +264,7 @@ function receiptKey({ key }: BlobInfo): string {
   return receiptsPrefix + createHash('sha256').update(key).digest('hex')
 }
 
-function shared(why: string): Error {
+function sharedFilesError(why: string): Error {
   const advice = `If nobody uses the old store after the cut-over, ${withoutBlobs}`
   return refusal('conflict', `${why}, so each store would delete the other's files. ${advice}`)
 }

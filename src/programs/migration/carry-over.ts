@@ -18,13 +18,13 @@ import { type Change, maxChanges, type TargetWriter } from '../../server/migrati
 export interface CarryOverParts extends MigrationTarget {
   readonly from: Store
   readonly range: KeyRange
-  /** Of the old store. The new one has its durable keys, and a higher revision. */
+  /** The old store's revision. The new store has its durable keys, and a higher revision. */
   readonly revision: number
   readonly survey: KeySurvey
   readonly writer: TargetWriter
 }
 
-/** Without a value, a deletion. The lease is the old store's. */
+/** A write to the new store, or a deletion if it has no value. `lease` is an id of the old store. */
 interface Entry {
   readonly key: ByteString
   readonly value?: Uint8Array | undefined
@@ -38,11 +38,11 @@ interface Ranked {
 }
 
 /**
- * Restores what a copy of keys and values loses, as the blocks declare it: expiry, order, and records that refer to revisions.
- * All of it is derived from the old store, so the next cut-over can repeat it after a crash.
+ * The last phase of a migration. It restores what copying keys and values loses: expiry, order, and records that
+ * refer to revisions. It derives all of it from the old store, so the next cut-over can repeat it after a crash.
  */
 export class CarryOver {
-  /** What stays behind, for people. */
+  /** Descriptions of the data that stays behind. */
   readonly left: string[] = []
   readonly #parts: CarryOverParts
   readonly #leases: LeaseMover
@@ -65,7 +65,7 @@ export class CarryOver {
       if (order !== undefined) await this.#reorder(prefix, order)
   }
 
-  /** Comes last, when every key has its final create revision. */
+  /** Rewrites records that refer to revisions. It must run last, when every key has its final create revision. */
   async records(newRevision: number): Promise<void> {
     await this.#writeAll(
       this.#rewrites(this.moveAt(newRevision)),
@@ -78,7 +78,7 @@ export class CarryOver {
       newRevision,
       keys: (range, revision) => this.#keys(range, revision),
       copies: (keys) => this.#read(this.#parts.to, keys, { keysOnly: true }),
-      leave: (what) => void this.left.push(what),
+      leave: (description) => void this.left.push(description),
     }
   }
 
@@ -132,29 +132,30 @@ export class CarryOver {
     }
   }
 
-  /** Of the old store, as far as they move. */
+  /** Reads the old store's keys in `wanted`, as far as they are in the migrated range. */
   async *#keys(wanted: KeyRange, revision = this.#parts.revision): AsyncGenerator<KeyValue> {
     const { from, range, world } = this.#parts
     const key = wanted.key > range.key ? wanted.key : range.key
     const end = typeof wanted.end === 'string' && covers(range, wanted.end) ? wanted.end : range.end
     if (!covers(range, key) || !covers(wanted, key)) return
-    const patient = { range: (page: RangeRequest) => patiently(world, undefined, () => from.range(page)) }
-    yield* keysIn(patient, { key, end, revision })
+    const retrying = { range: (page: RangeRequest) => patiently(world, undefined, () => from.range(page)) }
+    yield* keysIn(retrying, { key, end, revision })
   }
 
   async #read(
     store: Store,
     keys: readonly ByteString[],
-    how: Partial<RangeRequest>,
+    options: Partial<RangeRequest>,
   ): Promise<Map<ByteString, KeyValue>> {
     const { world, range } = this.#parts
-    const read = (key: ByteString) => patiently(world, undefined, () => store.range({ ...how, key }))
+    const read = (key: ByteString) => patiently(world, undefined, () => store.range({ ...options, key }))
     const replies = await Promise.all(keys.filter((key) => covers(range, key)).map(read))
     return new Map(replies.flatMap(({ kvs }) => kvs).map((kv) => [kv.key, kv]))
   }
 }
 
-/** `ranked` is sorted by key. Keys of one revision stay together. Later ones join them only where the block reads the same order from the keys. */
+// Groups keys, given in key order, into transactions by rank. Keys of one revision stay together. Later ones join
+// them only if the block derives the same order from the keys themselves.
 function transactionsOf(ranked: readonly Ranked[]): Ranked[][] {
   const txns: Ranked[][] = []
   for (const group of grouped(

@@ -9,13 +9,13 @@ export interface Amount {
 }
 
 export interface SurveyedLease {
-  /** One of its keys belongs to a process, so all of them end with that process. */
+  /** True if one of its keys belongs to a process, so that all of them end with that process. */
   isHeld: boolean
   isRenewable: boolean
   readonly amounts: Map<DataOwner, Amount>
 }
 
-/** What one pass over the old store's keys learns from the inventory. */
+/** Counts the old store's keys by owner and lease during a migration's pass, and notes those that need more work. */
 export class KeySurvey {
   readonly durable = new Map<DataOwner, Amount>()
   readonly leases = new Map<LeaseId, SurveyedLease>()
@@ -41,7 +41,7 @@ export class KeySurvey {
     add(lease.amounts, family.owner, amount)
   }
 
-  /** The keys on leases that processes hold, or else those with a time to live. */
+  /** Sums up the leased keys by owner: those that processes hold if `isHeld`, or else those with a TTL. */
   leased(isHeld: boolean): ReadonlyMap<DataOwner, Amount> {
     const sums = new Map<DataOwner, Amount>()
     for (const lease of this.leases.values())

@@ -6,27 +6,27 @@ import type { MigrationTarget } from '../../server/migration/take-over.ts'
 
 interface MovedLease {
   readonly endMs: number
-  /** Of a lease that is renewed by its own ttl. A shorter one would stay short for good. */
+  /** The full TTL of a renewable lease. If it were granted only the remainder, each renewal would be that short. */
   readonly wholeMs: number | undefined
   granted?: Promise<LeaseId> | undefined
 }
 
-/** Gives each lease that is only a time to live a successor in the new store, which ends at the same time. */
+/** Migrates leases that are only a TTL: each gets a successor in the new store, which expires at the same time. */
 export class LeaseMover {
-  readonly #sides: MigrationTarget & { readonly from: Store }
+  readonly #stores: MigrationTarget & { readonly from: Store }
   readonly #leases = new Map<LeaseId, MovedLease>()
 
-  constructor(sides: MigrationTarget & { readonly from: Store }) {
-    this.#sides = sides
+  constructor(stores: MigrationTarget & { readonly from: Store }) {
+    this.#stores = stores
   }
 
   get isEmpty(): boolean {
     return this.#leases.size === 0
   }
 
-  /** Resolves with what must stay behind. */
+  /** Reads the remaining time of the leases. Resolves with descriptions of what must stay behind. */
   async load(survey: KeySurvey): Promise<string[]> {
-    const { from, world } = this.#sides
+    const { from, world } = this.#stores
     if (survey.leased(false).size === 0) return []
     try {
       const statuses = await patiently(world, undefined, () => from.leases())
@@ -44,9 +44,9 @@ export class LeaseMover {
     }
   }
 
-  /** 0 for 0. `undefined`: its keys do not move. */
+  /** Grants or returns the new lease. No lease (0) stays 0, and `undefined` means that its keys do not move. */
   async successorOf(old: LeaseId): Promise<LeaseId | undefined> {
-    const { to, world } = this.#sides
+    const { to, world } = this.#stores
     const lease = this.#leases.get(old)
     if (lease === undefined) return old === 0 ? 0 : undefined
     const leftMs = Math.ceil(lease.endMs - world.clock.monotonicMs())
@@ -57,10 +57,10 @@ export class LeaseMover {
     return await lease.granted
   }
 
-  /** Forgets the leases whose time is over. False: there was none. */
+  /** Forgets the expired leases, and returns whether there were any. */
   dropEnded(): boolean {
     const { size } = this.#leases
-    const nowMs = this.#sides.world.clock.monotonicMs()
+    const nowMs = this.#stores.world.clock.monotonicMs()
     for (const [id, { endMs }] of this.#leases) if (endMs <= nowMs) this.#leases.delete(id)
     return this.#leases.size < size
   }

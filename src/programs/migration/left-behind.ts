@@ -6,14 +6,14 @@ import type { KeySurvey } from './key-survey.ts'
 import { markerKey } from '../../server/migration/marker.ts'
 
 export interface Moved {
-  /** Absent: every key. */
+  /** Absent if every key moves. */
   readonly range: KeyRange | undefined
   readonly survey: KeySurvey
   readonly topics: readonly { readonly name: string }[]
   readonly blobs: number
 }
 
-/** The old store's inventory less what moves, one line for each kind. */
+/** Describes the old store's data that a migration leaves behind, in one line for each kind. */
 export async function leftBehind(from: Store, moved: Moved): Promise<string[]> {
   const { holdings, unknown } = await takeInventory(from, { without: ['keys', 'shards'] })
   const lines = [...moved.survey.leased(true)].map(

@@ -18,7 +18,6 @@ import { keysIn } from '../../core/block/range-pages.ts'
 import { familyOf } from '../inventory/owners.ts'
 import { BlobMover } from './blob-mover.ts'
 import { CarryOver } from './carry-over.ts'
-import { foldEvents } from './fold-events.ts'
 import type { JobMover } from '../../server/migration/job-mover.ts'
 import { KeySurvey } from './key-survey.ts'
 import { LeaseMover } from './lease-mover.ts'
@@ -33,11 +32,11 @@ import {
 } from '../../server/migration/marker.ts'
 import { patiently } from '../../server/migration/patiently.ts'
 import { lastPlainToken, movePlainKeys, plainKeysLeft } from './plain-key-mover.ts'
-import { isOwn, reconcile, type ReconcileOptions } from './reconcile.ts'
+import { foldEvents, isOwn, reconcile, type ReconcileOptions } from './reconcile.ts'
 import { filledFromElsewhere, markerIn, occupied, takeOver } from '../../server/migration/take-over.ts'
 import type { RunMover } from '../../server/migration/run-mover.ts'
 import { type Change, TargetWriter } from '../../server/migration/target-writer.ts'
-import type { TopicsPass, LogMover } from '../../server/migration/log-mover.ts'
+import type { LogMover, TopicMoverOptions, TopicsPass } from '../../server/migration/log-mover.ts'
 import { declared } from '../../blocks/declared.ts'
 import { forwardingNote, sealBefore, setSeals } from './sealing.ts'
 import { logNotesPrefix } from '../../core/contracts/log.ts'
@@ -61,10 +60,7 @@ export interface MigrationOptions {
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /** The key range to migrate. Default: all keys. */
   readonly range?: KeyRange
-  /**
-   * Replaces the target's existing keys in the range. Default: false, so a non-empty range fails with
-   * `conflict`.
-   */
+  /** Replaces the target's keys in the range. Default: false, so a non-empty range fails with `conflict`. */
   readonly replace?: boolean
   /**
    * Skips the messages of topics. Consumer group offsets are keys, so they still move. Default: false, so the
@@ -100,9 +96,7 @@ export interface MigrationPlan {
   }[]
   /** The names of the topics that would move. */
   readonly topics: readonly string[]
-  /**
-   * The number of jobs that would be copied from or to the native job storage of PostgreSQL or Redis, if any.
-   */
+  /** The number of jobs that would be copied from or to the native job storage of PostgreSQL or Redis, if any. */
   readonly jobs?: number
   /** The number of workflow runs that would be copied from the tables of PostgreSQL, if any. */
   readonly runs?: number
@@ -113,13 +107,13 @@ export interface MigrationPlan {
 }
 
 const everyKey: KeyRange = { key: '\u0001', end: null }
-/** Writes that raise the new store's revision, at a time. */
+/** The number of concurrent writes that raise the new store's revision. */
 const raisingAtOnce = 64
-/** A smaller gap is closed by writes, which keep the target's history. */
+/** A smaller gap between the revisions is closed by writes, which keep the target's history. */
 const minSkip = 100_000
 /** A larger gap would take a week of writes. */
 const maxGap = 10_000_000_000
-/** Between two passes over the topics, while changes are followed. */
+/** The pause between two passes over the topics, while changes are followed. */
 const topicsEveryMs = 2_000
 const blobsEveryMs = 10_000
 
@@ -170,7 +164,7 @@ export class Migration {
     checkSeal(options)
     if (options.replace === true && options.range === undefined)
       await patiently(options.world, undefined, () => setSeals(options.to, {}))
-    const found = await check(options)
+    const found = await checkMigration(options)
     const target = found?.role === 'target' ? found : undefined
     const source = await sourceMarker(options, target)
     const run = randomId(options.world)
@@ -185,15 +179,15 @@ export class Migration {
   /** A dry run: lists what would move and what would stay. Rejects as {@link Migration.begin} would. */
   static async plan(options: MigrationOptions): Promise<MigrationPlan> {
     checkSeal(options)
-    await check(options)
+    await checkMigration(options)
     const { from, range } = options
     const survey = new KeySurvey()
     for await (const kv of keysIn(from, rangeOf(options))) survey.see(kv)
     const topicMover = topicMoverOf(options)
     const blobMover = blobMoverOf(options)
-    const topics = topicMover ? await endingWith(topicMover.topics(), () => topicMover.rest()) : []
+    const topics = topicMover ? await endingWith(topicMover.topics(), () => topicMover.disconnect()) : []
     const blobs = blobMover
-      ? await endingWith(blobMover.count(), () => blobMover.rest())
+      ? await endingWith(blobMover.count(), () => blobMover.disconnect())
       : { count: 0, bytes: 0 }
     const unlisted = await new LeaseMover(options).load(survey)
     const expiring = unlisted.length === 0 ? survey.leased(false) : undefined
@@ -243,22 +237,20 @@ export class Migration {
         // A topic may be removed during the pass.
         await this.#topics.pass(signal).catch(ifError('not-found'))
     } finally {
-      await this.#topics?.rest()
+      await this.#topics?.disconnect()
     }
   }
 
   async #followBlobs(signal: AbortSignal): Promise<void> {
     try {
-      for (
-        ;
-        this.#blobs !== undefined && !signal.aborted;
-        await pause(this.#options.world, blobsEveryMs, signal)
-      )
+      while (this.#blobs !== undefined && !signal.aborted) {
         await this.#blobs.pass(false, signal)
+        await pause(this.#options.world, blobsEveryMs, signal)
+      }
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
-      await this.#blobs?.rest()
+      await this.#blobs?.disconnect()
     }
   }
 
@@ -266,8 +258,8 @@ export class Migration {
     while (!signal.aborted) {
       if (this.#writer.marker.phase === 'copy') await this.#copy(signal)
       else {
-        // Long where the old store has seen much more than the new one: so while programs still write, not at the hand-over.
-        await this.#raise(this.#writer.marker.revision, signal)
+        // Raising is slow if the old store is far ahead, so it is done while applications still write.
+        await this.#raiseRevision(this.#writer.marker.revision, signal)
         await this.#followFrom(this.#writer.marker.revision + 1, signal)
       }
     }
@@ -281,7 +273,7 @@ export class Migration {
   async cutOver(): Promise<MigrationReport> {
     try {
       const { from, seal } = this.#options
-      await this.#raise(await this.#newestRevision())
+      await this.#raiseRevision(await this.#newestRevision())
       const topics = await this.#topics?.pass()
       await this.#blobs?.pass(false)
       const finish = () => this.#cutOver(topics)
@@ -290,12 +282,12 @@ export class Migration {
       await jobMoverOf(this.#options).survey()
       return await sealBefore(from, this.#sealsFor(seal), finish)
     } finally {
-      await this.#blobs?.rest()
-      await this.#topics?.rest()
+      await this.#blobs?.disconnect()
+      await this.#topics?.disconnect()
     }
   }
 
-  /** The groups of one cluster share their topics and blobs. */
+  /** Chooses what to seal. The groups of one cluster share their topics and blobs, so those stay open then. */
   #sealsFor(place: string): Seals {
     const store = forwardingNote('this store has', place, 'open that one instead')
     const nodesOf = (side: 'from' | 'to'): string[] => Reflect.get(this.#options[side], 'addresses') ?? []
@@ -312,15 +304,15 @@ export class Migration {
       const revision = await this.#newestRevision()
       const { jobs, lastToken, state } = await queues.survey()
       const { runs, ...tables } = await workflows.survey()
-      await this.#raise(Math.max(revision, lastToken, await lastPlainToken(from)))
+      await this.#raiseRevision(Math.max(revision, lastToken, await lastPlainToken(from)))
       const survey = new KeySurvey()
       const tally = await this.#pass('comparing', revision, { survey })
       const blobs = await this.#blobs?.pass(true)
-      const isWhole = tally !== undefined && tally.differences + (blobs?.differences ?? 0) === 0
+      const isEqual = tally !== undefined && tally.differences + (blobs?.differences ?? 0) === 0
       const before = topics?.state
       topics = await this.#topics?.pass()
-      if (!isWhole || topics?.state !== before || (await this.#newestRevision()) !== revision) continue
-      assertWhole(topics)
+      if (!isEqual || topics?.state !== before || (await this.#newestRevision()) !== revision) continue
+      assertNoOpenTransaction(topics)
       await this.#topics?.lowerOffsets(topics?.topics ?? [])
       const { expiring, left, hasRuns } = await this.#carryOver(revision, survey)
       await queues.copy()
@@ -359,21 +351,16 @@ export class Migration {
 
   async #carryOver(revision: number, survey: KeySurvey) {
     const { to, world, range } = this.#options
-    const carry = new CarryOver({
-      ...this.#options,
-      range: this.#range,
-      revision,
-      survey,
-      writer: this.#writer,
-    })
+    const writer = this.#writer
+    const carry = new CarryOver({ ...this.#options, range: this.#range, revision, survey, writer })
     const expiring = await carry.expiry()
     await carry.order()
     const copiedAt = await this.#newestRevision(to)
     await carry.records(copiedAt)
     const hasRuns = await runMoverOf(this.#options).copy(carry.moveAt(copiedAt), async (changes) => {
-      if (changes.length > 0) await this.#writer.write(changes as readonly Change[], this.#writer.marker)
+      if (changes.length > 0) await writer.write(changes as readonly Change[], writer.marker)
     })
-    // A watch from an old revision must get a resync, and not the steps of the copy. With a range, the history is others' too.
+    // Compacts, so that an old watch gets a resync instead of the copy's steps. A range shares its history.
     if (range === undefined)
       await patiently(world, undefined, () => to.compact(copiedAt)).catch((error: unknown) => {
         if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'compacted')) throw error
@@ -381,14 +368,12 @@ export class Migration {
     return { expiring, left: carry.left, hasRuns }
   }
 
-  /** Leases that have ended do not count. */
+  /** Whether the old store has changed since `revision`. Expired leases do not count. */
   async #wasWrittenSince(revision: number, durableKeys: number): Promise<boolean> {
     if ((await this.#newestRevision()) === revision) return false
     let found = 0
-    for await (const { key, lease, modRevision } of keysIn(this.#options.from, {
-      ...this.#range,
-      keysOnly: true,
-    })) {
+    const kvs = keysIn(this.#options.from, { ...this.#range, keysOnly: true })
+    for await (const { key, lease, modRevision } of kvs) {
       if (isOwn(key)) continue
       if (modRevision > revision && (lease === 0 || familyOf(key).lifetime !== 'process')) return true
       if (lease === 0) found++
@@ -399,12 +384,12 @@ export class Migration {
   async #copy(signal: AbortSignal): Promise<void> {
     const { revision, cursor } = this.#writer.marker
     if (revision > 0 && (await this.#pass('copying', revision, { cursor, signal })) !== undefined) return
-    // First, so that the copies get higher revisions than their originals.
-    await this.#raise(await this.#newestRevision(), signal)
+    // Raises the revision first, so that the copies get higher revisions than their originals.
+    await this.#raiseRevision(await this.#newestRevision(), signal)
     await this.#pass('copying', await this.#newestRevision(), { signal })
   }
 
-  /** `undefined`: the old store has forgotten that revision meanwhile. */
+  /** Makes the new store equal to the old at `revision`. Returns `undefined` if that was compacted, or on abort. */
   async #pass(
     step: 'copying' | 'comparing',
     revision: number,
@@ -437,12 +422,9 @@ export class Migration {
           return
         }
         if (batch.kind !== 'events') continue
-        await this.#writer.write(foldEvents(batch.events), {
-          phase: 'follow',
-          revision: batch.revision,
-          cursor: '',
-        })
-        this.#options.progressed?.({ step: 'following', revision: batch.revision })
+        const { revision, events } = batch
+        await this.#writer.write(foldEvents(events), { phase: 'follow', revision, cursor: '' })
+        this.#options.progressed?.({ step: 'following', revision })
       }
     } finally {
       watch.close()
@@ -450,16 +432,16 @@ export class Migration {
   }
 
   async #newestRevision(store: Store = this.#options.from): Promise<number> {
-    // Each shard has a clock of its own. A read of all keys finds the latest, and sets the others to it.
+    // Each shard has its own clock. Reading all keys finds the latest, and advances the others to it.
     const range = store.capabilities.sharded === true ? everyKey : { key: markerKey }
     const read = store.range.bind(store, { ...range, countOnly: true })
     return patiently(this.#options.world, undefined, async () => (await read()).revision)
   }
 
-  /** Every change makes one revision: small ones, many at a time, until the new store is past the old one, or nobody waits for it any more. */
-  async #raise(past: number, signal?: AbortSignal): Promise<void> {
+  /** Makes empty writes, each of which adds one revision, until the new store is beyond `past` or `signal` fires. */
+  async #raiseRevision(past: number, signal?: AbortSignal): Promise<void> {
     const { to, world } = this.#options
-    const ask = (then: readonly Operation[]): Promise<number> =>
+    const write = (then: readonly Operation[]): Promise<number> =>
       patiently(world, signal, async () => (await to.txn({ then })).revision)
     let revision = await this.#newestRevision(to)
     while (revision <= past && signal?.aborted !== true) {
@@ -467,16 +449,16 @@ export class Migration {
         await patiently(world, signal, async () => await to.control?.skipTo?.(past))
       const count = Math.min(raisingAtOnce, past - revision + 1)
       const put: Operation = { op: 'put', key: raiseKey, value: new Uint8Array(0) }
-      revision = Math.max(...(await Promise.all(Array.from({ length: count }, () => ask([put])))))
+      revision = Math.max(...(await Promise.all(Array.from({ length: count }, () => write([put])))))
       this.#options.progressed?.({ step: 'raising', revision })
     }
-    await ask([{ op: 'delete', key: raiseKey }])
+    await write([{ op: 'delete', key: raiseKey }])
   }
 
   async #markMoved(): Promise<void> {
     const { from, to, world, range } = this.#options
     const { store, ...parts } = await patiently(world, undefined, () => readSeals(from))
-    // Topics or blobs that had left earlier must not be written in the new store either.
+    // Topics or blobs that moved away earlier must be sealed in the new store too.
     const earlier = Object.entries(parts).filter(([, note]) => note !== store)
     if (range === undefined && earlier.length > 0) await setSeals(to, Object.fromEntries(earlier))
     if (store !== undefined) return
@@ -485,8 +467,8 @@ export class Migration {
   }
 }
 
-/** Leaves no change. Resolves with the new store's marker. */
-async function check(options: MigrationOptions): Promise<Marker | undefined> {
+/** Checks that the migration can run, and leaves no change. Resolves with the new store's marker. */
+async function checkMigration(options: MigrationOptions): Promise<Marker | undefined> {
   for (const store of [options.from, options.to]) assertOrdered(store)
   const found = await markerIn(options, options.to)
   if (found !== undefined && found.role === 'source' && options.replace !== true) throw occupied()
@@ -496,11 +478,11 @@ async function check(options: MigrationOptions): Promise<Marker | undefined> {
     try {
       await mover?.check(target === undefined && options.replace !== true)
     } finally {
-      await mover?.rest()
+      await mover?.disconnect()
     }
   }
   const source = await markerIn(options, options.from)
-  if (source?.role === 'target') throw filling()
+  if (source?.role === 'target') throw stillBeingFilled()
   if (target !== undefined && source?.id !== target.id) throw filledFromElsewhere()
   if (options.to.control?.skipTo === undefined) await assertReachable(options)
   return found
@@ -530,35 +512,39 @@ function rangeOf({ range }: MigrationOptions): KeyRange {
   return range ?? everyKey
 }
 
+function moverOptions(options: MigrationOptions): TopicMoverOptions {
+  return { ...options, range: rangeOf(options), replace: options.replace === true }
+}
+
 function topicMoverOf(options: MigrationOptions): LogMover | undefined {
   if (options.withoutTopics === true) return undefined
-  return declared('movers').log({ ...options, range: rangeOf(options), replace: options.replace === true })
+  return declared('movers').log(moverOptions(options))
 }
 
 function jobMoverOf(options: MigrationOptions): JobMover {
-  return declared('movers').jobs({ ...options, range: rangeOf(options), replace: options.replace === true })
+  return declared('movers').jobs(moverOptions(options))
 }
 
 function runMoverOf(options: MigrationOptions): RunMover {
-  return declared('movers').runs({ ...options, range: rangeOf(options), replace: options.replace === true })
+  return declared('movers').runs(moverOptions(options))
 }
 
 function blobMoverOf(options: MigrationOptions): BlobMover | undefined {
   return options.withoutBlobs === true ? undefined : new BlobMover({ ...options, range: rangeOf(options) })
 }
 
-function assertWhole(topics: TopicsPass | undefined): void {
-  const [of] = topics?.heldUp ?? []
-  if (of === undefined) return
+function assertNoOpenTransaction(topics: TopicsPass | undefined): void {
+  const [stuck] = topics?.heldUp ?? []
+  if (stuck === undefined) return
   const advice =
     'Stop its writer, wait until its lease has expired, read the topic to its end, and retry the cut-over'
   throw refusal(
     'conflict',
-    `partition ${of.partition} of topic ${of.topic} has an open transaction. ${advice}`,
+    `partition ${stuck.partition} of topic ${stuck.topic} has an open transaction. ${advice}`,
   )
 }
 
-/** The old store tells of one migration at a time; one that is done makes way for the next. */
+/** Writes the old store's marker, unless this run resumes. It replaces the marker of a finished migration. */
 async function sourceMarker(
   options: MigrationOptions,
   target: TargetMarker | undefined,
@@ -575,7 +561,7 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
   const countIn = async (range: KeyRange): Promise<number> =>
     (await patiently(options.world, undefined, () => options.to.range({ ...range, countOnly: true }))).count
   let count = await countIn(rangeOf(options))
-  // A cluster's list of blocks is not replaced, and neither the marks of its log's users nor the format level are data.
+  // A cluster's list of blocks, the notes of its log's users and the format level do not count as data.
   for (const prefix of [blobsPrefix, logNotesPrefix, formatLevelKey])
     if (count > 0 && covers(rangeOf(options), prefix)) count -= await countIn(prefixRange(prefix))
   if (count > 0) throw occupied(count)
@@ -583,7 +569,7 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
   await runMoverOf(options).assertNew()
 }
 
-function filling(): AlthingError {
+function stillBeingFilled(): AlthingError {
   return refusal(
     'conflict',
     'the old store is itself being filled by a migration; finish that migration first',

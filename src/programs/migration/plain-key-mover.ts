@@ -1,3 +1,4 @@
+// Migrates data in plain keys: the engine's native keys outside the store, where Redis keeps caches and sessions.
 import { bytesFromText, prefixRange } from '../../core/base/bytes.ts'
 import type { KeyRange, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -15,12 +16,12 @@ interface Stores {
 
 const plainData = Object.values(declaredData).flatMap(({ plain }) => plain ?? [])
 
-/** The new store's revision must pass the tokens that caches have given to their sources. */
+/** The highest fencing token that caches have given to their sources. The new store's revision must exceed it. */
 export async function lastPlainToken({ plainKeys }: Store): Promise<number> {
   return Math.max(0, ...((await plainKeys?.heads()) ?? []).map(({ token }) => token))
 }
 
-/** Copies lasting data from plain keys to store keys, where every engine finds it. Returns how many values. */
+/** Copies lasting data from plain keys to store keys, which every engine has. Returns the number of values. */
 export async function movePlainKeys(
   { from: { plainKeys }, to, world }: Stores,
   range: KeyRange,
@@ -51,13 +52,13 @@ export async function movePlainKeys(
   return moved
 }
 
-/** The data that starts empty when either store keeps it in plain keys. */
+/** Describes the data that starts empty after the move, because either store keeps it in plain keys. */
 export async function plainKeysLeft({ from, to }: Stores): Promise<string[]> {
   const left: string[] = []
   for (const data of plainData.filter((each) => 'left' in each)) {
     const first = await from.plainKeys?.scan(data.prefix)[Symbol.asyncIterator]().next()
     const counted = { ...prefixRange(data.storePrefix), countOnly: true }
-    // Keys that cannot be counted may exist.
+    // If the keys cannot be counted, assumes that some exist.
     const unread = to.plainKeys && (await from.range(counted).catch(() => ({ count: 1 })))
     if (first?.done === false || (unread?.count ?? 0) > 0) left.push(data.left)
   }

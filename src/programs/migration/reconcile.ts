@@ -1,6 +1,6 @@
 import { equalBytes, type ByteString } from '../../core/base/bytes.ts'
 import { keysIn } from '../../core/block/range-pages.ts'
-import type { KeyRange, KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyRange, KeyValue, RangeRequest, Store, WatchEvent } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { familyOf, lifetimeOf } from '../inventory/owners.ts'
 import type { KeySurvey } from './key-survey.ts'
@@ -14,41 +14,34 @@ export interface ReconcileOptions {
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   readonly signal?: AbortSignal
   readonly range: KeyRange
-  /** Of the old store: what the new one is made equal to. */
+  /** The revision of the old store that the new one is made equal to. */
   readonly revision: number
   /** Keys before this one are done. */
   readonly cursor?: ByteString
   readonly writer: TargetWriter
-  /** What is known of the new store when this pass ends. */
+  /** The phase that the marker gets when this pass ends. */
   readonly phase: 'copy' | 'follow'
-  /** Sees each key of the old store. */
+  /** Gets each key of the old store. */
   readonly survey?: KeySurvey | undefined
   passed?(tally: Tally): void
 }
 
 const pageKeys = 500
 
-/**
- * Walks the range in both stores, in the order of the keys, and makes the new one equal: copies into an empty store, mends one that has fallen behind, and finds that nothing
- * differs in one that is whole. Rejects with `compacted` when the old store has forgotten `revision` meanwhile.
- */
+// One pass of a migration: walks the range in both stores, and writes what differs in the new one. It serves for the
+// first copy, for catching up and for verifying. Rejects with `compacted` if `revision` is gone.
 export async function reconcile(options: ReconcileOptions): Promise<Tally> {
   const { from, range, revision, writer, phase } = options
   const tally: Tally = { keys: 0, bytes: 0, leased: 0, differences: 0 }
   let cursor = options.cursor ?? range.key
   for (;;) {
-    const page = await readFrom(options, from, {
-      ...range,
-      key: cursor,
-      revision,
-      limit: pageKeys,
-      skipCount: true,
-    })
+    const request = { ...range, key: cursor, revision, limit: pageKeys, skipCount: true }
+    const page = await readFrom(options, from, request)
     const last = page.kvs.at(-1)
     const isEnd = !page.more || last === undefined
     const end = isEnd ? (range.end ?? null) : after(last.key)
-    const there = await readAll(options, { key: cursor, end })
-    const changes = differences(page.kvs, there, tally)
+    const targetKvs = await readAll(options, { key: cursor, end })
+    const changes = differences(page.kvs, targetKvs, tally)
     await writer.write(changes, {
       phase: isEnd ? phase : 'copy',
       revision,
@@ -66,12 +59,12 @@ function after(key: ByteString): ByteString {
   return `${key}\u0000`
 }
 
-function differences(here: readonly KeyValue[], there: readonly KeyValue[], tally: Tally): Change[] {
-  const old = new Map(there.map((kv) => [kv.key, kv]))
+function differences(sourceKvs: readonly KeyValue[], targetKvs: readonly KeyValue[], tally: Tally): Change[] {
+  const unmatched = new Map(targetKvs.map((kv) => [kv.key, kv]))
   const changes: Change[] = []
-  // These call for no further pass.
+  // Writes that do not count as differences, and so need no further pass.
   const upkeep: Change[] = []
-  for (const kv of here) {
+  for (const kv of sourceKvs) {
     if (isOwn(kv.key)) continue
     if (kv.lease !== 0) {
       tally.leased++
@@ -79,15 +72,15 @@ function differences(here: readonly KeyValue[], there: readonly KeyValue[], tall
     }
     tally.keys++
     tally.bytes += kv.key.length + kv.value.byteLength
-    const known = old.get(kv.key)
-    old.delete(kv.key)
-    if (known === undefined || known.lease !== 0 || !equalBytes(known.value, kv.value))
+    const existing = unmatched.get(kv.key)
+    unmatched.delete(kv.key)
+    if (existing === undefined || existing.lease !== 0 || !equalBytes(existing.value, kv.value))
       changes.push({ op: 'put', key: kv.key, value: kv.value })
     // A revision that a client remembers must never match a later value.
-    else if (known.modRevision < kv.modRevision) upkeep.push({ op: 'put', key: kv.key, value: kv.value })
+    else if (existing.modRevision < kv.modRevision) upkeep.push({ op: 'put', key: kv.key, value: kv.value })
   }
-  // Keys of processes that use the new store stay. Keys with a time to live are copied at the very end.
-  for (const kv of old.values()) {
+  // Keys of processes that use the new store stay. Keys with a TTL are copied at the very end.
+  for (const kv of unmatched.values()) {
     const { key, lease } = kv
     if (lease === 0 && !isOwn(key)) changes.push({ op: 'delete', key })
     else if (lifetimeOf(kv) === 'expiring') upkeep.push({ op: 'delete', key })
@@ -96,20 +89,31 @@ function differences(here: readonly KeyValue[], there: readonly KeyValue[], tall
   return [...changes, ...upkeep]
 }
 
-/** Keys of the migration, and the list of a cluster's blocks: each store keeps its own. */
+/** Whether each store keeps its own version of this key, such as the marker or a cluster's list of blocks. */
 export function isOwn(key: ByteString): boolean {
   return familyOf(key).lifetime === 'local'
 }
 
-type Page = Parameters<Store['range']>[0]
-
-function readFrom({ world, signal }: ReconcileOptions, store: Store, page: Page) {
+function readFrom({ world, signal }: ReconcileOptions, store: Store, page: RangeRequest) {
   return patiently(world, signal, () => store.range(page, { signal }))
 }
 
 async function readAll(options: ReconcileOptions, range: KeyRange): Promise<KeyValue[]> {
-  const target = { range: (page: Page) => readFrom(options, options.to, page) }
+  const target = { range: (page: RangeRequest) => readFrom(options, options.to, page) }
   const kvs: KeyValue[] = []
   for await (const kv of keysIn(target, { ...range, limit: pageKeys })) kvs.push(kv)
   return kvs
+}
+
+/** Reduces a migration's watch events to the last change of each key. Leased keys are copied at the cut-over. */
+export function foldEvents(events: readonly WatchEvent[]): Change[] {
+  const changes = new Map<ByteString, Change>()
+  for (const event of events) {
+    const key = event.type === 'put' ? event.kv.key : event.key
+    if (isOwn(key)) continue
+    if (event.type === 'put' && event.kv.lease === 0)
+      changes.set(key, { op: 'put', key, value: event.kv.value })
+    else changes.set(key, { op: 'delete', key })
+  }
+  return [...changes.values()]
 }

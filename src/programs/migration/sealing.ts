@@ -1,3 +1,4 @@
+// A seal makes a migrated store, its topics or its blobs refuse writes, with a note that names the new place.
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import { readSeals, sealedParts, sealKey, type Seals } from '../../core/contracts/seals.ts'
 import type { Store } from '../../core/contracts/store.ts'
@@ -6,7 +7,7 @@ export function forwardingNote(what: string, place: string, advice: string): str
   return `${what} moved to ${place}: ${advice}. To write here again, run althing unseal`
 }
 
-/** Leaves exactly these seals. It can be repeated after a crash, since the key lists every seal that the server may have. */
+/** Sets exactly these seals. It can be repeated after a crash, since the key lists every seal that may be set. */
 export async function setSeals(store: Store, seals: Seals): Promise<void> {
   const before = await readSeals(store)
   const changed = sealedParts.filter((part) => before[part] !== seals[part])

@@ -90,14 +90,14 @@ export async function upgradeStore(options: UpgradeOptions): Promise<UpgradeRepo
   if (obstacles.length > 0) throw refused(obstacles)
   for (const [i, { step, change }] of due.entries()) {
     if (step.level > from && !(await change.raise())) throw refused(await obstaclesOf(store, raises))
-    const tell = (moved: number): void => onProgress?.(steps[i] as UpgradeStep, moved)
-    tell(0)
-    await change.move(tell)
+    const reportProgress = (moved: number): void => onProgress?.(steps[i] as UpgradeStep, moved)
+    reportProgress(0)
+    await change.move(reportProgress)
   }
   return report
 }
 
-/** The store's level, and the steps that it has not finished, in their order. */
+/** Reads the store's format level, and lists the unfinished steps in order. */
 export async function dueSteps(parts: Pick<UpgradeOptions, 'store' | 'world'>) {
   const found = formatLevelIn((await readKeys(parts.store, [formatLevelKey]))[0])
   const loading = Object.values<() => Promise<FormatStep>>(declared('formatSteps')).map((load) => load())
@@ -128,7 +128,7 @@ async function obstaclesOf(store: Store, raises: readonly DueStep[]): Promise<st
   return obstacles
 }
 
-/** Only the first raise can be tried, since the others build on it. */
+/** Tries the first raise without a change, and returns its obstacles. Later raises depend on it. */
 async function rehearsed([first]: readonly DueStep[]): Promise<string[]> {
   try {
     return (await first?.change.rehearse()) === false ? [olderWorker] : []

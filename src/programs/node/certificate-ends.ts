@@ -4,35 +4,31 @@ import type { Clock } from '../../core/contracts/world.ts'
 import type { NodeVitals } from '../../cluster/node/node-status.ts'
 import { isPipe, readPlainFile } from '../../world/input-file.ts'
 
-/** What is known of the certificates of a node. */
 export type CertificateVitals = Pick<NodeVitals, 'certificates' | 'unreadableCertificates'>
 
-/** Certificates are renewed days before they end: nobody needs to know it within the minute. */
-const lookMs = 60_000
-/** A file that is just being written is whole soon, and who mends one wants to see it. */
-const lookAgainMs = 5_000
+/** How often the files are read. Certificates are renewed days before they expire, so a minute is enough. */
+const checkEveryMs = 60_000
+/** Sooner while a file is unreadable: it may be half written, or an operator may be fixing it. */
+const retryEveryMs = 5_000
 const maxProblemLength = 200
 const pemBegin = '-----BEGIN CERTIFICATE-----'
 const pemBlock = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g
 
-/**
- * When the certificates in PEM files end (of each file the first that does), and which files cannot be read. Files are read again after a minute, and
- * after 5 s while one of them cannot be.
- */
+/** Returns a cached reader of when each PEM file's first certificate expires, and which files are unreadable. */
 export function certificateEnds(
   clock: Clock,
   files: readonly (string | undefined)[],
 ): () => CertificateVitals {
   const paths = [...new Set(files.filter((file) => file !== undefined))]
-  let found: CertificateVitals = {}
-  let lookAtMs = Number.NEGATIVE_INFINITY
+  let cached: CertificateVitals = {}
+  let nextCheckMs = Number.NEGATIVE_INFINITY
   return () => {
     const nowMs = clock.monotonicMs()
-    if (paths.length > 0 && nowMs >= lookAtMs) {
-      found = readAll(paths)
-      lookAtMs = nowMs + (found.unreadableCertificates === undefined ? lookMs : lookAgainMs)
+    if (paths.length > 0 && nowMs >= nextCheckMs) {
+      cached = readAll(paths)
+      nextCheckMs = nowMs + (cached.unreadableCertificates === undefined ? checkEveryMs : retryEveryMs)
     }
-    return found
+    return cached
   }
 }
 
@@ -51,7 +47,7 @@ function readAll(paths: readonly string[]): CertificateVitals {
   return { certificates, ...(unreadableCertificates.length === 0 ? {} : { unreadableCertificates }) }
 }
 
-/** Throws when the text has no certificate, or one that is not whole or cannot be parsed. */
+/** The earliest expiry in a PEM text. Throws if it has no certificate, or a truncated or invalid one. */
 function endOf(text: string): number {
   const blocks = text.match(pemBlock) ?? []
   if (blocks.length < text.split(pemBegin).length - 1)

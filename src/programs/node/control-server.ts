@@ -4,10 +4,10 @@ import { HttpListener } from '../../server/http-listener.ts'
 import { httpStatusOf } from '../../server/http/http-status.ts'
 import type { Supervisor } from './supervisor.ts'
 
-/** The supervisor's own HTTP face, on this machine only: what the fault panel of the console talks to, through a node. */
+/** Starts the supervisor's loopback HTTP API. The console's fault panel reaches it through a node. */
 export function startControlServer(supervisor: Supervisor): Promise<HttpListener> {
   const app = new Hono()
-  // Any page that is open in a browser of this machine can send requests here: those of a page say so.
+  // Any web page in a local browser could send requests here. Those carry an `Origin`.
   app.use(async (context, next) => {
     if (context.req.header('origin') !== undefined)
       throw new AlthingError('permission-denied', 'the supervisor does not accept requests from web pages')

@@ -1,25 +1,22 @@
+// Refuses to start a node that other machines could reach without protection.
 import { isLoopback, parseAddress } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 
 export interface Exposure {
-  /** `host:port` of the cluster's protocol. */
+  /** `host:port` of the cluster's own protocol. */
   readonly listen: string | undefined
-  /** `host:port` of the HTTP face. */
+  /** `host:port` of the HTTP API. */
   readonly http: string | undefined
-  /** Connections between nodes and of clients are secured. */
+  /** Whether the connections of nodes and clients are secured. */
   readonly isSecured: boolean
-  /** The HTTP face has a certificate. */
   readonly hasHttpTls: boolean
   readonly isHttpInsecure: boolean
-  /** `host:port` of the answers over DNS. */
+  /** `host:port` of the DNS server. */
   readonly dns?: string | undefined
   readonly isDnsInsecure?: boolean
 }
 
-/**
- * Refuses to be reached from other machines without protection (`invalid-argument`): nodes and clients have to prove what they are there, and passwords and tokens must not go over
- * a network in the clear.
- */
+/** Throws `invalid-argument`. On a network, peers must authenticate, and credentials must be encrypted. */
 export function assertMayListen(exposure: Exposure): void {
   const { listen, http, isSecured, hasHttpTls, isHttpInsecure, dns, isDnsInsecure = false } = exposure
   for (const [field, address] of Object.entries({ listen, http, dns }))
@@ -50,21 +47,17 @@ export function assertMayListen(exposure: Exposure): void {
 }
 
 export interface EndpointExposure {
-  /** `host:port`, by the name of the door. */
+  /** `host:port` of each endpoint, by its name. */
   readonly addresses: Readonly<Record<string, string | undefined>>
-  /** Connections between nodes and of clients are secured. */
+  /** Whether the connections of nodes and clients are secured. */
   readonly isSecured: boolean
   readonly hasTls: boolean
   readonly isInsecure: boolean
 }
 
-/** The same for the front doors. Their clients cannot use a cluster secret, so a cluster that has one needs a certificate even on this machine. */
-export function assertEndpointsMayListen({
-  addresses,
-  isSecured,
-  hasTls,
-  isInsecure,
-}: EndpointExposure): void {
+/** The same check for etcd and ZooKeeper. Their clients cannot use a cluster secret, so they need a certificate. */
+export function assertEndpointsMayListen(exposure: EndpointExposure): void {
+  const { addresses, isSecured, hasTls, isInsecure } = exposure
   for (const [endpoint, address] of Object.entries(addresses)) {
     if (address === undefined) continue
     parseAddress(address, `--${endpoint}`)

@@ -46,28 +46,28 @@ export const commandScript = fileURLToPath(new URL('../../cli/main.js', import.m
 
 export interface LocalClusterOptions {
   readonly world: World
-  /** 1..9. Default: as many as the folder holds; for a new one 3, or as many as the protocol needs. */
+  /** 1 to 9. Default: as many as the folder holds. A new cluster gets 3, or as many as its protocol needs. */
   readonly nodes?: number | undefined
   /** Default: the folder's, and raft for a new one. */
   readonly protocol?: ConsensusProtocol | undefined
-  /** The nodes' logs and snapshots, and the processes' log files, lie here. */
+  /** The folder for the nodes' data and the processes' log files. */
   readonly dataFolder: string
-  /** Given to the nodes in turn. */
+  /** Assigned to the nodes round-robin. */
   readonly regions?: readonly string[]
-  /** Given in turn to the nodes of each region. */
+  /** Assigned round-robin within each region. */
   readonly zones?: readonly string[]
-  /** Between the regions; see {@link LinkDelays}. */
+  /** Simulated delays between the regions; see {@link LinkDelays}. */
   readonly delays?: string
-  /** Default: none. A folder keeps their ports between runs. */
-  readonly doors?: EndpointPorts
-  /** Of the history of each store. Default: that of a node. */
+  /** The etcd and ZooKeeper APIs to serve. Default: none. A folder keeps their ports between runs. */
+  readonly endpoints?: EndpointPorts
+  /** The length of each store's history. Default: a node's default. */
   readonly keepRevisions?: number
   /** See `ClusterNodeOptions`. */
   readonly lingerMs?: number
 }
 
-/** With the defaults filled in. */
-type SettledOptions = LocalClusterOptions & { readonly nodes: number; readonly protocol: ConsensusProtocol }
+/** The options with their defaults filled in. */
+type FullOptions = LocalClusterOptions & { readonly nodes: number; readonly protocol: ConsensusProtocol }
 
 type FolderLock = Awaited<ReturnType<typeof lockDirectory>>
 
@@ -76,7 +76,7 @@ type LocalPlace = NodePlace & { readonly http: string; readonly cluster: string 
 /** A start fails when no node has advanced for this long. Some groups replay their whole log without a report. */
 export const startStallMs = 180_000
 
-/** For how long the nodes of a supervisor that was killed may take to end. */
+/** How long the nodes of a killed supervisor may take to end. */
 const maxSurvivorsMs = 10_000
 
 async function makeDataFolder(folder: string): Promise<void> {
@@ -104,12 +104,9 @@ export class LocalCluster {
   readonly #listening = new Set<string>()
   #onRecovery: ((progress: string) => void) | undefined
 
-  /**
-   * Starts the processes. {@link ready} waits for them. Rejects with `disk-failed` when the folder cannot be made, and with `conflict` when a cluster runs on it
-   * already.
-   */
+  /** Starts the nodes; {@link ready} waits for them. Rejects with `disk-failed`, or `conflict` if already running. */
   static async start(given: LocalClusterOptions): Promise<LocalCluster> {
-    const options = settle(given)
+    const options = withDefaults(given)
     const { dataFolder } = options
     checkRegions(options)
     await makeDataFolder(dataFolder)
@@ -123,7 +120,7 @@ export class LocalCluster {
     }
   }
 
-  static async #startLocked(options: SettledOptions, lock: FolderLock): Promise<LocalCluster> {
+  static async #startLocked(options: FullOptions, lock: FolderLock): Promise<LocalCluster> {
     const { world, dataFolder } = options
     const places = await withEndpoints(options, await placesOf(options))
     const memberKeys = await memberKeysOf(options, places)
@@ -167,9 +164,7 @@ export class LocalCluster {
     return consoleAddress(`http://${this.places[0]?.http}`, this.consoleToken)
   }
 
-  /**
-   * Resolves when every node has recovered, however long that takes. Rejects with `timeout` when no node has advanced for `stallMs`, and at once when one has ended.
-   */
+  /** Waits until all nodes have recovered. Rejects if one ends, or with `timeout` if none advances for `stallMs`. */
   async ready(stallMs: number, show?: (progress: string) => void): Promise<void> {
     const { clock } = this.#world
     let advancedMs = clock.monotonicMs()
@@ -194,6 +189,11 @@ export class LocalCluster {
   #addNode(place: LocalPlace, options: LocalClusterOptions, memberKeys: string | undefined): void {
     const name = `node-${place.id}`
     const flags = Object.entries({
+      id: String(place.id),
+      members: this.places.map(({ id, address }) => `${id}=${address}`).join(','),
+      cluster: this.clusterId,
+      data: join(options.dataFolder, name),
+      http: place.http,
       ...localLocation(options, place.id),
       delays: options.delays,
       'keep-revisions': options.keepRevisions?.toString(),
@@ -204,25 +204,11 @@ export class LocalCluster {
       'member-secret': memberKeys && secretFileOf(options.dataFolder, place.id),
       'member-keys': memberKeys,
     })
-    const members = this.places.map(({ id, address }) => `${id}=${address}`).join(',')
     this.supervisor.add({
       name,
       kind: 'node',
       script: commandScript,
-      args: [
-        'node',
-        '--id',
-        String(place.id),
-        '--members',
-        members,
-        '--cluster',
-        this.clusterId,
-        '--data',
-        join(options.dataFolder, name),
-        '--http',
-        place.http,
-        ...flags.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, value])),
-      ],
+      args: ['node', ...flags.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, value]))],
       env: { ALTHING_CONTROL: this.#control.address, ALTHING_CONSOLE_TOKEN: this.consoleToken },
       runtimeFlags: heapFlags(),
       onLogLine: (line) => {
@@ -244,7 +230,7 @@ export class LocalCluster {
         const reason = this.supervisor.lastFailure(name) ?? process.lastExit
         throw new AlthingError('unavailable', `${name} has ended: ${reason}; see ${log}`)
       }
-      // Until it listens itself, another may answer at its address.
+      // Until the node listens, another process may answer at its address.
       const status = this.#listening.has(name)
         ? await statusOf(this.#world, address, this.clusterId)
         : undefined
@@ -260,11 +246,11 @@ export class LocalCluster {
   }
 }
 
-function settle(options: LocalClusterOptions): SettledOptions {
-  const kept = readNote(options.dataFolder)
-  const protocol = kept === undefined ? (options.protocol ?? 'raft') : (kept[0]?.protocol ?? 'raft')
+function withDefaults(options: LocalClusterOptions): FullOptions {
+  const noted = readNote(options.dataFolder)
+  const protocol = noted === undefined ? (options.protocol ?? 'raft') : (noted[0]?.protocol ?? 'raft')
   assertSameProtocol(options.dataFolder, protocol, options.protocol)
-  const { nodes = kept?.length ?? Math.max(3, minMembers(protocol)) } = options
+  const { nodes = noted?.length ?? Math.max(3, minMembers(protocol)) } = options
   if (!(Number.isSafeInteger(nodes) && nodes >= 1 && nodes <= 9))
     throw invalidArgument('nodes', nodes, 'a whole number from 1 to 9')
   checkMemberCount('nodes', protocol, nodes)
@@ -275,9 +261,9 @@ function secretFileOf(dataFolder: string, id: number): string {
   return join(dataFolder, `node-${id}`, 'member.secret')
 }
 
-/** The list for `--member-keys`, where the protocol needs one. A new node gets a secret; one with data must have kept its own. */
+/** The `--member-keys` list, if the protocol needs one. A new node gets a secret, and an old one must have its own. */
 async function memberKeysOf(
-  { world, dataFolder, protocol }: SettledOptions,
+  { world, dataFolder, protocol }: FullOptions,
   places: readonly LocalPlace[],
 ): Promise<string | undefined> {
   if (!protocolCapabilities[protocol].toleratesLiars) return undefined
@@ -293,7 +279,7 @@ async function memberKeysOf(
   return keys.join(',')
 }
 
-/** Where node `id` of a local cluster is said to stand. */
+/** The simulated region and zone of node `id`. */
 function localLocation(
   { regions = [], zones = [] }: Pick<LocalClusterOptions, 'regions' | 'zones'>,
   id: number,
@@ -302,25 +288,25 @@ function localLocation(
   return { region: regions[(id - 1) % regions.length], zone: zones[round % zones.length] }
 }
 
-function checkRegions({ regions = [], zones = [], delays, nodes }: SettledOptions): void {
+function checkRegions({ regions = [], zones = [], delays, nodes }: FullOptions): void {
   for (const region of regions) checkLocation({ region })
   for (const zone of zones) checkLocation({ zone })
   if (regions.length > nodes)
     throw invalidArgument('regions', regions, `at most ${nodes}, the number of nodes`)
   if (delays === undefined) return
   if (regions.length === 0) throw invalidArgument('regions', undefined, 'given together with delays')
-  const stranger = new LinkDelays('delays', delays).regions.find((region) => !regions.includes(region))
-  if (stranger !== undefined)
-    throw invalidArgument('delays', stranger, `one of the regions ${regions.join(', ')}`)
+  const unknownRegion = new LinkDelays('delays', delays).regions.find((region) => !regions.includes(region))
+  if (unknownRegion !== undefined)
+    throw invalidArgument('delays', unknownRegion, `one of the regions ${regions.join(', ')}`)
 }
 
-/** Nodes end with their supervisor, but not in the same moment. */
+/** Waits for the nodes of an earlier run, which end shortly after their supervisor. */
 async function survivorsGone(world: World, dataFolder: string): Promise<void> {
   const isGone = async (): Promise<boolean> => (await runningPlaces(dataFolder)).length === 0
   await pollUntil(world, isGone, { everyMs: 50, timeoutMs: maxSurvivorsMs })
 }
 
-/** What the node at `address` says of itself; `undefined` when it does not answer. */
+/** Asks a node for its status. Returns `undefined` if it does not answer. */
 export async function statusOf(
   world: World,
   address: string,
@@ -328,9 +314,11 @@ export async function statusOf(
 ): Promise<NodeStatus | undefined> {
   let client: NodeClient | undefined
   try {
-    const credentials = credentialsOf({})
-    const shown = { credentials }
-    client = await NodeClient.open(world, address, { clusterId, timeoutMs: 1_000, ...shown })
+    client = await NodeClient.open(world, address, {
+      clusterId,
+      timeoutMs: 1_000,
+      credentials: credentialsOf({}),
+    })
     return await client.status()
   } catch {
     return undefined
@@ -339,26 +327,22 @@ export async function statusOf(
   }
 }
 
-/** The note also remembers the ports of doors that are off in this run. */
+/** Assigns the endpoints' ports. The note also keeps the ports of endpoints that are off in this run. */
 async function withEndpoints(
-  { dataFolder, doors }: SettledOptions,
+  { dataFolder, endpoints }: FullOptions,
   places: readonly LocalPlace[],
 ): Promise<LocalPlace[]> {
-  const opened = await localEndpoints(doors ?? {}, places)
-  const noted = places.map((place, i) => ({ ...place, ...opened[i] }))
-  if (JSON.stringify(noted) !== JSON.stringify(places)) writeNote(dataFolder, noted)
+  const opened = await localEndpoints(endpoints ?? {}, places)
+  const updated = places.map((place, i) => ({ ...place, ...opened[i] }))
+  if (JSON.stringify(updated) !== JSON.stringify(places)) writeNote(dataFolder, updated)
   return places.map(({ etcd: _etcd, zookeeper: _zookeeper, ...place }, i) => ({ ...place, ...opened[i] }))
 }
 
-/** The addresses of a folder's cluster are kept in it: its members find each other again after a restart. */
-async function placesOf({
-  world,
-  dataFolder,
-  nodes,
-  protocol,
-}: SettledOptions): Promise<readonly LocalPlace[]> {
-  const kept = readNote(dataFolder)
-  if (kept === undefined) {
+/** Reads the nodes' addresses from the folder's note, or picks and notes new ones. They must survive a restart. */
+async function placesOf(options: FullOptions): Promise<readonly LocalPlace[]> {
+  const { world, dataFolder, nodes, protocol } = options
+  const noted = readNote(dataFolder)
+  if (noted === undefined) {
     const cluster = newClusterId('althing', world.random)
     const ports = await freePorts(nodes * 2)
     const places = Array.from({ length: nodes }, (_, i) => ({
@@ -371,12 +355,12 @@ async function placesOf({
     writeNote(dataFolder, places)
     return places
   }
-  if (kept.length !== nodes) {
+  if (noted.length !== nodes) {
     throw new AlthingError(
       'conflict',
-      `${dataFolder} holds a cluster of ${kept.length} nodes, not ${nodes}: use --nodes ${kept.length}, or another folder`,
+      `${dataFolder} holds a cluster of ${noted.length} nodes, not ${nodes}: use --nodes ${noted.length}, or another folder`,
     )
   }
   // Earlier versions gave all local clusters one id.
-  return kept.map((place) => ({ http: '', cluster: 'althing', ...place }))
+  return noted.map((place) => ({ http: '', cluster: 'althing', ...place }))
 }

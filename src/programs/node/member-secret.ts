@@ -1,13 +1,14 @@
+// The file with the secret key by which a member of a pbft cluster signs its messages.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Random } from '../../core/contracts/world.ts'
 import { secretBytes } from '../../protocols/member-keys.ts'
 import { fileReason } from '../../world/system-errors.ts'
 
-/** Tells the file from a public key, and from the secret of the cluster. */
+/** Distinguishes the file from a public key, and from the cluster secret. */
 export const secretPrefix = 'althing-member-secret-1.'
 
-/** Throws `invalid-argument`, and never shows what the file holds. */
+/** Throws `invalid-argument`, and never shows the file's contents. */
 export function readMemberSecret(file: string): Uint8Array {
   let text: string
   try {
@@ -23,7 +24,7 @@ export function readMemberSecret(file: string): Uint8Array {
   )
 }
 
-/** Reads the secret in `file`. Where there is no such file, it makes one that only its owner can read. Throws `invalid-argument`. */
+/** Reads the secret, or creates a file that only its owner can read. Throws `invalid-argument`. */
 export function ensureMemberSecret(
   file: string,
   random: Random,

@@ -1,3 +1,4 @@
+// Assembles a node process: the cluster member, the blocks' background services, the endpoints and the HTTP server.
 import { onTicks } from '../../core/contracts/beat.ts'
 import type { RateLimitOptions } from '../../cluster/access/rate-limits.ts'
 import type { NodeLocation } from '../../core/contracts/location.ts'
@@ -48,95 +49,93 @@ export interface NodeServerOptions
     Pick<ClusterNodeOptions, 'delays' | 'store' | 'keepRevisions' | 'snapshotEntries' | 'lingerMs'> {
   /** Folder of this node's log and snapshots. */
   readonly dataFolder: string
-  /** `host:port` of the HTTP API and the console; absent: none. */
+  /** `host:port` of the HTTP API and the console. Default: none. */
   readonly http?: string
-  /** `host:port` of the supervisor of a local cluster, for the fault panel; absent: there is none. */
+  /** `host:port` of the supervisor of a local cluster, for the fault panel. Default: none. */
   readonly control?: string
-  /** Files of the console; default: where the build puts them. */
+  /** The console's files. Default: where the build puts them. */
   readonly consoleFolder?: string
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'leaseDriftMax'>>
-  /** Reads under a lease; see `RaftOptions`. The same on all nodes. */
+  /** Enables reads under a lease; see `RaftOptions`. It must be the same on all nodes. */
   readonly leaseDriftMax?: number
-  /** How connections between nodes, and of clients, are secured. Needed to listen elsewhere than on this machine's own addresses. */
+  /** Secures the connections of nodes and clients. Required to listen on other than loopback addresses. */
   readonly tls?: TlsOptions
-  /** Certificate of the HTTP face (default: that of `tls`, where it has one). */
+  /** The certificate of the HTTP API. Default: that of `tls`, if it has one. */
   readonly httpTls?: HttpTls
-  /** Serves HTTP to other machines without TLS, and without access control: behind a proxy that looks after both. */
+  /** Serves HTTP to other machines without TLS or access control, behind a proxy that provides both. */
   readonly isHttpInsecure?: boolean
-  /** HTTP callers must present it while access control is off. Absent: they need nothing. */
+  /** The token that HTTP callers must present while access control is off. Default: none. */
   readonly consoleToken?: string | undefined
-  /** `host:port` at which services are found over DNS (UDP and TCP); absent: they are not. */
+  /** `host:port` of the DNS server for services, over UDP and TCP. Default: none. */
   readonly dns?: string
-  /** Serves DNS to other machines: it has no encryption, and knows no callers. */
+  /** Serves DNS to other machines, although it has no encryption or authentication. */
   readonly isDnsInsecure?: boolean
-  /** Where the node speaks the protocols of etcd and ZooKeeper (default: nowhere). */
-  readonly doors?: EndpointAddresses
-  /** Certificate of the doors (default: that of `tls`, where it has one). The rules of `tls` for clients' certificates hold at the doors too. */
+  /** The addresses of the etcd and ZooKeeper APIs. Default: none. */
+  readonly endpoints?: EndpointAddresses
+  /** The endpoints' certificate. Default: that of `tls`, whose rules for client certificates apply either way. */
   readonly endpointTls?: HttpTls
-  /** The doors serve other machines while access control is off, and need no certificate. */
+  /** Lets the endpoints serve other machines without a certificate, and while access control is off. */
   readonly isEndpointInsecure?: boolean
-  /** Default `'network'`. */
+  /** The health checks of services that this node may run. Default: `'network'`. */
   readonly checks?: NodeChecks
-  /** How often the copies of each group are compared, by the node that leads it (default: an hour; 0: only when asked). */
-  readonly replicaCheckMs?: number
-  /** How often the leader judges by the rules of alerts (default 10 s). */
+  /** How often the leader evaluates alert rules. Default: 10 s. */
   readonly alertsEveryMs?: number
-  /** For each caller (default: none). */
+  /** The limits for each caller. Default: none. */
   readonly rateLimits?: RateLimitOptions
-  /** Told how far a slow start has come (default: the log is). */
+  /** Gets the progress of a slow start. Default: it is logged. */
   readonly onRecovery?: (progress: string) => void
-  /** With `tls` it must secure its connections by the same. */
+  /** With `tls`, this world must secure its connections with the same settings. */
   readonly world?: World
 }
 
-const replicaCheckMsDefault = 3_600_000
+/** How often each group's leader compares its replicas. */
+const replicaCheckMs = 3_600_000
 
-/** One node as a server: the member of the cluster, and its HTTP face. */
+/** A running node. Its addresses are `host:port`, as bound. */
 export interface NodeServer {
   readonly node: ClusterNode
   readonly world: World
-  /** `host:port`, as bound. */
   readonly httpAddress: string | undefined
-  /** `host:port`, as bound. */
   readonly dnsAddress: string | undefined
-  /** As bound. */
   readonly endpointAddresses: EndpointAddresses
   /** Idempotent. */
   close(): Promise<void>
 }
 
-/** Rejects before it has taken any part when an option, the folder or an address is not usable. */
+/** Starts a node. If an option, the folder or an address is unusable, it rejects before it takes any part. */
 export async function startNodeServer(options: NodeServerOptions): Promise<NodeServer> {
   refuseOlderSetting()
-  assertReach(options)
+  assertNotExposed(options)
   const plugins = await loadPlugins<BackgroundPlugin>(declared('background'))
   const { tls, clusterId } = options
-  const given = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
+  const baseWorld = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
   const vitals = new Vitals(
-    onTicks(given),
+    onTicks(baseWorld),
     new NodeLoopDelayMeter(),
-    certificatesOf(options, given),
+    certificatesOf(options, baseWorld),
     processorUse(),
   )
   let http: HttpServer | undefined
-  const found = (): readonly Finding[] => http?.findings ?? []
+  const findings = (): readonly Finding[] => http?.findings ?? []
   const metrics: NodeMetrics = new NodeMetrics({
     labels: { cluster: clusterId, node: String(options.id) },
     version,
     gauges: () => node.status(),
-    findings: found,
+    findings,
     loopDelay: () => vitals.loopDelay(),
   })
-  const prepared = plugins.map((prepare) => prepare(options, given, metrics))
-  const { world, recovery } = observe(options, given, vitals, metrics, prepared)
+  const prepared = plugins.map((prepare) => prepare(options, baseWorld, metrics))
+  const { world, recovery } = observe(options, baseWorld, vitals, metrics, prepared)
   const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
-  const read = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
-  // It loads while the disks work.
+  const readVitals = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
+  // Preloads the HTTP server's code while the node reads its data.
   if (options.http !== undefined) void Promise.all([import('../http/http-server.ts'), loadBlockMetrics()])
   let node: ClusterNode
-  let doors: NodeEndpoints | undefined
+  let endpoints: NodeEndpoints | undefined
   try {
-    node = await openNode(options, world, metrics, read, () => (hasEndpoints(options) ? doors?.status : []))
+    node = await openNode(options, world, metrics, readVitals, () =>
+      hasEndpoints(options) ? endpoints?.status : [],
+    )
   } catch (error) {
     vitals.close()
     recovery.close()
@@ -150,34 +149,34 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   try {
     const stores = new NodeStores({ world, node, clusterId }, declaredAdapters())
     for (const each of prepared) services.push(await each.start(node, world, stores))
-    doors = await openEndpoints(options, node, world, metrics)
+    endpoints = await openEndpoints(options, node, world, metrics)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
-    await doors?.close()
+    await endpoints?.close()
     for (const service of services.toReversed()) await service.close()
     await node.close()
     throw error
   }
-  node.operators.register({ 'node.health': async () => found() as unknown as Plain })
+  node.operators.register({ 'node.health': async () => findings() as unknown as Plain })
   for (const service of services) service.started?.()
   metrics.operations.start(world.clock)
   vitals.started()
-  return runningServer({ node, world, vitals, http, doors, services, metrics })
+  return runningServer({ node, world, vitals, http, endpoints, services, metrics })
 }
 
-/** The world with its disk, its log and its long work observed. */
+/** Wraps the world's disk and logger, to feed the metrics and the progress of recovery. */
 function observe(
   options: NodeServerOptions,
-  given: World,
+  baseWorld: World,
   vitals: Vitals,
   metrics: NodeMetrics,
   prepared: readonly PreparedService[],
 ): { world: World; recovery: Recovery } {
-  const logger = prepared.reduce((inner, each) => each.wrapLogger?.(inner) ?? inner, given.logger)
+  const logger = prepared.reduce((inner, each) => each.wrapLogger?.(inner) ?? inner, baseWorld.logger)
   const log = (progress: string): void => logger.log('info', recoveringMessage, { progress })
-  const recovery = new Recovery(given, options.onRecovery ?? log)
-  const disk = measureDisk(given, {
+  const recovery = new Recovery(baseWorld, options.onRecovery ?? log)
+  const disk = measureDisk(baseWorld, {
     synced: (seconds, waitMs) => {
       for (const each of prepared) each.synced?.(seconds * 1_000)
       vitals.synced(seconds, waitMs)
@@ -185,10 +184,10 @@ function observe(
     },
     transferred: (bytes) => recovery.transferred(bytes),
   })
-  return { world: { ...given, disk, logger, onProgress: () => recovery.stepped() }, recovery }
+  return { world: { ...baseWorld, disk, logger, onProgress: () => recovery.stepped() }, recovery }
 }
 
-function assertReach(options: NodeServerOptions): void {
+function assertNotExposed(options: NodeServerOptions): void {
   assertMayListen({
     listen: options.listen ?? options.members.find(({ id }) => id === options.id)?.address,
     http: options.http,
@@ -199,15 +198,15 @@ function assertReach(options: NodeServerOptions): void {
     isDnsInsecure: options.isDnsInsecure ?? false,
   })
   assertEndpointsMayListen({
-    addresses: { ...options.doors },
+    addresses: { ...options.endpoints },
     isSecured: options.tls !== undefined,
     hasTls: endpointTlsOf(options) !== undefined,
     isInsecure: options.isEndpointInsecure ?? false,
   })
 }
 
-function hasEndpoints({ doors = {} }: NodeServerOptions): boolean {
-  return Object.values(doors).some((address) => address !== undefined)
+function hasEndpoints({ endpoints = {} }: NodeServerOptions): boolean {
+  return Object.values(endpoints).some((address) => address !== undefined)
 }
 
 async function openEndpoints(
@@ -217,19 +216,19 @@ async function openEndpoints(
   metrics: NodeMetrics,
 ): Promise<NodeEndpoints | undefined> {
   if (!hasEndpoints(options)) return undefined
-  const { doors = {}, clusterId, isEndpointInsecure: isInsecure } = options
+  const { endpoints = {}, clusterId, isEndpointInsecure: isInsecure } = options
   const { NodeEndpoints } = await import('../../interop/endpoints/node-endpoints.ts')
   const { takeBackup } = await import('../backup/take-backup.ts')
-  const host = { world, node, clusterId, meter: metrics.doors, takeBackup, isInsecure }
-  return await NodeEndpoints.start({ ...host, tls: endpointTlsOf(options) }, doors)
+  const host = { world, node, clusterId, meter: metrics.endpoints, takeBackup, isInsecure }
+  return await NodeEndpoints.start({ ...host, tls: endpointTlsOf(options) }, endpoints)
 }
 
 function certificatesOf(
   { tls, httpTls, endpointTls }: NodeServerOptions,
   { clock }: World,
 ): () => CertificateVitals {
-  const own = tls === undefined || isSecretTls(tls) ? [] : [tls.caFile, tls.certFile]
-  return certificateEnds(clock, [...own, httpTls?.certFile, endpointTls?.certFile])
+  const files = tls === undefined || isSecretTls(tls) ? [] : [tls.caFile, tls.certFile]
+  return certificateEnds(clock, [...files, httpTls?.certFile, endpointTls?.certFile])
 }
 
 function openNode(
@@ -237,35 +236,24 @@ function openNode(
   world: World,
   metrics: NodeMetrics,
   vitals: () => NodeVitals,
-  doors: () => readonly EndpointStatus[] | undefined,
+  endpoints: () => readonly EndpointStatus[] | undefined,
 ): Promise<ClusterNode> {
-  const { id, members, clusterId, listen, http, raft, leaseDriftMax, store, join } = options
-  const { keepRevisions, snapshotEntries, region, zone, delays, protocol, keys } = options
+  const { id, members, clusterId, protocol, keys, listen, join, region, zone, delays } = options
+  const { store, keepRevisions, snapshotEntries, lingerMs } = options
+  const membership = { id, members, clusterId, protocol, keys, listen, join, region, zone, delays }
+  const storage = { directory: storeDirectory, store, keepRevisions, snapshotEntries, lingerMs }
   return openClusterNode({
+    ...membership,
+    ...storage,
     world,
-    id,
-    members,
-    clusterId,
-    protocol,
-    keys,
-    directory: storeDirectory,
     version,
     observer: metricsObserver(world.clock, metrics),
     vitals,
-    replicaCheckMs: options.replicaCheckMs ?? replicaCheckMsDefault,
+    replicaCheckMs,
     access: { derivation: new NodeKeyDerivation(), auditLog: 'audit.log', rateLimits: options.rateLimits },
-    listen,
-    httpAddress: http,
-    doors,
-    raft: { ...raft, leaseDriftMax },
-    store,
-    keepRevisions,
-    snapshotEntries,
-    lingerMs: options.lingerMs,
-    join,
-    region,
-    zone,
-    delays,
+    httpAddress: options.http,
+    doors: endpoints,
+    raft: { ...options.raft, leaseDriftMax: options.leaseDriftMax },
   })
 }
 
@@ -305,15 +293,23 @@ interface RunningParts {
   readonly world: World
   readonly vitals: Vitals
   readonly http: HttpServer | undefined
-  readonly doors: NodeEndpoints | undefined
+  readonly endpoints: NodeEndpoints | undefined
   readonly services: readonly BackgroundService[]
   readonly metrics: NodeMetrics
 }
 
-function runningServer({ node, world, vitals, http, doors, services, metrics }: RunningParts): NodeServer {
+function runningServer({
+  node,
+  world,
+  vitals,
+  http,
+  endpoints,
+  services,
+  metrics,
+}: RunningParts): NodeServer {
   const close = async (): Promise<void> => {
     metrics.operations.stop()
-    await doors?.close()
+    await endpoints?.close()
     await http?.close()
     for (const service of services.toReversed()) await service.close()
     await node.close()
@@ -325,7 +321,7 @@ function runningServer({ node, world, vitals, http, doors, services, metrics }: 
     world,
     httpAddress: http?.address,
     dnsAddress: services.find(({ dnsAddress }) => dnsAddress !== undefined)?.dnsAddress,
-    endpointAddresses: doors?.addresses ?? {},
+    endpointAddresses: endpoints?.addresses ?? {},
     close: () => (closing ??= close()),
   }
 }
@@ -338,7 +334,7 @@ export function httpTlsOf({ tls, httpTls }: NodeServerOptions): HttpTls | undefi
 
 function endpointTlsOf(options: NodeServerOptions): EndpointTls | undefined {
   const { tls, endpointTls } = options
-  const own = httpTlsOf({ ...options, httpTls: endpointTls })
-  if (own === undefined || tls === undefined || isSecretTls(tls)) return own
-  return { ...own, caFile: tls.caFile, clientCertificates: tls.clientCertificates }
+  const files = httpTlsOf({ ...options, httpTls: endpointTls })
+  if (files === undefined || tls === undefined || isSecretTls(tls)) return files
+  return { ...files, caFile: tls.caFile, clientCertificates: tls.clientCertificates }
 }

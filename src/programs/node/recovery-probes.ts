@@ -2,7 +2,7 @@ import type { Timers } from '../../core/contracts/world.ts'
 import type { HttpListener, HttpTls } from '../../server/http-listener.ts'
 import type { Recovery } from './recovery.ts'
 
-/** A quicker start never listens before its whole API is there. */
+/** A start that is faster than this needs no temporary listener. */
 const quickStartMs = 5_000
 
 type Loading = Pick<Recovery, 'progress' | 'isStuck'>
@@ -20,7 +20,7 @@ export function answerProbes(
   const timer = timers.after(quickStartMs, () => {
     listening = import('../../server/http-listener.ts')
       .then((module) => module.HttpListener.start(answer, address, { tls, connectionsMax: 256 }))
-      // The HTTP server reports an address or a certificate that cannot be used.
+      // Ignored here: the real HTTP server reports an unusable address or certificate.
       .catch(() => undefined)
   })
   return async () => {

@@ -1,27 +1,33 @@
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
 
-/** The log message that reports progress. A supervisor waits for as long as it keeps coming. */
+/** The log message that reports progress. A supervisor keeps waiting while it appears. */
 export const recoveringMessage = 'recovering'
 
-const lookEveryMs = 2_000
+const checkEveryMs = 2_000
 /** After this long without progress, the node is waiting for something else, such as a quorum. */
 const waitingMs = 30_000
 const stuckMs = 10 * 60_000
 const mebibyte = 1024 ** 2
 
-type Standing = Pick<NodeStatus, 'isReady' | 'leader' | 'appliedIndex' | 'commitIndex' | 'operations'>
+type RecoveryStatus = Pick<NodeStatus, 'isReady' | 'leader' | 'appliedIndex' | 'commitIndex' | 'operations'>
 
-/** A node with a full disk is never ready, but it serves the deletes that make room. */
-export function hasRecovered({ isReady, leader, appliedIndex, commitIndex, operations }: Standing): boolean {
+/** A node with a full disk is never ready, but counts as recovered: it serves the deletes that make room. */
+export function hasRecovered({
+  isReady,
+  leader,
+  appliedIndex,
+  commitIndex,
+  operations,
+}: RecoveryStatus): boolean {
   return isReady || (operations?.disk.isLow === true && leader !== 0 && appliedIndex >= commitIndex)
 }
 
-/** Follows a node from its start until it has recovered, and reports each advance. */
+/** Tracks a node from its start until it has recovered, and reports each advance. */
 export class Recovery {
   readonly #world: World
   readonly #report: (progress: string) => void
-  #status: (() => Standing) | undefined
+  #status: (() => RecoveryStatus) | undefined
   #bytes = 0
   #steps = 0
   #reported = 0
@@ -33,10 +39,10 @@ export class Recovery {
     this.#world = world
     this.#report = report
     this.#advancedMs = world.clock.monotonicMs()
-    this.#timer = world.timers.after(lookEveryMs, () => this.#look())
+    this.#timer = world.timers.after(checkEveryMs, () => this.#check())
   }
 
-  /** Undefined unless recovery advances. */
+  /** A description of the progress, or `undefined` if the recovery has ended or stands still. */
   get progress(): string | undefined {
     return this.#idleMs < waitingMs ? this.#progress : undefined
   }
@@ -45,7 +51,7 @@ export class Recovery {
     return this.#idleMs >= stuckMs
   }
 
-  /** Bytes were read from the disk, or written to it as a snapshot arrived. */
+  /** Counts bytes that were read from the disk, or written to it as a snapshot arrived. */
   transferred(bytes: number): void {
     this.#bytes += bytes
   }
@@ -54,8 +60,8 @@ export class Recovery {
     this.#steps++
   }
 
-  /** The snapshots are loaded. The log after them is still to be applied. */
-  opened(status: () => Standing): void {
+  /** Called once the snapshots are loaded. The log after them is still to be applied. */
+  opened(status: () => RecoveryStatus): void {
     this.#status = status
   }
 
@@ -68,11 +74,11 @@ export class Recovery {
     return this.#world.clock.monotonicMs() - this.#advancedMs
   }
 
-  #look(): void {
+  #check(): void {
     const status = this.#status?.()
     if (status !== undefined && hasRecovered(status)) return this.close()
-    this.#timer = this.#world.timers.after(lookEveryMs, () => this.#look())
-    // Whole MiB only: the small writes of failing elections are no progress.
+    this.#timer = this.#world.timers.after(checkEveryMs, () => this.#check())
+    // Counts whole MiB only, because the small writes of failing elections are not progress.
     const mebibytes = Math.floor(this.#bytes / mebibyte)
     const work = mebibytes + this.#steps + (status?.appliedIndex ?? 0)
     if (work === this.#reported) return

@@ -5,20 +5,20 @@ import { createInterface } from 'node:readline'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 
-/** A process of a local cluster: what to run, and what it is. */
+/** A process of a local cluster. */
 export interface ProcessSpec {
-  /** Unique; also the name of its log file. */
+  /** A unique name, which is also that of its log file. */
   readonly name: string
   readonly kind: 'node' | 'gateway' | 'worker' | 'load' | 'wall'
-  /** Script of this package, and its arguments. */
+  /** The path of a script of this package. */
   readonly script: string
   readonly args: readonly string[]
   readonly env?: Readonly<Record<string, string>>
-  /** Lines of its standard output, one by one; its standard error goes to the log file. */
+  /** Gets each line of its standard output. */
   readonly onLine?: (line: string) => void
-  /** Lines of its standard error. */
+  /** Gets each line of its standard error. */
   readonly onLogLine?: (line: string) => void
-  /** For Node.js itself, before those of the supervisor. */
+  /** Flags for Node.js itself, before those of the supervisor. */
   readonly runtimeFlags?: readonly string[]
 }
 
@@ -31,7 +31,7 @@ export interface ProcessStatus {
   readonly pid?: number
   /** How often it was started. */
   readonly starts: number
-  /** Of the last end: the exit code, or the signal's name. */
+  /** The exit code or signal of its last exit. */
   readonly lastExit?: string
 }
 
@@ -46,23 +46,20 @@ interface Supervised {
   exited: Promise<void>
 }
 
-/** Time for an orderly end before a process is killed. */
+/** The time that a process gets to shut down, before it is killed. */
 const graceMs = 8_000
 const maxErrorTail = 4_096
 
 /** Windows has no signals between processes: `kill` ends a process at once, whatever the signal. */
 const hasSignals = process.platform !== 'win32'
 
-/** Loaded into each process first: it ends in good order when the supervisor is gone, however that ended, for its standard input closes then. */
+/** Preloaded into each child. It shuts the child down when its stdin closes, however the supervisor has ended. */
 const endWithSupervisor = `data:text/javascript,${encodeURIComponent(
   `import { isMainThread } from 'node:worker_threads'
    if (isMainThread) process.stdin.on('end', () => process.emit('SIGINT', 'SIGINT') || process.kill(process.pid, 'SIGINT')).resume().unref()`,
 )}`
 
-/**
- * Starts, kills, pauses and ends the processes of a cluster on this machine. Nothing is restarted by itself: what a person (or a drill) kills stays dead until
- * it is started again.
- */
+/** Starts, kills, pauses and stops the processes of a local cluster. It never restarts one by itself. */
 export class Supervisor {
   readonly #world: World
   readonly #logFolder: string
@@ -75,7 +72,7 @@ export class Supervisor {
     mkdirSync(logFolder, { recursive: true })
   }
 
-  /** Starts it at once. Throws `conflict` (the name is taken) or `closed`. */
+  /** Starts a process. Throws `conflict` if the name is taken, or `closed`. */
   add(spec: ProcessSpec): void {
     this.#assertNotStopping()
     if (this.#processes.has(spec.name))
@@ -93,7 +90,7 @@ export class Supervisor {
     this.#spawn(supervised)
   }
 
-  /** As {@link add}. Resolves with the first line of its output, and rejects if it ends before that. */
+  /** Like {@link add}. Resolves with the first line of output, and rejects if the process ends before that. */
   launch(spec: ProcessSpec): Promise<string> {
     return new Promise((resolve, reject) => {
       const onLine = (line: string): void => {
@@ -125,17 +122,17 @@ export class Supervisor {
     return join(this.#logFolder, `${name}.log`)
   }
 
-  /** What the command said at its end, if it said why it failed. */
+  /** The error message that the `althing` command printed at its end, if any. */
   lastFailure(name: string): string | undefined {
     return /^althing: (.*?)(?: \[[a-z-]+\])?$/m.exec(this.#find(name).errorTail)?.[1]
   }
 
-  /** SIGKILL: as if the machine had lost power, but for the disk. */
+  /** Sends SIGKILL, which is like a power loss, except that the disk keeps unsynced writes. */
   kill(name: string): void {
     this.#signal(this.#find(name), 'SIGKILL')
   }
 
-  /** SIGSTOP: it does nothing at all until resumed. */
+  /** Sends SIGSTOP, which freezes the process until it is resumed. */
   pause(name: string): void {
     const supervised = this.#find(name)
     if (supervised.state !== 'running')
@@ -166,7 +163,7 @@ export class Supervisor {
     this.#spawn(supervised)
   }
 
-  /** Takes a process that has done its work off the list. */
+  /** Removes a finished process from the list. */
   forget(name: string): void {
     const { state } = this.#find(name)
     if (state !== 'stopped')
@@ -174,12 +171,11 @@ export class Supervisor {
     this.#processes.delete(name)
   }
 
-  /** Resolves when the process has ended. */
   exited(name: string): Promise<void> {
     return this.#find(name).exited
   }
 
-  /** Ends all processes (SIGTERM, then SIGKILL): load and wall first, then gateways, workers and nodes. Idempotent. */
+  /** Ends all processes by SIGTERM, then SIGKILL: load and wall first, and nodes last. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stopAll()
     return this.#stopping
@@ -229,22 +225,16 @@ export class Supervisor {
   #spawn(supervised: Supervised): void {
     const { name, script, args, env, onLine, onLogLine, runtimeFlags = [] } = supervised.spec
     const log = createWriteStream(this.logFile(name), { flags: 'a' })
-    // A full disk costs the log, not the supervisor.
+    // A full disk must not crash the supervisor.
     log.on('error', (error) => {
-      this.#world.logger.log(
-        'warn',
-        'could not write the log file of a child process; its output is not being saved',
-        {
-          name,
-          reason: error.message,
-        },
-      )
+      const message = 'could not write the log file of a child process; its output is not being saved'
+      this.#world.logger.log('warn', message, { name, reason: error.message })
     })
     const flags = [...runtimeFlags, '--import', endWithSupervisor]
     const child = spawn(process.execPath, [...flags, script, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
-      // A group of its own: Ctrl-C on the terminal reaches only us, and we end them in order.
+      // In its own process group, so that Ctrl-C reaches only the supervisor, which stops the children in order.
       detached: true,
       windowsHide: true,
     })
@@ -255,7 +245,7 @@ export class Supervisor {
     child.stderr.on('data', (chunk: Buffer) => {
       supervised.errorTail = (supervised.errorTail + chunk.toString('utf8')).slice(-maxErrorTail)
     })
-    // Not ended with the one stream: the other may still bring lines.
+    // The log stays open when stderr ends, since stdout may still bring lines.
     child.stderr.pipe(log, { end: false })
     if (onLogLine !== undefined) createInterface({ input: child.stderr }).on('line', onLogLine)
     createInterface({ input: child.stdout }).on('line', (line) => {

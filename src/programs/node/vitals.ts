@@ -6,16 +6,16 @@ import { usualWaitMs } from '../metrics/disk-wait.ts'
 import { RecentQuantile } from '../metrics/recent-quantile.ts'
 import type { CertificateVitals } from './certificate-ends.ts'
 
-/** A stall stays in view for at least this long, and for twice as long at most. */
+/** An event-loop stall stays visible for one to two of these periods. */
 const periodMs = 10_000
-/** The same for syncs of the disk: fewer of them happen in a second. */
+/** The period for disk syncs is longer, since they are rarer. */
 const syncPeriodMs = 60_000
-/** On a machine this busy, the thread that writes waits for a processor. That looks like a slow disk. */
+/** Above this processor load, the writing thread waits for a core, which looks like a slow disk. */
 const saturatedShare = 0.8
-/** Waiting for a processor does not explain this. */
+/** A wait this long counts as the disk's, even on a saturated machine. */
 const surelySlowMs = 100
 
-/** How the process of a node does: its event loop and its disk, of late. */
+/** Measures the recent health of a node's process: event-loop delay, disk latency and certificate expiry. */
 export class Vitals {
   readonly #timers: readonly Timer[]
   readonly #meter: LoopDelayMeter
@@ -23,10 +23,10 @@ export class Vitals {
   #syncSeconds = new RecentQuantile()
   #lastSyncSeconds: RecentQuantile | undefined
   #waitsMs = new RecentQuantile()
-  /** The p99 of the last three whole periods, newest first. A burst spoils two at most; slow hardware spoils all. */
+  /** The p99 of the last three full periods, newest first. A burst raises at most two, and slow hardware all. */
   #diskP99sMs = [0, 0, 0]
   #loopP99sMs = [0, 0, 0]
-  /** Of the current second. */
+  /** The disk waits of the current second. */
   #newWaitsMs: number[] = []
   #lastPeriod: LoopDelay | undefined
 
@@ -50,13 +50,13 @@ export class Vitals {
     this.#syncSeconds.add(seconds)
   }
 
-  /** Loading code and data blocks the event loop, which says nothing about the running node. */
+  /** Discards the delays so far. Loading code and data blocks the event loop, but says nothing about the node. */
   started(): void {
     this.#meter.reset()
     this.#lastPeriod = undefined
   }
 
-  /** Over the last 10 to 20 seconds. */
+  /** The event-loop delay over the last 10 to 20 seconds. */
   loopDelay(): LoopDelay {
     const now = this.#meter.read()
     const last = this.#lastPeriod
@@ -65,8 +65,8 @@ export class Vitals {
   }
 
   read(): NodeVitals {
-    const p50 = this.#sync(0.5)
-    const p99 = this.#sync(0.99)
+    const p50 = this.#syncQuantile(0.5)
+    const p99 = this.#syncQuantile(0.99)
     return {
       loopDelay: this.loopDelay(),
       diskSyncP50Ms: p50 === undefined ? undefined : p50 * 1_000,
@@ -82,8 +82,8 @@ export class Vitals {
     this.#meter.close()
   }
 
-  /** The worse of the two last periods. */
-  #sync(q: number): number | undefined {
+  /** A quantile of the sync times: the worse of this period and the last. */
+  #syncQuantile(q: number): number | undefined {
     const last = this.#lastSyncSeconds?.at(q)
     const now = this.#syncSeconds.at(q)
     return last === undefined || now === undefined ? (now ?? last) : Math.max(last, now)

@@ -1,3 +1,4 @@
+// Reads the sections of a backup from a node, and writes them out. Stores and blocks share these steps.
 import { answerFields } from '../../cluster/backup/answer-fields.ts'
 import type { SectionHeads, SectionKind } from '../../cluster/backup/backup-format.ts'
 import { malformed } from '../../cluster/client/protocol.ts'
@@ -35,7 +36,7 @@ export async function* chunksOf(
   }
 }
 
-/** A node that cannot be told closes it by itself after a while. */
+/** Closes the backup on the node. If this call fails, the node closes it by itself after a while. */
 export async function endBackup(node: CalledNode, id: number): Promise<void> {
   await node.operate('backup.end', { id }).catch(() => {})
 }

@@ -22,31 +22,31 @@ export type FreezeGroup = (group: number) => Promise<void>
 export interface TakeBackupOptions {
   /** What to back up, and from which node each group is read; one or more. */
   readonly groups: readonly { readonly group: number | string; readonly node: CalledNode }[]
-  /** Also save every other group that group 1 lists, from {@link nodeOf}. One without a replica makes the backup incomplete. */
+  /** Also save every other group that group 1 lists. A group without a replica makes the backup incomplete. */
   readonly all?: boolean
   /** Milliseconds since 1970, to be stated in the backup. */
   readonly takenAtMs: number
   /** Leave out users, roles and tokens, and the history of the store. */
   readonly withoutAccess?: boolean
-  /** Read the node's own copy without asking the leader: for a cluster that has lost its quorum. May lack the last acknowledged writes. */
+  /** Read the node's replica without the leader, after a loss of quorum. It may lack acknowledged writes. */
   readonly serializable?: boolean
   /** Save the settings and offsets of topics, but not their messages. */
   readonly withoutMessages?: boolean
   /** Leave out all blobs, and with them the bytes of files. */
   readonly withoutBlobs?: boolean
-  /** From which node the group of a partition or shard is read; `undefined`: none has a copy. Default: the node of the first group. */
+  /** Finds a node with a replica of a partition or shard, if there is one. Default: the first group's node. */
   nodeOf?(group: number): Promise<CalledNode | undefined>
-  /** A client of a sharded store, which the backup closes. Needed where the cluster has such stores. */
+  /** Opens a sharded store, which the backup closes. Required if the cluster has such stores. */
   openSharded?(name: string): Promise<Store>
-  /** Runs first, to freeze groups that must fit together. Returns what the backup lacks. */
+  /** Runs first, to freeze groups that must be consistent with each other. Returns what the backup lacks. */
   prepare?(freeze: FreezeGroup): Promise<readonly BackupGap[]>
   /** How many bytes to add to a backup of this size, for a reader that expects certain sizes. */
   readonly padding?: (bytes: number) => number
-  /** Told after each piece. */
+  /** Called after each chunk, with the size so far. */
   onProgress?(bytes: number): void
 }
 
-/** Blocks add their fields. */
+/** The result of taking a backup. Blocks add their fields by declaration merging. */
 export interface TakenBackup {
   readonly manifest: BackupManifest
   readonly groups: readonly BackupGroup[]
@@ -56,39 +56,40 @@ export interface TakenBackup {
 export type BackupPart =
   | { readonly type: 'manifest'; readonly manifest: BackupManifest }
   | { [Type in keyof SectionHeads]: { readonly type: Type } & Pick<SectionHeads, Type> }[keyof SectionHeads]
-  /** Valid for as long as the caller wants: it is not written over. */
+  /** The reader never reuses `data`, so the caller may keep it. */
   | { readonly type: 'data' | 'frames'; readonly data: Uint8Array }
   | { readonly type: 'groupEnd'; readonly end: BackupGroupEnd }
   | { readonly type: 'end'; readonly end: BackupEnd }
 
 export interface VerifiedGroup extends BackupGroup {
-  /** Of its data in the backup. */
+  /** The size of its data in the backup. */
   readonly bytes: number
   readonly state: StoreState
 }
 
-/** Blocks add their fields. */
+/** A backup that was read and checked completely. Blocks add their fields by declaration merging. */
 export interface VerifiedBackup {
   readonly manifest: BackupManifest
   readonly groups: readonly VerifiedGroup[]
   readonly end: BackupEnd
-  /** Where it keeps its large stores. A restore may put more there. */
+  /** Holds the large stores on disk. A restore may put more there. */
   readonly scratch?: ScratchKeys | undefined
 }
 
-/** Makes empty files for a store of about so many bytes; `undefined` when it must stay in memory. */
+/** Creates empty files for a store of about this size. Returns `undefined` if it must stay in memory. */
 export type ScratchKeys = (bytes: number) => Promise<KeyFiles | undefined>
 
 export interface RestorePlanOptions {
   /** All members of the new cluster. */
   readonly members: readonly Member[]
-  /** Of the new cluster (default raft), whatever the old one ran. Named groups keep theirs. */
+  /** The new cluster's protocol, whatever the old one ran. Named groups keep theirs. Default: raft. */
   readonly protocol?: ConsensusProtocol | undefined
-  /** Revisions that each store is ahead of its backup (default 1,000,000; 0: none). See {@link restoredState}. */
+  /** How far each store's revision jumps ahead of the backup; see `restoredState`. Default: 1,000,000. */
   readonly bumpRevision?: number
-  /** The group of the backup that becomes the store of the new cluster (default: group 1, or the only one there is). With another than group 1 only that one is restored. */
+  // The saved group that becomes the new default store. If it is not group 1, no other group is restored. Default:
+  // group 1, or the only saved group.
   readonly group?: GroupId
-  /** The bytes of files are not in the backup, and the original store will not use the same ones as its copy. Default: such a backup is refused. */
+  // Accepts a backup that lacks the bytes of files. The original store and its copy must then not use the same bytes.
   readonly blobsElsewhere?: boolean
 }
 

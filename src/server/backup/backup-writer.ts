@@ -13,7 +13,7 @@ import {
   type SectionKind,
 } from '../../cluster/backup/backup-format.ts'
 
-/** Turns the parts of a backup, given in their order, into its bytes. */
+/** Encodes a backup as checksummed blocks. Call `begin`, then `beginGroup`, `data` and `endGroup`, and last `end`. */
 export class BackupWriter {
   readonly #digest = createHash('sha256')
   #group: { readonly digest: Hash; bytes: number } | undefined
@@ -22,7 +22,7 @@ export class BackupWriter {
   #bytes = 0
   #checksum = 0
 
-  /** Bytes handed out so far. */
+  /** The number of bytes returned so far. */
   get bytes(): number {
     return this.#bytes
   }
@@ -54,7 +54,7 @@ export class BackupWriter {
     return this.#block(blockKinds.groupEnd, jsonBytes(end))
   }
 
-  /** `padding`: see `TakeBackupOptions`. It is made of spaces after the JSON of the last block, so every release reads it. */
+  /** Writes the last block. The padding is spaces after its JSON, which every release can read. */
   end(padding?: (bytes: number) => number, lacks?: BackupEnd['lacks']): Uint8Array[] {
     const end: BackupEnd = {
       lacks,

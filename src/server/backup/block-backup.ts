@@ -23,17 +23,17 @@ import type {
 export interface BlockBackup extends BackupListing {
   readonly section: SectionKind
   describe(saved: SavedParts): Description
-  /** Its part of a verified backup, as `save` reported it. */
+  /** Returns the block's part of a verified backup, as `save` reported it. */
   savedIn(backup: VerifiedBackup): SavedParts
-  /** Its fields in the JSON of `althing restore`. `from`: the saved group that became group 1. */
+  /** Returns the block's fields in the JSON of `althing restore`. `from` is the saved group that became group 1. */
   restoredFrom(backup: VerifiedBackup, from: number): SavedParts
-  /** `undefined`: the node lists none of its data. */
+  /** Begins to save the block's data. Returns `undefined` if the node lists none. */
   save(store: BegunStore, options: TakeBackupOptions): BlockSaving | undefined
   check(fileName: string): BlockCheck
   plan(restore: RestoreStart): BlockRestore
   /** The names of the stores that it saved, which a trial restore reads too. */
   storesIn?(backup: VerifiedBackup): readonly string[]
-  /** What a trial restore cannot or need not read in a store. `state` is absent unless the store is one group. */
+  /** The data that a trial restore skips in a store. `state` is absent unless the store is one group. */
   unreadIn?(
     store: { readonly name: string; readonly state: StoreState | undefined },
     own: StoreState,
@@ -44,7 +44,7 @@ export interface BlockBackup extends BackupListing {
 export type SavedParts = Partial<TakenBackup>
 
 export interface Description {
-  /** Lines for a terminal. */
+  /** What the backup holds, as lines for a terminal. */
   readonly holds: readonly string[]
   /** The parts that could not be read, each with a sentence on what that means for a restore. */
   readonly lacks: readonly { readonly part: string; readonly effect: string }[]
@@ -53,7 +53,7 @@ export interface Description {
 export interface BegunStore {
   readonly node: CalledNode
   readonly id: number
-  /** To `backup.begin`. */
+  /** The node's answer to `backup.begin`. */
   readonly answer: Readonly<Record<string, unknown>>
 }
 
@@ -61,19 +61,19 @@ export interface BlockSaving {
   /** The oldest format that can hold its sections. */
   readonly format?: number
   readonly manifest?: Partial<BackupManifest>
-  /** The node holds data for it, so the store's backup stays open until the end. */
+  /** True if the node holds data for the block, so that the store's backup must stay open until the end. */
   readonly staysOpen?: boolean
   write?(writer: BackupWriter): AsyncGenerator<Uint8Array[], Partial<TakenBackup>, undefined>
 }
 
 export interface BlockCheck {
-  /** `undefined`: the section is another block's. */
+  /** Starts to check a section. Returns `undefined` if it belongs to another block. */
   open(head: BackupPart): SectionCheck | undefined
   /** Compares its sections with what group 1 lists. Throws `corrupt`. */
   finish(own: VerifiedGroup | undefined): Partial<VerifiedBackup>
 }
 
-/** Any error of its methods is reported as `corrupt`, with `name`. */
+/** Checks one section as it is read. Any error that it throws is reported as `corrupt`, with `name`. */
 export interface SectionCheck {
   readonly name: string
   add(data: Uint8Array, kind: 'data' | 'frames'): void
@@ -93,11 +93,11 @@ export interface RestoreStart {
 export type ReadAgain = () => AsyncIterable<BackupPart>
 
 export interface BlockRestore {
-  /** Whether it restores this group. Groups that nobody restores are forgotten. */
+  /** Whether the block restores this group. A group that no block restores is dropped. */
   restores?(group: GroupDescriptor): boolean
   /** Changes the first state of each store, group 1 first. Throws to refuse the restore. */
   adjust?(store: RestoredGroup): StoreState
-  /** `groups`: those of its groups that have a replica on this node. */
+  /** Writes those of the block's groups that have a replica on this node. */
   writeGroups?(
     storage: NodeStorage,
     groups: ReadonlyMap<GroupId, GroupBeginning>,

@@ -4,21 +4,21 @@ import type { BackupManifest } from '../../cluster/backup/backup-format.ts'
 
 const maxPartsNamed = 5
 
-/** Tells the leader of a backup of the cluster's own group, for `doctor` and the metrics. */
+/** Records a backup of the default store with the leader, for `doctor` and the metrics. */
 export async function reportBackup(
   leader: CalledNode,
   { manifest, groups, bytes }: TakenBackup,
 ): Promise<void> {
-  const plain = { revision: groups.find(({ group }) => group === 1)?.revision, bytes }
+  const summary = { revision: groups.find(({ group }) => group === 1)?.revision, bytes }
   const parts = manifest.lacks?.map(({ part }) => part) ?? []
   const more = parts.splice(maxPartsNamed).length
   const lacks = parts.join(', ') + (more > 0 ? ` and ${more} more` : '')
   const isPartial = manifest.lacks?.some(({ reason }) => reason === 'asked') === true
   const gaps = { lacks, isIncomplete: isIncomplete(manifest), ...(isPartial && { isPartial }) }
-  await leader.operate('backup.record', lacks === '' ? plain : { ...plain, ...gaps })
+  await leader.operate('backup.record', lacks === '' ? summary : { ...summary, ...gaps })
 }
 
-/** It lacks something that it was meant to hold. */
+/** Whether a part that the backup should hold could not be read. */
 export function isIncomplete({ lacks = [] }: BackupManifest): boolean {
   return lacks.some(({ reason }) => reason === 'unreadable')
 }

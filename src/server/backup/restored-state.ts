@@ -1,3 +1,4 @@
+// Turns the saved state of a store into the first state of a restored cluster.
 import { BTree } from '../../core/base/btree.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
@@ -16,28 +17,25 @@ import {
 import { incompleteBackupKey, lastBackupKey } from '../../cluster/backup/last-backup.ts'
 import type { OpenedGroup } from '../../cluster/storage/node-storage.ts'
 
-/** Revisions that a restored store is ahead of its backup, unless asked otherwise. */
 export const bumpRevisionDefault = 1_000_000
 
-/**
- * Leases and sessions that a client of the old cluster may have been given after the backup: their numbers are not given again, so that such a client cannot
- * meet another's under its own number.
- */
-const numberMargin = 1_000_000
+// The ids of leases and sessions skip this many. The old cluster may have given them out after the backup, and its
+// clients must not find another client's lease or session under their own id.
+const idMargin = 1_000_000
 
 /**
- * The state that a group of a new cluster begins with. Keys, values, their revisions and the leases are those of the backup; sessions and history are dropped.
+ * Keeps the backup's keys, revisions and leases, and drops its sessions and history.
  *
- * With `bumpRevision` > 0 the store's revision is that much further: a client that saw revisions written after the backup, which are lost, is told
- * `compacted` and reads anew, instead of waiting for a revision that means something else now; and fencing tokens go on growing.
+ * The revision jumps by `bumpRevision`. A client that saw later, lost revisions then gets `compacted` and reads
+ * again, instead of waiting for a revision that now means something else. Fencing tokens keep growing too.
  */
 export function restoredState(state: StoreState, bumpRevision: number): StoreState {
   const { keys, leases, sessions } = state
   return {
     ...state,
     keys: withoutHistory(keys, keys.revision + bumpRevision),
-    leases: { ...leases, nextLease: leases.nextLease + numberMargin },
-    sessions: { ...sessions, nextSession: sessions.nextSession + numberMargin, sessions: new BTree() },
+    leases: { ...leases, nextLease: leases.nextLease + idMargin },
+    sessions: { ...sessions, nextSession: sessions.nextSession + idMargin, sessions: new BTree() },
   }
 }
 
@@ -56,13 +54,11 @@ export function withOrigin(state: StoreState, origin: string): StoreState {
   return { ...state, keys: { ...state.keys, current } }
 }
 
-/** Which members of the new cluster have a copy of each group. */
+/** The members of the new cluster that hold a replica of each group. */
 export type Placement = ReadonlyMap<GroupId, readonly NodeId[]>
 
-/**
- * The cluster's own group besides: what it remembered of the old members and where groups lay there makes way for the new members, and groups that are not placed
- * are forgotten. Users, roles, tokens and settings stay.
- */
+// Adjusts group 1: replaces the old members and placements by the new ones, and drops the groups that were not
+// placed. Users, roles, tokens and settings stay.
 export function restoredOwnState(
   state: StoreState,
   members: readonly NodeId[],
@@ -73,14 +69,14 @@ export function restoredOwnState(
   current.delete(incompleteBackupKey)
   replaceJson(current, memberKeys.counter, (next: number) => Math.max(next, ...members.map((id) => id + 1)))
   for (const key of keysWithPrefix(current, groupKeys.prefix)) {
-    const copies = placement.get(descriptorAt(current, key).id)
-    if (copies === undefined) current.delete(key)
-    else replaceJson(current, key, (group: GroupDescriptor) => placed(group, copies))
+    const replicaNodes = placement.get(descriptorAt(current, key).id)
+    if (replicaNodes === undefined) current.delete(key)
+    else replaceJson(current, key, (group: GroupDescriptor) => placed(group, replicaNodes))
   }
   return { ...state, keys: { ...state.keys, current } }
 }
 
-/** As many copies as the group had, where there are as many members; the groups' copies are spread over them. */
+/** Spreads the replicas over the members. Each group keeps its number of replicas, if there are enough members. */
 export function placeRestored(groups: readonly GroupDescriptor[], members: readonly NodeId[]): Placement {
   return new Map(
     groups.map(({ id, replicas }, turn) => {
@@ -90,19 +86,19 @@ export function placeRestored(groups: readonly GroupDescriptor[], members: reado
   )
 }
 
-function placed(group: GroupDescriptor, copies: readonly NodeId[]): GroupDescriptor {
+function placed(group: GroupDescriptor, replicaNodes: readonly NodeId[]): GroupDescriptor {
   return {
     ...group,
-    members: copies,
-    founders: copies,
-    placed: copies,
+    members: replicaNodes,
+    founders: replicaNodes,
+    placed: replicaNodes,
     former: [],
     sync: undefined,
     isPinned: undefined,
   }
 }
 
-/** A key that is not there stays away. */
+/** Changes the JSON value of a key, if the key exists. */
 export function replaceJson<T>(tree: VersionMap, key: string, change: (value: T) => T): void {
   const kv = tree.get(key)
   if (kv === undefined) return

@@ -1,3 +1,4 @@
+// Findings are the results of health checks. `althing doctor` prints them, and the console's health page shows them.
 import { errorText } from '../../core/base/error-text.ts'
 import { isLoopback } from '../../core/contracts/address.ts'
 import type { AcceptedWeakness } from '../../core/block/accepted-weaknesses.ts'
@@ -49,20 +50,20 @@ export const checks = [
 ] as const
 export type Check = (typeof checks)[number]
 
-/** One thing that was looked at. */
+/** The result of one check. */
 export interface Finding {
   readonly check: Check
   readonly severity: Severity
   readonly message: string
   /** What to do about it. */
   readonly advice?: string
-  /** The command that does it, or the first one to run; what stands in capitals is to be filled in. */
+  /** The command that fixes it, or the first one to run. Words in capitals are placeholders. */
   readonly command?: string
-  /** The member that it is about; absent: the cluster. */
+  /** The member that it concerns. Absent if it concerns the cluster. */
   readonly node?: number
-  /** What of the member or cluster it is about, where a check looks at several: a group, a file. */
+  /** The group, file or other thing that it concerns, if the check examines several. */
   readonly subject?: string
-  /** For how long it has been so, as far as that is known. */
+  /** How long the condition has lasted, as far as is known. */
   readonly forMs?: number
   /** A deploy or a shared server can cause it, so it does not change the exit code of `doctor`. */
   readonly isAdvisory?: boolean
@@ -70,14 +71,14 @@ export interface Finding {
 
 export type About = Pick<Finding, 'command' | 'node' | 'subject' | 'forMs' | 'isAdvisory'>
 
-/** What there is to look at. */
+/** The input of the checks of a cluster. */
 export interface Examination {
   readonly members: readonly MemberAnswer[]
   /** Milliseconds since 1970, here. */
   readonly nowMs: number
-  /** What programs have accepted on the cluster's own store. */
+  /** The missing guarantees that applications have accepted on the default store. */
   readonly accepted?: readonly AcceptedWeakness[]
-  /** Measured by whoever examines, in a folder of its own. */
+  /** The latency of synced writes, which the examining process measured in a folder of its own. */
   readonly disk?: { readonly folder: string; readonly p50Ms: number; readonly p99Ms: number }
 }
 
@@ -102,7 +103,7 @@ export function unchecked(subject: string, error: unknown): Finding {
   })
 }
 
-/** Work that waits for an operator. The command `verb` shows it. */
+/** Warns of work that waits for an operator. The last argument is the command that shows it. */
 export function stuck(
   check: (typeof workChecks)[number],
   subject: string,
@@ -113,22 +114,22 @@ export function stuck(
   return warning(check, message, 'find the cause with this command', { subject, command })
 }
 
-/** Work that cannot advance. A console or a leader that finds it also logs it. */
+/** Warns of work that cannot advance. A console or a leader that finds it also logs it. */
 export function stuckFinding({ message, advice, ...about }: StuckWork): Finding {
   return warning('stuck-work', message, advice, about)
 }
 
-/** In words a person reads at a glance. */
+/** Formats milliseconds, with decimals only below 10. */
 export function shownMs(value: number): string {
   return value < 10 ? `${Math.round(value * 100) / 100} ms` : `${Math.round(value)} ms`
 }
 
-/** Every member is reached on this machine only: a cluster to develop with. */
+/** Whether all members have loopback addresses, as a development cluster does. */
 export function isLocal(members: readonly MemberAnswer[]): boolean {
   return members.every(({ address }) => isLoopback(address))
 }
 
-/** A failure becomes the finding that `subject` was not checked. */
+/** Turns a rejection into the finding that `subject` could not be checked. */
 export function orUnchecked(
   subject: string,
   finding: Promise<readonly Finding[]>,

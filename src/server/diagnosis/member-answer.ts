@@ -1,16 +1,17 @@
+// Draws conclusions about a cluster from the statuses that its members report: leader, voters and problems.
 import { quorumOf } from '../../cluster/node/cluster-protocol.ts'
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import { type ConsensusProtocol, faultsTolerated, protocolCapabilities } from '../../protocols/consensus.ts'
 
-/** One member as it answered just now. */
+/** A member's answer to a status request. */
 export interface MemberAnswer {
   /** 0 when it does not answer and no other member names it. */
   readonly id: number
   readonly address: string
-  /** Undefined: it does not answer. */
+  /** Absent if it does not answer. */
   readonly status?: NodeStatus
-  /** By how much its wall clock is ahead of the one here; off by `roundTripMs` / 2 at most. */
+  /** How far its wall clock is ahead of ours, with an error of at most half of `roundTripMs`. */
   readonly clockAheadMs?: number
   readonly roundTripMs?: number
 }
@@ -22,11 +23,12 @@ export function leaderAmong(answers: readonly MemberAnswer[]): NodeStatus | unde
     .sort((a, b) => b.term - a.term)[0]
 }
 
-function bestInformed(answers: readonly MemberAnswer[]): NodeStatus | undefined {
+/** The leader's status, or else that of any member that answered. */
+export function bestInformed(answers: readonly MemberAnswer[]): NodeStatus | undefined {
   return leaderAmong(answers) ?? answers.find(({ status }) => status !== undefined)?.status
 }
 
-/** Raft, where nobody says. */
+/** The cluster's protocol, or raft if no member reports one. */
 export function protocolAmong(answers: readonly MemberAnswer[]): ConsensusProtocol {
   return bestInformed(answers)?.consensus?.protocol ?? 'raft'
 }
@@ -37,7 +39,7 @@ export function describeProtocol(protocol: ConsensusProtocol, voters: number): s
   return `${protocol}: ${faultsTolerated(protocol, voters)} of ${voters} ${voters === 1 ? 'voter' : 'voters'} may ${how}`
 }
 
-/** Those that vote: all, where nobody says. Learners do not count in a quorum. */
+/** The members that count in a quorum, which excludes learners. If no member answered, all count. */
 export function votersAmong(answers: readonly MemberAnswer[]): readonly MemberAnswer[] {
   const known = bestInformed(answers)
   if (known === undefined) return answers
@@ -45,11 +47,10 @@ export function votersAmong(answers: readonly MemberAnswer[]): readonly MemberAn
   return answers.filter(({ id }) => !learners.includes(id))
 }
 
-/** Something wrong with the cluster now. */
 export interface StatusProblem {
   readonly message: string
   readonly kind: 'silent' | 'no-quorum' | 'no-leader' | 'not-ready' | 'drill'
-  /** The member that it is about; absent: the cluster. */
+  /** The member that it concerns. Absent if it concerns the cluster. */
   readonly node?: number
 }
 

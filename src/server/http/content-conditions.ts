@@ -7,20 +7,20 @@ export interface ConditionHeaders {
   readonly range?: string
 }
 
-/** The first header whose condition fails. `etag` is without quotes, and absent where there is no file. */
+/** Returns the first header whose condition fails. `etag` has no quotes, and is absent if the file does not exist. */
 export function failedCondition(
   { 'if-match': match, 'if-none-match': noneMatch }: ConditionHeaders,
   etag: string | undefined,
 ): 'If-Match' | 'If-None-Match' | undefined {
-  const names = (header: string, ...forms: readonly string[]): boolean =>
+  const listsEtag = (header: string, ...tags: readonly string[]): boolean =>
     etag !== undefined &&
-    (header.trim() === '*' || (header.match(/(?:W\/)?"[^"]*"/g) ?? []).some((tag) => forms.includes(tag)))
-  if (match !== undefined && !names(match, `"${etag}"`)) return 'If-Match'
-  if (noneMatch !== undefined && names(noneMatch, `"${etag}"`, `W/"${etag}"`)) return 'If-None-Match'
+    (header.trim() === '*' || (header.match(/(?:W\/)?"[^"]*"/g) ?? []).some((tag) => tags.includes(tag)))
+  if (match !== undefined && !listsEtag(match, `"${etag}"`)) return 'If-Match'
+  if (noneMatch !== undefined && listsEtag(noneMatch, `"${etag}"`, `W/"${etag}"`)) return 'If-None-Match'
   return undefined
 }
 
-/** `undefined`: the whole file is sent. A server may pass over any `Range`, and this does so with one that is malformed or has several ranges. */
+/** Parses `Range`. Returns `undefined` for the whole file, also if the header is malformed or has several ranges. */
 export function wantedSpan(
   { range = '', 'if-range': ifRange }: ConditionHeaders,
   { size, etag }: { readonly size: number; readonly etag: string },

@@ -1,3 +1,4 @@
+// The contract by which a block extends the HTTP API, and the live snapshot of the cluster that the console shows.
 import type { OperationContext } from '../../core/block/operation.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
 import type { Sample } from '../../core/metrics/metric-table.ts'
@@ -7,11 +8,11 @@ import type { OpenedStore } from '../../core/block/opened-store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { MetricRegistry } from '../metrics/metric-registry.ts'
 import type { ServedNode, StoreContext } from './store-context.ts'
-import type { Figures } from './live/live-sample.ts'
+import type { LiveSample } from './live/live-sample.ts'
 import type { MemberClients } from './cluster/member-clients.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 
-/** Its store has the permissions of the node. */
+/** What a plug-in gets on a cluster node. Its store has the node's permissions. */
 export interface NodeContext extends LiveContext {
   readonly node: ServedNode
   readonly members: MemberClients
@@ -35,7 +36,7 @@ export interface ConsoleHost {
   readonly alertsEveryMs: number | undefined
 }
 
-/** Gives null if `read` rejects, and notes the problem under `name`. */
+/** Reads one part of a live snapshot. If `read` rejects, it returns null and records the problem under `name`. */
 export type ReadPart = <T>(
   name: string,
   read: (options: ReadOptions & { timeoutMs: number }) => Promise<T>,
@@ -43,16 +44,16 @@ export type ReadPart = <T>(
 
 /** What a block declares as `http`. */
 export interface HttpPlugin {
-  /** Those that do not follow from its operations. */
+  /** Routes beside those that are generated from the block's operations. */
   routes?(http: StoreContext): readonly Route[]
-  /** Additions to the desk of operations. */
+  /** Additions to the context in which operations run. */
   operationContext?(http: StoreContext): Partial<OperationContext>
   /** Returns the reader of its parts of each live snapshot. */
   live?(context: LiveContext): (part: ReadPart) => Promise<Partial<LiveParts>>
-  /** Parts of a snapshot that depend on those of other blocks. */
+  /** Computes the parts of a snapshot that depend on those of other blocks. */
   derive?(parts: Partial<LiveParts>): Promise<Partial<LiveParts>>
-  /** For the console's charts. Between snapshots there are no `parts`. */
-  figures?(context: LiveContext, parts?: LiveParts): Promise<Partial<Figures>>
+  /** Samples metrics for the console's charts. `parts` is absent between snapshots. */
+  sample?(context: LiveContext, parts?: LiveParts): Promise<Partial<LiveSample>>
   /** Starts work on the metrics of this node. It is closed with the HTTP server. */
   watchMetrics?(
     samples: (names: readonly string[]) => Promise<readonly Sample[]>,

@@ -1,6 +1,6 @@
 import type { ErrorCode } from '../../core/contracts/errors.ts'
 
-/** HTTP's nearest word for each code. The body says the same thing exactly. */
+/** The nearest HTTP status for each error code. The response's body has the exact code. */
 export const httpStatusOf = {
   'invalid-argument': 400,
   aborted: 408,

@@ -1,3 +1,4 @@
+// Declares the routes of the HTTP API. The router and the OpenAPI document are both generated from them.
 import type { Context } from 'hono'
 import type { z } from 'zod'
 
@@ -7,12 +8,12 @@ export type Fields = z.ZodObject<Readonly<Record<string, z.ZodType>>>
 type NoFields = z.ZodObject<Record<never, never>>
 
 /**
- * `'open'`: anybody. `'caller'`: whoever has signed in; what it may see and change is decided key by key. `'overview'`: who may read every key, and operators. `'operator'`:
- * who has the right `admin`; each change leaves its lines in the audit log.
+ * Who may call a route. `'open'`: anybody. `'caller'`: anyone signed in; permissions are then checked key by key.
+ * `'overview'`: operators, and those who may read every key. `'operator'`: admins; their changes are audited.
  */
 export type RouteAccess = 'open' | 'caller' | 'overview' | 'operator'
 
-/** What a handler is given: every part has passed its schema. */
+/** The input of a route's handler. Each part is already validated. */
 export interface RouteInput<Params extends Fields, Query extends Fields, Body> {
   readonly params: z.output<Params>
   readonly query: z.output<Query>
@@ -22,21 +23,18 @@ export interface RouteInput<Params extends Fields, Query extends Fields, Body> {
   readonly context: Context
 }
 
-/** The body a route takes: nothing, a JSON value, or any bytes. Bytes without a bound come as a stream. */
+/** A route's request body: JSON or raw bytes. Bytes without a limit arrive as a stream. */
 export type BodySpec = { readonly json: z.ZodType; readonly bytesMax: number } | { readonly bytesMax: number }
 
-/** What a route answers with status 200: a JSON value, or something else under a media type of its own. */
+/** A route's response with status 200: JSON, or another media type. */
 export type AnswerSpec =
   | { readonly json: z.ZodType; readonly headers?: readonly string[] }
   | { readonly media: string; readonly headers?: readonly string[] }
 
-/**
- * One operation of the API: what it takes, what it answers, and what it does. The router and the OpenAPI document are made from the same list of
- * these, so that neither can say what the other does not.
- */
+/** One operation of the API: its input, its response and its handler. */
 export interface Route {
   readonly method: Method
-  /** As in OpenAPI: `/api/v1/kv/{key}`. A parameter is one segment, or, as the last one, all the rest of the path. */
+  /** As in OpenAPI: `/api/v1/kv/{key}`. A parameter matches one segment. The last matches the rest of the path. */
   readonly path: string
   readonly id: string
   readonly tag: string
@@ -50,13 +48,13 @@ export interface Route {
   readonly alsoAnswers?: Readonly<Record<number, string>>
   /** Changes nothing, although its method is not GET. */
   readonly isRead?: boolean
-  /** Asked by machines all the time: it is not traced. */
+  /** The route is not traced, because machines poll it. */
   readonly isQuiet?: boolean
-  /** For probes and exporters, and shows no application data. A console whose token was generated serves it to anyone. */
+  /** A route for probes and exporters, without application data. A generated console token does not guard it. */
   readonly needsNoToken?: boolean
-  /** Each call leaves its lines in the audit log, as every change by an `operator` route does. */
+  /** Each call is written to the audit log, like every change by an `operator` route. */
   readonly isAudited?: boolean
-  /** Who may ask for it, while access control is on (default `'caller'`). */
+  /** Who may call it while access control is on. Default: `'caller'`. */
   readonly access?: RouteAccess
   handle(input: RouteInput<Fields, Fields, unknown>): Promise<unknown>
 }
@@ -81,21 +79,21 @@ export function jsonRoute<
     readonly body: { readonly json: Body; readonly bytesMax: number }
   },
 ): Route {
-  return placed(route)
+  return withMethodAndPath(route)
 }
 
 /** A route whose body is bytes. */
 export function bytesRoute<Params extends Fields = NoFields, Query extends Fields = NoFields>(
   route: TypedRoute<Params, Query, Uint8Array> & { readonly body: { readonly bytesMax: number } },
 ): Route {
-  return placed(route)
+  return withMethodAndPath(route)
 }
 
 /** A route that reads its body at its own pace. */
 export function streamRoute<Params extends Fields = NoFields, Query extends Fields = NoFields>(
   route: Omit<TypedRoute<Params, Query, AsyncIterable<Uint8Array>>, 'body'>,
 ): Route {
-  return { ...placed(route), body: { bytesMax: Number.POSITIVE_INFINITY } }
+  return { ...withMethodAndPath(route), body: { bytesMax: Number.POSITIVE_INFINITY } }
 }
 
 export function takesStream({ body }: Pick<Route, 'body'>): boolean {
@@ -106,10 +104,10 @@ export function takesStream({ body }: Pick<Route, 'body'>): boolean {
 export function plainRoute<Params extends Fields = NoFields, Query extends Fields = NoFields>(
   route: Omit<TypedRoute<Params, Query, undefined>, 'body'>,
 ): Route {
-  return placed(route)
+  return withMethodAndPath(route)
 }
 
-function placed({ at, ...route }: { readonly at: string }): Route {
+function withMethodAndPath({ at, ...route }: { readonly at: string }): Route {
   const [method = '', path] = at.split(' ')
   return { ...route, method: method.toLowerCase(), path } as unknown as Route
 }

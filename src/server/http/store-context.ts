@@ -10,11 +10,11 @@ import type { BackgroundService } from '../background-plugin.ts'
 /** The node behind the API, as far as the API needs it. */
 export interface ServedNode {
   status(): NodeStatus
-  /** Why it serves nothing any more. */
+  /** The reason why the node has stopped serving, if it has. */
   failure(): AlthingError | undefined
-  /** The node's own copy, asked without the cluster. */
+  /** Reads the node's own replica, without asking the cluster. */
   rangeHere(request: RangeRequest): Promise<RangeReply>
-  /** An operator call, made for the caller of the request that is being served; see `OperatorCalls`. */
+  /** Makes an operator call in the name of the current request's caller; see `OperatorCalls`. */
   operate(name: string, argument: Plain): Promise<Plain>
 }
 
@@ -32,10 +32,10 @@ export interface StoreContext {
   readonly services: readonly BackgroundService[] | undefined
 }
 
-/** Time for a call on the store that the caller gave no time. */
+/** The timeout of a store call whose HTTP caller gave none. */
 export const callTimeoutMs = 5_000
 
-/** Options of a call made for a request: it ends with the request. */
+/** Returns the options of a store call that is aborted with its HTTP request. */
 export function callOptions(signal: AbortSignal, timeoutMs = callTimeoutMs): ReadOptions {
   return { signal: sharedSignal(signal), timeoutMs }
 }

@@ -1,3 +1,4 @@
+// The contract by which a block reports metrics and findings, and the reading of all blocks' metrics for one scrape.
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import type { OpenHome } from '../../core/block/operation.ts'
@@ -13,7 +14,7 @@ export interface Scrape {
   readonly openLog?: Store['openLog']
   readonly openBlobs?: Store['openBlobs']
   readonly openHome?: OpenHome | undefined
-  /** With the permissions of the node. */
+  /** A client with the node's permissions. */
   readonly store: Store
   readonly world: World
   /** A scrape does not wait for a store that cannot answer. */
@@ -24,18 +25,18 @@ export interface Scrape {
 
 /** What a block declares as `metrics`. */
 export interface BlockMetrics<Source = unknown> {
-  /** By default only the leader reports, so that sums over all nodes are right. */
+  /** Whether every node reports. By default only the leader does, so that sums over all nodes are right. */
   readonly isOfEveryNode?: boolean
   /** Nothing is read while no key has this prefix. */
   readonly prefix?: string
   /** If it rejects, the metrics have no values in this scrape. */
   readonly read: (scrape: Scrape) => Promise<Source>
   readonly table: MetricTable<NoInfer<Source>>
-  /** The work that needs an operator, for `doctor` and the console. */
+  /** Finds the work that needs an operator, for `doctor` and the console. */
   readonly findings?: (source: NoInfer<Source>, nowMs: number) => Finding[]
   /** Replaces `findings` where `read` costs more than they need. */
   readonly examine?: (scrape: Scrape) => Promise<Finding[]>
-  /** A separate server that holds the block's data. `probe` writes nothing, and rejects if the store cannot use it. */
+  /** A separate server that holds the block's data. `probe` writes nothing, and rejects if it is unusable. */
   readonly paired?: {
     readonly option: 'log' | 'blobs'
     probe(
@@ -46,10 +47,10 @@ export interface BlockMetrics<Source = unknown> {
   }
 }
 
-/** The source of each table in one scrape. */
+/** What each block's `read` returned in one scrape, by its table. */
 export type BlockGauges = ReadonlyMap<MetricTable<unknown>, unknown>
 
-/** Checks that the table fits what is read. */
+/** Declares a block's metrics. The compiler checks that the table fits what `read` returns. */
 export function blockMetrics<Source>(metrics: BlockMetrics<Source>): BlockMetrics {
   return metrics as BlockMetrics
 }
@@ -57,7 +58,7 @@ export function blockMetrics<Source>(metrics: BlockMetrics<Source>): BlockMetric
 export async function readGauges(
   blocks: readonly BlockMetrics[],
   scrape: Scrape,
-  unread?: (error: unknown) => void,
+  onError?: (error: unknown) => void,
 ): Promise<BlockGauges> {
   const { node, names } = scrape
   const isLeader = node === undefined || node.status().role === 'leader'
@@ -75,7 +76,7 @@ export async function readGauges(
   const sources = await Promise.all(
     blocks.map((block) =>
       sourceOf(block).catch((error: unknown) => {
-        unread?.(error)
+        onError?.(error)
         return undefined
       }),
     ),

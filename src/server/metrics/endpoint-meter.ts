@@ -8,56 +8,46 @@ class MethodMetrics extends Histogram {
   readonly outcomes = new Map<string, number>()
 }
 
-/** Counts and times what the front doors of a node answer. A request costs three look-ups and allocates nothing. */
+/** Counts and times the requests to a node's etcd and ZooKeeper APIs. Each costs three look-ups and no allocation. */
 export class EndpointMeter {
   readonly #methods = new Map<string, Map<string, MethodMetrics>>()
   readonly #refusals = new Map<string, number>()
 
   answered(endpoint: string, method: string, outcome: string, seconds: number): void {
-    const figures = this.#methods.get(endpoint)?.get(method) ?? this.#add(endpoint, method)
-    figures.outcomes.set(outcome, (figures.outcomes.get(outcome) ?? 0) + 1)
-    figures.add(seconds)
+    const metrics = this.#methods.get(endpoint)?.get(method) ?? this.#add(endpoint, method)
+    metrics.outcomes.set(outcome, (metrics.outcomes.get(outcome) ?? 0) + 1)
+    metrics.add(seconds)
   }
 
   refused(endpoint: string): void {
     this.#refusals.set(endpoint, (this.#refusals.get(endpoint) ?? 0) + 1)
   }
 
-  /** Adds its metrics. */
   register(registry: Registry): void {
     const all = () =>
       [...this.#methods].flatMap(([endpoint, methods]) =>
-        [...methods].map(([method, figures]) => ({ labels: { door: endpoint, method }, figures })),
+        [...methods].map(([method, metrics]) => ({ labels: { door: endpoint, method }, metrics })),
       )
-    registerMetric(
-      registry,
-      'althing_door_requests_total',
-      'counter',
-      'Requests that the etcd or ZooKeeper API answered',
-      () =>
-        all().flatMap(({ labels, figures }) =>
-          [...figures.outcomes].map(([outcome, value]) => ({ labels: { ...labels, outcome }, value })),
-        ),
+    const requestsHelp = 'Requests that the etcd or ZooKeeper API answered'
+    registerMetric(registry, 'althing_door_requests_total', 'counter', requestsHelp, () =>
+      all().flatMap(({ labels, metrics }) =>
+        [...metrics.outcomes].map(([outcome, value]) => ({ labels: { ...labels, outcome }, value })),
+      ),
     )
     const name = 'althing_door_request_seconds'
     registerMetric(registry, name, 'histogram', 'Duration of etcd and ZooKeeper API requests', () =>
-      all().flatMap(({ labels, figures }) => histogramValues(name, labels, figures)),
+      all().flatMap(({ labels, metrics }) => histogramValues(name, labels, metrics)),
     )
-    registerMetric(
-      registry,
-      'althing_door_refused_total',
-      'counter',
-      'Connections that the etcd or ZooKeeper API refused',
-      () => [...this.#refusals].map(([endpoint, value]) => ({ labels: { door: endpoint }, value })),
+    const refusedHelp = 'Connections that the etcd or ZooKeeper API refused'
+    registerMetric(registry, 'althing_door_refused_total', 'counter', refusedHelp, () =>
+      [...this.#refusals].map(([endpoint, value]) => ({ labels: { door: endpoint }, value })),
     )
   }
 
   #add(endpoint: string, method: string): MethodMetrics {
-    const figures = new MethodMetrics(secondsBounds)
-    this.#methods.set(
-      endpoint,
-      (this.#methods.get(endpoint) ?? new Map<string, MethodMetrics>()).set(method, figures),
-    )
-    return figures
+    const metrics = new MethodMetrics(secondsBounds)
+    const methods = this.#methods.get(endpoint) ?? new Map<string, MethodMetrics>()
+    this.#methods.set(endpoint, methods.set(method, metrics))
+    return metrics
   }
 }

@@ -30,14 +30,14 @@ export class MetricRegistry {
     this.#collectors.push(create(this.registry))
   }
 
-  /** `blocks`: as of now, on the one node that tells of them. `accept`: the formats that the scraper takes. */
+  /** Renders all metrics in a format that `accept` lists. `blocks` is given on the one node that reports them. */
   async text(blocks?: BlockGauges, accept?: string): Promise<MetricsText> {
     this.#blocks = blocks
     for (const collector of this.#collectors) collector.refresh()
     return await metricsText(this.registry, accept)
   }
 
-  /** The present values of the metrics of these names; those of a histogram have its endings. */
+  /** Returns the current values of the named metrics. A histogram's names end in `_bucket`, `_sum` or `_count`. */
   async samples(names: readonly string[], blocks?: BlockGauges): Promise<Sample[]> {
     this.#blocks = blocks
     for (const collector of this.#collectors) collector.refresh()

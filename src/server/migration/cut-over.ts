@@ -4,10 +4,7 @@ import type { Store } from '../../core/contracts/store.ts'
 
 /** A progress update of a migration. */
 export interface MigrationProgress {
-  /**
-   * The current step: copying keys, following changes, comparing the stores, or raising the target's
-   * revision.
-   */
+  /** The current step: copying keys, following changes, comparing the stores, or raising the target's revision. */
   readonly step: 'copying' | 'following' | 'comparing' | 'raising'
   /** The source revision that the target has reached. During `raising`, the target's own revision. */
   readonly revision: number
@@ -43,7 +40,7 @@ export interface MigrationReport {
   readonly blobs?: { readonly count: number; readonly bytes: number }
 }
 
-/** Passes of {@link Migration.cutOver} that may find something to mend. */
+/** A cut-over gives up after this many comparison passes that find a difference. */
 export const maxPasses = 10
 
 export function assertOrdered({ capabilities: { sharded, watchResume } }: Store): void {
@@ -63,8 +60,8 @@ export function stillWritten(): AlthingError {
 export interface Tally {
   keys: number
   bytes: number
-  /** Keys on leases, which a pass leaves out. */
+  /** Keys on leases, which a comparison pass skips. */
   leased: number
-  /** Keys that were missing in the new store, another there, or too many. */
+  /** Keys that were missing, different or surplus in the new store. */
   differences: number
 }

@@ -1,17 +1,17 @@
-/** Moves the data behind `Store.openJobs`, where an engine keeps it outside the keys. The block of queues declares one. */
+/** Migrates jobs that an engine keeps outside its keys, behind `Store.openJobs`. The queues block implements it. */
 export interface JobMover {
-  /** Rejects with `conflict` when the new store has one of the queues. */
+  /** Rejects with `conflict` if the new store already has one of the queues. */
   assertNew(): Promise<void>
   survey(): Promise<JobSurvey>
-  /** After the keys. Nobody may use the queues meanwhile. A repeat starts from nothing. */
+  /** Copies the jobs, after the keys. The queues must be idle meanwhile. A second call starts over. */
   copy(): Promise<void>
 }
 
 export interface JobSurvey {
-  /** Jobs that a copy of the keys does not move. */
+  /** The number of jobs that copying the keys does not move. */
   readonly jobs: number
-  /** The new store's revision must pass this. */
+  /** The highest fencing token. The new store's revision must exceed it. */
   readonly lastToken: number
-  /** Differs between two surveys when a job was added, claimed or moved to another state between them. */
+  /** A fingerprint, which changes whenever a job is added, claimed or moved to another state. */
   readonly state: string
 }

@@ -6,30 +6,30 @@ export interface TopicMoverOptions {
   readonly from: Store
   readonly to: Store
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
-  /** A topic is moved with its keys. */
+  /** The keys to migrate. A topic moves if its keys do. */
   readonly range: KeyRange
   readonly replace: boolean
 }
 
-/** What a pass has found. */
+/** The result of one pass over the topics. */
 export interface TopicsPass {
   readonly topics: readonly TopicSettings[]
-  /** Differs between two passes when anything was published, trimmed or configured between them. */
+  /** A fingerprint, which changes whenever anything is published, trimmed or configured. */
   readonly state: string
   /** Partitions that were copied only up to an open transaction. */
   readonly heldUp: readonly Partition[]
 }
 
-/** Seals the old place, and then runs the last steps of a move. */
+/** Seals the source against writes, and then runs the last steps of a move. */
 export type Sealed = (finish: () => Promise<void>) => Promise<void>
 
-/** Moves the data behind `Store.openLog`. The block that keeps offsets and transactions for it declares one. */
+/** Migrates the topics behind `Store.openLog`. The topics block implements it. */
 export interface LogMover {
   check(mustBeNew: boolean): Promise<void>
   topics(): Promise<readonly TopicSettings[]>
   pass(signal?: AbortSignal): Promise<TopicsPass>
   lowerOffsets(topics: readonly TopicSettings[]): Promise<void>
-  /** Moves the topics to a log that cannot keep their offsets, while the old store stays in use. Without `sealed`, a dry run. */
+  /** Moves the topics to a log that cannot keep their offsets; the store stays in use. No `sealed`: a dry run. */
   handOver(
     to: Log,
     sealed: Sealed | undefined,
@@ -38,5 +38,5 @@ export interface LogMover {
     readonly messages?: number
     readonly lost: readonly string[]
   }>
-  rest(): Promise<void>
+  disconnect(): Promise<void>
 }

@@ -16,7 +16,7 @@ const losses: readonly (readonly [field: string, strong: readonly unknown[], los
   ['verifiesReads', [true], 'reads of blobs are not checked for damage'],
 ]
 
-/** The guarantees that the old place gives and the new one does not, in an operator's words. */
+/** Describes, for an operator, the guarantees that a migration's source gives and its target does not. */
 export function lostCapabilities<Kind extends Capabilities>(from: Kind, to: Kind): string[] {
   return losses
     .filter(

@@ -4,9 +4,9 @@ import { migrationKey } from '../../core/contracts/seals.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 
-/** Where a migration writes down what it has done, on both sides. It is moved with no other key. */
+/** The key of the marker, in which a migration records its progress in both stores. It is never migrated. */
 export const markerKey: ByteString = migrationKey
-/** In the new store: which blobs have been copied. */
+/** The keys in the new store that record which blobs have been copied. */
 export const receiptsPrefix: ByteString = '\u0001althing/migration-blobs/'
 
 /** Whether a migration of this range moves the key. */
@@ -14,31 +14,25 @@ export function covers({ key: first, end = `${first}\u0000` }: KeyRange, key: By
   return key >= first && (end === null || key < end)
 }
 
-/**
- * A migration's progress, saved in the target store. Each write checks it, which rejects duplicates, late
- * writes and superseded runs.
- */
+/** A migration's progress in the target. Each write checks it, which rejects duplicates and superseded runs. */
 export interface TargetMarker {
   readonly role: 'target'
   /** The migration's id, which is the same in both stores and across resumed runs. */
   readonly id: string
   readonly run: string
   readonly sequence: number
-  /**
-   * In the `copy` phase, the keys before `cursor` are copied as of `revision`. In the `follow` phase, all
-   * keys are.
-   */
+  /** In phase `copy`, the keys before `cursor` are copied as of `revision`. In `follow`, all keys are. */
   readonly phase: 'copy' | 'follow'
   /** The source revision that has been copied. */
   readonly revision: number
   readonly cursor: ByteString
 }
 
-/** In the old store, from the start on. */
+/** The marker in the old store, written when the migration starts. */
 export interface SourceMarker {
   readonly role: 'source'
   readonly id: string
-  /** `moved`: the new store has everything, and is to be used. */
+  /** `moved` means that the new store has everything, and should be used. */
   readonly state: 'moving' | 'moved'
 }
 
@@ -48,7 +42,7 @@ export function encodeMarker(marker: Marker): Uint8Array {
   return jsonBytes(marker)
 }
 
-/** Throws `corrupt` for what no migration has written. */
+/** Throws `corrupt` if the bytes are not a marker. */
 export function decodeMarker(bytes: Uint8Array): Marker {
   const marker = objectFromBytes<Marker>(bytes)
   if (marker?.role === 'source' || marker?.role === 'target') return marker as Marker

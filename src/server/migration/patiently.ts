@@ -2,11 +2,11 @@ import { asAlthingError } from '../../core/contracts/errors.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 
-/** How long a store may be away before a run gives up; it can be taken up again. */
+/** How long a store may be unreachable before the migration gives up. It can be resumed later. */
 const timeoutMs = 60_000
 const backoff = { minMs: 250, maxMs: 250 }
 
-/** Does it again while the store is away. Only for what may be done twice. */
+/** Retries an idempotent step of a migration while the store is unreachable. */
 export async function patiently<T>(
   world: Pick<World, 'clock' | 'timers' | 'random'>,
   signal: AbortSignal | undefined,
@@ -14,9 +14,9 @@ export async function patiently<T>(
 ): Promise<T> {
   const mayRepeat = (cause: unknown): boolean => {
     const { retryable, code } = asAlthingError(cause)
-    const isAway = retryable || code === 'timeout' || code === 'unavailable'
-    return isAway && signal?.aborted !== true
+    const isUnreachable = retryable || code === 'timeout' || code === 'unavailable'
+    return isUnreachable && signal?.aborted !== true
   }
-  // Many wait at the same time: too many to listen to one signal of the caller's.
-  return await retry(world, work, { timeoutMs: timeoutMs, backoff, mayRepeat })
+  // The signal is only polled, because too many calls wait at once for each to listen to it.
+  return await retry(world, work, { timeoutMs, backoff, mayRepeat })
 }

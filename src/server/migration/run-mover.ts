@@ -1,20 +1,20 @@
 import type { Move } from '../../core/contracts/block-data.ts'
 import type { Operation } from '../../core/contracts/store.ts'
 
-/** Moves workflow runs where a store keeps them in tables. The block of workflows declares one. */
+/** Migrates workflow runs that a store keeps in tables. The workflows block implements it. */
 export interface RunMover {
   /** Rejects with `conflict` when the new store's tables have runs. */
   assertNew(): Promise<void>
   survey(): Promise<RunSurvey>
-  /** After the keys and before the jobs. A repeat starts from nothing. False: a copy differs from its original. */
+  /** Copies the runs, after the keys and before the jobs. A second call starts over. False if a copy differs. */
   copy(move: Move, write: (changes: readonly Operation[]) => Promise<void>): Promise<boolean>
 }
 
 export interface RunSurvey {
-  /** Runs that move, although a copy of the keys does not have them. */
+  /** The number of runs that move, although copying the keys does not include them. */
   readonly runs: number
-  /** What stays behind, for people. */
+  /** Descriptions of the data that stays behind. */
   readonly left: readonly string[]
-  /** Differs between two surveys when a run was written between them. */
+  /** A fingerprint, which changes whenever a run is written. */
   readonly state: string
 }

@@ -1,4 +1,4 @@
-/** How a run of a migration makes the new store its own, whatever the source is. */
+// Lets one run of a migration claim the target store through its marker, which fences off all earlier runs.
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -18,7 +18,7 @@ export async function markerIn(
   return kvs[0] && decodeMarker(kvs[0].value)
 }
 
-/** Replaces the marker that was `found`. From then on no earlier run can write. */
+/** Replaces the marker if it still equals `found`. Rejects with `conflict` if another run was faster. */
 export async function takeOver(
   options: MigrationTarget,
   found: Marker | undefined,
@@ -35,8 +35,8 @@ export async function takeOver(
       then: [{ op: 'put', key: markerKey, value: encodeMarker(next) }],
     })
     if (reply.succeeded) return true
-    const now = await markerIn(options, to)
-    return now?.role === 'target' && now.run === next.run
+    const current = await markerIn(options, to)
+    return current?.role === 'target' && current.run === next.run
   })
   if (isTaken) return
   throw refusal('conflict', 'another migration into the new store has just started')

@@ -8,7 +8,7 @@ import { patiently } from './patiently.ts'
 
 export type Change = Extract<Operation, { op: 'put' | 'delete' }>
 
-/** With the marker's own put a transaction is within the bounds of every engine. */
+/** With the marker's put added, a transaction still fits the limits of every engine. */
 export const maxChanges = 100
 const maxBytes = 1024 * 1024
 
@@ -19,8 +19,8 @@ export interface TargetWriterOptions {
 }
 
 /**
- * Writes to the new store, exactly once whatever the engine promises: each transaction takes the marker from one state to the next, so one that comes late, or a
- * second time, finds another state and changes nothing.
+ * Writes a migration's changes to the new store exactly once, on any engine. Each transaction advances the marker, so
+ * a late or repeated one finds another state and changes nothing.
  */
 export class TargetWriter {
   readonly #options: TargetWriterOptions
@@ -35,7 +35,7 @@ export class TargetWriter {
     return this.#marker
   }
 
-  /** Makes the changes, of which no two are of one key, and enters how far the migration is with the last of them. Rejects with `conflict` when another run has taken over. */
+  /** Applies changes to distinct keys, and saves `progress` with the last. `conflict`: another run took over. */
   async write(
     changes: readonly Change[],
     progress: Pick<TargetMarker, 'phase' | 'revision' | 'cursor'>,
@@ -47,7 +47,7 @@ export class TargetWriter {
     }
   }
 
-  /** Removes the marker: the migration is over. */
+  /** Ends the migration by removing the marker. */
   async end(): Promise<void> {
     const before = encodeMarker(this.#marker)
     await patiently(this.#options.world, this.#options.signal, () =>
@@ -72,7 +72,7 @@ export class TargetWriter {
       if (reply.succeeded) return
       const [found] = reply.replies
       const value = found?.op === 'range' ? found.kvs[0]?.value : undefined
-      // An attempt before this one had arrived.
+      // An earlier attempt has already been applied.
       if (value !== undefined && equalBytes(value, after)) return
       throw takenOver(value)
     })
@@ -80,13 +80,13 @@ export class TargetWriter {
   }
 }
 
-/** A cluster takes the largest values of etcd in a wide transaction. Other engines refuse them. */
+/** A cluster needs a wide transaction for etcd's largest values. Other engines refuse those. */
 function commit(store: Store & { wideTxn?: Store['txn'] }, request: TxnRequest): Promise<TxnReply> {
   const isLarge = request.then?.some((each) => each.op === 'put' && each.value.length > maxBytes) === true
   return isLarge && store.wideTxn !== undefined ? store.wideTxn(request) : store.txn(request)
 }
 
-/** In pieces that each fit one transaction. No changes give one empty piece. */
+/** Splits changes into pieces that each fit one transaction. An empty list gives one empty piece. */
 export function split(changes: readonly Change[]): readonly (readonly Change[])[] {
   const bytesOf = (change: Change) => change.key.length + (change.op === 'put' ? change.value.byteLength : 0)
   return changes.length === 0

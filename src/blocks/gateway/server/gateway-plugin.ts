@@ -37,7 +37,7 @@ export const plugin: HttpPlugin = {
     gateway:
       services && (await gatewayViews(services.find(({ name }) => name === gatewayService)?.instances ?? [])),
   }),
-  figures: async (context, parts) => {
+  sample: async (context, parts) => {
     if (parts !== undefined) return liveGatewayMetrics(parts.gateway ?? [])
     return liveGatewayMetrics(await gatewayViews(nodeServicesOf(context)?.instances(gatewayService) ?? []))
   },

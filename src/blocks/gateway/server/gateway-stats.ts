@@ -4,7 +4,7 @@ import type { Sent } from '../../../core/block/operation.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 import { askGateway } from './gateway-admin.ts'
 import type { GatewayMetrics } from '../gateway-metrics.ts'
-import { type Figures, sum } from '../../../server/http/live/live-sample.ts'
+import { type LiveSample, sum } from '../../../server/http/live/live-sample.ts'
 
 export const gatewayAnswer = z
   .object({
@@ -31,7 +31,7 @@ async function gatewayView(instance: ServiceInstance): Promise<GatewayView> {
   }
 }
 
-export function liveGatewayMetrics(gateways: readonly GatewayView[]): Partial<Figures> {
+export function liveGatewayMetrics(gateways: readonly GatewayView[]): Partial<LiveSample> {
   const metrics = gateways.flatMap(({ stats }) => metricsIn(stats) ?? [])
   return { requests: sum(metrics.map(({ requests }) => requests)), errors: sum(metrics.map(errorsIn)) }
 }

@@ -17,7 +17,7 @@ import type { LogMover, Sealed, TopicMoverOptions, TopicsPass } from '../../../s
 
 const withoutTopics = 'To move only the keys, leave the topics out (--without-topics)'
 
-/** Moves the topics of one engine to another, with their settings, offsets and times. It deletes a topic of the new engine only to replace it. */
+/** Moves topics between engines with their settings, offsets and times. It deletes a topic only to replace it. */
 export class TopicMover implements LogMover {
   readonly #options: TopicMoverOptions
   #logs: { from?: Log | undefined; to?: Log | undefined } = {}
@@ -26,49 +26,48 @@ export class TopicMover implements LogMover {
     this.#options = options
   }
 
-  /** Changes nothing. Rejects with `missing-guarantee` when the new engine cannot take a topic, and with `conflict` when a name is taken and `mustBeNew`. */
+  /** Throws `missing-guarantee` if the target cannot hold a topic, or `conflict` if `mustBeNew` and one exists. */
   async check(mustBeNew: boolean): Promise<void> {
     const topics = await this.topics()
     if (topics.length === 0) return
     const to = await this.#target(topics)
-    const there = mustBeNew ? await this.#patiently(() => to.topics()) : []
-    const taken = topics.find(({ name }) => there.some((each) => each.name === name))
+    const existing = mustBeNew ? await this.#withRetries(() => to.topics()) : []
+    const taken = topics.find(({ name }) => existing.some((each) => each.name === name))
     if (taken !== undefined) throw occupied(taken.name)
   }
 
-  /** Copies all that was published before the call. */
+  /** Copies everything that was published before the call. */
   async pass(signal?: AbortSignal): Promise<TopicsPass> {
     const topics = await this.topics()
     const { from } = this.#logs
     if (from === undefined || topics.length === 0) return { topics, state: '', heldUp: [] }
     const to = await this.#target(topics)
-    const there = await this.#patiently(() => to.topics())
+    const existing = await this.#withRetries(() => to.topics())
     const ends = []
     for (const topic of topics) {
       if (signal?.aborted === true) break
       const partitions = allPartitions(topic).map((partition) => ({ topic: topic.name, partition }))
-      const found = there.find(({ name }) => name === topic.name)
-      await this.#patiently(() => this.#prepare(from, to, topic, found))
+      const found = existing.find(({ name }) => name === topic.name)
+      await this.#withRetries(() => this.#prepare(from, to, topic, found))
       ends.push(...(await Promise.all(partitions.map((of) => this.#copy(from, to, of, signal)))))
     }
     const heldUp = ends.filter(({ isWhole }) => !isWhole).map(({ of }) => of)
     return { topics, state: JSON.stringify([topics, ends]), heldUp }
   }
 
-  /** Aborted records at the end of a partition are not copied, so the new one may end earlier. Groups that had passed them go on at its end. */
+  /** Trailing aborted records are not copied, so a partition may end earlier. Moves groups back to the new end. */
   async lowerOffsets(topics: readonly TopicSettings[]): Promise<void> {
     const { to: store } = this.#options
     for (const { name: topic } of topics)
-      await this.#patiently(async () => {
+      await this.#withRetries(async () => {
         const log = await this.#target(topics)
         for (const group of await storedNames(store, groupsPrefix(topic), {})) {
           const keys = new GroupKeys(topic, group)
           for (const [partition, committed] of (await readGroup(store, keys, {})).offsets) {
             const { highWatermark: offset } = await log.state({ topic, partition })
             if (committed <= offset) continue
-            await store.txn({
-              then: [putJson(keys.of('offsets', partition), { offset } satisfies OffsetRecord)],
-            })
+            const put = putJson(keys.of('offsets', partition), { offset } satisfies OffsetRecord)
+            await store.txn({ then: [put] })
           }
         }
       })
@@ -87,20 +86,20 @@ export class TopicMover implements LogMover {
     }
   }
 
-  /** Lets go of the connections. The next call opens new ones. */
-  async rest(): Promise<void> {
+  /** Closes the connections. The next call opens new ones. */
+  async disconnect(): Promise<void> {
     const { from, to } = this.#logs
     this.#logs = {}
     await Promise.all([from?.close(), to?.close()])
   }
 
-  /** The topics that move. */
+  /** The topics to move. */
   async topics(): Promise<readonly TopicSettings[]> {
     const { from, range } = this.#options
-    const all = await this.#patiently(async () => {
+    const all = await this.#withRetries(async () => {
       const log = (this.#logs.from ??= await from.openLog?.())
       const found = await log?.topics().catch((error: unknown) => {
-        // A cluster of a release without topics.
+        // The cluster runs a release that has no topics.
         if (log.capabilities.transactions === 'markers' && isAlthingError(error, 'incompatible-peer'))
           return []
         if (!isAlthingError(error, 'permission-denied')) throw error
@@ -113,7 +112,7 @@ export class TopicMover implements LogMover {
   }
 
   async #target(topics: readonly TopicSettings[]): Promise<Log> {
-    const log = (this.#logs.to ??= await this.#patiently(async () => await this.#options.to.openLog?.()))
+    const log = (this.#logs.to ??= await this.#withRetries(async () => await this.#options.to.openLog?.()))
     const refuse = (topic: TopicSettings | undefined, why: string): Error =>
       refusal('missing-guarantee', `topic ${topic?.name} cannot be moved: ${why}. ${withoutTopics}`)
     if (log === undefined) throw refuse(topics[0], 'the new engine keeps no topics')
@@ -132,7 +131,7 @@ export class TopicMover implements LogMover {
     return log
   }
 
-  /** Afterwards the new engine has the topic with its settings, and no records but the old one's. */
+  /** Ensures that the target has the topic with its settings, and no records other than the source's. */
   async #prepare(from: Log, to: Log, topic: TopicSettings, found: TopicSettings | undefined): Promise<void> {
     const { name } = topic
     const isCopy = (partition: number): Promise<boolean> =>
@@ -148,18 +147,18 @@ export class TopicMover implements LogMover {
 
   async #copy(from: Log, to: Log, of: Partition, signal: AbortSignal | undefined) {
     const mover = new PartitionMover(from, to, of)
-    const { start, highWatermark, open } = await this.#patiently(() => from.state(of))
-    if (open[0] !== undefined) await this.#patiently(() => this.#resolve(from, of, open[0]?.producer ?? ''))
+    const { start, highWatermark, open } = await this.#withRetries(() => from.state(of))
+    if (open[0] !== undefined) await this.#withRetries(() => this.#resolve(from, of, open[0]?.producer ?? ''))
     let offset = start
     for (let before = -1; offset > before && offset < highWatermark && signal?.aborted !== true; ) {
       before = offset
-      offset = await this.#patiently(() => mover.step(offset))
+      offset = await this.#withRetries(() => mover.step(offset))
     }
-    await this.#patiently(() => mover.trim(start))
+    await this.#withRetries(() => mover.trim(start))
     return { of, start, highWatermark, isWhole: offset >= highWatermark }
   }
 
-  /** Only for writers that this store knows: another store may have decided to commit. */
+  /** Resolves open transactions only if this store knows the writer: another store may have decided to commit. */
   async #resolve(log: Log, of: Partition, producer: string): Promise<void> {
     const { from: store } = this.#options
     const [decision] = await readKeys(store, [writerKeys(producer).decision], {})
@@ -168,7 +167,7 @@ export class TopicMover implements LogMover {
     await resolveOpenTransactions({ store, world, log }, of, new AbortController().signal)
   }
 
-  #patiently<T>(work: () => Promise<T>): Promise<T> {
+  #withRetries<T>(work: () => Promise<T>): Promise<T> {
     return patiently(this.#options.world, undefined, work)
   }
 }

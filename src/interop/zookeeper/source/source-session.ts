@@ -14,7 +14,8 @@ const sessionErrors: readonly number[] = [
   errorNumbers.sessionMoved,
 ]
 
-/** One session with the source, which it only reads. Paths are those below the chroot. A node that does not exist reads as `undefined`. */
+// A read-only session with the ZooKeeper that a migration copies. Paths are relative to the chroot. A missing node
+// reads as `undefined`.
 export class SourceSession {
   readonly #client: ZooKeeperClient
   readonly #chroot: string
@@ -24,7 +25,7 @@ export class SourceSession {
     this.#chroot = chroot
   }
 
-  /** With the first server that answers. Rejects with `unavailable`, which says why each failed. `changed` gets the nodes that a watch says to read again. */
+  /** Connects to the first server that answers, or rejects with `unavailable`. Watches report paths to `changed`. */
   static async open(
     world: Pick<World, 'timers'>,
     { addresses, chroot, digest, tls }: SourceSettings,
@@ -55,7 +56,7 @@ export class SourceSession {
     return this.#client.close()
   }
 
-  /** The path as ZooKeeper's operators know it. */
+  /** The path including the chroot, as ZooKeeper's operators know it. */
   fullPath(path: string): string {
     return path === '/' ? this.#chroot || '/' : this.#chroot + path
   }
@@ -65,7 +66,7 @@ export class SourceSession {
     return isWithin(this.fullPath(path), '/zookeeper')
   }
 
-  /** Whether the server will tell of all changes from `path` down. One older than 3.6 refuses, and closes the connection. */
+  /** Watches the subtree, and returns whether that worked. A server before 3.6 refuses, and disconnects. */
   async watch(path: string): Promise<boolean> {
     const watch = this.#client.call('addWatch', { path: this.fullPath(path), mode: addWatchModes.recursive })
     // The oldest servers ignore a call that they do not know. The answer to the next call then ends the wait.
@@ -92,21 +93,21 @@ export class SourceSession {
 
   async node(path: string): Promise<SourceNode | undefined> {
     const full = this.fullPath(path)
-    const [content, rights] = await Promise.all([
+    const [content, permissions] = await Promise.all([
       this.#body(path, this.#client.call('getData', { path: full, watch: false })),
       this.#body(path, this.#client.call('getACL', { path: full })),
     ])
-    if (content === undefined || rights === undefined) return undefined
+    if (content === undefined || permissions === undefined) return undefined
     // ZooKeeper writes "x" for the hash of a password unless the reader may administer the node.
-    if (rights.acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x')))
+    if (permissions.acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x')))
       throw denied(`hides the ACL of ${full}`, full)
-    return { ...content, acl: rights.acl }
+    return { ...content, acl: permissions.acl }
   }
 
   async #body<Body>(path: string, call: Promise<Answer<Body>>): Promise<Body | undefined> {
     const full = this.fullPath(path)
     const { error, body } = await call.catch((lost: AlthingError) => {
-      // Such as a list of children that is too long: another connection would end the same way.
+      // For example, a list of children that is too long. Another connection would fail the same way.
       if (!isAlthingError(lost.cause, 'corrupt')) throw lost
       throw refusal('corrupt', `${full} cannot be read: ${lost.cause.message}`, { path: full })
     })

@@ -5,12 +5,12 @@ import { readInputFile } from '../../../world/input-file.ts'
 import { endpointsIn } from '../../../engines/open/cluster-url.ts'
 import type { ZooKeeperClientOptions } from '../zookeeper-client.ts'
 
-/** Which ZooKeeper a migration reads, and as whom. */
+/** The ZooKeeper that a migration reads, and the credentials that it uses. */
 export interface SourceSettings extends Pick<ZooKeeperClientOptions, 'digest' | 'tls'> {
   readonly addresses: readonly string[]
   /** The node that becomes the root; empty for ZooKeeper's own root. */
   readonly chroot: string
-  /** Below the chroot: the node that is moved, with all under it. */
+  /** The root of the subtree that is migrated, relative to the chroot. */
   readonly top: string
 }
 
@@ -20,13 +20,13 @@ export const digestVariable = 'ALTHING_ZOOKEEPER_DIGEST'
 const tlsVariable = 'ALTHING_ZOOKEEPER_TLS'
 const maxPemBytes = 1024 * 1024
 
-/** Secrets come from the environment, because URLs end up in logs. Throws `invalid-argument`. */
+/** Parses a `zookeeper://` URL. Secrets come from `env`, because URLs end up in logs. Throws `invalid-argument`. */
 export function sourceSettingsOf(url: string, prefix: string | undefined, env: Environment): SourceSettings {
   const [, list, path = '/'] = /^zookeeper:\/\/([^/?#@]+)(\/[^?#@]*)?$/.exec(url) ?? []
   const addresses = endpointsIn(list)
   if (addresses === undefined) {
-    const form = `'zookeeper://HOST:PORT,HOST:PORT', perhaps with '/CHROOT'. A user and password go into $${digestVariable}`
-    throw invalidArgument('from', withoutCredentials(url).replace(/\?.*/s, '?***'), form)
+    const expected = `'zookeeper://HOST:PORT,HOST:PORT', perhaps with '/CHROOT'. A user and password go into $${digestVariable}`
+    throw invalidArgument('from', withoutCredentials(url).replace(/\?.*/s, '?***'), expected)
   }
   const chroot = path.replace(/\/$/, '')
   const top = prefix?.replace(/(?<=.)\/$/, '') ?? '/'

@@ -9,7 +9,7 @@ import { patiently } from '../../../server/migration/patiently.ts'
 import type { MigrationTarget } from '../../../server/migration/take-over.ts'
 import { type Change, split, type TargetWriter } from '../../../server/migration/target-writer.ts'
 
-/** What the source has at a path. */
+/** The node that ZooKeeper has at a path, if any. */
 export interface Wanted {
   readonly path: string
   readonly node: RestoredNode | undefined
@@ -19,7 +19,7 @@ export interface Wanted {
 const nodesAtOnce = 32
 const pageKeys = 1_000
 
-/** The tree in the new store. It is read as the tree's users read it, and written through the tree's own plans. Nodes on leases are left alone. */
+/** Writes ZooKeeper's nodes into the tree block of the new store, by the tree's own plans. It skips leased nodes. */
 export class TreeCopy {
   readonly #target: MigrationTarget
   readonly #writer: TargetWriter
@@ -29,21 +29,21 @@ export class TreeCopy {
     this.#writer = writer
   }
 
-  /** Parents must come before their children, unless both are to go. Resolves with the number of paths that differed. */
+  /** Returns the number of paths that differed. Parents must precede their children, unless both are deleted. */
   async makeEqual(wanted: readonly Wanted[], atOnce = nodesAtOnce): Promise<number> {
     let differences = 0
     for (let from = 0; from < wanted.length; from += atOnce) {
-      const some = wanted.slice(from, from + atOnce)
-      const found = await this.#transact(some).catch((error: unknown) => {
+      const batch = wanted.slice(from, from + atOnce)
+      const found = await this.#transact(batch).catch((error: unknown) => {
         if (!isAlthingError(error, 'too-large')) throw error
-        if (some.length === 1) throw doesNotFit((some[0] as Wanted).path, error)
+        if (batch.length === 1) throw doesNotFit((batch[0] as Wanted).path, error)
       })
-      differences += found ?? (await this.makeEqual(some, Math.ceil(some.length / 2)))
+      differences += found ?? (await this.makeEqual(batch, Math.ceil(batch.length / 2)))
     }
     return differences
   }
 
-  /** `undefined`: the changes do not fit one transaction, and none was made. */
+  /** Applies one batch. Returns `undefined`, and changes nothing, if it does not fit one transaction. */
   async #transact(wanted: readonly Wanted[]): Promise<number | undefined> {
     const { to, world } = this.#target
     const paths = [...new Set(wanted.flatMap(({ path }) => [path, parentOf(path)]))]
@@ -58,21 +58,22 @@ export class TreeCopy {
         return await this.#transact(wanted)
       else plan.apply({ op: 'delete', path })
     }
-    // The marker takes the place of the plan's comparisons: only this run writes here, and a later comparison finds what another did.
+    // The migration's marker replaces the plan's comparisons. Only this run writes here, and a later pass finds other
+    // writes.
     const changes = transactionOf(plan, { commutes: false }).then as Change[]
     if (wanted.length > 1 && [...split(changes)].length > 1) return undefined
     if (changes.length > 0) await this.#writer.write(changes, this.#writer.marker)
     return differing.length
   }
 
-  /** Whether there was something to delete. */
+  /** Deletes the descendants of `top`, and returns whether there were any. */
   async #deleteBelow(top: string): Promise<boolean> {
     const below = await pathsBelow(this.#target, top)
     return (await this.makeEqual(below.toReversed().map((path) => ({ path, node: undefined })))) > 0
   }
 }
 
-/** Level by level, without the nodes on leases. */
+/** Lists the descendants of `top` in the new store, level by level, except those on leases. */
 export async function pathsBelow({ to, world }: MigrationTarget, top: string): Promise<string[]> {
   const paths: string[] = []
   for (let level = 1, before = -1; paths.length > before; level++) {
@@ -89,7 +90,7 @@ export async function pathsBelow({ to, world }: MigrationTarget, top: string): P
   return paths
 }
 
-/** A parent that is missing here was gone when the source was read. It came back since, so both will be read again. */
+/** Ignores a missing parent. It was deleted and created again in the source, so both will be read again. */
 function restore(plan: TreePlan, node: RestoredNode): void {
   try {
     plan.apply({ op: 'restore', ...node })
@@ -103,7 +104,7 @@ function isSame(wanted: RestoredNode | undefined, found: TreeNode | undefined): 
   return (
     found?.kind === 'persistent' &&
     (['ctime', 'mtime', 'version', 'aversion'] as const).every((field) => found[field] === wanted[field]) &&
-    // The counter never goes back, not even where the source deleted the node and created it again.
+    // The counter of created children never decreases, even if the source deleted and created the node again.
     found.births >= wanted.births &&
     (found.data === null) === (wanted.data === null) &&
     equalBytes(found.data ?? noData, wanted.data ?? noData) &&

@@ -6,7 +6,7 @@ import type { SourceNode, SourceSession } from './source-session.ts'
 import type { TreeCopy, Wanted } from './tree-copy.ts'
 import type { Tally } from '../../../server/migration/cut-over.ts'
 
-/** For each node that is moved, a text that changes whenever the node or its list of children does. */
+/** A fingerprint of each migrated node, by path. It changes whenever the node or its list of children does. */
 export type Stamps = ReadonlyMap<string, string>
 
 export interface TreePassOptions {
@@ -16,10 +16,10 @@ export interface TreePassOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Each may bring 1 MiB. */
+/** Each read may return 1 MiB. */
 const readsAtOnce = 128
 
-/** Reads nodes of the source, and makes the copy equal to them. Each method rejects with the signal's reason once it has fired. */
+/** One pass that reads ZooKeeper's nodes, and makes the copy equal to them. Its methods reject once `signal` fires. */
 export class TreePass {
   readonly tally: Tally = { keys: 0, bytes: 0, leased: 0, differences: 0 }
   readonly stamps = new Map<string, string>()
@@ -29,8 +29,8 @@ export class TreePass {
     this.#options = options
   }
 
-  /** All nodes from the top down. Those whose stamps are `known` have been copied, and are not read again. */
-  async walk(known: Stamps | undefined, passed: () => void): Promise<void> {
+  /** Visits all nodes from the top down. A node whose stamp is `known` is not read again. */
+  async walk(known: Stamps | undefined, onProgress: () => void): Promise<void> {
     const { session, top } = this.#options
     const waiting = [top]
     while (waiting.length > 0) {
@@ -39,18 +39,18 @@ export class TreePass {
       const parents = paths.filter((_, index) => (stats[index]?.numChildren ?? 0) > 0)
       for (const children of await Promise.all(parents.map((path) => session.children(path))))
         for (const child of children) waiting.push(child)
-      passed()
+      onProgress()
     }
   }
 
-  /** Only these nodes. */
+  /** Visits only these nodes, parents first. */
   async visit(paths: readonly string[]): Promise<void> {
     const topFirst = paths.toSorted((a, b) => depthOf(a) - depthOf(b))
     for (let from = 0; from < topFirst.length; from += readsAtOnce)
       await this.#visit(topFirst.slice(from, from + readsAtOnce))
   }
 
-  /** After a walk: deletes those of the copy's nodes that it has not seen. They are given level by level. */
+  /** Deletes those of the copy's `paths` that the walk has not seen. They must be ordered level by level. */
   async sweep(paths: readonly string[]): Promise<void> {
     const gone = paths.filter((path) => !this.stamps.has(path)).toReversed()
     this.tally.differences += await this.#options.copy.makeEqual(
@@ -61,7 +61,7 @@ export class TreePass {
   async #visit(paths: readonly string[], known?: Stamps): Promise<(WireStat | undefined)[]> {
     const { session, copy, signal } = this.#options
     signal?.throwIfAborted()
-    const stats = await Promise.all(paths.map((path) => this.#lasting(path)))
+    const stats = await Promise.all(paths.map((path) => this.#persistentStat(path)))
     const wanted = await Promise.all(
       paths.map(async (path, index): Promise<Wanted | undefined> => {
         const stat = stats[index]
@@ -70,7 +70,7 @@ export class TreePass {
         const node = await session.node(path)
         this.tally.bytes += node?.stat.dataLength ?? 0
         if (node?.stat.ephemeralOwner === 0n) return { path, node: restoredOf(path, node) }
-        // It went between the two reads. Children that it gets later must not count as copied.
+        // The node was deleted between the two reads. Children that it gets later must not count as copied.
         stats[index] = undefined
         return { path, node: undefined }
       }),
@@ -79,8 +79,8 @@ export class TreePass {
     return stats
   }
 
-  /** The stat of a node that is to be moved: `undefined` for one that is missing or ephemeral. */
-  async #lasting(path: string): Promise<WireStat | undefined> {
+  /** Returns a node's stat, or `undefined` if it is missing or ephemeral. */
+  async #persistentStat(path: string): Promise<WireStat | undefined> {
     const { session, top } = this.#options
     const stat = await session.stat(path)
     if (stat?.ephemeralOwner !== 0n) {
@@ -99,7 +99,7 @@ export function noTop(path: string): Error {
   return refusal('not-found', `ZooKeeper has no persistent node ${path}`, { path })
 }
 
-/** From the root's child down to the parent of `path`. */
+/** Lists the ancestors of `path` from the top down, without the root. */
 export function ancestorsOf(path: string): string[] {
   const parent = parentOf(path)
   return parent === '/' ? [] : [...ancestorsOf(parent), parent]
@@ -123,7 +123,7 @@ function stampOf({ czxid, mzxid, pzxid, aversion }: WireStat): string {
 function restoredOf(path: string, { data, acl, stat }: SourceNode): RestoredNode {
   const { ctime, mtime, version, aversion, cversion, numChildren } = stat
   const isOpen = acl.length === 1 && acl[0]?.scheme === 'world' && acl[0].perms === 31
-  // ZooKeeper counts creations, and shows twice that less the children that are left. The doubling overflows from 2^30 on.
+  // `cversion` is twice the number of children ever created, minus those left. It overflows from 2^30 on.
   const births = (cversion + numChildren) >>> 1
   return { path, data, acl: isOpen ? undefined : acl, ctime, mtime, version, aversion, births }
 }

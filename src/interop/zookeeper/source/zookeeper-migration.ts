@@ -26,7 +26,7 @@ import {
 
 export interface ZooKeeperMigrationOptions extends MigrationTarget {
   readonly from: SourceSettings
-  /** The nodes that the new store has there make way. Default: such a store is refused. */
+  /** Replaces the nodes that the new store has there. Default: such a store is refused. */
   readonly replace?: boolean
   readonly progressed?: (progress: ZooKeeperProgress) => void
 }
@@ -38,27 +38,28 @@ export interface ZooKeeperProgress extends Omit<MigrationProgress, 'step'> {
 
 /** Changes that come within this time are copied together. */
 const gatherMs = 100
-/** Beyond so many changed nodes, the whole tree is read again. */
+/** If more nodes than this change, the whole tree is read again. */
 const maxChanged = 100_000
-/** Without a watch, the tree is read again after this pause, or after four times as long as the last reading took. */
+/** The shortest pause between passes without a watch. It is also at least four times the last pass. */
 const rescanMs = 1_000
-/** Connections that may be lost before one pass over the tree is complete. */
+/** The most connections that may be lost before one pass over the tree is complete. */
 const maxLosses = 10
 
 /**
- * Moves a live ZooKeeper's tree into ours, with the marker, take-over and hand-over of `Migration`. It never writes to ZooKeeper.
+ * Copies a live ZooKeeper's tree into the tree block. It uses the marker of `Migration`, and never writes to
+ * ZooKeeper.
  *
- * ZooKeeper has no reads at a revision and replays no events. So each new connection, and each new run, compares the whole tree and writes
- * what differs. A watch, set before that, tells which nodes to read again.
+ * ZooKeeper has no reads at a revision, and replays no events. So each new connection or run compares the whole tree,
+ * and writes what differs. A watch, set before that, reports which nodes to read again.
  */
 export class ZooKeeperMigration {
   readonly #options: ZooKeeperMigrationOptions
   readonly #writer: TargetWriter
   readonly #copy: TreeCopy
-  /** `undefined`: too many to keep. */
+  /** The paths that the watch has reported, or `undefined` if there were too many. */
   #changed: Set<string> | undefined
   #losses = 0
-  /** One may be a lost connection. After two in a row, the servers are taken to be older than 3.6. */
+  /** One refusal may be a lost connection. After two in a row, the servers are assumed to be older than 3.6. */
   #watchRefusals = 0
 
   private constructor(options: ZooKeeperMigrationOptions, marker: TargetMarker) {
@@ -67,7 +68,7 @@ export class ZooKeeperMigration {
     this.#copy = new TreeCopy(options, this.#writer)
   }
 
-  /** Begins a migration, or takes up the one that the new store tells of. Rejects as `Migration.begin` does, and with `not-found` for a missing top. */
+  /** Begins or resumes a migration. Rejects like `Migration.begin`, and with `not-found` for a missing top node. */
   static async begin(options: ZooKeeperMigrationOptions): Promise<ZooKeeperMigration> {
     const { from, to, world } = options
     assertOrdered(to)
@@ -99,7 +100,7 @@ export class ZooKeeperMigration {
     }
   }
 
-  /** Compares until nothing differs and the source has stood still. Rejects with `conflict` when somebody still writes. */
+  /** Compares until nothing differs and the source is unchanged. Rejects with `conflict` if writes go on. */
   async cutOver(): Promise<MigrationReport> {
     const { to, world } = this.#options
     let before: Stamps | undefined
@@ -110,10 +111,10 @@ export class ZooKeeperMigration {
       }))
       if (compared === undefined) continue
       const { pass, revision } = compared
-      // The zxid also moves for sessions and for nodes outside this migration. Two equal readings show that none inside has changed.
-      const isStill = revision === this.reached.revision || isEqual(before, pass.stamps)
+      // The zxid also grows for sessions and other nodes. Two equal passes show that no migrated node has changed.
+      const isUnchanged = revision === this.reached.revision || isEqual(before, pass.stamps)
       before = pass.stamps
-      if (!isStill || pass.tally.differences > 0) continue
+      if (!isUnchanged || pass.tally.differences > 0) continue
       await this.#writer.end()
       const now = await patiently(world, undefined, () => to.range({ key: markerKey, countOnly: true }))
       const { keys, bytes, leased } = pass.tally
@@ -122,27 +123,27 @@ export class ZooKeeperMigration {
     throw stillWritten()
   }
 
-  /** Does the work on a new session. `undefined`: the connection was lost. */
+  /** Runs `work` on a new session. Returns `undefined` if the connection was lost. */
   async #connected<T>(
     signal: AbortSignal | undefined,
     work: (session: SourceSession) => Promise<T>,
   ): Promise<T | undefined> {
     const { from, world } = this.#options
     const session = await patiently(world, signal, () =>
-      SourceSession.open(world, from, (path) => this.#note(path)),
+      SourceSession.open(world, from, (path) => this.#markChanged(path)),
     )
     try {
       return await work(session)
     } catch (error) {
       if (error !== session.lost.reason || ++this.#losses >= maxLosses) throw error
-      this.#tell('reconnecting')
+      this.#report('reconnecting')
       return undefined
     } finally {
       await session.close()
     }
   }
 
-  #note(path: string): void {
+  #markChanged(path: string): void {
     if (isWithin(path, this.#options.from.top)) this.#changed?.add(path)
     if ((this.#changed?.size ?? 0) > maxChanged) this.#changed = undefined
   }
@@ -163,7 +164,7 @@ export class ZooKeeperMigration {
         signal,
         known,
       )
-      this.#tell('following')
+      this.#report('following')
       if (isWatched) await this.#followEvents(session, signal)
       else {
         known = stamps
@@ -172,7 +173,7 @@ export class ZooKeeperMigration {
     }
   }
 
-  /** Until the signal fires, or too many nodes have changed. */
+  /** Copies the nodes that the watch reports, until the signal fires or too many have changed. */
   async #followEvents(session: SourceSession, signal: AbortSignal): Promise<void> {
     while (this.#changed !== undefined && !signal.aborted) {
       session.lost.throwIfAborted()
@@ -195,9 +196,9 @@ export class ZooKeeperMigration {
     for (const path of ancestorsOf(top)) if (!(await has(this.#options, path))) missing.push(path)
     await this.#pass(session, signal).visit(missing)
     const pass = this.#pass(session, signal)
-    await pass.walk(known, () => this.#tell(step, pass.tally.keys))
+    await pass.walk(known, () => this.#report(step, pass.tally.keys))
     await pass.sweep(await pathsBelow(this.#options, top))
-    // Also where nothing differed: this write fails if another run has taken over.
+    // Writes even if nothing differed, because this write fails if another run has taken over.
     await this.#writer.write([], { phase: 'follow', revision, cursor: '' })
     this.#losses = 0
     return pass
@@ -207,12 +208,12 @@ export class ZooKeeperMigration {
     return new TreePass({ session, copy: this.#copy, top: this.#options.from.top, signal })
   }
 
-  #tell(step: ZooKeeperProgress['step'], keys?: number): void {
+  #report(step: ZooKeeperProgress['step'], keys?: number): void {
     this.#options.progressed?.({ step, revision: this.reached.revision, keys })
   }
 }
 
-/** A wrong address, path or password shows at once, before anything has changed. */
+/** Detects a wrong address, path or password before anything has changed. */
 async function assertReadable({ from, world }: ZooKeeperMigrationOptions): Promise<void> {
   const session = await SourceSession.open(world, from, () => {})
   try {
@@ -240,7 +241,7 @@ async function has({ to, world }: MigrationTarget, path: string): Promise<boolea
   )
 }
 
-/** An ensemble has no id, and nothing is written to it: its addresses name it. */
+/** An ensemble has no id, and nothing may be written to it, so its addresses identify it. */
 function sourceId({ addresses, chroot, top }: SourceSettings): string {
   return `${addresses.join(',')} ${JSON.stringify([chroot, top])}`
 }

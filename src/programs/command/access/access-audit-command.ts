@@ -11,7 +11,7 @@ import { print } from '../../../cli/output.ts'
 import { type TargetOptions, withCluster } from '../../../cli/target.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 
-/** `althing access audit` */
+/** `althing access audit` merges the audit logs of all nodes. */
 export function registerAccessAuditCommand(access: Command): void {
   addCommand(access, 'audit', {
     about: 'show the latest audit log entries of all nodes, in time order',
@@ -20,12 +20,12 @@ export function registerAccessAuditCommand(access: Command): void {
   })
 }
 
-/** Exit code 1 when a node did not answer: its lines are missing. */
+/** Exits with 1 if a node did not answer, because its entries are then missing. */
 async function audit(options: TargetOptions & { readonly lines: string }): Promise<void> {
   const limit = wholeNumber('--lines', options.lines)
   const silent: { id: number; reason: string }[] = []
   const lines = await withCluster(options, 'Asking the nodes', async (world, url) => {
-    const found = (await askMembers(world, url)).map(async ({ id, address }) => {
+    const reads = (await askMembers(world, url)).map(async ({ id, address }) => {
       try {
         return (await operate(world, `althing://${address}`, 'audit.read', { limit })) as readonly AuditLine[]
       } catch (error) {
@@ -33,7 +33,7 @@ async function audit(options: TargetOptions & { readonly lines: string }): Promi
         return []
       }
     })
-    return (await Promise.all(found)).flat().sort((a, b) => a.atMs - b.atMs)
+    return (await Promise.all(reads)).flat().sort((a, b) => a.atMs - b.atMs)
   })
   await print(options.json, { lines, silent }, formatAudit(lines, silent))
   if (silent.length > 0) process.exitCode = 1

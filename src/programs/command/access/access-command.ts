@@ -25,7 +25,7 @@ A first set-up:
 
 Commands sign in with $ALTHING_TOKEN, or with $ALTHING_USER and $ALTHING_PASSWORD.`
 
-/** `althing access …`: who may do what, and the secrets that connections are secured by. */
+/** `althing access …` manages permissions, and the secrets that secure connections. */
 export function registerAccessCommand(program: Command): void {
   const access = program
     .command('access')

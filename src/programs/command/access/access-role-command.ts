@@ -1,3 +1,4 @@
+// `althing access role …` lists, adds and removes roles, and grants them permissions on keys.
 import type { Command } from 'commander'
 import type { Grant } from '../../../cluster/access/grants.ts'
 import { prefixEnd, textFromByteString } from '../../../core/base/bytes.ts'
@@ -13,7 +14,7 @@ import { print } from '../../../cli/output.ts'
 import { withCluster } from '../../../cli/target.ts'
 import { blockGrants, blockPermissions, withExistingRights } from './block-grants.ts'
 
-const range = {
+const rangeForm = {
   '--prefix <text>': ['apply to every key with this prefix', undefined, once],
   '--key <text>': ['apply to this key only', undefined, once],
   '--all': 'apply to every key',
@@ -33,7 +34,7 @@ const grantForm = {
     undefined,
     (value: string, former: string | undefined) => (former === undefined ? value : `${former},${value}`),
   ],
-  ...range,
+  ...rangeForm,
 } as const
 
 const grantHelp = `
@@ -47,7 +48,6 @@ interface ListedRole {
   readonly grants: readonly Grant[]
 }
 
-/** `althing access role …` */
 export function registerAccessRoleCommand(access: Command): void {
   const role = access.command('role').description('manage roles, which give users permissions on keys')
   addOperatorCommand(role, 'list', {
@@ -60,7 +60,7 @@ export function registerAccessRoleCommand(access: Command): void {
         ...roles.flatMap(({ name, grants }) =>
           grants.length === 0
             ? [[name, 'nothing', '', '']]
-            : grants.map((each) => [name, each.rights.join(', '), shown(each), each.group ?? '(own)']),
+            : grants.map((each) => [name, each.rights.join(', '), formatRange(each), each.group ?? '(own)']),
         ),
       ]),
   })
@@ -88,12 +88,12 @@ export function registerAccessRoleCommand(access: Command): void {
   })
   addOperatorCommand(role, 'revoke', {
     about: "revoke a role's permissions on a key or prefix, named exactly as it was granted",
-    takes: { '<name>': 'role name', ...range },
+    takes: { '<name>': 'role name', ...rangeForm },
     call: 'access.role.revoke',
     progress: 'Revoking',
     argument: ({ name, ...keys }) => ({ name, grant: { ...rangeOf(keys) } }),
     show: (_, { name, ...keys }) =>
-      textLines([`role ${name} no longer has permissions on ${shown(rangeOf(keys))}`]),
+      textLines([`role ${name} no longer has permissions on ${formatRange(rangeOf(keys))}`]),
   })
 }
 
@@ -104,14 +104,14 @@ async function grantKeys(typed: Typed<typeof grantForm>): Promise<void> {
       'invalid-argument',
       'no permissions are given: list some of read, write, lease and admin, or use --block',
     )
-  const grant = { ...rangeOf(typed), rights: listed(rights) }
+  const grant = { ...rangeOf(typed), rights: splitList(rights) }
   const answer = await withCluster(typed, 'Granting', (world, url) =>
     operate(world, url, 'access.role.grant', { name, grant }),
   )
   await print(json, answer, textLines([grantLine(name, grant)]))
 }
 
-/** Makes one call for each range, which nodes of every release understand. Running it again completes an interrupted run. */
+/** Grants each range in its own call, which nodes of every release understand. A second run completes the first. */
 async function grantBlocks(typed: Typed<typeof grantForm>, blocks: string): Promise<void> {
   const { name, rights, prefix, key, all, group, json } = typed
   if ([rights, prefix, key, all].some((each) => each !== undefined))
@@ -119,7 +119,7 @@ async function grantBlocks(typed: Typed<typeof grantForm>, blocks: string): Prom
       'invalid-argument',
       '--block cannot be combined with permissions, --prefix, --key or --all: grant those in a separate command',
     )
-  const needed = blockGrants(listed(blocks), group)
+  const needed = blockGrants(splitList(blocks), group)
   const grants = await withCluster(typed, 'Granting', async (world, url) => {
     const roles = (await operate(world, url, 'access.role.list', null)) as readonly ListedRole[]
     const merged = withExistingRights(needed, roles.find((each) => each.name === name)?.grants ?? [])
@@ -133,28 +133,33 @@ async function grantBlocks(typed: Typed<typeof grantForm>, blocks: string): Prom
 }
 
 function grantLine(role: string, grant: KeyRange & { readonly rights: readonly string[] }): string {
-  return `role ${role} grants ${grant.rights.join(', ')} on ${shown(grant)}`
+  return `role ${role} grants ${grant.rights.join(', ')} on ${formatRange(grant)}`
 }
 
-function listed(rights: string): readonly string[] {
+function splitList(rights: string): readonly string[] {
   return rights.split(',').map((right) => right.trim())
 }
 
 /** Throws `invalid-argument` unless exactly one of the three ways to name keys is used. */
-function rangeOf({ prefix, key, all, group }: Typed<typeof range>): KeyRange & { readonly group?: string } {
+function rangeOf({
+  prefix,
+  key,
+  all,
+  group,
+}: Typed<typeof rangeForm>): KeyRange & { readonly group?: string } {
   const ways = [prefix, key, all].filter((each) => each !== undefined)
   if (ways.length !== 1)
     throw new AlthingError(
       'invalid-argument',
       `${ways.length === 0 ? 'no keys are given' : 'the keys are given twice'}: use exactly one of --prefix TEXT, --key TEXT and --all`,
     )
-  // A variable without a value is no reason to give everything.
+  // An empty shell variable must not grant every key.
   if (prefix === '')
     throw invalidArgument('--prefix', prefix, 'the start of the keys (--all means every key)')
   return { ...(key === undefined ? prefixKeyRange(prefix ?? '') : keyRange(key)), group }
 }
 
-function shown({ key, end }: KeyRange): string {
+function formatRange({ key, end }: KeyRange): string {
   const first = JSON.stringify(textFromByteString(key))
   if (end === undefined) return first
   if (key === '' && end === null) return 'all'

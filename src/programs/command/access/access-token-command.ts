@@ -12,7 +12,7 @@ interface ListedToken {
   readonly expiresAtMs?: number
 }
 
-/** `althing access token …` */
+/** `althing access token …` lists, creates and revokes API tokens. */
 export function registerAccessTokenCommand(access: Command): void {
   const token = access.command('token').description('manage the API tokens that clients authenticate with')
   addOperatorCommand(token, 'list', {
@@ -41,11 +41,11 @@ export function registerAccessTokenCommand(access: Command): void {
     progress: 'Creating a token',
     argument: ({ user, label, validFor }) => ({ user, label, ttlMs: durationMs('--valid-for', validFor) }),
     show: (
-      made: { readonly id: string; readonly token: string; readonly expiresAtMs?: number },
+      created: { readonly id: string; readonly token: string; readonly expiresAtMs?: number },
       { user },
     ) => {
-      const end = made.expiresAtMs === undefined ? '' : `, until ${formatTime(made.expiresAtMs)}`
-      return `Token ${made.id} of user ${user}${end}. It is not shown again:\n\n  export ALTHING_TOKEN=${made.token}\n`
+      const end = created.expiresAtMs === undefined ? '' : `, until ${formatTime(created.expiresAtMs)}`
+      return `Token ${created.id} of user ${user}${end}. It is not shown again:\n\n  export ALTHING_TOKEN=${created.token}\n`
     },
   })
   addOperatorCommand(token, 'revoke', {
@@ -58,7 +58,7 @@ export function registerAccessTokenCommand(access: Command): void {
   })
 }
 
-/** Whoever revokes a token that leaked has the token at hand, and not its id. */
+/** Accepts a token in place of its id, since that is what you have when a token has leaked. */
 function idIn(given: string): string {
   return /^alt_([0-9a-f]{16})_/.exec(given)?.[1] ?? given
 }

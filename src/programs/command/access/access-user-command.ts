@@ -11,7 +11,7 @@ interface ListedUser {
   readonly allowsCertificate: boolean
 }
 
-/** `althing access user …` */
+/** `althing access user …` manages users, their passwords and their roles. */
 export function registerAccessUserCommand(access: Command): void {
   const user = access.command('user').description('manage users')
   addOperatorCommand(user, 'list', {

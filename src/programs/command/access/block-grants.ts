@@ -1,3 +1,4 @@
+// Translates `althing access role grant --block NAME` into grants on the key ranges that the block declares.
 import type { BlockPermissions } from '../../../blocks/declaration.ts'
 import { declared } from '../../../blocks/declared.ts'
 import { type Grant, isSameRange, type Right, rights } from '../../../cluster/access/grants.ts'
@@ -10,7 +11,7 @@ import { refusedKey } from '../../../core/block/refused-tokens.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { KeyRange } from '../../../core/contracts/store.ts'
 
-/** What `--block` takes, in alphabetical order. */
+/** The blocks that `--block` accepts, in alphabetical order. */
 export const blockPermissions: ReadonlyMap<string, BlockPermissions> = new Map(
   Object.entries<BlockPermissions>(declared('permissions')).toSorted(([a], [b]) => (a < b ? -1 : 1)),
 )
@@ -22,20 +23,20 @@ const placeholder = 'NAME'
 
 /** The grants for blocks given as `BLOCK`, `BLOCK:NAME` or `BLOCK:PREFIX*`. Throws `invalid-argument`. */
 export function blockGrants(blocks: readonly string[], group?: string): readonly Grant[] {
-  const own = blocks.flatMap(grantsOfBlock)
-  const isWriter = own.some((grant) => grant.rights.includes('write'))
+  const blockKeys = blocks.flatMap(grantsOfBlock)
+  const isWriter = blockKeys.some((grant) => grant.rights.includes('write'))
   const reports = isWriter
     ? [...grantsOn(reportKeys, ['write', 'lease']), ...grantsOn([holdersPrefix], ['read'])]
     : []
   // `/readyz` reads this key. A refusal would pass too, but every probe would add a line to the audit log.
   const probe: Grant = { key: '/althing/', rights: ['read'] }
   // The reports are also granted in the default store, because a sharded store takes its leases from there.
-  const all = [...[...own, ...reports, probe].map((grant) => ({ ...grant, group })), ...reports]
+  const all = [...[...blockKeys, ...reports, probe].map((grant) => ({ ...grant, group })), ...reports]
   const distinct = all.filter((grant, i) => all.findIndex((each) => isSameRange(each, grant)) === i)
   return withExistingRights(distinct, all)
 }
 
-/** A grant replaces the one on the same range, so it must repeat that one's rights to keep them. */
+/** Merges in the existing permissions, because a grant replaces an earlier one on the same range. */
 export function withExistingRights(grants: readonly Grant[], existing: readonly Grant[]): readonly Grant[] {
   return grants.map((grant) => {
     const same = [grant, ...existing.filter((each) => isSameRange(each, grant))]
@@ -66,7 +67,7 @@ function grantsOn(
 function rangeOf(pattern: string, segment: string | undefined): KeyRange {
   const [head = '', tail] = (pattern.startsWith('/') ? pattern : `/althing/${pattern}`).split(placeholder)
   if (tail !== undefined && segment === undefined) return prefixRange(head)
-  // A lone `*` is a name: the configuration that all services share.
+  // A lone `*` is no wildcard: it names the configuration that all services share.
   if (tail !== undefined && segment?.match(/.\*$/)) return prefixRange(head + segment.slice(0, -1))
   const key = tail === undefined ? head : `${head}${segment}${tail}`
   return /(\/|%2F|\.)$/.test(pattern) ? prefixRange(key) : { key }

@@ -3,15 +3,13 @@ import { readTextFile } from '../../../cli/read-input.ts'
 
 const maxBytes = 64 * 1024
 
-/** A file's text without the line ends after it, as a shell's `$(cat FILE)`; `-` reads standard input. Rejects with `not-found`, or `invalid-argument`. */
+/** Reads a file, or stdin for `-`, without trailing line ends. Rejects with `not-found` or `invalid-argument`. */
 export async function secretIn(file: string): Promise<string> {
   return (await readTextFile(file, maxBytes)).replace(/[\r\n]+$/, '')
 }
 
-/**
- * A new password: from a file, from standard input (`-`), or asked for twice at the terminal, where it is not shown. Never from the command line: other users of the machine
- * see that. Rejects with `invalid-argument`.
- */
+// Reads a new password from a file or stdin, or prompts for it twice. It is never an argument, since other users of
+// the machine can see those. Rejects with `invalid-argument`.
 export async function newPassword(file: string | undefined): Promise<string> {
   if (file !== undefined) return secretIn(file)
   if (!process.stdin.isTTY)
@@ -25,7 +23,7 @@ export async function newPassword(file: string | undefined): Promise<string> {
   throw refusal('invalid-argument', 'the two passwords differ')
 }
 
-/** One line from the terminal, not shown. */
+/** Reads one line from the terminal, without echo. */
 function ask(prompt: string): Promise<string> {
   const { stdin, stderr } = process
   stderr.write(prompt)

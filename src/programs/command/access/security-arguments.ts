@@ -5,7 +5,7 @@ import type { TlsOptions } from '../../../world/tls-options.ts'
 import { wholeNumber, certificateFiles } from '../../../cli/arguments.ts'
 import type { Typed } from '../../../cli/command-form.ts'
 
-/** How a node is protected, as a command takes it. */
+/** The command-line options that secure a node: TLS or a shared secret, and rate limits. */
 export const securityForm = {
   '--secret-file <file>': 'file with the cluster secret, which secures connections; the same on every node',
   '--tls-ca <file>': 'certificate authority of nodes and clients (PEM)',
@@ -25,7 +25,7 @@ export const securityForm = {
 type SecurityArguments = Typed<typeof securityForm>
 type Security = Pick<NodeServerOptions, 'tls' | 'httpTls' | 'isHttpInsecure' | 'rateLimits'>
 
-/** Throws `invalid-argument` where the arguments do not go together. */
+/** Converts these options to the node's settings. Throws `invalid-argument` if they contradict each other. */
 export function securityFrom(given: SecurityArguments): Security {
   return {
     tls: tlsFrom(given),
@@ -67,10 +67,8 @@ function namesIn(field: string, text: string): readonly string[] {
   return names
 }
 
-function rateLimitsFrom({
-  requestsPerSecond,
-  bytesPerSecond,
-}: SecurityArguments): RateLimitOptions | undefined {
+function rateLimitsFrom(given: SecurityArguments): RateLimitOptions | undefined {
+  const { requestsPerSecond, bytesPerSecond } = given
   if (requestsPerSecond === undefined && bytesPerSecond === undefined) return undefined
   return {
     requestsPerSecond: wholeNumber('--requests-per-second', requestsPerSecond),

@@ -1,6 +1,6 @@
 import { isSecretTls, type TlsOptions } from '../../../world/tls-options.ts'
 
-/** Flags of a node that is to be secured as the others are, for a command that is meant to be copied; where its files will lie, this machine cannot know. */
+/** Returns the flags that secure a new node like the others, for a printed command. The paths are only examples. */
 export function securityFlags(tls: TlsOptions | undefined): string {
   if (tls === undefined) return ''
   return isSecretTls(tls)

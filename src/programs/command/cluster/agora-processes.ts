@@ -7,18 +7,19 @@ import type { DemoServer } from './demo-server.ts'
 export const agoraScript = (name: string): string =>
   fileURLToPath(new URL(`../../../../apps/agora/src/${name}.js`, import.meta.url))
 
-/** What a cluster needs to carry a million agents. */
+/** The settings that a cluster needs to hold a million agents. */
 export const agoraCluster = {
   // One revision holds the changes of many agents, so the usual 25,000 would double the store.
   keepRevisions: 2_000,
 } as const
 
-/** Runs the parts of Agora on a local cluster, under its supervisor. Each step rejects with `unavailable` if its process ends too early. */
+// Runs the processes of Agora, the example application, under the demo's supervisor. Each method rejects with
+// `unavailable` if its process ends too early.
 export class AgoraProcesses {
-  /** `host:port` by name. A worker that starts again has a new one. */
+  /** Each worker's `host:port`, by name. It changes when the worker restarts. */
   readonly workers = new Map<string, string>()
   readonly gatewayUrls: string[] = []
-  /** The workers' model and its budget, in words. */
+  /** A description of the workers' language model and its budget. */
   model: string | undefined
   readonly #cluster: DemoServer
 
@@ -26,7 +27,7 @@ export class AgoraProcesses {
     this.#cluster = cluster
   }
 
-  /** Before the workers. Resolves with the number of agents that were not there yet. */
+  /** Creates the agents; call it before starting workers. Resolves with the number of new agents. */
   async populate(
     agents: number,
     onProgress?: (done: number) => void,
@@ -40,9 +41,9 @@ export class AgoraProcesses {
       script: agoraScript('populate'),
       args: ['--store', url, '--agents', String(agents), ...args],
       onLine: (line) => {
-        const told = JSON.parse(line) as { done?: number; written?: number }
-        if (told.done !== undefined) onProgress?.(told.done)
-        written = told.written
+        const progress = JSON.parse(line) as { done?: number; written?: number }
+        if (progress.done !== undefined) onProgress?.(progress.done)
+        written = progress.written
       },
     })
     await supervisor.exited('populate')
@@ -76,7 +77,7 @@ export class AgoraProcesses {
     await Promise.all(started)
   }
 
-  /** The first listens on `port`, if that is free. */
+  /** The first gateway listens on `port`, if that is free. */
   async startGateways(count: number, port = 0): Promise<void> {
     const { url } = this.#cluster
     const addresses = (await freePorts(count, port)).map((each) => `127.0.0.1:${each}`)
@@ -92,16 +93,10 @@ export class AgoraProcesses {
     this.gatewayUrls.push(...addresses.map((address) => `http://${address}`))
   }
 
-  /** They share what `args` asks for, and run until they are stopped. Returns their names. */
+  /** Starts load generators, which share the load in `args` and run until stopped. Returns their names. */
   startLoads(count: number, args: readonly string[], onLine: (line: string, name: string) => void): string[] {
-    const common = [
-      '--url',
-      this.gatewayUrls.join(','),
-      '--seconds',
-      '0',
-      '--links',
-      String(Math.min(64, this.workers.size)),
-    ]
+    const links = String(Math.min(64, this.workers.size))
+    const common = ['--url', this.gatewayUrls.join(','), '--seconds', '0', '--links', links]
     return Array.from({ length: count }, (_, i) => {
       const name = numbered('load', i, count)
       this.#cluster.supervisor.add({
@@ -121,7 +116,7 @@ export class AgoraProcesses {
     throw this.#cluster.supervisor.stoppedError(name)
   }
 
-  /** Resolves at its first line. */
+  /** Starts a process, and resolves with its first line of output. */
   #start(spec: ProcessSpec): Promise<string> {
     const { supervisor, places, consoleUrl } = this.#cluster
     // Without nodes, the console collects the traces.

@@ -8,41 +8,29 @@ import { addressesOf } from '../../../cli/target.ts'
 
 const answerTimeoutMs = 1_500
 
-/** Asks every member how it is: those of the URL, and those that they name. Rejects with `unavailable` when none answers, or with what they refuse the caller for. */
+// Asks for the status of the nodes in the URL, and of the other members that they name. If none answers, it rejects
+// with their refusal of the caller, or else with `unavailable`.
 export async function askMembers(world: World, url: string): Promise<readonly MemberAnswer[]> {
   const failures: AlthingError[] = []
-  const first = await askAll(world, addressesOf(url), failures)
+  const askAll = (addresses: readonly string[]) =>
+    Promise.all(addresses.map((each) => ask(world, each, failures)))
+  const first = await askAll(addressesOf(url))
   const known = first.find(({ status }) => status !== undefined)?.status
   if (known === undefined) {
     const reasons = failures.map(({ message }) => message).join('; ')
     throw failures.find(isRefusal) ?? new AlthingError('unavailable', `no node answers: ${reasons}`)
   }
   const missing = known.members.filter(({ address }) => !first.some((each) => each.address === address))
-  const all = [
-    ...first,
-    ...(await askAll(
-      world,
-      missing.map(({ address }) => address),
-      failures,
-    )),
-  ]
+  const all = [...first, ...(await askAll(missing.map(({ address }) => address)))]
   return known.members.map(({ id, address }) => {
     const answer = all.find((each) => each.status?.id === id)
     return answer === undefined ? { id, address } : { ...answer, id }
   })
 }
 
-function askAll(
-  world: World,
-  addresses: readonly string[],
-  failures: AlthingError[],
-): Promise<MemberAnswer[]> {
-  return Promise.all(addresses.map((address) => ask(world, address, failures)))
-}
-
 async function ask(world: World, address: string, failures: AlthingError[]): Promise<MemberAnswer> {
   const measure = async (node: NodeClient): Promise<MemberAnswer> => {
-    // The first call warms the connection up.
+    // The first call warms up the connection, so that only the second is timed.
     const { id } = await node.status()
     return { id, address, ...(await timedStatus(world.clock, node)) }
   }

@@ -19,7 +19,7 @@ interface CheckReplicasOptions extends TargetOptions {
   readonly timeout: string
 }
 
-/** `althing check replicas`: below `check`, which judges histories. */
+/** `althing check replicas` compares the hashes of each store's replicas, to find damaged or diverged ones. */
 export function registerCheckReplicasCommand(check: Command): void {
   check
     .command('replicas')
@@ -28,7 +28,7 @@ export function registerCheckReplicasCommand(check: Command): void {
     .option('--group <name>', 'check only this replication group, by name or number')
     .option('--timeout <duration>', 'how long to wait for the replicas', '60s')
     .option('--json', 'print JSON')
-    // `check` has options of these names too, which would keep them for itself.
+    // The parent `check` has options with the same names, and would otherwise consume them.
     .action((_: unknown, command: Command) => checkReplicas(command.optsWithGlobals<CheckReplicasOptions>()))
 }
 
@@ -75,12 +75,12 @@ function compare(
   nodes: ReadonlyMap<number, CalledNode>,
   timeoutMs: number,
 ): Promise<ReplicaComparison> {
-  const callOf = (node: number): CalledNode => nodes.get(node) ?? silent
+  const callOf = (node: number): CalledNode => nodes.get(node) ?? unreachable
   const replicas = [...voters, ...learners].map((node) => ({ node, call: callOf(node) }))
   return checkGroup({ world, group: id, name, leader: callOf(leader), replicas, timeoutMs })
 }
 
-/** Each store's group as the one that leads it says. Rejects with `unavailable` when a group has no leader. */
+/** Returns each store's group as its leader reports it. Rejects with `unavailable` if a group has no leader. */
 async function leadersOf(nodes: ReadonlyMap<number, CalledNode>): Promise<GroupStatus[]> {
   const lists = await Promise.all([...nodes.values()].map((node) => node.operate('node.groups')))
   const groups = new Map<number, GroupStatus | undefined>()
@@ -97,6 +97,6 @@ async function leadersOf(nodes: ReadonlyMap<number, CalledNode>): Promise<GroupS
   return [...groups.values()].flatMap((group) => group ?? []).sort((a, b) => a.id - b.id)
 }
 
-const silent: CalledNode = {
+const unreachable: CalledNode = {
   operate: () => Promise.reject(new AlthingError('unavailable', 'the node does not answer')),
 }

@@ -1,3 +1,4 @@
+// `althing demo`, which `npm start` runs: a cluster, a gateway, the console and the example Agora under light load.
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { counted } from '../../../core/base/counted.ts'
@@ -12,8 +13,7 @@ import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { withProgress } from '../../../cli/progress.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { agoraCluster, AgoraProcesses, agoraScript } from './agora-processes.ts'
-import { type DemoServer, useServer } from './demo-server.ts'
-import { startWall } from './demo-wall.ts'
+import { type DemoServer, startWall, useServer } from './demo-server.ts'
 
 const takes = {
   '--url <url>': 'run on this server, such as postgres://USER@HOST/DATABASE, instead of starting nodes',
@@ -42,14 +42,14 @@ interface Demo {
   readonly endAfterMs?: number
 }
 
-/** Throws `invalid-argument`, before anything is started. */
+/** Parses the options. Throws `invalid-argument` before anything is started. */
 function demoOf(typed: Typed<typeof takes>): Demo {
   if (typed.url !== undefined && /^(memory|file):/.test(typed.url))
     throw invalidArgument('--url', typed.url, 'the URL of a server, because several processes share it')
   const agents = upTo('--agents', typed.agents, 10_000_000)
   const rate = typed.rate === undefined ? undefined : upTo('--rate', typed.rate, 1_000_000)
-  // One interaction in twenty is a post. So this is a picture every 2 s at most.
-  const somePictures = Math.min(5, 1_000 / (rate ?? 1))
+  // One request in twenty is a post, so this percentage gives at most one picture every 2 s.
+  const defaultPictures = Math.min(5, 1_000 / (rate ?? 1))
   return {
     nodes: wholeNumber('--nodes', typed.nodes),
     workers: wholeNumber('--workers', typed.workers),
@@ -58,7 +58,7 @@ function demoOf(typed: Typed<typeof takes>): Demo {
     agents,
     rate,
     pauseMs: durationMs('--pause', typed.pause),
-    pictures: typed.pictures === undefined ? somePictures : upTo('--pictures', typed.pictures, 100, 0),
+    pictures: typed.pictures === undefined ? defaultPictures : upTo('--pictures', typed.pictures, 100, 0),
     dataFolder: typed.data,
     endAfterMs: durationMs('--duration', typed.duration),
   }
@@ -70,7 +70,6 @@ function upTo(flag: string, given: string, max: number, min: 0 | 1 = 1): number 
   return value
 }
 
-/** `althing demo`: cluster, gateway, console, and Agora with a modest load, until Ctrl-C. What `npm start` runs. */
 export function registerDemoCommand(program: Command): void {
   const about = 'run a cluster, a gateway, the console and the example application Agora'
   addCommand(program, 'demo', { about, isLocal: true, takes, run: demo })
@@ -79,8 +78,8 @@ export function registerDemoCommand(program: Command): void {
 async function demo(options: Typed<typeof takes>): Promise<void> {
   if (!existsSync(agoraScript('worker')))
     throw new AlthingError('not-found', 'this build has no Agora: run `npm run build` in a checkout')
-  const asked = demoOf(options)
-  const { nodes, dataFolder } = asked
+  const settings = demoOf(options)
+  const { nodes, dataFolder } = settings
   const stopped = untilStopped()
   const world = quietWorld(dataFolder)
   const cluster =
@@ -88,34 +87,34 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
       ? await LocalCluster.start({ world, nodes, dataFolder, ...agoraCluster })
       : await useServer(world, options.url, dataFolder)
   try {
-    await Promise.race([run(world, cluster, asked), stopped])
+    await Promise.race([run(world, cluster, settings), stopped])
   } finally {
     if (process.stdout.isTTY) process.stdout.write('\n')
     await withProgress('Stopping', true, () => cluster.stop())
   }
 }
 
-/** Until the load ends, or the time is over. */
-async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void> {
+/** Runs the demo until a load generator ends, or `--duration` has passed. */
+async function run(world: World, cluster: DemoServer, settings: Demo): Promise<void> {
   const hasNodes = cluster.places.length > 0
-  await withProgress(`Starting ${hasNodes ? counted(asked.nodes, 'node') : 'the console'}`, true, (show) =>
+  await withProgress(`Starting ${hasNodes ? counted(settings.nodes, 'node') : 'the console'}`, true, (show) =>
     cluster.ready(startStallMs, show),
   )
-  const wallUrl = await startWall(cluster, asked.agents)
+  const wallUrl = await startWall(cluster, settings.agents)
   const agora = new AgoraProcesses(cluster)
-  await withProgress(`Adding ${asked.agents} agents`, true, () =>
-    agora.populate(asked.agents, undefined, ['--readable']),
+  await withProgress(`Adding ${settings.agents} agents`, true, () =>
+    agora.populate(settings.agents, undefined, ['--readable']),
   )
   await withProgress('Starting Agora and the gateway', true, async () => {
-    const thinkers = String(Math.min(asked.agents, 1_000))
-    await agora.startWorkers(asked.workers, ['--wall', wallUrl, '--answers', '--thinkers', thinkers])
-    await agora.startGateways(asked.gateways, 7480)
+    const thinkers = String(Math.min(settings.agents, 1_000))
+    await agora.startWorkers(settings.workers, ['--wall', wallUrl, '--answers', '--thinkers', thinkers])
+    await agora.startGateways(settings.gateways, 7480)
   })
   process.stdout.write(
     [
       '',
       `Agora     ${agora.gatewayUrls.join(' ')}`,
-      `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
+      `          Open it in a browser: ${settings.agents} agents are joining, and you can talk to them.`,
       ...(agora.model === undefined ? [] : [`Model     ${agora.model}. AGORA_BUDGET changes that.`]),
       // The wall's page adds the fragment to its link to the console.
       `Wall      ${wallUrl}/#${new URL(cluster.consoleUrl).pathname.slice(1)}`,
@@ -124,29 +123,29 @@ async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void
       ...(hasNodes
         ? ['          Kill a node or a worker there: Agora keeps running.', `Cluster   ${cluster.url}`]
         : [`Store     ${withoutCredentials(cluster.url)}`]),
-      `Logs      ${asked.dataFolder}/logs`,
+      `Logs      ${settings.dataFolder}/logs`,
       '',
       'Press Ctrl-C to stop everything.',
       '',
       '',
     ].join('\n'),
   )
-  const loads = startLoads(agora, wallUrl, asked)
-  const over = asked.endAfterMs === undefined ? [] : [pause(world, asked.endAfterMs)]
-  await Promise.race([...loads.map((name) => agora.endedEarly(name)), ...over])
+  const loads = startLoads(agora, wallUrl, settings)
+  const deadline = settings.endAfterMs === undefined ? [] : [pause(world, settings.endAfterMs)]
+  await Promise.race([...loads.map((name) => agora.endedEarly(name)), ...deadline])
 }
 
-/** Each load tells each second how it does. On a terminal that stays on one line, so that the addresses stay in sight. */
-function startLoads(agora: AgoraProcesses, wallUrl: string, asked: Demo): string[] {
-  const { agents, rate, pauseMs, pictures, loads } = asked
+/** Each generator reports once a second. A terminal overwrites that line, so that the addresses stay visible. */
+function startLoads(agora: AgoraProcesses, wallUrl: string, settings: Demo): string[] {
+  const { agents, rate, pauseMs, pictures, loads } = settings
   const pace = rate === undefined ? ['--pause', pauseMs] : ['--rate', rate]
   const args = ['--agents', agents, ...pace, '--pictures', pictures, '--readable', '--wall', wallUrl].map(
     String,
   )
-  return agora.startLoads(loads, args, (told, name) => {
+  return agora.startLoads(loads, args, (report, name) => {
     const { isTTY, columns } = process.stdout
-    const line = loads === 1 ? told : `${name} of ${loads}: ${told}`
-    const isProgress = isTTY && /^ *\d+s /.test(told)
+    const line = loads === 1 ? report : `${name} of ${loads}: ${report}`
+    const isProgress = isTTY && /^ *\d+s /.test(report)
     process.stdout.write(isProgress ? `\r\u001b[2K${line.slice(0, columns - 1)}` : `${line}\n`)
   })
 }

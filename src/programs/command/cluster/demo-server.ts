@@ -8,8 +8,9 @@ import { commandScript, type LocalCluster } from '../../node/local-cluster.ts'
 import { Supervisor } from '../../node/supervisor.ts'
 import { makeFolder } from '../../../world/make-folder.ts'
 import { openStore } from '../../../blocks/command-store.ts'
+import { agoraScript } from './agora-processes.ts'
 
-/** What the demo runs on: its own cluster, or a server that is running already and has no `places`. */
+/** The store of `althing demo`: its own cluster, or a server that runs already, for which `places` is empty. */
 export type DemoServer = Pick<
   LocalCluster,
   'url' | 'supervisor' | 'places' | 'controlAddress' | 'consoleUrl' | 'consoleToken' | 'ready' | 'stop'
@@ -43,4 +44,21 @@ export async function useServer(world: World, url: string, dataFolder: string): 
     ready,
     stop,
   }
+}
+
+/** Starts the wall, Agora's live dashboard, and returns its URL. It discovers the workers, so it can start first. */
+export async function startWall(
+  { supervisor, places, controlAddress, consoleUrl, consoleToken }: DemoServer,
+  agents: number,
+): Promise<string> {
+  const nodes = places.map(({ http }) => http).join(',')
+  const sources = nodes === '' ? ['--console', new URL(consoleUrl).host] : ['--nodes', nodes]
+  const line = await supervisor.launch({
+    name: 'wall',
+    kind: 'wall',
+    script: agoraScript('wall'),
+    args: [...sources, '--control', controlAddress, '--agents', String(agents)],
+    env: { ALTHING_CONSOLE_TOKEN: consoleToken },
+  })
+  return (JSON.parse(line) as { url: string }).url
 }

@@ -1,3 +1,4 @@
+// `althing dev` runs one node and the console in this process, for development.
 import type { Command } from 'commander'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -16,7 +17,7 @@ import { endpointLines, endpointPortsFrom, localEndpointsForm } from './local-en
 import { startNotedNode } from './noted-node.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 
-/** Where the other commands look for it by themselves. */
+/** Other commands search this folder for a running store. */
 const defaultData = './data/dev'
 
 const takes = {
@@ -27,7 +28,6 @@ const takes = {
   '--json': 'print one JSON object when ready',
 } as const
 
-/** `althing dev`: one node in one process, with the console; ready at once. */
 export function registerDevCommand(program: Command): void {
   const about = 'run one node with the console, for development'
   addCommand(program, 'dev', { about, isLocal: true, takes, run: dev })
@@ -52,14 +52,14 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
       clusterId: identity?.clusterId ?? newClusterId('dev', world.random),
       dataFolder: options.data,
       http,
-      doors: endpoints,
+      endpoints,
       world,
       onRecovery: (progress) => {
         if (options.json !== true) process.stderr.write(`Recovering: ${progress}\n`)
       },
     }),
   )
-  await replayed(world, server)
+  await waitForReplay(world, server)
   const url = `althing://${address}`
   if (options.json === true)
     process.stdout.write(`${JSON.stringify({ url, console: consoleUrl, ...endpoints })}\n`)
@@ -81,13 +81,13 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
   if (failure instanceof Error) throw failure
 }
 
-/** A folder with other members needs their quorum, which this command does not wait for. */
-async function replayed(world: World, { node }: NodeServer): Promise<void> {
+/** Waits until a single node has replayed its log. With other members it would need a quorum, so it does not wait. */
+async function waitForReplay(world: World, { node }: NodeServer): Promise<void> {
   while (!node.isClosing && node.members.length === 1 && !hasRecovered(node.status())) await pause(world, 10)
 }
 
-/** The port asked for, or the usual one when it is free, or any. */
-async function portFor(field: string, asked: string | undefined, usual: number): Promise<number> {
-  if (asked !== undefined) return wholeNumber(field, asked)
-  return (await freePorts(1, usual))[0] as number
+/** Returns the requested port. Without one, it returns the default port if that is free, or else any free port. */
+async function portFor(field: string, requested: string | undefined, defaultPort: number): Promise<number> {
+  if (requested !== undefined) return wholeNumber(field, requested)
+  return (await freePorts(1, defaultPort))[0] as number
 }

@@ -1,3 +1,4 @@
+// `althing doctor` gathers findings about a cluster or another engine, its workers and its stuck work.
 import type { Command } from 'commander'
 import { open } from '../../../blocks/althing.ts'
 import { bySeverity, diagnose } from '../../diagnosis/diagnose.ts'
@@ -45,28 +46,27 @@ const takes = {
 
 type DoctorOptions = Typed<typeof takes>
 
-/** `althing doctor` */
 export function registerDoctorCommand(program: Command): void {
   const about =
     'check a cluster or any engine for risks, and say what to do; exit code 1 if there is a problem'
   addCommand(program, 'doctor', { about, takes, run: doctor })
 }
 
-/** What the nodes that look all the time have found: they know since when. */
+/** Fetches the findings of the nodes' continuous checks, which know how long each has lasted. */
 async function knownFindings(world: World, members: readonly MemberAnswer[]): Promise<Finding[]> {
   const answering = members.filter(({ status }) => status !== undefined)
   const found = await Promise.all(
     answering.map(({ address }) =>
-      // A caller without the admin right, or a node without an HTTP API: the findings stand without their ages.
+      // This fails without the admin permission or an HTTP API. The findings then lack their ages.
       withNode(world, address, (node) => node.operate('node.health')).catch(() => []),
     ),
   )
   return found.flat() as unknown as Finding[]
 }
 
-/** Whatever the engine, unless it is a cluster of ours, whose nodes can be asked for more. */
+/** Examines any engine except an Althing cluster, whose nodes can tell more. */
 async function examineEngine(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
-  const ofStore = () =>
+  const examineOpened = () =>
     withContext({ ...options, url }, async (context) => [
       ...(await examineStore(context.store, context.world)),
       ...(await orUnchecked('the homes', examineHomes(context.store, world))),
@@ -74,18 +74,18 @@ async function examineEngine(world: World, url: string, options: DoctorOptions):
       ...(await orUnchecked('the format level', formatLevelFindings(context))),
       ...(await workFindings(withExistingHomes(context))),
     ])
-  return bySeverity(await examineServer(url, world, ofStore, { isThorough: true, isOpen: false }))
+  return bySeverity(await examineServer(url, world, examineOpened, { isThorough: true, isOpen: false }))
 }
 
 async function examineWorkers(store: Store): Promise<Finding[]> {
-  const ofVersions = workerVersions(store).then(workerFindings)
+  const versionResults = workerVersions(store).then(workerFindings)
   return [
-    ...(await orUnchecked('the versions of hosts and workers', ofVersions)),
+    ...(await orUnchecked('the versions of hosts and workers', versionResults)),
     ...(await orUnchecked('the reports of hosts and workers', processFindings(store))),
   ]
 }
 
-/** Opening a home would create its tables. */
+/** Refuses to open an empty home (a further store for actors), because that would create its tables. */
 function withExistingHomes<Parts extends HomeAccess>(parts: Parts): Parts {
   const { world, openHome } = parts
   if (openHome === undefined) return parts
@@ -101,13 +101,13 @@ function withExistingHomes<Parts extends HomeAccess>(parts: Parts): Parts {
   return { ...parts, openHome: openExisting }
 }
 
-/** The state of each home, and whatever is wrong with its server. */
+/** Examines each home, and the server that it is on. */
 async function examineHomes(store: Store, world: World): Promise<Finding[]> {
   const plugin = await loadHomesPlugin()
   const openHome = openedStores.get(store)?.parts.openHome
   const homes = await plugin.list(store)
   if (openHome === undefined) return []
-  const ofServer = async (name: string): Promise<Finding[]> => {
+  const examineHome = async (name: string): Promise<Finding[]> => {
     const url = plugin.urlOf(name)
     if (url === undefined) return []
     const found = await examineServer(
@@ -124,16 +124,16 @@ async function examineHomes(store: Store, world: World): Promise<Finding[]> {
   return (
     await Promise.all([
       plugin.findings(withExistingHomes({ store, world, openHome })),
-      ...names.map(ofServer),
+      ...names.map(examineHome),
     ])
   ).flat()
 }
 
 async function examineCluster(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
   const isShown = options.json !== true
-  const unread: Finding[] = []
+  const failedChecks: Finding[] = []
   const read = <T>(subject: string, work: (store: Store) => Promise<T>) =>
-    readStore(url, world, work).catch((error: unknown) => void unread.push(unchecked(subject, error)))
+    readStore(url, world, work).catch((error: unknown) => void failedChecks.push(unchecked(subject, error)))
   const examination = await withSlowProgress(world.timers, 'Examining', isShown, async () => {
     const members = await askMembers(world, url)
     const disk = await measureDiskSync(options.data)
@@ -141,25 +141,25 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
     return { members, nowMs: world.clock.wallMs(), disk, accepted }
   })
   const { members } = examination
-  const ofWorkers = leaderAmong(members) && (await read('hosts and workers', examineWorkers))
-  const ofWork =
-    ofWorkers &&
+  const workerResults = leaderAmong(members) && (await read('hosts and workers', examineWorkers))
+  const workResults =
+    workerResults &&
     (await orUnchecked(
       'stuck work',
       withContext({ url, json: true }, (context) => workFindings(withExistingHomes(context))),
     ))
-  const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
-  const findings = bySeverity([...ofNodes, ...(ofWorkers ?? []), ...(ofWork ?? [])])
+  const nodeResults = withKnownAges(diagnose(examination), await knownFindings(world, members))
+  const findings = bySeverity([...nodeResults, ...(workerResults ?? []), ...(workResults ?? [])])
   const space = leaderAmong(members)?.operations?.store
   const quotaBytes = space?.shardQuotaBytes ?? space?.quotaBytes
-  if (quotaBytes === undefined) return bySeverity([...findings, ...unread])
+  if (quotaBytes === undefined) return bySeverity([...findings, ...failedChecks])
   return await withSlowProgress(world.timers, 'Counting keys', isShown, async () => {
-    const ofBlocks = await read("the blocks' data", (store) =>
+    const blockResults = await read("the blocks' data", (store) =>
       Promise.all(Object.values(declared('storeFindings')).map((find) => find(store, quotaBytes))),
     )
-    const ofHomes = await read('the homes', (store) => examineHomes(store, world))
+    const homeResults = await read('the homes', (store) => examineHomes(store, world))
     const explained = await Promise.all(findings.map((finding) => explainQuota(url, world, finding)))
-    return bySeverity([...explained, ...(ofBlocks ?? []).flat(), ...(ofHomes ?? []), ...unread])
+    return bySeverity([...explained, ...(blockResults ?? []).flat(), ...(homeResults ?? []), ...failedChecks])
   })
 }
 
@@ -170,7 +170,7 @@ async function explainQuota(url: string, world: World, finding: Finding): Promis
   for (const name of ['group', 'shards']) parameters.delete(name)
   if (finding.subject !== undefined) parameters.set('group', finding.subject)
   const count = (store: Store) => withContents(finding, store, { timeoutMs: 30_000 })
-  // The finding stands without its details.
+  // If counting fails, the finding is reported without its details.
   return await readStore(`${nodes}?${parameters.toString()}`, world, count).catch(() => finding)
 }
 

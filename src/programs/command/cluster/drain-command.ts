@@ -13,13 +13,13 @@ const takes = {
   '--undo': 'cancel the drain, so that the node accepts clients and can lead again',
 } as const
 
-/** `althing drain ID` */
+/** `althing drain ID` prepares a node for shutdown. */
 export function registerDrainCommand(program: Command): void {
   const about = 'prepare a node for shutdown: transfer its leaderships, and send new clients to other nodes'
   addCommand(program, 'drain', { about, takes, run: drain })
 }
 
-/** Exit code 1 when the node still leads something that others could. */
+/** Exits with 1 if the node still leads a group that another node could lead. */
 async function drain(options: Typed<typeof takes>): Promise<void> {
   const id = wholeNumber('id', options.id)
   const withinMs = durationMs('--within', options.within)
@@ -35,11 +35,10 @@ async function drain(options: Typed<typeof takes>): Promise<void> {
     const answer = await operate(world, `althing://${target.address}`, call, isUndone ? null : { withinMs })
     return (answer as { readonly leading?: number } | null)?.leading ?? 0
   })
-  const text = isUndone
-    ? `node ${id} is no longer draining: it accepts clients and can become leader\n`
-    : leading === 0
-      ? `node ${id} is drained: it leads no group and accepts no new clients. You can stop it now\n`
-      : `node ${id} still leads ${leading} groups: no other node could take them over within ${options.within}\n`
+  let text = `node ${id} is drained: it leads no group and accepts no new clients. You can stop it now\n`
+  if (isUndone) text = `node ${id} is no longer draining: it accepts clients and can become leader\n`
+  else if (leading > 0)
+    text = `node ${id} still leads ${leading} groups: no other node could take them over within ${options.within}\n`
   await print(options.json, { id, leading }, text)
   if (leading > 0) process.exitCode = 1
 }

@@ -2,7 +2,7 @@ import type { JudgedReplica, ReplicaComparison } from '../../../cluster/replicas
 import { type ConsensusProtocol, protocolCapabilities } from '../../../protocols/consensus.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 
-/** One line for the group, and one for each copy. */
+/** Formats a result of `althing check replicas`: one line for the group, and one for each replica. */
 export function formatComparison(comparison: ReplicaComparison, protocol: ConsensusProtocol): string {
   const { group, name, index, agreed, replicas } = comparison
   const state =

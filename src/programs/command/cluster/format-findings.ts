@@ -4,16 +4,16 @@ import { textLines } from '../../../core/base/text-lines.ts'
 
 const marks: Readonly<Record<Severity, string>> = { ok: 'ok     ', warning: 'WARNING', problem: 'PROBLEM' }
 const indent = '         '
-/** What has just begun needs no age. */
-const shownMs = 5_000
+/** A finding's age is shown only from this age on. */
+const minShownAgeMs = 5_000
 
-/** What is wrong, since when, what to do, and the command that does it. */
+/** Formats the findings of `althing doctor`, each with its age, its advice and the command that fixes it. */
 export function formatFindings(findings: readonly Finding[]): string {
   return textLines(findings.flatMap(linesOf))
 }
 
 function linesOf({ severity, message, advice, command, forMs }: Finding): string[] {
-  const age = forMs === undefined || forMs < shownMs ? '' : ` (for ${formatDurationMs(forMs)})`
+  const age = forMs === undefined || forMs < minShownAgeMs ? '' : ` (for ${formatDurationMs(forMs)})`
   const lines = [`${marks[severity]}  ${message}${age}`]
   if (advice !== undefined) lines.push(`${indent}-> ${advice}`)
   if (severity !== 'ok' && command !== undefined) lines.push(`${indent}   ${command}`)

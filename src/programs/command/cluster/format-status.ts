@@ -21,28 +21,16 @@ export interface Versions {
 
 const maxRoles = 4
 
-const head = [
-  'ID',
-  'ADDRESS',
-  'ROLE',
-  'TERM',
-  'COMMIT',
-  'APPLIED',
-  'LAG',
-  'KEYS',
-  'UP',
-  'SEEN',
-  'STATE',
-] as const
+const head = ['ID', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'KEYS', 'UP', 'SEEN', 'STATE']
 
-/** The members as a table, and below it their front doors, the versions, the protocol and what is wrong. */
+/** Formats `althing status`: a table of the members, then their endpoints, versions, protocol and problems. */
 export function formatStatus(answers: readonly MemberAnswer[], versions?: Versions): string {
   const newest = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
   const voters = votersAmong(answers)
   const rows = answers.map((answer) =>
     row(answer, newest, voters.includes(answer), seenAs(answers, answer.id)),
   )
-  // The others know where a member stands that does not answer.
+  // The other members know the location of one that does not answer.
   const known = answers.flatMap(({ status }) => status?.members ?? []).filter(isLocated)
   const places = [
     'PLACE',
@@ -71,7 +59,7 @@ function formatVersions({ processes, workersError }: Versions): string {
     : table + textLines([`hosts and workers are not listed: ${workersError}`])
 }
 
-/** Of a member that does not answer, the others know where its doors were. */
+/** Lists the etcd and ZooKeeper endpoints. Those of a silent member come from the other members' records. */
 function formatEndpoints(answers: readonly MemberAnswer[]): string {
   const known = answers.flatMap(({ status }) => status?.members ?? [])
   const rows = answers.flatMap(({ id, status }) => {

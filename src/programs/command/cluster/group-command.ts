@@ -10,7 +10,7 @@ type Listed = Pick<GroupView, 'id' | 'name' | 'members' | 'isSettled'> &
   Pick<GroupDescriptor, 'leaderRegion' | 'isPinned' | 'protocol'> & { readonly inSync?: readonly number[] }
 type Created = Pick<CreatedGroup, 'members' | 'isServing'>
 
-/** `althing group …`: stores of their own beside the cluster's, each with its own log and leader. */
+/** `althing group …` manages replication groups. Each is a separate store, with its own log and leader. */
 export function registerGroupCommand(program: Command): void {
   const group = program
     .command('group')
@@ -92,13 +92,8 @@ function noteOn({ isSettled, isPinned, leaderRegion, protocol, inSync }: Listed)
   ].join(', ')
 }
 
-export function formatCreated({
-  name,
-  url,
-  replicas,
-  members,
-  isServing,
-}: Created & { readonly name: string; readonly url: string; readonly replicas: number }): string {
+export function formatCreated(group: Created & { name: string; url: string; replicas: number }): string {
+  const { name, url, replicas, members, isServing } = group
   const line = `group ${name} ${isServing ? 'is running' : 'is being set up'} on nodes ${String(members)}: ${url}/${name}\n`
   if (members.length >= replicas) return line
   return `${line}It has ${members.length} of ${replicas} replicas. The others follow when members join.\n`

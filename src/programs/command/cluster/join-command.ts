@@ -4,7 +4,7 @@ import { addCommand, required } from '../../../cli/command-form.ts'
 import { invitedPlace } from './own-place.ts'
 import { nodeForm, runNodeServer } from './run-node.ts'
 
-/** `althing join TOKEN`: a new member of a cluster that runs, until SIGTERM or SIGINT. */
+/** `althing join TOKEN` runs a new member of an existing cluster, until SIGTERM or SIGINT. */
 export function registerJoinCommand(program: Command): void {
   addCommand(program, 'join', {
     about: 'run a new node that joins a cluster; use the same command to restart it',

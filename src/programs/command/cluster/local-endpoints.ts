@@ -5,7 +5,7 @@ import { wholeNumber } from '../../../cli/arguments.ts'
 import type { Typed } from '../../../cli/command-form.ts'
 import type { EndpointAddresses } from '../../../server/cluster-note.ts'
 
-/** The front doors of `dev` and `up`. */
+/** The options by which `dev` and `up` also serve the etcd and ZooKeeper APIs. */
 export const localEndpointsForm = {
   '--etcd [port]': 'also serve the etcd v3 API, starting at this port (default: 2379, or a free one)',
   '--zookeeper [port]': 'also serve the ZooKeeper API, starting at this port (default: 2181, or a free one)',
@@ -24,7 +24,7 @@ export function endpointPortsFrom(given: Typed<typeof localEndpointsForm>): Endp
   return ports
 }
 
-/** For each door, a command of its usual client. */
+/** Returns a sample command of the usual client, for each API that is served. */
 export function endpointLines(nodes: readonly EndpointAddresses[]): string[] {
   const [etcd, zookeeper] = endpointNames.map((name) =>
     nodes.flatMap((endpoints) => endpoints[name] ?? []).join(','),

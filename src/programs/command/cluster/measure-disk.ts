@@ -7,7 +7,7 @@ const writes = 100
 const block = new Uint8Array(4_096).fill(0x61)
 const fileName = '.doctor'
 
-/** Times durable writes of 4 KiB in the folder, into a file that it removes again. Undefined when there is no such folder. */
+/** Times durable 4 KiB writes to a temporary file, for `doctor`. Returns `undefined` if the folder is missing. */
 export async function measureDiskSync(
   folder: string,
 ): Promise<{ readonly folder: string; readonly p50Ms: number; readonly p99Ms: number } | undefined> {

@@ -16,35 +16,13 @@ import { addOperatorCommand } from './operate.ts'
 
 const validFor = 'how long the invitation is valid (default: 24h)'
 
-/** `althing member …`: who belongs to the cluster. */
+/** `althing member …` lists and changes the members of the cluster. */
 export function registerMemberCommand(program: Command): void {
   const member = program.command('member').description('list, add, replace and remove members of the cluster')
   addOperatorCommand(member, 'list', {
     about: 'list the members and their replication lag',
     call: 'member.list',
-    show: ({ leader, members }: MemberList) =>
-      formatTable([
-        [
-          'ID',
-          'ADDRESS',
-          ...(members.some(isLocated) ? ['PLACE'] : []),
-          'ROLE',
-          'STATE',
-          'BEHIND',
-          'SEEN',
-          'NOTE',
-        ],
-        ...members.map((each) => [
-          each.id,
-          each.address ?? '-',
-          ...(members.some(isLocated) ? [shownLocation(each)] : []),
-          each.id === leader ? 'leader' : each.role,
-          each.state,
-          each.behind ?? '-',
-          each.seen === undefined ? '-' : shownSight(each.seen),
-          noteOn(each),
-        ]),
-      ]),
+    show: formatMembers,
   })
   registerInvitations(member)
   registerChanges(member)
@@ -140,13 +118,30 @@ function registerChanges(member: Command): void {
   })
 }
 
+function formatMembers({ leader, members }: MemberList): string {
+  const hasPlaces = members.some(isLocated)
+  return formatTable([
+    ['ID', 'ADDRESS', ...(hasPlaces ? ['PLACE'] : []), 'ROLE', 'STATE', 'BEHIND', 'SEEN', 'NOTE'],
+    ...members.map((each) => [
+      each.id,
+      each.address ?? '-',
+      ...(hasPlaces ? [shownLocation(each)] : []),
+      each.id === leader ? 'leader' : each.role,
+      each.state,
+      each.behind ?? '-',
+      each.seen === undefined ? '-' : shownSight(each.seen),
+      noteOn(each),
+    ]),
+  ])
+}
+
 function noteOn({ state, role, isAnswering, replacedBy }: ListedMember): string {
   if (state === 'invited') return 'has not joined yet'
   if (replacedBy !== undefined && state === 'leaving') return `node ${replacedBy} takes its place`
   return role !== 'none' && !isAnswering ? 'does not answer' : ''
 }
 
-/** The whole command: it is meant to be copied. */
+/** Formats the complete command that starts the new member, ready to copy. */
 function joinLines({ id, token }: Invitation, address = 'HOST:PORT'): string {
   const flags = `--listen ${address} --data ./data/node-${id}${securityFlags(tlsOf({}))}`
   return `On its machine, in an empty folder, run:\n\n  npx althing join ${token} ${flags}\n`

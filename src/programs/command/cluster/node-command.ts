@@ -20,7 +20,7 @@ const placeForm = {
   ...protocolForm,
 } as const
 
-/** `althing node`: one member of a cluster, until SIGTERM or SIGINT. */
+/** `althing node` runs one member of a cluster, until SIGTERM or SIGINT. */
 export function registerNodeCommand(program: Command): void {
   addCommand(program, 'node', {
     about: 'run one node of a cluster',
@@ -50,7 +50,7 @@ export async function placeFrom(given: Typed<typeof placeForm> & { readonly data
   return { id: number, clusterId: cluster, members, protocol }
 }
 
-/** `1=host:port,2=host:port` */
+/** Parses `1=host:port,2=host:port`. */
 export function parseMembers(text: string): Member[] {
   return text.split(',').map((part) => {
     const sign = part.indexOf('=')

@@ -15,11 +15,12 @@ import { leaveRoomForBuffers } from '../../../world/heap-room.ts'
 
 export interface NotedNode {
   readonly server: NodeServer
-  /** For the user to open. It has the token, unless that came from the environment. */
+  /** The address for the user to open. It includes the token, unless that came from the environment. */
   readonly consoleUrl: string | undefined
 }
 
-/** Starts a node that leaves word in its folder of where it listens. Rejects with `conflict`, saying where, when one runs there already. */
+// Starts a node, and notes its addresses in its data folder, where commands find them. Rejects with `conflict` if a
+// node already runs there.
 export async function startNotedNode(options: NodeServerOptions): Promise<NotedNode> {
   const { dataFolder, clusterId: cluster } = options
   raiseHeapLimitFor(dataFolder)
@@ -36,20 +37,16 @@ export async function startNotedNode(options: NodeServerOptions): Promise<NotedN
     writeNote(dataFolder, [{ id, address, ...http, cluster, folder: '.' }])
     if (consoleToken !== undefined) keepConsoleToken(dataFolder, consoleToken)
   } catch (cause) {
-    // A full disk, for one: the node serves all the same.
-    const reason = asAlthingError(cause).message
-    server.world.logger.log(
-      'warn',
-      'could not record the address of this node, so commands without --url will not find it',
-      { reason },
-    )
+    // The disk may be full, for example. The node still serves.
+    const message = 'could not record the address of this node, so commands without --url will not find it'
+    server.world.logger.log('warn', message, { reason: asAlthingError(cause).message })
   }
   const origin = `${httpTlsOf(options) === undefined ? 'http' : 'https'}://${server.httpAddress}`
-  const shown = consoleToken === givenConsoleToken() ? undefined : consoleToken
-  return { server, consoleUrl: server.httpAddress && consoleAddress(origin, shown) }
+  const printedToken = consoleToken === givenConsoleToken() ? undefined : consoleToken
+  return { server, consoleUrl: server.httpAddress && consoleAddress(origin, printedToken) }
 }
 
-/** On other addresses, the API needs access control. With `--http-insecure`, only a given token counts. */
+/** A loopback API needs a token; others use access control. With `--http-insecure`, only a given token counts. */
 function needsToken({ http, isHttpInsecure = false }: NodeServerOptions): boolean {
   return http !== undefined && (isHttpInsecure ? givenConsoleToken() !== undefined : isLoopback(http))
 }

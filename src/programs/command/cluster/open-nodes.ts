@@ -4,7 +4,7 @@ import { openNode } from '../../../cli/open-node.ts'
 
 const timeoutMs = 30_000
 
-/** Connections to these members, for operator calls. Rejects when one cannot be made. */
+/** Connects to these members, for operator calls. Rejects if any connection fails. */
 export async function openNodes(
   world: World,
   members: readonly { readonly id: number; readonly address: string }[],

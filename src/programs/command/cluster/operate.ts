@@ -9,14 +9,15 @@ import { openNode } from '../../../cli/open-node.ts'
 import { print } from '../../../cli/output.ts'
 import { addressesOf, withCluster } from '../../../cli/target.ts'
 
-/** Longer than what a call waits for at the node. */
+/** Longer than any wait on the node's side. */
 const callTimeoutMs = 60_000
 const connectTimeoutMs = 2_000
 const electionWait = { timeoutMs: 10_000, backoff: { minMs: 100, maxMs: 500 } }
 
 /**
- * Makes an operator's call at the first node of the URL that can have it done: it hands it on to the leader where that is needed. Another is asked only when
- * surely nothing was done, or when doing it twice is as good. It waits out an election, but fails at once when no node can be reached.
+ * Makes an operator call through the first node of the URL that can serve it, which forwards it to the leader if
+ * needed. It tries another node only if the call certainly had no effect, or is idempotent. It waits out an election,
+ * but fails at once if no node is reachable.
  */
 export function operate(world: World, url: string, name: string, argument: Plain): Promise<unknown> {
   let isReached = false
@@ -37,8 +38,8 @@ async function askEach(
   argument: Plain,
   reached: () => void,
 ): Promise<unknown> {
-  let answered: AlthingError | undefined
-  let last: AlthingError | undefined
+  let errorFromNode: AlthingError | undefined
+  let lastError: AlthingError | undefined
   for (const address of addressesOf(url)) {
     let client: NodeClient | undefined
     try {
@@ -47,23 +48,22 @@ async function askEach(
       return await client.operate(name, argument, callTimeoutMs)
     } catch (cause) {
       const error = asAlthingError(cause)
-      const isElsewhere = client === undefined || mayRepeat(name, error)
-      if (!isElsewhere || isAlthingError(error, 'unauthenticated')) throw error
-      last = error
-      if (client !== undefined) answered = error
+      const mayTryNext = client === undefined || mayRepeat(name, error)
+      if (!mayTryNext || isAlthingError(error, 'unauthenticated')) throw error
+      lastError = error
+      if (client !== undefined) errorFromNode = error
     } finally {
       client?.close()
     }
   }
-  throw answered ?? last ?? refusal('unavailable', `${url} contains no node address`)
+  throw errorFromNode ?? lastError ?? refusal('unavailable', `${url} contains no node address`)
 }
 
 interface OperatorCommand<Takes, Answer> extends CommandForm<Takes> {
-  /** The name of the call. */
   readonly call: string | ((typed: Typed<Takes>) => string)
-  /** Told when it takes long. Default: that the leader is asked. */
+  /** The text shown if the call is slow. Default: "Asking the leader". */
   readonly progress?: string
-  /** What the call is made with. Default: what the command takes. */
+  /** Builds the call's argument. Default: the command's arguments and options. */
   argument?(typed: Typed<Takes>): Plain | Promise<Plain>
   show(answer: Answer, typed: Typed<Takes>, url: string): string
 }

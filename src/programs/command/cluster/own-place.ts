@@ -11,37 +11,38 @@ import type { Member } from '../../../cluster/transport/peer-transport.ts'
 import { readIdentity, type StorageIdentity } from '../../../cluster/wal/identity.ts'
 import { fileReason } from '../../../world/system-errors.ts'
 
-/** Who a node is, and in which cluster. */
+/** A node's identity: its id, its cluster and the members that it starts with. */
 export type Place = Pick<NodeServerOptions, 'id' | 'clusterId' | 'members' | 'join' | 'protocol'>
 
 export interface PlaceOptions extends Pick<Place, 'members' | 'protocol'> {
-  /** Where the other nodes reach this one. */
+  /** The address at which the other nodes reach this one. */
   readonly advertise: string
   readonly cluster: string
   readonly data: string
-  /** Need not exist. */
+  /** A file with a join token. It need not exist. */
   readonly joinFile?: string | undefined
 }
 
 /**
- * The place of a node that is named by its address. A pod or a service starts with the same flags for good, but a replaced node has a new
- * number, and a restored cluster a new id. So the folder says who the node is. An empty one joins with the token, if there is one, or founds.
+ * Finds the identity of a node that is named by its address. A pod always starts with the same flags, but a replaced
+ * node has a new id, and so has a restored cluster. So the data folder decides. With an empty folder, the node joins
+ * by the token if there is one, and otherwise founds the cluster.
  */
 export async function ownPlace(options: PlaceOptions): Promise<Place> {
   const { advertise, members, protocol } = options
   parseAddress(advertise, '--advertise')
-  const kept = await identityIn(options.data)
+  const stored = await identityIn(options.data)
   const token = tokenIn(options.joinFile)
-  if (token !== undefined && (kept === undefined || isSameMember(kept, token)))
+  if (token !== undefined && (stored === undefined || isSameMember(stored, token)))
     return invitedPlace(token, advertise)
-  if (kept === undefined) {
+  if (stored === undefined) {
     const { id } = memberAt(members, advertise)
     await refuseParentFolder(options.data, id)
     return { id, clusterId: options.cluster, members, protocol }
   }
-  const self = { id: kept.nodeId, address: advertise }
+  const self = { id: stored.nodeId, address: advertise }
   const others = members.filter(({ id, address }) => id !== self.id && address !== advertise)
-  return { id: self.id, clusterId: kept.clusterId, members: [...others, self], protocol }
+  return { id: self.id, clusterId: stored.clusterId, members: [...others, self], protocol }
 }
 
 /**
@@ -51,12 +52,12 @@ export async function ownPlace(options: PlaceOptions): Promise<Place> {
 export async function refuseParentFolder(data: string, id: number): Promise<void> {
   if (existsSync(join(data, storeDirectory))) return
   const folder = join(data, `node-${id}`)
-  const kept = await identityIn(folder)
-  if (kept === undefined || readNote(data) !== undefined) return
+  const stored = await identityIn(folder)
+  if (stored === undefined || readNote(data) !== undefined) return
   throw invalidArgument(
     '--data',
     data,
-    `the node's own folder, not its parent: use --data ${folder} --cluster ${kept.clusterId}, or another folder to start empty`,
+    `the node's own folder, not its parent: use --data ${folder} --cluster ${stored.clusterId}, or another folder to start empty`,
   )
 }
 
@@ -71,7 +72,7 @@ export function invitedPlace(token: JoinToken, address: string): Place {
   return { id, clusterId, members: [...members, { id, address }], protocol, join: { secret } }
 }
 
-/** Throws `invalid-argument`. */
+/** Finds the member with this address. Throws `invalid-argument`. */
 export function memberAt(members: readonly Member[], advertise: string): Member {
   const member = members.find(({ address }) => address === advertise)
   if (member !== undefined) return member
@@ -79,7 +80,7 @@ export function memberAt(members: readonly Member[], advertise: string): Member 
   throw invalidArgument('--advertise', advertise, `one of the addresses in --members (${addresses})`)
 }
 
-/** A node that stopped before it was admitted needs its token again. */
+/** Whether the token is this node's own. A node that stopped before it was admitted needs its token again. */
 function isSameMember({ clusterId, nodeId }: StorageIdentity, token: JoinToken): boolean {
   return clusterId === token.clusterId && nodeId === token.id
 }

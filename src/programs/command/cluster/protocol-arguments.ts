@@ -5,7 +5,7 @@ import { consensusProtocols } from '../../../protocols/consensus.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
 import type { Typed } from '../../../cli/command-form.ts'
 
-/** Of a command that founds a cluster, or starts one again. */
+/** The option that chooses the consensus protocol, for commands that found or restart a cluster. */
 export const protocolForm = {
   '--protocol <name>': [
     'consensus protocol of a new cluster; an existing cluster keeps its protocol (default: raft)',
@@ -21,12 +21,12 @@ export const keysForm = {
     'with --protocol pbft: public keys of all members, the same on every node: 1=KEY,2=KEY,3=KEY,4=KEY',
 } as const
 
-/** Throws `invalid-argument`. */
+/** Reads the signing keys of a pbft member. Throws `invalid-argument`. */
 export function keysFrom({ memberSecret, memberKeys }: Typed<typeof keysForm>): MemberKeys | undefined {
   if (memberSecret === undefined && memberKeys === undefined) return undefined
   if (memberSecret === undefined || memberKeys === undefined)
     throw refusal('invalid-argument', '--member-secret and --member-keys must be given together')
-  // A later error would print it.
+  // Refused here, because a later error would print the secret.
   if (`${memberSecret}${memberKeys}`.includes(secretPrefix))
     throw refusal(
       'invalid-argument',

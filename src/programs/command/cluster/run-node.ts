@@ -12,7 +12,7 @@ import { storeForm, storeFrom } from '../store/store-arguments.ts'
 export const delaysAbout =
   'for testing: simulated round-trip times between regions, such as 100ms or eu:us=80ms,eu:asia=300ms'
 
-/** What every command that runs one node takes. */
+/** The options of every command that runs one node. */
 export const nodeForm = {
   ...securityForm,
   ...storeForm,
@@ -43,10 +43,8 @@ export const nodeForm = {
   ],
 } as const
 
-/**
- * Runs a node until it ends: on SIGTERM it hands over what it leads before it closes; SIGINT, or a second signal, closes it at once. Rejects with what it
- * failed of.
- */
+// Runs a node until it ends, and rejects with its failure. On SIGTERM it transfers its leaderships and then closes.
+// SIGINT, or a second signal, closes it at once.
 export async function runNodeServer(
   options: Typed<typeof nodeForm>,
   place: Pick<NodeServerOptions, 'id' | 'clusterId' | 'members' | 'listen' | 'join' | 'protocol' | 'keys'>,
@@ -89,14 +87,14 @@ export async function runNodeServer(
   )
   process.once('SIGINT', () => void server.close())
   const failure = await node.closed
-  // A node that has failed still has its HTTP face, which would keep the process alive.
+  // A failed node still has its HTTP server, which would keep the process alive.
   await server.close()
   if (failure !== undefined) throw failure
 }
 
 function endpointsFrom(
   given: Typed<typeof nodeForm>,
-): Pick<NodeServerOptions, 'doors' | 'endpointTls' | 'isEndpointInsecure'> {
+): Pick<NodeServerOptions, 'endpoints' | 'endpointTls' | 'isEndpointInsecure'> {
   const { etcd, zookeeper, endpointCert, endpointKey, endpointInsecure: isEndpointInsecure } = given
   const endpointTls = certificateFiles('--endpoint-', endpointCert, endpointKey)
   if (
@@ -107,7 +105,7 @@ function endpointsFrom(
     const flag = endpointTls === undefined ? '--endpoint-insecure' : '--endpoint-cert'
     throw invalidArgument(flag, endpointCert ?? true, 'given together with --etcd or --zookeeper')
   }
-  return { doors: { etcd, zookeeper }, endpointTls, isEndpointInsecure }
+  return { endpoints: { etcd, zookeeper }, endpointTls, isEndpointInsecure }
 }
 
 function delaysFrom({ delays, region }: Typed<typeof nodeForm>): LinkDelays | undefined {
@@ -116,7 +114,7 @@ function delaysFrom({ delays, region }: Typed<typeof nodeForm>): LinkDelays | un
   return new LinkDelays('--delays', delays)
 }
 
-/** A node votes and serves before its HTTP face is up, so it listens from the start. Until then, a second signal kills it. */
+/** Listens from the start, since a node votes before its HTTP server is up. Until then, a second signal kills it. */
 function stopOnSigterm(starting: Promise<NotedNode>, drainMs: number): void {
   const drain = ({ server }: NotedNode): void => {
     const stop = (): void => void server.close()

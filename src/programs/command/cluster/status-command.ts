@@ -17,7 +17,7 @@ import { formatStatus, type Versions } from './format-status.ts'
 import { print } from '../../../cli/output.ts'
 import { type TargetOptions, withCluster } from '../../../cli/target.ts'
 
-/** `althing status` */
+/** `althing status` shows the members of a cluster, their versions and their problems. */
 export function registerStatusCommand(program: Command): void {
   addCommand(program, 'status', {
     about:
@@ -28,8 +28,8 @@ export function registerStatusCommand(program: Command): void {
 
 async function status(options: TargetOptions): Promise<void> {
   const [answers, versions] = await withCluster(options, 'Asking the members', async (world, url) => {
-    const asked = await askMembers(world, url)
-    return [asked, await versionsOf(world, url, asked)] as const
+    const members = await askMembers(world, url)
+    return [members, await versionsOf(world, url, members)] as const
   })
   const problems = statusProblems(answers).map(({ message }) => message)
   const members = answers.map(({ id, address, status: each }) => ({ id, address, status: each ?? null }))

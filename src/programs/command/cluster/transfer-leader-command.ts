@@ -10,11 +10,11 @@ import { askMembers } from './ask-members.ts'
 import { print } from '../../../cli/output.ts'
 import { withCluster } from '../../../cli/target.ts'
 
-/** A transfer takes about an election timeout at most; then the old leader goes on. */
+/** A transfer takes at most about one election timeout. After that, the old leader continues. */
 const transferTimeoutMs = 10_000
 const pollMs = 100
 
-/** `althing transfer-leader ID` */
+/** `althing transfer-leader ID` makes another member the leader. */
 export function registerTransferLeaderCommand(program: Command): void {
   addCommand(program, 'transfer-leader', {
     about: 'make another member the leader, for example before you restart a machine',
@@ -33,7 +33,7 @@ export function registerTransferLeaderCommand(program: Command): void {
   })
 }
 
-/** Returns who led before. */
+/** Transfers the leadership, waits until it has moved, and returns the former leader's id. */
 async function handOver(world: World, url: string, to: number): Promise<number> {
   const answers = await askMembers(world, url)
   const target = answers.find(({ id }) => id === to)

@@ -1,3 +1,4 @@
+// `althing up` runs a cluster of node processes on this machine, until Ctrl-C.
 import type { Command } from 'commander'
 import { counted } from '../../../core/base/counted.ts'
 import { describeProtocol } from '../../../server/diagnosis/member-answer.ts'
@@ -11,7 +12,7 @@ import { endpointLines, endpointPortsFrom, localEndpointsForm } from './local-en
 import { protocolForm } from './protocol-arguments.ts'
 import { delaysAbout } from './run-node.ts'
 
-/** Where the other commands look for a cluster by themselves. */
+/** Other commands search this folder for a running cluster. */
 const defaultData = './data/up'
 
 const takes = {
@@ -30,7 +31,6 @@ const takes = {
 
 type UpOptions = Omit<Typed<typeof takes>, 'nodes'> & { readonly nodes: string | undefined }
 
-/** `althing up`: a cluster of node processes on this machine, until Ctrl-C. */
 export function registerUpCommand(program: Command): void {
   const about = 'run a cluster of several nodes on this machine'
   const run = (options: Typed<typeof takes>): Promise<void> =>
@@ -49,7 +49,7 @@ async function up(options: UpOptions): Promise<void> {
     regions: options.regions?.split(','),
     zones: options.zones?.split(','),
     delays: options.delays,
-    doors: endpointPortsFrom(options),
+    endpoints: endpointPortsFrom(options),
   })
   try {
     await Promise.race([startUp(cluster, options), stopped])

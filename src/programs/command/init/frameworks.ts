@@ -8,7 +8,7 @@ interface Needs {
   readonly compilerOptions?: Readonly<Record<string, boolean>>
 }
 
-/** What a service needs beyond Althing and TypeScript. The versions are those that this package is tested with. */
+/** The packages and compiler options that a service from `althing init` needs for each web framework. */
 export const needsOf: Readonly<Record<Framework | 'next', Needs>> = {
   express: { dependencies: ['express'], devDependencies: ['@types/express'] },
   fastify: { dependencies: ['fastify'] },

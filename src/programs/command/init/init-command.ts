@@ -35,7 +35,7 @@ Examples:
 
 const archive = `vendor/althing-${version}.tgz`
 
-/** `althing init`: a small service that works. */
+/** `althing init` generates a small working service from a template. */
 export function registerInitCommand(program: Command): void {
   const about = 'generate a small working service in TypeScript'
   addCommand(program, 'init', { about, isLocal: true, takes, more, run: init })
@@ -43,21 +43,21 @@ export function registerInitCommand(program: Command): void {
 
 async function init(options: Typed<typeof takes>): Promise<void> {
   const { folder: typed = '.', template = 'shop', framework: given, json } = options
-  const { framework: only, commands = ['npm test', 'npm start'] } = contentsOf[template]
-  if (only !== undefined && (given ?? only) !== only)
+  const { framework: requiredFramework, commands = ['npm test', 'npm start'] } = contentsOf[template]
+  if (requiredFramework !== undefined && (given ?? requiredFramework) !== requiredFramework)
     throw invalidArgument(
       '--framework',
       given,
-      `${only === 'next' ? 'left out' : only} for the ${template} template`,
+      `${requiredFramework === 'next' ? 'left out' : requiredFramework} for the ${template} template`,
     )
   if (typed.trim() === '') throw invalidArgument('FOLDER', typed, 'a name, or . for this folder')
   const path = resolve(expandHome(typed))
   const folder = new ServiceFolder(path, packageFolder)
-  const framework = given ?? only ?? (await askForFramework(json === true))
+  const framework = given ?? requiredFramework ?? (await askForFramework(json === true))
   const name = packageNameOf(basename(path))
   const althing = folder.installedFrom ?? `file:${archive}`
   const files = new Map<string, string | Uint8Array>(serviceFiles({ name, template, framework, althing }))
-  // The user's own instructions for coding assistants, or lint rules, are no reason to refuse the folder.
+  // Keeps the user's own assistant instructions and lint rules, instead of refusing the folder for them.
   for (const file of ['AGENTS.md', '.oxlintrc.json']) if (folder.has(file)) files.delete(file)
   const written = folder.installedFrom === undefined ? [...files.keys(), archive] : [...files.keys()]
   folder.checkFree(written)
@@ -83,7 +83,7 @@ async function init(options: Typed<typeof takes>): Promise<void> {
   )
 }
 
-/** Takes a name or its number. Rejects with `invalid-argument` where nobody can be asked, and with `aborted`. */
+/** Prompts for a framework. Rejects with `invalid-argument` without a terminal, or with `aborted`. */
 async function askForFramework(asJson: boolean): Promise<Framework> {
   const { stdin: input, stderr: output } = process
   if (asJson || !input.isTTY || !output.isTTY)
@@ -106,11 +106,11 @@ async function askForFramework(asJson: boolean): Promise<Framework> {
   throw refusal('aborted', 'no framework was chosen, and nothing was written')
 }
 
-/** The command that leads there, ready to paste. */
+/** Returns the `cd` command for `path`, quoted for pasting, or nothing for the current folder. */
 function changeTo(path: string): string[] {
-  const near = relative('.', path)
-  if (near === '') return []
-  const way = near.startsWith('..') ? path : near.replace(/^-/, './-')
-  if (/^[\p{L}\p{N}_./-]+$/u.test(way)) return [`cd ${way}`]
-  return [process.platform === 'win32' ? `cd "${way}"` : `cd '${way.replaceAll("'", "'\\''")}'`]
+  const relativePath = relative('.', path)
+  if (relativePath === '') return []
+  const target = relativePath.startsWith('..') ? path : relativePath.replace(/^-/, './-')
+  if (/^[\p{L}\p{N}_./-]+$/u.test(target)) return [`cd ${target}`]
+  return [process.platform === 'win32' ? `cd "${target}"` : `cd '${target.replaceAll("'", "'\\''")}'`]
 }

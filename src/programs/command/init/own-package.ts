@@ -1,5 +1,5 @@
-// The package that this command runs from. Althing is on no registry, so a new service gets an archive of this very package: its name would lead to a stranger's, and a path or a git
-// address to something that may have changed or gone.
+// Packs the package that this command runs from, for `althing init`. Althing is on no registry: its name would
+// install a stranger's package, and a path or git address might change or disappear.
 import { exec } from 'node:child_process'
 import {
   cpSync,
@@ -30,7 +30,7 @@ export const manifest = requireHere('althing/package.json') as {
 /** A checkout may have to install and build first. */
 const packTimeoutMs = 600_000
 
-/** Rejects with `failed` where npm is missing or fails. */
+/** Returns this package as an npm archive. Rejects with `failed` if npm is missing or fails. */
 export async function packOwnPackage(): Promise<Uint8Array> {
   const scratch = mkdtempSync(join(tmpdir(), 'althing-init-'))
   try {
@@ -55,7 +55,7 @@ function copyWithoutScripts(copy: string): string {
   return copy
 }
 
-/** Through a shell, which Windows needs for npm. So no path is in the command. The only script is a checkout's own build. */
+/** Runs npm through a shell, as Windows needs, so the command holds no path. Only a checkout's build script runs. */
 async function npmPack(cwd: string, destination: string): Promise<void> {
   const env = { ...process.env, npm_config_pack_destination: destination }
   try {

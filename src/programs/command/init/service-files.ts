@@ -1,5 +1,5 @@
-// The files of a new service. Its sources lie in apps/starter, where `main.hono.ts` is Hono's `main.ts` and files without a framework in their name are for all. npm leaves out a
-// `.gitignore`, and this package ships no `*.test.ts`, so those two have other names there.
+// Builds the files of a new service from apps/starter. There, `main.hono.ts` is Hono's `main.ts`, and other files
+// serve all frameworks. `.gitignore` and `*.test.ts` have other names there, since packing would drop them.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { type Framework, frameworks, needsOf } from './frameworks.ts'
@@ -10,14 +10,14 @@ export interface Service {
   readonly name: string
   readonly template: Template
   readonly framework: Framework | 'next'
-  /** As npm reads it in `dependencies`. */
+  /** The specifier of Althing in the service's `dependencies`. */
   readonly althing: string
 }
 
 const starter = join(packageFolder, 'apps', 'starter')
 const lintSettings = { jsPlugins: ['althing/lint'], rules: { 'althing/deterministic-workflows': 'error' } }
 
-/** By their path in the service, with `/`. */
+/** Returns the text of each file, by its path in the service. Paths use `/`. */
 export function serviceFiles(service: Service): Map<string, string> {
   const { name, framework } = service
   const { folder, assets = [] } = contentsOf[service.template]
@@ -51,15 +51,15 @@ export function packageNameOf(folderName: string): string {
 
 function packageJson({ name, template, framework, althing }: Service): object {
   const { dependencies, devDependencies = [] } = needsOf[framework]
-  const own = contentsOf[template]
-  const tested = (names: readonly string[]) =>
+  const contents = contentsOf[template]
+  const withTestedVersions = (names: readonly string[]) =>
     Object.fromEntries(names.map((each) => [each, manifest.devDependencies[each]]))
   return {
     name,
     private: true,
     type: 'module',
     engines: manifest.engines,
-    scripts: own.scripts ?? {
+    scripts: contents.scripts ?? {
       build: 'tsc',
       'check-workflows': 'tsc && althing workflows check dist/main.js',
       lint: 'oxlint src',
@@ -67,11 +67,11 @@ function packageJson({ name, template, framework, althing }: Service): object {
       // Node.js 20 takes no patterns, and later versions no folders.
       test: 'oxlint src && tsc && cd dist && node --enable-source-maps --test --test-reporter=spec',
     },
-    dependencies: { althing, ...tested(dependencies), ...own.dependencies },
+    dependencies: { althing, ...withTestedVersions(dependencies), ...contents.dependencies },
     devDependencies: {
       '@types/node': '^20.19.0',
-      ...tested([...devDependencies, 'oxlint', 'typescript']),
-      ...own.devDependencies,
+      ...withTestedVersions([...devDependencies, 'oxlint', 'typescript']),
+      ...contents.devDependencies,
     },
   }
 }

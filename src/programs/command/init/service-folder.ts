@@ -1,4 +1,4 @@
-// The folder of a new service: what is in the way, and writing all files or none.
+// The folder of a new service. It checks for conflicts, and then writes all files or none.
 import { existsSync, lstatSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
@@ -6,13 +6,11 @@ import { makeFolder } from '../../../world/make-folder.ts'
 
 export class ServiceFolder {
   readonly #path: string
-  /**
-   * `npm install ./althing-VERSION.tgz` in an empty folder writes a package.json with that one dependency. It loses nothing when the rest is added. This is that dependency, if
-   * the command runs from it.
-   */
+  // Set if package.json has only the dependency on this running package, as `npm install ./althing-VERSION.tgz`
+  // leaves it in an empty folder. Such a file can be replaced without loss.
   readonly installedFrom: string | undefined
 
-  /** Throws `invalid-argument` where `path` is a file, or lies below one. */
+  /** Throws `invalid-argument` if `path` or one of its parents is a file. */
   constructor(path: string, packageFolder: string) {
     let nearest = path
     while (!existsSync(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest)
@@ -22,12 +20,12 @@ export class ServiceFolder {
     this.installedFrom = onlyDependency(path, packageFolder)
   }
 
-  /** Also a link that leads nowhere. */
+  /** Whether the file exists. A dangling link counts. */
   has(file: string): boolean {
     return lstatSync(join(this.#path, file), { throwIfNoEntry: false }) !== undefined
   }
 
-  /** Throws `conflict`, with all that is in the way of these files. */
+  /** Throws `conflict`, and lists everything that is in the way of these files. */
   checkFree(files: readonly string[]): void {
     const taken = new Set(files.flatMap((file) => this.#inTheWayOf(file) ?? []))
     if (this.installedFrom !== undefined) taken.delete('package.json')
@@ -39,10 +37,10 @@ export class ServiceFolder {
     )
   }
 
-  /** If one write fails, takes back the others. */
+  /** Writes the files. If one write fails, it removes those that it has written. */
   async write(files: ReadonlyMap<string, string | Uint8Array>): Promise<void> {
-    const made: string[] = []
-    // The one file that may exist comes last: it could not be taken back.
+    const created: string[] = []
+    // package.json comes last. It may exist already, so its write cannot be undone.
     const paths = [...files.keys()].sort(
       (a, b) => Number(a === 'package.json') - Number(b === 'package.json'),
     )
@@ -50,18 +48,18 @@ export class ServiceFolder {
       for (const file of paths) {
         const full = join(this.#path, file)
         const folder = await makeFolder(dirname(full))
-        if (folder !== undefined) made.push(folder)
+        if (folder !== undefined) created.push(folder)
         const isCompleted = file === 'package.json' && this.installedFrom !== undefined
         writeFileSync(full, files.get(file) ?? '', { flag: isCompleted ? 'w' : 'wx' })
-        made.push(full)
+        created.push(full)
       }
     } catch (error) {
-      for (const path of made) rmSync(path, { recursive: true, force: true })
+      for (const path of created) rmSync(path, { recursive: true, force: true })
       throw error
     }
   }
 
-  /** The file itself, also a link that leads nowhere, or a file in the place of one of its folders. */
+  /** Returns the obstacle: the file itself, a dangling link, or a file in the place of one of its folders. */
   #inTheWayOf(file: string): string | undefined {
     const parts = file.split('/')
     for (const folder of parts.map((_, i) => parts.slice(0, i).join('/') || '.')) {

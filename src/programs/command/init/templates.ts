@@ -1,3 +1,4 @@
+// The templates of `althing init`, with the folder and the packages of each.
 import type { Framework } from './frameworks.ts'
 
 export const templates = ['shop', 'agents', 'next'] as const
@@ -13,7 +14,7 @@ interface Contents {
   readonly assets?: readonly string[]
   readonly dependencies?: Readonly<Record<string, string>>
   readonly devDependencies?: Readonly<Record<string, string>>
-  /** These replace the usual ones. */
+  /** Scripts that replace the default ones in package.json. */
   readonly scripts?: Readonly<Record<string, string>>
   /** The commands to run after the install. Default: the tests, and then the service. */
   readonly commands?: readonly string[]

@@ -12,7 +12,7 @@ export interface ModelFlags {
   readonly nilRead?: string
 }
 
-/** Has only the members that were given. Throws `invalid-argument`. */
+/** Converts the flags to options of a register model, leaving out those not given. Throws `invalid-argument`. */
 export function cellOptionsOf({ model, initial, nilRead }: ModelFlags): CellOptions {
   if ((initial ?? nilRead) !== undefined && !cellModelNames.includes(model)) {
     const flag = initial === undefined ? '--nil-read' : '--initial'
@@ -32,7 +32,7 @@ function initialValue(typed: string): JsonValue {
   }
 }
 
-/** A file of Jepsen does not hold the settings of its model. This line names a missing option that may explain the violation. */
+/** Suggests a missing option that may explain a violation, since Jepsen's files lack their model's settings. */
 export function hintFor(
   { blocked, longest = [] }: TimelineSubject,
   format: HistoryFormat,

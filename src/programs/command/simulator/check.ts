@@ -1,3 +1,4 @@
+// `althing check FILE --model NAME` checks a recorded history of calls against a consistency model.
 import { constants } from 'node:buffer'
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
@@ -32,14 +33,13 @@ import { readTextFile } from '../../../cli/read-input.ts'
 import { cellOptionsOf, hintFor, type ModelFlags } from './check-model-flags.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 
-/** What `althing check` exits with. */
 export const checkExitCodes = { ok: 0, violation: 1, badInput: 2, unknown: 3 } as const
 
-/** Where the command writes and how it ends; the process itself unless a test gives another. */
+/** The command's output and exit. Tests replace it. */
 export interface CheckTerminal {
   out(text: string): void
   error(text: string): void
-  /** True where a line of progress is welcome. */
+  /** Whether to show progress. */
   readonly isInteractive: boolean
   exit(code: number): void
 }
@@ -54,9 +54,7 @@ interface CheckOptions extends ModelFlags {
 
 interface Judgement {
   readonly verdict: Verdict
-  /** For people. */
   readonly text: string
-  /** For programs. */
   readonly json: Readonly<Record<string, unknown>>
   readonly svg?: string
   readonly html?: string
@@ -76,23 +74,23 @@ const findingsCheckers: Readonly<Record<string, (operations: readonly Operation[
   session: (operations) => checkSessionGuarantees(operations),
 }
 
-/** These checkers skip operations that they do not know, so they would call any other history right. */
-const ownOperations: Readonly<Record<string, readonly string[]>> = {
+const allModelNames = [...modelNames, ...Object.keys(findingsCheckers)]
+
+/** The operations that each checker knows. It skips all others, so it would pass a history of another model. */
+const knownOperations: Readonly<Record<string, readonly string[]>> = {
   'set-full': ['add', 'read'],
   'unique-ids': ['generate'],
   bank: ['transfer', 'read'],
 }
 
-/** Adds `check FILE --model NAME [--json] [--timeout 60s] [--html OUT] …`. */
 export function registerCheckCommand(program: Command, terminal: CheckTerminal = processTerminal()): void {
-  const names = [...modelNames, ...Object.keys(findingsCheckers)]
   const check: Command = program
     .command('check')
     .description(
       'check whether a recorded history of calls and results is consistent (`check replicas` compares the replicas of a running cluster)',
     )
     .argument('<file>', "history in Althing's, Jepsen's or porcupine's format; - reads standard input")
-    .option('--model <name>', `model to check the history against: ${names.join(', ')}`)
+    .option('--model <name>', `model to check the history against: ${allModelNames.join(', ')}`)
     .option('--initial <json>', `initial value of every key (for the models ${cellModelNames.join(', ')})`)
     .option(
       '--nil-read <meaning>',
@@ -109,14 +107,14 @@ export function registerCheckCommand(program: Command, terminal: CheckTerminal =
     .option('--json', 'print one JSON object')
     .addHelpText('after', '\nExit code: 0 ok, 1 violation, 2 bad input, 3 unknown.')
     .action(async (file: string, options: Partial<CheckOptions> & Omit<CheckOptions, 'model'>) => {
-      // Not required of `check replicas`, so it cannot be required of its parent.
+      // Checked here, because a mandatory option would also bind the subcommand `check replicas`.
       if (options.model === undefined) check.error("error: required option '--model <name>' not specified")
       terminal.exit(await runCheck(file, { ...options, model: options.model }, terminal))
     })
   registerCheckReplicasCommand(check)
 }
 
-/** The command itself; returns the exit code. */
+/** Runs the check, and returns the exit code. */
 export async function runCheck(
   file: string,
   options: CheckOptions,
@@ -146,18 +144,13 @@ export async function runCheck(
   }
 }
 
-/** What judges as the options say. Throws `invalid-argument` for a wrong option, before anything is read. */
+/** Builds the checker that the options select. Throws `invalid-argument` for a bad option, before any reading. */
 function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): Judge {
   const { model: name } = options
   const timeLimitMs = durationArgument('--timeout', options.timeout)
   const findingsOf = Object.hasOwn(findingsCheckers, name) ? findingsCheckers[name] : undefined
-  if (findingsOf === undefined && !modelNames.includes(name)) {
-    throw invalidArgument(
-      '--model',
-      name,
-      `one of ${[...modelNames, ...Object.keys(findingsCheckers)].join(', ')}`,
-    )
-  }
+  if (!allModelNames.includes(name))
+    throw invalidArgument('--model', name, `one of ${allModelNames.join(', ')}`)
   const cellOptions = cellOptionsOf(options)
   for (const kind of drawings) {
     const path = options[kind]
@@ -167,7 +160,7 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
   if (findingsOf !== undefined) {
     if (options.html !== undefined)
       throw invalidArgument('--model', name, `one of ${modelNames.join(', ')} for --html`)
-    // Not refused: scripts may pass it with every model.
+    // Only a warning, since scripts may pass `--svg` with every model.
     if (options.svg !== undefined)
       terminal.error(`althing check: --svg is ignored: only ${modelNames.join(', ')} are drawn\n`)
     return ({ operations }) => {
@@ -184,10 +177,10 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
 }
 
 function assertOfModel(name: string, operations: readonly Operation[]): void {
-  const own = ownOperations[name]
+  const known = knownOperations[name]
   const first = operations[0]
-  if (own === undefined || first === undefined || operations.some(({ op }) => own.includes(op))) return
-  const message = `the history has no operation of the model ${name} (${own.join(', ')}), only others such as "${first.op}". Choose another --model`
+  if (known === undefined || first === undefined || operations.some(({ op }) => known.includes(op))) return
+  const message = `the history has no operation of the model ${name} (${known.join(', ')}), only others such as "${first.op}". Choose another --model`
   throw new AlthingError('invalid-argument', message)
 }
 
@@ -232,7 +225,7 @@ function describeFindings(name: string, result: SequentialResult): Judgement {
   return { verdict, text: `${[head, ...lines].join('\n')}\n`, json: { model: name, ...result } }
 }
 
-/** A line that is written over, from the first second on and then about once a second. */
+/** Returns a callback that prints the progress about once a second, starting after the first. */
 function createProgressLine(terminal: CheckTerminal): (progress: CheckProgress) => void {
   let shownAt = clock.monotonicMs()
   return ({ partsDone, parts, steps }) => {
@@ -242,7 +235,7 @@ function createProgressLine(terminal: CheckTerminal): (progress: CheckProgress) 
   }
 }
 
-/** Errors name the file. If the model refuses an operation, they name its line too. */
+/** Reads and checks the history. Errors name the file, and also the line of an operation that the model refuses. */
 async function judgeFile(file: string, { independent }: CheckOptions, judge: Judge): Promise<Judgement> {
   const text = await readTextFile(file, constants.MAX_STRING_LENGTH)
   let history: HistoryFile | undefined
@@ -257,7 +250,7 @@ async function judgeFile(file: string, { independent }: CheckOptions, judge: Jud
   }
 }
 
-/** The drawing cannot be written. */
+/** Whether a system call failed, such as writing a drawing. */
 function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && typeof (error as NodeJS.ErrnoException).code === 'string'
 }

@@ -1,8 +1,9 @@
+// Formats the output of `althing sim`: progress, failures with their replay command, and the summary.
 import type { RunReport } from '../../../testing/store-simulation/run-report.ts'
 import type { Sweep, SweepSummary } from '../../testing/store-simulation/sweep.ts'
 
-/** The options that change what a seed draws. */
-const drawnBy = [
+/** The options that change a seed's run, and which a replay must therefore repeat. */
+const replayedOptions = [
   'faults',
   'nodes',
   'liars',
@@ -16,14 +17,14 @@ const drawnBy = [
 ] as const
 
 export function replayCommand(
-  what: string,
-  options: Partial<Record<(typeof drawnBy)[number], string>>,
+  subject: string,
+  options: Partial<Record<(typeof replayedOptions)[number], string>>,
   seed: number,
 ): string {
-  const flags = drawnBy
+  const flags = replayedOptions
     .filter((name) => options[name] !== undefined)
     .map((name) => `--${name.replace(/[A-Z]/, '-$&').toLowerCase()} ${options[name]}`)
-  return [`npx althing sim ${what} --seeds ${seed}`, ...flags].join(' ')
+  return [`npx althing sim ${subject} --seeds ${seed}`, ...flags].join(' ')
 }
 
 export function describeProgress(sweep: Sweep, total: number, elapsedMs: number): string {

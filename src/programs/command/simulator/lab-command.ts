@@ -6,7 +6,7 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 
-/** Where the build puts the lab: beside the compiled sources, and below `dist` for sources that run uncompiled. */
+/** The built lab is beside the compiled sources, or in `dist` if the sources run uncompiled. */
 const builtLab = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? '../../../../dist/lab' : '../../../../lab', import.meta.url),
 )
@@ -16,7 +16,7 @@ const form = {
   '--json': 'print JSON',
 } as const
 
-/** `althing lab [FOLDER]` */
+/** `althing lab [FOLDER]` prints the URL of the lab, an offline page that simulates protocols, or copies it. */
 export function registerLabCommand(program: Command): void {
   addCommand(program, 'lab', {
     about:
@@ -37,7 +37,7 @@ async function placeLab({ folder: wanted, json }: Typed<typeof form>): Promise<v
   await print(json, { folder, url }, `Open this in a browser:\n${url}\n`)
 }
 
-/** Another site's `index.html` must never be replaced. */
+/** Copies only into an empty folder or over an earlier copy, so that no other site's `index.html` is replaced. */
 async function copyLab(wanted: string, folder: string): Promise<void> {
   const isEmpty = await readdir(folder).then(
     (names) => names.length === 0,

@@ -1,3 +1,4 @@
+// `althing sim` for pure protocol machines, such as elections and Chord, which need no processes or disks.
 import type { Command } from 'commander'
 import { type Declared, declared } from '../../../blocks/declared.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -25,7 +26,7 @@ const election = (algorithm: ElectionAlgorithm): MachineSim => ({
   run: (options: MachineRun<ElectionFault>) => simulateElection({ ...options, algorithm }),
 })
 
-const own = {
+const builtIn = {
   bully: election('bully'),
   ring: election('ring'),
   chord: {
@@ -35,14 +36,17 @@ const own = {
   },
 } satisfies Record<string, MachineSim>
 
-export type MachineName = keyof typeof own | keyof Declared<'machines'>
+export type MachineName = keyof typeof builtIn | keyof Declared<'machines'>
 
 async function loadMachines(): Promise<Readonly<Record<MachineName, MachineSim>>> {
-  const ofBlocks = Object.entries(declared('machines')).map(async ([name, load]) => [
+  const blockMachines = Object.entries(declared('machines')).map(async ([name, load]) => [
     name,
     (await load()).machine,
   ])
-  return { ...own, ...Object.fromEntries(await Promise.all(ofBlocks)) } as Record<MachineName, MachineSim>
+  return { ...builtIn, ...Object.fromEntries(await Promise.all(blockMachines)) } as Record<
+    MachineName,
+    MachineSim
+  >
 }
 
 const takes = {
@@ -56,7 +60,6 @@ export type MachineSimOptions = Typed<typeof takes> & { readonly faults: string;
 
 const clock = new NodeClock()
 
-/** Adds the machines that run without processes or disks, on a simulated network of their own. */
 export async function registerMachineSims(sim: Command, terminal: SimTerminal): Promise<void> {
   const machines = await loadMachines()
   for (const machine of Object.keys(machines) as MachineName[])
@@ -78,7 +81,7 @@ export async function registerMachineSims(sim: Command, terminal: SimTerminal): 
     })
 }
 
-/** The command itself; returns the exit code. */
+/** Runs the seeds, and returns the exit code. */
 export async function runMachineSim(
   machine: MachineName,
   options: MachineSimOptions,
@@ -120,12 +123,7 @@ function describeFailure({ seed, nodes, violation }: MachineReport, replay: stri
 }
 
 function describeSummary(
-  sum: {
-    readonly seeds: number
-    readonly virtualMs: number
-    readonly messages: number
-    readonly elapsedMs: number
-  },
+  sum: Readonly<Record<'seeds' | 'virtualMs' | 'messages' | 'elapsedMs', number>>,
   failed: readonly MachineReport[],
 ): string {
   const verdict =

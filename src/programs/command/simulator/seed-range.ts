@@ -6,7 +6,7 @@ export interface SeedRange {
   readonly last: number
 }
 
-/** `7` or `1..2000`. */
+/** Parses the `--seeds` of `althing sim`, such as `7` or `1..2000`. */
 export function parseSeeds(text: string): SeedRange {
   const [first = 0, last = first, ...rest] = text.split('..').map(numberIn)
   const areSeeds = [first, last].every((seed) => Number.isSafeInteger(seed) && seed > 0)

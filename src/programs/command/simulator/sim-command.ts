@@ -1,3 +1,4 @@
+// `althing sim SUBJECT` runs a deterministic simulation with faults for each seed, and reports broken invariants.
 import { closeSync, openSync, writeSync } from 'node:fs'
 import type { Command } from 'commander'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -39,7 +40,7 @@ const shared = {
   '--twice': 'check determinism: run each seed twice and compare the logs',
   '--json': 'print one JSON object',
 } as const
-const ofStore = {
+const storeFlags = {
   '--nodes <number>': 'cluster size: 3 or 5, or with pbft 4 or 7 (default: random)',
   '--cluster-protocol <name>': 'protocol of the default store: raft, paxos, zab or pbft (default: raft)',
   '--protocol <name>': 'add groups that are replicated by primary-backup or chain',
@@ -47,25 +48,24 @@ const ofStore = {
     "set to 'clients' to inject targeted faults and check only what clients observed (default: check all invariants)",
   '--trace <file>': 'write every protocol event of a single seed to this file, as JSON lines',
 } as const
-const ofConsensus = {
+const consensusFlags = {
   '--faults <list>': [`faults to inject: all, none, or any of ${consensusFaults.join(', ')}`, 'all'],
   '--seconds <number>': 'simulated seconds of fault injection (default: random, 4 to 12)',
   '--nodes <number>': 'initial number of members, up to 64 (default: random)',
-  '--trace <file>': ofStore['--trace <file>'],
+  '--trace <file>': storeFlags['--trace <file>'],
 } as const
-const ofLiars = {
+const liarFlags = {
   '--liars <number>':
     'number of Byzantine members (default: either none, or the most that the protocol tolerates)',
 } as const
 
-export type SimOptions = Typed<typeof shared & typeof ofStore & typeof ofLiars> & {
+export type SimOptions = Typed<typeof shared & typeof storeFlags & typeof liarFlags> & {
   readonly engine?: string
 }
 
-/** What is simulated. */
 export type SimSubject = 'store' | BlockSimName | ConsensusProtocol | RecipeName
 
-/** Where the command writes; the process itself unless a test gives another. */
+/** The command's output. Tests replace it. */
 export interface SimTerminal {
   out(text: string): void
   error(text: string): void
@@ -82,26 +82,26 @@ export async function registerSimCommand(
   const sim = program
     .command('sim')
     .description('run Althing in a simulator with faults, and check its guarantees')
-  const add = (what: SimSubject, about: string, takes: Form): void => {
-    addCommand(sim, what, {
+  const add = (subject: SimSubject, about: string, takes: Form): void => {
+    addCommand(sim, subject, {
       about,
       more: '\nExit code: 0 if every invariant held, 1 if one was violated or a history could not be checked.',
       isLocal: true,
       takes: { ...shared, ...takes },
       run: async (options: object) => {
-        process.exitCode = await runSimCommand(what, options as SimOptions, terminal)
+        process.exitCode = await runSimCommand(subject, options as SimOptions, terminal)
       },
     })
   }
-  add('store', 'simulate clusters, one run for each seed', ofStore)
+  add('store', 'simulate clusters, one run for each seed', storeFlags)
   for (const name of Object.keys(blockSims).filter(isBlockSim)) {
     const { simulation } = await blockSims[name]()
     add(name, simulation.about, simulation.takes)
   }
   for (const protocol of consensusProtocols)
     add(protocol, `simulate the ${protocol} protocol in isolation, one run for each seed`, {
-      ...ofConsensus,
-      ...(protocolCapabilities[protocol].toleratesLiars && ofLiars),
+      ...consensusFlags,
+      ...(protocolCapabilities[protocol].toleratesLiars && liarFlags),
     })
   for (const recipe of recipeNames)
     add(recipe, `simulate clients that use ${recipe}, one run for each seed`, {
@@ -110,22 +110,24 @@ export async function registerSimCommand(
   await registerMachineSims(sim, terminal)
 }
 
-/** The command itself; returns the exit code. */
+/** Runs the seeds, and returns the exit code. */
 export async function runSimCommand(
-  what: SimSubject,
+  subject: SimSubject,
   options: SimOptions,
   terminal: SimTerminal,
 ): Promise<number> {
   const range = parseSeeds(options.seeds)
-  const taskOf = isConsensusProtocol(what) ? consensusTasksOf(what, options) : await tasksOf(what, options)
+  const taskOf = isConsensusProtocol(subject)
+    ? consensusTasksOf(subject, options)
+    : await tasksOf(subject, options)
   if (options.trace !== undefined && range.first !== range.last) {
     throw invalidArgument('--trace', options.seeds, 'used with a single seed')
   }
   const startedMs = clock.monotonicMs()
   const sweep = new Sweep()
-  const replay = (seed: number): string => replayCommand(what, options, seed)
+  const replay = (seed: number): string => replayCommand(subject, options, seed)
   let shownMs = startedMs
-  const take = (report: RunReport): void => {
+  const record = (report: RunReport): void => {
     sweep.add(report)
     if (options.json !== true && report.verdict === 'violation')
       terminal.out(describeFailure(report, replay(report.seed)))
@@ -143,7 +145,7 @@ export async function runSimCommand(
     try {
       while (next <= range.last && !shouldStop()) {
         const task = taskOf(next++)
-        take(await (options.twice === true ? runTwice(run, task) : run(task)))
+        record(await (options.twice === true ? runTwice(run, task) : run(task)))
       }
     } finally {
       job?.stop()
@@ -162,7 +164,7 @@ export async function runSimCommand(
 
 type RunSeed = (task: SimTask) => Promise<RunReport>
 
-/** The same seed must take the same course. */
+/** Runs a seed twice, and reports a violation if the two event logs differ. */
 async function runTwice(run: RunSeed, task: SimTask): Promise<RunReport> {
   const first = await run(task)
   const second = await run(task)
@@ -198,7 +200,7 @@ function consensusTasksOf(protocol: ConsensusProtocol, typed: SimOptions): (seed
 }
 
 async function tasksOf(
-  what: Exclude<SimSubject, ConsensusProtocol>,
+  subject: Exclude<SimSubject, ConsensusProtocol>,
   typed: SimOptions,
 ): Promise<(seed: number) => SimTask> {
   const { faults, nodes, engine, seconds, protocol, clusterProtocol, judge } = typed
@@ -206,10 +208,10 @@ async function tasksOf(
     faults: parseFaultClasses(faults),
     seconds: wholeNumber('--seconds', seconds),
   }
-  if (what === 'store') {
+  if (subject === 'store') {
     const size = wholeNumber('--nodes', nodes)
-    const named = checkProtocol('--cluster-protocol', clusterProtocol)
-    const sizes = clusterSizes(named)
+    const protocolName = checkProtocol('--cluster-protocol', clusterProtocol)
+    const sizes = clusterSizes(protocolName)
     const chosen = sizes.find((each) => each === size)
     if (size !== chosen) throw invalidArgument('--nodes', size, sizes.join(' or '))
     if (protocol !== undefined && !isSyncProtocol(protocol))
@@ -219,15 +221,15 @@ async function tasksOf(
       throw invalidArgument('--protocol', protocol, 'absent with --judge')
     return (seed) => ({
       kind: 'store',
-      options: { ...shared, nodes: chosen, clusterProtocol: named, protocol, judge, seed },
+      options: { ...shared, nodes: chosen, clusterProtocol: protocolName, protocol, judge, seed },
     })
   }
-  if (isBlockSim(what)) {
-    const fixed = (await blockSims[what]()).simulation.optionsOf(typed)
-    return (seed) => ({ kind: 'block', name: what, options: { ...shared, ...fixed, seed } })
+  if (isBlockSim(subject)) {
+    const fixed = (await blockSims[subject]()).simulation.optionsOf(typed)
+    return (seed) => ({ kind: 'block', name: subject, options: { ...shared, ...fixed, seed } })
   }
   const chosen = engineOf(engine)
-  return (seed) => ({ kind: 'recipe', options: { ...shared, recipe: what, engine: chosen, seed } })
+  return (seed) => ({ kind: 'recipe', options: { ...shared, recipe: subject, engine: chosen, seed } })
 }
 
 function engineOf(name = 'cluster'): RecipeEngine {

@@ -6,7 +6,7 @@ import type { SimTask } from './sim-task.ts'
 
 type Answer = { readonly report: RunReport } | { readonly error: string }
 
-/** Runs one seed after the other in a process of its own. */
+/** A child process of `althing sim`, which runs one seed at a time. */
 export class SimJob {
   readonly #child: ChildProcess
 
@@ -16,22 +16,22 @@ export class SimJob {
 
   run(task: SimTask): Promise<RunReport> {
     return new Promise((resolve, reject) => {
-      const settle = (action: () => void): void => {
+      const fail = (reason: string): void => {
         this.#child.removeAllListeners()
-        action()
+        reject(
+          new AlthingError(
+            'internal',
+            `the simulation of seed ${task.options.seed} failed to run: ${reason}`,
+          ),
+        )
       }
-      this.#child.once('exit', (code, signal) =>
-        settle(() =>
-          reject(broken(task.options.seed, `its process ended (${signal ?? `exit code ${code}`})`)),
-        ),
-      )
-      this.#child.once('error', (error) => settle(() => reject(broken(task.options.seed, error.message))))
-      this.#child.once('message', (answer: Answer) =>
-        settle(() => {
-          if ('report' in answer) resolve(answer.report)
-          else reject(broken(task.options.seed, answer.error))
-        }),
-      )
+      this.#child.once('exit', (code, signal) => fail(`its process ended (${signal ?? `exit code ${code}`})`))
+      this.#child.once('error', (error) => fail(error.message))
+      this.#child.once('message', (answer: Answer) => {
+        if ('error' in answer) return fail(answer.error)
+        this.#child.removeAllListeners()
+        resolve(answer.report)
+      })
       this.#child.send(task)
     })
   }
@@ -39,8 +39,4 @@ export class SimJob {
   stop(): void {
     this.#child.kill()
   }
-}
-
-function broken(seed: number, reason: string): AlthingError {
-  return new AlthingError('internal', `the simulation of seed ${seed} failed to run: ${reason}`)
 }

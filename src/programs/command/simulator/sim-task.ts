@@ -15,7 +15,7 @@ export const blockSims = declared('simulations')
 export type BlockSimName = keyof typeof blockSims
 export const isBlockSim = (name: string): name is BlockSimName => name in blockSims
 
-/** One seed of what `althing sim` can run. */
+/** One seed of `althing sim`, as plain data that can be sent to a child process. */
 export type SimTask =
   | { readonly kind: 'store'; readonly options: StoreSimulationOptions }
   | { readonly kind: 'consensus'; readonly options: ConsensusSimulationOptions }

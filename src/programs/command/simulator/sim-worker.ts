@@ -1,6 +1,6 @@
 import { runSimTask, type SimTask } from './sim-task.ts'
 
-/** A process that runs the seeds it is sent, one at a time, and sends back what became of each. Ends with its parent. */
+// The child process of `althing sim`. It runs each seed that it is sent, and ends with its parent.
 process.on('message', (task: SimTask) => {
   void runSimTask(task).then(
     (report) => process.send?.({ report }),

@@ -1,3 +1,4 @@
+// `althing backup FILE` streams a consistent copy of a running cluster into one file.
 import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Command } from 'commander'
@@ -61,10 +62,9 @@ const clusterFlags = [
 ] as const
 
 const callTimeoutMs = 30_000
-/** Outlasts an election. */
+/** Long enough to outlast an election. */
 const leaderWait = { timeoutMs: 10_000, backoff: { minMs: 100, maxMs: 1_000 } }
 
-/** `althing backup FILE` and `althing backup verify FILE` */
 export function registerBackupCommand(program: Command): void {
   const about = 'save a consistent copy of the store to a file, while it is in use'
   const command = addCommand(program, 'backup', { about, takes, run: backup })
@@ -88,16 +88,16 @@ async function backup(options: Typed<typeof takes>): Promise<void> {
   if (options.json !== true) for (const each of deleted) await write(`Deleted ${each}\n`)
 }
 
-/** Resolves with the file's final name. */
+/** Takes the backup, and resolves with the file's final name. */
 async function backupInto(world: World, { file, ...options }: Typed<typeof takes>): Promise<string> {
-  // It is not made here: it may be a disk that is not mounted.
+  // The folder is not created here, since it may be the mount point of a missing disk.
   if (!existsSync(dirname(file)))
     throw refusal('not-found', `the folder ${dirname(file)} does not exist. Make it first, or mount it`)
   const url = await targetUrl(world, options)
   const node = wholeNumber('--node', options.node)
   const { serializable = false } = options
   const all = options.group === undefined
-  const offers = await offersOf(world, url)
+  const offers = await availableSources(world, url)
   const sources = planBackup(offers, { group: options.group, all: all && !serializable, node })
   const nodes = new Map<string, NodeClient>()
   const progress = countingProgress('Saving', options.json !== true && file !== '-', formatBytes)
@@ -105,12 +105,12 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
     nodes.set(address, nodes.get(address) ?? (await openNode(world, address, { timeoutMs: callTimeoutMs })))
     return waitingForLeaders(world, nodes.get(address) as NodeClient)
   }
-  // Asked after the stores were read, so that a topic made just before is there.
-  let copies: readonly PartitionSource[] | undefined
+  // Fetched after the stores were read, so that it includes a topic created just before.
+  let replicas: readonly PartitionSource[] | undefined
   const nodeOf = async (group: number): Promise<CalledNode | undefined> => {
-    copies ??= await copiesOf(world, url, nodeAt, serializable)
-    const copy = planPartition(copies, group, node)
-    return copy && (await nodeAt(copy.address))
+    replicas ??= await replicasOf(world, url, nodeAt, serializable)
+    const replica = planPartition(replicas, group, node)
+    return replica && (await nodeAt(replica.address))
   }
   try {
     const groups = []
@@ -175,8 +175,8 @@ async function save(
   }
 }
 
-/** The groups that each member which answers has a copy of. */
-async function offersOf(world: World, url: string): Promise<BackupSource[]> {
+/** Lists the stores' groups of which each reachable member has a replica. */
+async function availableSources(world: World, url: string): Promise<BackupSource[]> {
   const answers = await askMembers(world, url)
   const offers = await Promise.all(
     answers.map(async ({ id, address, status }): Promise<BackupSource[]> => {
@@ -191,14 +191,14 @@ async function offersOf(world: World, url: string): Promise<BackupSource[]> {
   return offers.flat()
 }
 
-/** The copies of all groups on the members that answer. */
-async function copiesOf(
+/** Lists the replicas of all groups on the reachable members. */
+async function replicasOf(
   world: World,
   url: string,
   nodeAt: (address: string) => Promise<CalledNode>,
   withLogs: boolean,
 ): Promise<PartitionSource[]> {
-  const copies: PartitionSource[] = []
+  const replicas: PartitionSource[] = []
   for (const { id: node, address, status } of await askMembers(world, url)) {
     if (status === undefined) continue
     const client = await nodeAt(address)
@@ -206,15 +206,15 @@ async function copiesOf(
     const logs = groups.map(({ id }) => id)
     const ends = (withLogs ? await client.operate('backup.list', { logs }) : []) as Partial<PartitionSource>[]
     for (const { id, appliedIndex } of groups)
-      copies.push({ ...ends.find(({ group }) => group === id), group: id, node, address, appliedIndex })
+      replicas.push({ ...ends.find(({ group }) => group === id), group: id, node, address, appliedIndex })
   }
-  return copies
+  return replicas
 }
 
-/** So that the age of the last backup can be watched. A backup that is not of the cluster's own store, or not from a quorum, does not count. */
+/** Records the backup, so that its age can be monitored. Only one of the default store with a quorum counts. */
 async function record(world: World, url: string, taken: TakenBackup): Promise<boolean> {
-  const own = taken.groups.find(({ group }) => group === 1)
-  if (own === undefined || taken.manifest.serializable) return true
+  const defaultStore = taken.groups.find(({ group }) => group === 1)
+  if (defaultStore === undefined || taken.manifest.serializable) return true
   try {
     const leader = leaderAmong(await askMembers(world, url))
     if (leader === undefined) return false

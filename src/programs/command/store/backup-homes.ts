@@ -1,4 +1,4 @@
-// Makes a cluster's backup consistent across groups that are homes.
+// Keeps a cluster's backup consistent when actors have homes: further stores, which are other groups here.
 import type { BackupGap } from '../../../cluster/backup/backup-format.ts'
 import type { ClusterStoreOptions } from '../../../cluster/client/cluster-client.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -20,7 +20,7 @@ interface Group extends BackupSource {
   readonly store: Store
 }
 
-/** A failure makes the backup incomplete, which is better than none. Returns what the backup lacks. */
+/** Freezes each store together with its homes, and returns the gaps. A failure is a gap: that beats no backup. */
 export async function freezeHomes(options: Options, freeze: FreezeGroup): Promise<BackupGap[]> {
   const { world, client, sources } = options
   const groups = sources.map((each): Group => {
@@ -48,7 +48,7 @@ async function freezeWithHomes(
 ): Promise<BackupGap[]> {
   const plugin = await loadHomesPlugin()
   const homes = await plugin.list(main.store).catch((error: unknown) => {
-    // The permission `admin` is enough for a backup.
+    // A backup needs only the permission `admin`, which may not include reading keys.
     if (!isAlthingError(error, 'permission-denied')) throw error
     if (groups.length > 1)
       process.stderr.write(

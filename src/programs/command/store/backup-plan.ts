@@ -1,14 +1,15 @@
+// Chooses the replica from which a backup reads each group.
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Role } from '../../../protocols/raft/types.ts'
 
-/** A copy of a group on a member that answers. */
+/** A replica of a store's group, on a reachable member. */
 export interface BackupSource {
   readonly group: number
-  /** `default` for the cluster's own. */
+  /** The group's name. That of group 1 is `default`. */
   readonly name: string
   readonly node: number
   readonly address: string
-  /** In the cluster's own group. */
+  /** The member's role in group 1. */
   readonly role: Role
   readonly isReady: boolean
 }
@@ -19,7 +20,7 @@ export interface BackupChoice {
   readonly node?: number
 }
 
-/** Which copy of which group to read: of each a ready follower's, so that the leader is spared. Throws `invalid-argument` or `unavailable`. */
+/** Prefers ready followers, to spare the leader. Throws `invalid-argument` or `unavailable`. */
 export function planBackup(sources: readonly BackupSource[], choice: BackupChoice): BackupSource[] {
   const offered = choice.node === undefined ? sources : sources.filter(({ node }) => node === choice.node)
   if (offered.length === 0 && choice.node !== undefined)
@@ -28,28 +29,28 @@ export function planBackup(sources: readonly BackupSource[], choice: BackupChoic
   return wanted.map((group) => bestOf(offered.filter((source) => source.group === group)))
 }
 
-/** A copy of a partition on a member that answers. */
+/** A replica of a partition or shard, on a reachable member. */
 export interface PartitionSource extends Pick<BackupSource, 'group' | 'node' | 'address'> {
   readonly appliedIndex: number
-  /** Where its log ends. Asked only for a backup without a quorum. */
+  /** The end of its log. Fetched only for a backup without a quorum. */
   readonly lastTerm?: number
   readonly lastIndex?: number
 }
 
-/** The copy on the member that was asked for, if it has one; else the newest. */
+/** Chooses the replica on `node` if there is one, and otherwise the newest. */
 export function planPartition(
-  copies: readonly PartitionSource[],
+  replicas: readonly PartitionSource[],
   group: number,
   node: number | undefined,
 ): PartitionSource | undefined {
-  const all = copies
-    .filter((copy) => copy.group === group)
+  const all = replicas
+    .filter((replica) => replica.group === group)
     .sort(
       (a, b) =>
         (b.lastTerm ?? 0) - (a.lastTerm ?? 0) ||
         (b.lastIndex ?? b.appliedIndex) - (a.lastIndex ?? a.appliedIndex),
     )
-  return all.find((copy) => copy.node === node) ?? all[0]
+  return all.find((replica) => replica.node === node) ?? all[0]
 }
 
 function everyGroup(sources: readonly BackupSource[]): number[] {

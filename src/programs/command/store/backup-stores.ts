@@ -1,4 +1,4 @@
-// Backs up a store and its homes with their servers' own tools.
+// Backs up a store and its homes (the further stores of actors) with `pg_dump`, or with the command of `--exec`.
 import { spawn, type SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -29,7 +29,7 @@ interface Place {
 /** Runs `work` on the homes and the main store, which comes last, while no data passes between them. */
 type Pause = (work: (places: readonly Place[]) => Promise<void>) => Promise<void>
 
-/** The folder appears only once the backup is complete. */
+/** Saves each store into a new folder, which appears only once the backup is complete. */
 export async function backUpStores(options: Options): Promise<void> {
   const { file, exec, json } = options
   const folder = resolve(file)
@@ -71,13 +71,13 @@ async function dumpPostgres({ world }: HomeAccess, pause: Pause): Promise<void> 
           'invalid-argument',
           `the home '${other.name}' is not on PostgreSQL; pass --exec with a command that saves each store`,
         )
-      await each(places, async (place) => sources.set(place, await openDumpSource(world, place.url)))
+      await inParallel(places, async (place) => sources.set(place, await openDumpSource(world, place.url)))
       await lastAfterOthers(places, async (place) => {
         for (const [i, call] of (await (sources.get(place) as DumpSource).snapshot()).entries())
           calls.set(i === 0 ? place : { ...place, file: `${place.file}.tables` }, call)
       })
     })
-    await each([...calls], ([{ name, file }, { args, env }]) =>
+    await inParallel([...calls], ([{ name, file }, { args, env }]) =>
       run(
         `pg_dump of '${name}'`,
         'pg_dump',
@@ -86,7 +86,7 @@ async function dumpPostgres({ world }: HomeAccess, pause: Pause): Promise<void> 
       ),
     )
   } finally {
-    await each([...sources.values()], (source) => source.close())
+    await inParallel([...sources.values()], (source) => source.close())
   }
 }
 
@@ -100,12 +100,12 @@ function runCommand(command: string, places: readonly Place[]): Promise<void> {
 }
 
 async function lastAfterOthers<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
-  await each(items.slice(0, -1), work)
-  await each(items.slice(-1), work)
+  await inParallel(items.slice(0, -1), work)
+  await inParallel(items.slice(-1), work)
 }
 
-/** Waits for all, even if one fails, so that nothing is still running during the clean-up. */
-async function each<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
+/** Runs all at once, and waits for all even if one fails, so that nothing still runs during the clean-up. */
+async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
   const running = items.map(work)
   await Promise.allSettled(running)
   await Promise.all(running)

@@ -4,7 +4,7 @@ import type { Althing } from '../../../blocks/althing.ts'
 import { parseClusterUrl } from '../../../engines/open/cluster-url.ts'
 import { operate } from '../cluster/operate.ts'
 
-/** What the old cluster has beside the store that moves, one line for each. */
+/** Describes what a migration leaves behind in the old cluster: other groups, sharded stores and users. */
 export async function clusterLeftovers(
   { raw, world }: Althing,
   url: string,
@@ -12,19 +12,19 @@ export async function clusterLeftovers(
 ): Promise<string[]> {
   if (!url.startsWith('althing://')) return []
   const { endpoints, shards, group = shards === undefined ? 'default' : '' } = parseClusterUrl(url)
-  const next = newUrl.startsWith('althing://') ? parseClusterUrl(newUrl).endpoints : []
+  const newEndpoints = newUrl.startsWith('althing://') ? parseClusterUrl(newUrl).endpoints : []
   // Within one cluster, all of this stays in use.
-  if (next.some((each) => endpoints.includes(each))) return []
+  if (newEndpoints.some((each) => endpoints.includes(each))) return []
   const { groups, shardedStores, access, unknown } = await takeInventory(raw, {
     without: ['keys', 'topics', 'blobs'],
     operate: (name) => operate(world, url, name, null),
   })
-  const how = `migrate it from althing://${endpoints.join(',')}`
+  const advice = `migrate it from althing://${endpoints.join(',')}`
   return [
-    ...groups.filter((name) => name !== group).map((name) => `group ${name}: ${how}/${name}`),
+    ...groups.filter((name) => name !== group).map((name) => `group ${name}: ${advice}/${name}`),
     ...shardedStores
       .filter((name) => name !== shards?.name)
-      .map((name) => `sharded store ${name}: ${how}?shards=${name}`),
+      .map((name) => `sharded store ${name}: ${advice}?shards=${name}`),
     ...(access === undefined
       ? []
       : [

@@ -9,7 +9,7 @@ import { addCommand } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { withRawStore } from '../../../blocks/command-store.ts'
 
-/** `althing del KEY` */
+/** `althing del KEY` deletes a key, or all keys with a prefix. */
 export function registerDelCommand(program: Command): void {
   addCommand(program, 'del', {
     about: 'delete a key',
@@ -33,14 +33,14 @@ export function registerDelCommand(program: Command): void {
   })
 }
 
-/** A variable without a value gives an empty prefix. Rejects with `aborted`, or `invalid-argument` if nobody can be asked. */
+/** Asks first, since an empty shell variable gives an empty prefix. Rejects with `aborted` or `invalid-argument`. */
 async function confirmEveryKey(url: string, isForced = false, asJson = false): Promise<void> {
   const { stdin: input, stderr } = process
   if (asJson || !input.isTTY || !stderr.isTTY)
     throw invalidArgument('the prefix', '', 'at least one character; to delete every key, add --yes')
-  const own = isForced ? 'with all locks, queues and files' : "except Althing's own"
+  const scope = isForced ? 'with all locks, queues and files' : "except Althing's own"
   stderr.write(
-    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, ${own}.\nType yes to continue: `,
+    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, ${scope}.\nType yes to continue: `,
   )
   const lines = createInterface({ input })
   const { value } = await lines[Symbol.asyncIterator]().next()

@@ -1,3 +1,4 @@
+// Formats the output of `althing backup`, `althing backup verify` and `althing restore`.
 import { formatBytes } from '../../../core/contracts/byte-size.ts'
 import type { BackupGap, BackupGroup, BackupManifest } from '../../../cluster/backup/backup-format.ts'
 import type { SavedParts } from '../../../server/backup/block-backup.ts'
@@ -36,7 +37,7 @@ export function exitCodeOf(manifest: BackupManifest): number {
   return isIncomplete(manifest) ? 3 : 0
 }
 
-/** The data of blocks outside the stores. */
+/** Describes the blocks' data outside the stores, such as messages and blobs. */
 export function formatParts(saved: SavedParts, { onlyLacking = false } = {}): string {
   const parts = declaredBackups().map((each) => each.describe(saved))
   return textLines(
@@ -56,18 +57,18 @@ export function formatVerified(
   return textLines([head, ...groups.map(groupLine)])
 }
 
-/** A new cluster whose folders lie ready. */
+/** A restored cluster, whose data folders are ready. */
 export interface RestoredCluster {
   readonly protocol: ConsensusProtocol
   readonly clusterId: string
-  /** As `--members` takes them. */
+  /** In the syntax of `--members`. */
   readonly members: string
   readonly nodes: readonly { readonly id: number; readonly folder: string }[]
-  /** How this command secures its connections: the cluster is thought to do so too. */
+  /** This command's TLS settings, which the new cluster is assumed to share. */
   readonly tls: TlsOptions | undefined
 }
 
-/** With the commands that start it: they are meant to be copied. */
+/** Includes the commands that start the members, ready to copy. */
 export function formatRestored({ clusterId, protocol, members, nodes, tls }: RestoredCluster): string {
   const needsKeys = protocolCapabilities[protocol].toleratesLiars
   const keyFlags = (folder: string): string =>

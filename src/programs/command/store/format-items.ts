@@ -1,19 +1,20 @@
+// Formats keys, values, changes and transaction results for `althing get`, `watch` and `txn`.
 import { visibleLines, visibleText } from '../../../core/base/visible-text.ts'
 import type { KeyValueView } from '../../http/store/key-value-view.ts'
 import type { TxnView } from '../../http/store/txn-document.ts'
 import type { WatchBatchView, WatchEventView } from '../../http/store/watch-batch-view.ts'
 
-/** One line an item: key, a tab, value. */
+/** One line for each item: key, tab, value. */
 export function formatItems(items: readonly KeyValueView[]): string {
   return items.map((item) => `${keyText(item)}\t${valueText(item)}\n`).join('')
 }
 
-/** A value by itself, for a person: its own lines stay lines. */
+/** Formats a single value for a terminal, and keeps its line breaks. */
 export function formatValue({ value, valueBase64 }: KeyValueView): string {
   return `${value === undefined ? `base64:${valueBase64}` : visibleLines(value)}\n`
 }
 
-/** One line a change; nothing for a batch that tells of none. */
+/** One line for each change. A batch without changes prints nothing. */
 export function formatWatchBatch(batch: WatchBatchView): string {
   switch (batch.kind) {
     case 'events':

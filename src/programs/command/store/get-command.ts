@@ -19,7 +19,7 @@ const takes = {
   '--max-staleness <duration>': 'with --consistency eventual: maximum age of the data returned',
 } as const
 
-/** `althing get KEY` */
+/** `althing get KEY` prints a value, or all keys with a prefix. */
 export function registerGetCommand(program: Command): void {
   const command = addCommand(program, 'get', { about: 'print the value of a key', takes, run: get })
   command.options.find(({ long }) => long === '--serializable')?.conflicts('consistency')

@@ -1,3 +1,4 @@
+// Rotates the backups in a folder, for `althing backup --keep COUNT`.
 import { readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -10,18 +11,18 @@ const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z(\.incomplete)?\.bak(\.partial)?$/
 
 interface Contents {
   readonly isIncomplete: boolean
-  /** Of the cluster's own group. */
+  /** The revision of the default store. */
   readonly revision: number
   readonly groups: readonly string[]
   readonly lacks: readonly string[]
 }
 
-/** The file for a backup in a folder that keeps several. */
+/** Returns the timestamped path of a new backup. */
 export function keptFileIn(folder: string, wallMs: number): string {
   return join(folder, `althing-${new Date(wallMs).toISOString().replaceAll(/[-:]/g, '')}.bak`)
 }
 
-/** Resolves with the file's name, which warns an operator who looks for the newest backup. */
+/** Renames an incomplete backup, to warn an operator who looks for the newest. Returns the final name. */
 export async function nameIfIncomplete(file: string, manifest: BackupManifest): Promise<string> {
   if (!isIncomplete(manifest)) return file
   const marked = file.replace(/\.bak$/, '.incomplete.bak')
@@ -30,8 +31,8 @@ export async function nameIfIncomplete(file: string, manifest: BackupManifest): 
 }
 
 /**
- * Reads the new backup back, then deletes the surplus, except each file that is the last to hold some part. If the new one is damaged, only
- * that is deleted. Resolves with the deleted files.
+ * Verifies the new backup, then deletes the surplus, except any file that is the last to hold some part. If the new
+ * one is damaged, only that one is deleted. Resolves with the deleted files.
  */
 export async function keepNewest(file: string, count: number): Promise<readonly string[]> {
   const newest = await contentsOf(file).catch(async (error: unknown) => {
@@ -53,7 +54,7 @@ export async function keepNewest(file: string, count: number): Promise<readonly 
         continue
       }
     } catch (error) {
-      // A later release may be able to read it.
+      // Keeps a file that is unreadable but not corrupt: a later release may be able to read it.
       if (!isAlthingError(error, 'corrupt')) continue
     }
     await rm(each, { force: true })
@@ -62,12 +63,12 @@ export async function keepNewest(file: string, count: number): Promise<readonly 
   return deleted
 }
 
-/** The new one always stays, even if the clock was set back. Incomplete ones do not count. */
+/** Lists the files to delete. The new one stays, even if the clock was set back. Incomplete ones do not count. */
 export function surplusOf(names: readonly string[], newName: string, count: number): readonly string[] {
   const others = names.filter((name) => keptName.test(name) && name !== newName).sort()
-  const whole = others.filter((name) => name.endsWith('Z.bak'))
-  const excess = whole.length - (count - 1)
-  return others.filter((name) => (whole.includes(name) ? whole.indexOf(name) < excess : name < newName))
+  const complete = others.filter((name) => name.endsWith('Z.bak'))
+  const excess = complete.length - (count - 1)
+  return others.filter((name) => (complete.includes(name) ? complete.indexOf(name) < excess : name < newName))
 }
 
 async function contentsOf(file: string): Promise<Contents> {
@@ -80,7 +81,7 @@ async function contentsOf(file: string): Promise<Contents> {
   }
 }
 
-/** A lower revision means that the cluster has lost its data and started again. */
+/** Whether `newer` holds all that `old` does. A lower revision means that the cluster has since lost its data. */
 function replaces(newer: Contents, old: Contents): boolean {
   const holds = (part: string) =>
     part.startsWith('group ') ? old.groups.includes(part) : !old.lacks.includes(part)

@@ -1,3 +1,4 @@
+// `althing migrate FROM TO` copies a store and follows its changes until Ctrl-C. `--cut-over` finishes the move.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
@@ -41,14 +42,13 @@ const takes = {
 type MigrateOptions = Typed<typeof takes>
 type Move = Pick<Migration, 'reached' | 'follow' | 'cutOver'>
 
-/** `althing migrate FROM TO`, until Ctrl-C; then `althing migrate FROM TO --cut-over`. */
 export function registerMigrateCommand(program: Command): void {
   const about = 'move a store to another engine while it is in use; finish with --cut-over'
   const command = addCommand(program, 'migrate', { about, isLocal: true, takes, run: migrate })
   command.options.find(({ long }) => long === '--seal')?.conflicts('withoutSeal')
 }
 
-/** `althing unseal URL` */
+/** `althing unseal URL` lets a store accept writes again after a move. */
 export function registerUnsealCommand(program: Command): void {
   addCommand(program, 'unseal', {
     about: 'let a store accept writes again after a move; it lacks all that was written to the new place',
@@ -79,7 +79,8 @@ async function migrate(options: MigrateOptions): Promise<void> {
   }
 }
 
-/** A wrong guess either loses writes or stops an application. Only a folder is known to be out of use, since this command has locked it. */
+// Decides whether to seal the old store against writes. A wrong guess loses writes or stops an application, so the
+// user must choose. Only a folder is known to be unused, since this command has locked it.
 function sealsSource({ raw }: Althing, options: MigrateOptions): boolean {
   if (options.seal === true || options.withoutSeal === true) return options.seal === true
   const canSeal = options.prefix === undefined && raw.capabilities.sharded !== true
@@ -92,7 +93,7 @@ function sealsSource({ raw }: Althing, options: MigrateOptions): boolean {
   )
 }
 
-/** A dry run creates no store: an empty one stands in. */
+/** Opens the new store. A dry run must not create it, so an empty `memory:` store stands in. */
 function openTarget({ to, dryRun }: MigrateOptions, world: World): Promise<Althing> {
   if (dryRun === true && to.startsWith('file:') && !existsSync(join(folderOf(to), 'store')))
     return openStore('memory:', world)
@@ -137,11 +138,8 @@ function nameOfStore(url: string): string {
 
 function lostGuarantees({ raw: from }: Althing, { raw: to }: Althing, urls: MigrateOptions): string[] {
   const isStandIn = openedStores.get(to)?.url !== urls.to
-  const durability = isStandIn
-    ? urls.to.startsWith('althing:')
-      ? 'quorum-disk'
-      : 'disk'
-    : to.capabilities.durability
+  const expectedDurability = urls.to.startsWith('althing:') ? 'quorum-disk' : 'disk'
+  const durability = isStandIn ? expectedDurability : to.capabilities.durability
   const lost = lostCapabilities(from.capabilities, { ...to.capabilities, durability })
   if (urls.from.startsWith('postgres') && placeName(urls.from) !== placeName(urls.to))
     lost.push('jobs, workflows and messages can no longer join SQL transactions in the old database')
@@ -174,17 +172,18 @@ async function run<Step extends string>(
   options: MigrateOptions,
   wording: MigrationWording<Step>,
   begin: (
-    progressed: (now: Omit<MigrationProgress, 'step'> & { readonly step: Step }) => void,
+    progressed: (update: Omit<MigrationProgress, 'step'> & { readonly step: Step }) => void,
   ) => Promise<Move>,
   leftovers: readonly string[] = [],
 ): Promise<void> {
   const progress = countingProgress('Moving', options.json !== true, String)
   let step: Step | undefined
   try {
-    const migration = await begin((now) => {
-      if (now.step !== step && options.json !== true) process.stderr.write(`${wording.beginOf[now.step]}\n`)
-      step = now.step
-      progress.show(now.keys ?? now.revision)
+    const migration = await begin((update) => {
+      if (update.step !== step && options.json !== true)
+        process.stderr.write(`${wording.beginOf[update.step]}\n`)
+      step = update.step
+      progress.show(update.keys ?? update.revision)
     })
     if (options.cutOver === true) {
       const moved = await migration.cutOver()

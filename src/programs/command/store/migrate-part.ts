@@ -1,3 +1,4 @@
+// `althing migrate` to a target that holds only a part of a store: topics on Kafka, or blobs on S3.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { counted } from '../../../core/base/counted.ts'
 import { hasKeys } from '../../../core/block/range-pages.ts'
@@ -29,7 +30,6 @@ interface PartOptions
 
 const range = { key: '\u0001', end: null }
 
-/** Kafka and S3 hold no store, so only topics or blobs move there. */
 export function holdsOnlyPart(url: string): boolean {
   return isKafkaUrl(url) || url.startsWith('s3:')
 }
@@ -56,7 +56,7 @@ function noteOf(part: 'log' | 'blobs', to: string): string {
   return forwardingNote(what, placeName(to), `open the store with the option ${part}`)
 }
 
-/** Without `--seal`, a role that may move the data but not seal it still finishes. */
+/** Seals the old place against writes. Without `--seal`, a failure to seal only warns, and the move finishes. */
 function sealing(store: Althing['raw'], part: 'log' | 'blobs', { to, seal }: PartOptions): Sealed {
   const note = noteOf(part, to)
   return async (finish) => {
@@ -95,7 +95,7 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
       : `Moved ${topics} with ${counted(moved.messages ?? 0, 'message')}. From now on, open the store with the option log.\n`
     await print(options.json, moved, text + formatLost(moved.lost))
   } finally {
-    await Promise.all([mover.rest(), log.close()])
+    await Promise.all([mover.disconnect(), log.close()])
     await place.close()
   }
 }
@@ -128,7 +128,7 @@ async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise
     }
     await print(options.json, { blobs, bytes }, `Copied ${counted(blobs, 'blob')}. ${next}\n`)
   } finally {
-    await mover.rest()
+    await mover.disconnect()
     await place.close()
   }
 }

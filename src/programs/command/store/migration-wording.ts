@@ -5,7 +5,7 @@ import type { Migration, MigrationPlan } from '../../migration/migration.ts'
 import type { ZooKeeperProgress } from '../../../interop/zookeeper/source/zookeeper-migration.ts'
 import type { MigrationProgress, MigrationReport } from '../../../server/migration/cut-over.ts'
 
-/** What `althing migrate` says about one kind of source. */
+/** The messages of `althing migrate` for one kind of source: a store, or ZooKeeper. */
 export interface MigrationWording<Step extends string> {
   readonly beginOf: Readonly<Record<Step, string>>
   readonly reached: (reached: Migration['reached']) => string

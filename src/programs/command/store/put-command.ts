@@ -2,8 +2,7 @@ import type { Command } from 'commander'
 import { assertGuarantees, keyRequirements } from '../../../core/block/guarantees.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { refuseOwn } from '../../../core/contracts/own-names.ts'
-import type { Compare } from '../../../core/contracts/store.ts'
-import { storeLimits } from '../../../core/contracts/store.ts'
+import { type Compare, storeLimits } from '../../../core/contracts/store.ts'
 import { keyRange } from '../../http/store/key-range.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
@@ -23,7 +22,7 @@ const takes = {
   '--force': "write one of Althing's own keys, under /althing/, to repair it",
 } as const
 
-/** `althing put KEY VALUE` */
+/** `althing put KEY VALUE` writes one key. */
 export function registerPutCommand(program: Command): void {
   addCommand(program, 'put', {
     about: 'write the value of a key, byte for byte',

@@ -11,7 +11,7 @@ interface Space {
   readonly reason?: string
 }
 
-/** `althing quota [size]`: how full a store is, and how full it may become. */
+/** `althing quota [SIZE]` shows how full a store is, or sets its quota. */
 export function registerQuotaCommand(program: Command): void {
   addOperatorCommand(program, 'quota', {
     about: 'show how full a store is, or set its quota',

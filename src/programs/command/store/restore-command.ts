@@ -1,3 +1,4 @@
+// `althing restore FILE` creates the data folders of a new cluster from a backup.
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -52,13 +53,12 @@ const takes = {
 
 type RestoreOptions = Typed<typeof takes>
 
-/** `althing restore FILE` */
 export function registerRestoreCommand(program: Command): void {
   const about = 'create the data folders of a new cluster from a backup'
   addCommand(program, 'restore', { about, isLocal: true, takes, run: restore })
 }
 
-/** The records of topics, the keys of shards and blocks are not kept in memory, so a backup is read more than once. Standard input is saved for that. */
+/** Saves standard input to a file first. The backup is read several times, since its bulk does not stay in memory. */
 async function restore(options: RestoreOptions): Promise<void> {
   if (options.file !== '-')
     return await withScratchKeys((scratch) => restoreFile(options, options.file, scratch))
@@ -85,9 +85,9 @@ async function restoreFile(
   const backup = await withSlowProgress(timers, 'Reading the backup', options.json !== true, () =>
     verifyBackup(bytesOfFile(file), name, scratch),
   )
-  const old = backup.manifest.clusterId
-  const clusterId = options.clusterId ?? newClusterId(options.cluster ?? clusterNameOf(old), random)
-  if (clusterId === old)
+  const oldClusterId = backup.manifest.clusterId
+  const clusterId = options.clusterId ?? newClusterId(options.cluster ?? clusterNameOf(oldClusterId), random)
+  if (clusterId === oldClusterId)
     throw invalidArgument('--cluster-id', clusterId, 'different from the id of the old cluster')
   const plan = planRestore(backup, {
     members,
@@ -142,7 +142,7 @@ function membersToMake(
   return [member]
 }
 
-/** Before the first folder is made: one that was made before would hold another new cluster. */
+/** Refuses a folder with data. All are checked before the first is made, so that none belongs to another restore. */
 function requireNew(folder: string): void {
   if (!existsSync(join(folder, storeDirectory))) return
   const problem = `${folder} already has the data of a node: use another --data, or remove that folder`

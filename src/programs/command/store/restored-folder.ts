@@ -6,7 +6,7 @@ import { quietWorld } from '../../../engines/open/open-engine.ts'
 import { openNodeStorage } from '../../../cluster/storage/node-storage.ts'
 import type { BackupPart } from '../../../server/backup/backup-types.ts'
 
-/** The store gets its name when it is whole, so no node ever starts from half a backup. */
+/** Restores one node's data folder. The store is renamed into place last, so no node starts from half a backup. */
 export async function makeFolder(
   folder: string,
   identity: { readonly clusterId: string; readonly nodeId: number },

@@ -9,12 +9,12 @@ import type { KeyFiles } from '../../../cluster/state/key-files.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
 import type { ScratchKeys } from '../../../server/backup/backup-types.ts'
 
-/** Gives `work` room in a temporary folder for the large stores of a backup. Where there is none, they stay in memory. */
+/** Gives `work` temporary files for the large stores of a backup. Without room on disk, they stay in memory. */
 export function withScratchKeys<T>(
   work: (scratch: ScratchKeys) => Promise<T>,
   parent = tmpdir(),
 ): Promise<T> {
-  const made: KeyFiles[] = []
+  const opened: KeyFiles[] = []
   let folder: string | undefined
   const remove = (): void => {
     if (folder !== undefined) rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
@@ -30,20 +30,20 @@ export function withScratchKeys<T>(
     if (((await disk.freeBytes('.')) ?? bytes) < bytes) return undefined
     const { KeyFiles } = await import('../../../cluster/state/key-files.ts')
     try {
-      made.push(
+      opened.push(
         await KeyFiles.open(
-          { disk, directory: '.', number: made.length + 1, cacheBytes: cacheBytesDefault, damaged() {} },
+          { disk, directory: '.', number: opened.length + 1, cacheBytes: cacheBytesDefault, damaged() {} },
           true,
         ),
       )
-      return made.at(-1)
+      return opened.at(-1)
     } catch (error) {
       if (isAlthingError(error, 'missing-guarantee')) return undefined
       throw error
     }
   }
   return endingWith(work(scratch), async () => {
-    for (const files of made) await files.close()
+    for (const files of opened) await files.close()
     remove()
   })
 }

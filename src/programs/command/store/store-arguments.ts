@@ -7,7 +7,7 @@ import { minQuotaBytes } from '../../../cluster/store/store-admission.ts'
 import { durationMs, numberIn, wholeNumber } from '../../../cli/arguments.ts'
 import type { Typed } from '../../../cli/command-form.ts'
 
-/** The bounds of the stores of which a node has copies, as a command takes them. */
+/** The command-line options that limit and tune the stores on a node. */
 export const storeForm = {
   '--quota <size>':
     'maximum size of a store, unless `althing quota` has set another (default: 8GiB; 2GiB for a shard and under pbft)',
@@ -61,10 +61,10 @@ function driftFrom(text: string): number {
   return share
 }
 
-/** A size that a store's quota may have, as far as its lower end goes. */
+/** Parses a quota, and checks its minimum. */
 export function quotaSize(field: string, text: string): number {
   const bytes = byteCount(field, text)
-  const least = `${minQuotaBytes / 1024 ** 2}MiB`
-  if (bytes < minQuotaBytes) throw invalidArgument(field, text, `at least ${least}`)
+  const min = `${minQuotaBytes / 1024 ** 2}MiB`
+  if (bytes < minQuotaBytes) throw invalidArgument(field, text, `at least ${min}`)
   return bytes
 }

@@ -36,11 +36,11 @@ export async function trialRestore(
   const plan = planRestore({ ...backup, groups }, { members: cluster.members, blobsElsewhere: true })
   await makeFolder(folder, { clusterId: cluster.clusterId, nodeId: 1 }, plan, readAgain)
   const world = isolatedWorld(folder)
-  const own = plan.groups[0] as RestoredGroup
+  const defaultStore = plan.groups[0] as RestoredGroup
   const read: ReadStore[] = []
   const readStore = async (name: string, store: Store, state?: StoreState) => {
     const without = declaredBackups().flatMap(
-      (each) => each.unreadIn?.({ name, state }, own.state, backup) ?? [],
+      (each) => each.unreadIn?.({ name, state }, defaultStore.state, backup) ?? [],
     )
     const { holdings, problems } = await endingWith(readBack(store, world, { without }), () => store.close())
     read.push({ store: name, holdings, problems })
@@ -57,7 +57,7 @@ export async function trialRestore(
   return read
 }
 
-/** Opens no port and reaches no other machine: every connection leads to the one listener. */
+/** A world that opens no port and reaches no other machine: every connection leads to the one listener. */
 function isolatedWorld(folder: string): World {
   const line = new InProcessLine(address)
   let listener: ((connection: Connection) => void) | undefined

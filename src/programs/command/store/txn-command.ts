@@ -18,7 +18,7 @@ The document, as in POST /api/v1/txn:
 
 Exit code: 0 if all comparisons hold, 3 if not.`
 
-/** `althing txn` */
+/** `althing txn` runs a transaction that is given as JSON. */
 export function registerTxnCommand(program: Command): void {
   addCommand(program, 'txn', {
     about: 'run a transaction: compare, then apply one of two lists of operations',

@@ -16,7 +16,7 @@ const takes = {
 const noWayBack =
   'Older releases cannot use an upgraded store. The only ways back are `althing migrate` and a backup.'
 
-/** `althing upgrade` */
+/** `althing upgrade` raises a store to the newest format level. */
 export function registerUpgradeCommand(program: Command): void {
   addCommand(program, 'upgrade', {
     about:

@@ -23,7 +23,7 @@ interface VerifyOptions {
   readonly scratch?: string
 }
 
-/** `althing backup verify FILE` */
+/** `althing backup verify FILE` checks a backup, and restores it on trial. */
 export function registerVerifyCommand(backup: Command): void {
   backup
     .command('verify')
@@ -34,7 +34,7 @@ export function registerVerifyCommand(backup: Command): void {
     .option('--scratch <folder>', "folder for the trial restore (default: the system's temporary folder)")
     .option('--quick', 'check checksums and structure, but restore nothing')
     .option('--json', 'print JSON')
-    // The option is the parent's too, which would keep it for itself.
+    // The parent also has `--json`, and would otherwise consume it.
     .action((file: string, _: unknown, command: Command) =>
       verify(file, command.optsWithGlobals<VerifyOptions>()),
     )
@@ -65,7 +65,7 @@ async function verify(file: string, options: VerifyOptions): Promise<void> {
   }, dirname(folder))
 }
 
-/** `undefined`: the system has no temporary folder, as in a read-only container. */
+/** Creates a temporary folder. Returns `undefined` if the system has none, as in a read-only container. */
 async function scratchFolder(parent: string | undefined): Promise<string | undefined> {
   try {
     return await mkdtemp(join(parent ?? tmpdir(), 'althing-verify-'))
@@ -98,7 +98,8 @@ async function report(
   process.exitCode = restored.some(({ problems }) => problems.length > 0) ? 1 : exitCodeOf(manifest)
 }
 
-/** The keys of a large store cannot be read from the result. Rejects with `not-found`, `corrupt` (with file and offset) or `incompatible-peer`. */
+// Reads and verifies a backup. The keys of a large store cannot be read from the result. Rejects with `not-found`,
+// `corrupt` (with file and offset) or `incompatible-peer`.
 export async function readBackupFile(file: string): Promise<VerifiedBackup> {
   const [source, name] =
     file === '-' ? [process.stdin as AsyncIterable<Uint8Array>, 'standard input'] : [bytesOfFile(file), file]

@@ -8,7 +8,7 @@ import { print } from '../../../cli/output.ts'
 import { untilStopped } from '../../../cli/until-stopped.ts'
 import { withStore } from '../../../blocks/command-store.ts'
 
-/** `althing watch KEY`, until Ctrl-C. */
+/** `althing watch KEY` prints changes until Ctrl-C. */
 export function registerWatchCommand(program: Command): void {
   addCommand(program, 'watch', {
     about: 'print each change of a key, until Ctrl-C: revision, put or delete, key, value',

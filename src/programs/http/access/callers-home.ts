@@ -2,8 +2,10 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { currentCaller } from '../../../server/http/access/caller-context.ts'
 import type { HttpAccess } from './http-access.ts'
+import type { OpenHome } from '../../../core/block/operation.ts'
 
-/** The node opens a home with its own credentials. A caller may use only the keys there that it may use in the main store. */
+// Guards a home, which is a further store for actors. The node opens it with its own credentials, so an HTTP caller
+// may use only the keys that it may use in the main store.
 function callersHome(home: Store, access: HttpAccess): Store {
   const refuse = (): never => {
     throw refusal('permission-denied', 'the HTTP API can only read and write the keys of a home')
@@ -26,15 +28,13 @@ function callersHome(home: Store, access: HttpAccess): Store {
   }
 }
 
-type OpenHome = (name: string) => Promise<Store>
-
-/** One object for each connection. After a refusal, a new one would mean that the home has been reconnected. */
+/** Caches one wrapper for each connection. After a refusal, a new object would signal a reconnected home. */
 export function callersHomes(open: OpenHome, access: HttpAccess): OpenHome {
-  const known = new WeakMap<Store, Store>()
+  const wrappers = new WeakMap<Store, Store>()
   return async (name) => {
     const home = await open(name)
-    const guarded = known.get(home) ?? callersHome(home, access)
-    known.set(home, guarded)
+    const guarded = wrappers.get(home) ?? callersHome(home, access)
+    wrappers.set(home, guarded)
     return guarded
   }
 }

@@ -25,13 +25,13 @@ export interface HttpAccessOptions {
   readonly control: AccessControl
   readonly stores: CallerStores
   readonly logins: LoginSessions
-  /** `'local'`: only this machine reaches the address. `'protected'`: others do too, so nothing is served without access control. `'open'`: others do, and that is wanted. */
+  /** `'local'`: loopback only. `'protected'`: public, and needs access control. `'open'`: public on purpose. */
   readonly reach: HttpReach
-  /** Callers must present it while access control is off. Absent: they need nothing. */
+  /** The token that callers must present while access control is off. If absent, they need none. */
   readonly consoleToken?: string | undefined
 }
 
-/** One request, as far as access is concerned. */
+/** The parts of a request that decide access. */
 export interface AskedRoute {
   readonly request: Request
   readonly route: Pick<Route, 'access' | 'id' | 'body' | 'path' | 'needsNoToken'>
@@ -42,12 +42,12 @@ export interface AskedRoute {
   readonly addressToken?: string | undefined
 }
 
-/** A request whose caller may make it. */
+/** A request that its caller is allowed to make. */
 export interface AdmittedRequest {
   readonly caller: HttpCaller
-  /** For the audit log. */
+  /** The caller's name, for the audit log. */
   readonly name: string
-  /** When it has been answered. What streams on holds the caller by itself ({@link HttpCaller.hold}). */
+  /** Call it after the response. A response that streams on takes its own {@link HttpCaller.hold}. */
   release(): void
 }
 
@@ -55,17 +55,17 @@ export interface AdmittedRequest {
 export interface RouteGuard {
   /** Throws `permission-denied` for a request that another site's page made. */
   checkOrigin(request: Request, changesState: boolean): void
-  admit(asked: AskedRoute): Promise<AdmittedRequest>
+  admit(call: AskedRoute): Promise<AdmittedRequest>
   /** Runs an operator's action, and records it. */
   audited<T>(operation: AuditedCall, work: () => Promise<T>): Promise<T>
 }
 
 export type AuditedCall = Parameters<typeof auditedOperation>[1]
 
-/** A page's script can add it to its own requests. A form or a link cannot, and other sites' scripts would be asked for leave first. */
+/** Guards against cross-site requests: forms and links cannot set it, and other sites' scripts need a preflight. */
 export const pageHeader = 'x-althing-console'
 
-/** Who calls the HTTP face, and whether it may ask for a route at all; what it may do there is decided by the nodes, key by key. */
+/** Authenticates a node's HTTP callers, and checks their access to each route. The nodes check access to keys. */
 export class HttpAccess implements RouteGuard {
   readonly control: AccessControl
   readonly logins: LoginSessions
@@ -83,7 +83,7 @@ export class HttpAccess implements RouteGuard {
     this.#consoleToken = options.consoleToken
   }
 
-  /** Callers have to sign in, or somebody has said that they need not, although other machines can reach the address. */
+  /** Whether callers must sign in, or an operator has opened the address to others on purpose. */
   get isProtected(): boolean {
     return this.control.isEnabled || this.#isOpenToOthers
   }
@@ -96,19 +96,19 @@ export class HttpAccess implements RouteGuard {
     return auditedOperation(this.control.audit, operation, work)
   }
 
-  /** Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`. The caller of this calls `release`. */
-  async admit(asked: AskedRoute): Promise<AdmittedRequest> {
-    const { principal, isByCookie } = await this.#identify(asked)
-    const access = asked.route.access ?? 'caller'
-    const name = this.#authorize(principal, access, asked)
-    this.#count(name, asked)
+  /** Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`. */
+  async admit(call: AskedRoute): Promise<AdmittedRequest> {
+    const { principal, isByCookie } = await this.#identify(call)
+    const access = call.route.access ?? 'caller'
+    const name = this.#authorize(principal, access, call)
+    this.#chargeRateLimit(name, call)
     const { store, sharded, service, release } = this.#stores.take(principal)
     const revoked = new AbortController()
-    const stop = this.#whenRevoked(principal, access, isByCookie ? asked.request : undefined, (reason) =>
+    const stop = this.#whenRevoked(principal, access, isByCookie ? call.request : undefined, (reason) =>
       revoked.abort(reason),
     )
     let holds = 1
-    const letGo = (): void => {
+    const dropHold = (): void => {
       holds--
       if (holds > 0) return
       stop()
@@ -116,24 +116,14 @@ export class HttpAccess implements RouteGuard {
     }
     const hold = (): (() => void) => {
       holds++
-      return once(letGo)
+      return once(dropHold)
     }
-    return {
-      caller: {
-        principal,
-        store,
-        sharded,
-        service,
-        isReader: this.#isReader(principal),
-        revoked: revoked.signal,
-        hold,
-      },
-      name,
-      release: once(letGo),
-    }
+    const isReader = this.#isReader(principal)
+    const caller = { principal, store, sharded, service, isReader, revoked: revoked.signal, hold }
+    return { caller, name, release: once(dropHold) }
   }
 
-  /** A read of this node's own copy: the only one that does not pass through a session. */
+  /** Authorizes a read of this node's replica, which is the only call that bypasses a session. */
   authorizeOwnRead(principal: PrincipalRef, request: RangeRequest): RangeRequest {
     const range = clientRange(request)
     const { control } = this
@@ -142,7 +132,7 @@ export class HttpAccess implements RouteGuard {
     return range
   }
 
-  /** For a transaction on another store. Throws `permission-denied` if the main store would. */
+  /** Authorizes a transaction on another store. Throws `permission-denied` if the main store would. */
   authorizeTxn(principal: PrincipalRef, { compare = [], then = [], else: otherwise = [] }: TxnRequest): void {
     const caller = this.control.principal(principal)
     if (this.control.isEnabled && !caller.isNode)
@@ -153,9 +143,9 @@ export class HttpAccess implements RouteGuard {
       )
   }
 
-  /** The caller by its `Authorization` header, or the cookie of the console. */
-  async #identify(asked: AskedRoute): Promise<{ principal: PrincipalRef; isByCookie: boolean }> {
-    const { request, remoteAddress, changesState } = asked
+  /** Identifies the caller by its `Authorization` header, or by the console's cookie. */
+  async #identify(call: AskedRoute): Promise<{ principal: PrincipalRef; isByCookie: boolean }> {
+    const { request, remoteAddress, changesState } = call
     if (this.#needsAccessControl && !this.control.isEnabled) {
       throw refusal(
         'permission-denied',
@@ -163,7 +153,7 @@ export class HttpAccess implements RouteGuard {
       )
     }
     const token = this.#consoleToken
-    if (token !== undefined && !this.control.isEnabled && presentsToken(asked, token))
+    if (token !== undefined && !this.control.isEnabled && presentsToken(call, token))
       return { principal: await this.control.authenticate({}, { remoteAddress }), isByCookie: false }
     const header = request.headers.get('authorization')
     const byCookie = header === null ? this.logins.principal(request) : undefined
@@ -171,10 +161,10 @@ export class HttpAccess implements RouteGuard {
       const credentials = header === null ? {} : credentialsIn(header)
       const principal = await this.control.authenticate(credentials, { remoteAddress })
       const isStranger = principal[0] === 'anonymous' && !this.control.isEnabled
-      if (isStranger && token !== undefined && asked.route.needsNoToken !== true) throw missingConsoleToken()
+      if (isStranger && token !== undefined && call.route.needsNoToken !== true) throw missingConsoleToken()
       return { principal, isByCookie: false }
     }
-    // A browser sends the cookie by itself, whoever made it send the request.
+    // A browser sends the cookie by itself, even if another site caused the request.
     if (changesState && request.headers.get(pageHeader) === null) {
       throw refusal(
         'permission-denied',
@@ -215,8 +205,8 @@ export class HttpAccess implements RouteGuard {
     return principal.name
   }
 
-  /** On the caller's limit for HTTP, which is as high as that of the cluster's own protocol, and beside it. Throws `overloaded`. */
-  #count(name: string, { request, route, remoteAddress }: AskedRoute): void {
+  /** Charges the caller's HTTP rate limit, a separate one as high as the native protocol's. Throws `overloaded`. */
+  #chargeRateLimit(name: string, { request, route, remoteAddress }: AskedRoute): void {
     const { limits } = this.control
     if (limits.isUnlimited) return
     const announced = request.headers.get('content-length')
@@ -226,13 +216,13 @@ export class HttpAccess implements RouteGuard {
         undefined,
         'given: this node has rate limits, and counts the bytes',
       )
-    // A body whose length is not said counts as the longest that the route takes.
-    const bytes =
-      announced === null ? (request.body === null ? 0 : (route.body?.bytesMax ?? 0)) : Number(announced)
+    // A body without a length counts as the largest that the route accepts.
+    const assumedBytes = request.body === null ? 0 : (route.body?.bytesMax ?? 0)
+    const bytes = announced === null ? assumedBytes : Number(announced)
     limits.take(`${name === '' ? hostOf(remoteAddress) : name} (HTTP)`, Number.isFinite(bytes) ? bytes : 0)
   }
 
-  /** Calls `revoked` when the caller may ask for such a route no more. Returns what takes it back. */
+  /** Calls `revoked` when the caller loses access to such a route. Returns a function that stops watching. */
   #whenRevoked(
     principal: PrincipalRef,
     access: RouteAccess,
@@ -270,7 +260,7 @@ export function presentsToken({ request, addressToken }: AskedRoute, token: stri
   return [addressToken, bearer].some((given) => given !== undefined && equalSecrets(given, token))
 }
 
-/** Throws `unauthenticated`. */
+/** Parses an `Authorization` header. Throws `unauthenticated`. */
 function credentialsIn(header: string): Credentials {
   const [scheme = '', value = ''] = header.trim().split(/\s+/, 2)
   if (scheme.toLowerCase() === 'bearer') return { token: value }

@@ -9,8 +9,8 @@ const login = z.object({
   accessControl: z.boolean().describe('whether callers have to sign in'),
 })
 
-/** For the console: a browser signs in once, and is known by a cookie from then on. Programs send `Authorization` with each request instead. */
-export function loginRoutes(logins: () => LoginSessions, shown: () => z.output<typeof login>): Route[] {
+/** The routes by which a browser signs in to the console, and gets a cookie. Other clients send `Authorization`. */
+export function loginRoutes(logins: () => LoginSessions, identity: () => z.output<typeof login>): Route[] {
   return [
     plainRoute({
       at: 'GET /api/v1/login',
@@ -18,7 +18,7 @@ export function loginRoutes(logins: () => LoginSessions, shown: () => z.output<t
       tag: 'access',
       summary: "Returns the caller's identity",
       answer: { json: login },
-      handle: async () => shown(),
+      handle: async () => identity(),
     }),
     plainRoute({
       at: 'POST /api/v1/login',
@@ -32,7 +32,7 @@ export function loginRoutes(logins: () => LoginSessions, shown: () => z.output<t
         if (context.req.header('authorization') === undefined)
           throw refusal('unauthenticated', 'the Authorization header is missing')
         context.header('Set-Cookie', logins().begin(currentCaller().principal, context.req.header('origin')))
-        return shown()
+        return identity()
       },
     }),
     plainRoute({

@@ -1,38 +1,36 @@
 import type { PrincipalRef } from '../../../cluster/access/principal.ts'
 import { hashOf } from '../../../cluster/access/token.ts'
-import type { Clock, Random, Timers } from '../../../core/contracts/world.ts'
+import type { World } from '../../../core/contracts/world.ts'
+
+type SessionWorld = Pick<World, 'clock' | 'random' | 'timers'>
 
 interface Login {
   readonly principal: PrincipalRef
   readonly endsAtMs: number
-  /** Called when it ends. */
+  /** Callbacks for the end of the session. */
   readonly followers: Set<() => void>
 }
 
 export const loginLifeMs = 12 * 3_600_000
-/** Browsers signed in at a time; past it the oldest is signed out. */
+/** Beyond this many sessions, the oldest is signed out. */
 const maxLogins = 1_000
-/** Of them, with the same token or as the same user: nobody can sign all others out. */
-const loginsMaxOfOne = 20
+/** The limit for one token or user, so that no caller can sign out all others. */
+const maxLoginsPerCaller = 20
 
 /**
- * Browsers that have signed in at the console: a page cannot send its token along with an event stream, and should not keep it either. A cookie names the
- * sign-in; it is random, unreadable for scripts, not sent along by other sites, and means nothing to other nodes. What the caller may do is looked up for
- * each request, so a revoked token ends its sign-ins too.
+ * The sessions of browsers that have signed in at the console. A page cannot send a token with an event stream, and
+ * should not keep one. Its cookie is random, hidden from scripts and other sites, and valid only on this node.
+ * Permissions are looked up for each request, so a revoked token also ends its sessions.
  */
 export class LoginSessions {
-  readonly #world: { readonly clock: Clock; readonly random: Random; readonly timers: Timers }
+  readonly #world: SessionWorld
   readonly #name: string
   readonly #isSecure: boolean
-  /** By the hash of the cookie, in the order of their beginning. */
+  /** By the hash of the cookie, oldest first. */
   readonly #logins = new Map<string, Login>()
 
-  /** `isSecure`: the pages come over TLS, and the cookie must not go out without. */
-  constructor(
-    world: { readonly clock: Clock; readonly random: Random; readonly timers: Timers },
-    node: number,
-    isSecure: boolean,
-  ) {
+  /** With `isSecure`, the pages are served over TLS, and the cookie is sent only that way. */
+  constructor(world: SessionWorld, node: number, isSecure: boolean) {
     this.#world = world
     this.#name = `althing-login-${node}`
     this.#isSecure = isSecure
@@ -63,7 +61,7 @@ export class LoginSessions {
     return key === undefined ? undefined : this.#valid(key)?.principal
   }
 
-  /** Calls `ended` when the sign-in that the request belongs to ends. Returns what takes it back. */
+  /** Calls `ended` when the request's session ends. Returns a function that stops watching. */
   follow(request: Request, ended: () => void): () => void {
     const key = this.#keyIn(request)
     const login = key === undefined ? undefined : this.#valid(key)
@@ -93,11 +91,10 @@ export class LoginSessions {
   #makeRoom(principal: PrincipalRef): void {
     const name = JSON.stringify(principal)
     const isOwn = ([, login]: [string, Login]): boolean => JSON.stringify(login.principal) === name
-    const own = [...this.#logins].filter(isOwn).map(([key]) => key)
+    const ofCaller = [...this.#logins].filter(isOwn).map(([key]) => key)
     const [oldestOfAll] = this.#logins.keys()
-    const isFull = this.#logins.size >= maxLogins
-    const leaving = own.length >= loginsMaxOfOne ? own[0] : isFull ? oldestOfAll : undefined
-    if (leaving !== undefined) this.#end(leaving)
+    if (ofCaller.length >= maxLoginsPerCaller) this.#end(ofCaller[0] as string)
+    else if (this.#logins.size >= maxLogins) this.#end(oldestOfAll as string)
   }
 
   #keyIn(request: Request): string | undefined {

@@ -3,9 +3,9 @@ import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 const loopbackHost = /^(127(\.\d{1,3}){3}|localhost|\[::1\])(:\d{1,5})?$/i
 
 /**
- * Keeps the pages of other sites out. A browser sends the page's own origin along with every request that changes something, and the name it looked up
- * as `Host`: a name that was made to point at this machine (DNS rebinding) is not a name of this machine. Programs send no `Origin` and are
- * not concerned. `isProtected`: callers sign in, so another site's page gets nothing by a name that points here, and any name will do. Throws `permission-denied`.
+ * Throws `permission-denied` for a request from another site's page. A browser sends the page's `Origin` with each
+ * write, and other clients send none. `Host` must name this machine, which defeats DNS rebinding. With `isProtected`,
+ * callers sign in, so rebinding gains nothing and any host is allowed.
  */
 export function assertOwnPage(request: Request, changesState: boolean, isProtected: boolean): void {
   const host = request.headers.get('host') ?? new URL(request.url).host
@@ -20,8 +20,8 @@ export function assertOwnPage(request: Request, changesState: boolean, isProtect
 }
 
 /**
- * Refuses what a page of any other origin requests, reads too: an application's CORS settings may expose the reply.
- * Links may be followed. `Sec-Fetch-Site` decides if present, because a proxy may have rewritten `Host`.
+ * Refuses any request from a page of another origin, including reads, which an application's CORS may expose. Links
+ * may be followed. `Sec-Fetch-Site` decides if present, because a proxy may have rewritten `Host`.
  */
 export function assertSameOrigin({ headers }: Request, changesState: boolean): void {
   if (!changesState && headers.get('sec-fetch-mode') === 'navigate') return

@@ -7,7 +7,7 @@ import { groupRoutes } from './group-routes.ts'
 import { memberRoutes } from './member-routes.ts'
 import * as answers from '../answers.ts'
 
-/** What operators see and do: what endangers the cluster, its members, its groups. */
+/** The HTTP routes for operators: findings, versions, members and groups. */
 export function clusterRoutes(http: HttpContext): Route[] {
   return [
     plainRoute({
@@ -23,5 +23,27 @@ export function clusterRoutes(http: HttpContext): Route[] {
     versionRoute(http, async () => answersOf(await clusterView(http))),
     ...memberRoutes(http),
     ...groupRoutes(http),
+  ]
+}
+
+export function statusRoutes(http: HttpContext): Route[] {
+  return [
+    plainRoute({
+      at: 'GET /api/v1/status',
+      id: 'getStatus',
+      needsNoToken: true,
+      tag: 'cluster',
+      summary: 'Returns the status of this node',
+      answer: { json: answers.nodeStatus },
+      handle: async () => http.node.status(),
+    }),
+    plainRoute({
+      at: 'GET /api/v1/cluster',
+      id: 'getCluster',
+      tag: 'cluster',
+      summary: 'Returns the current status of every member',
+      answer: { json: answers.cluster },
+      handle: () => clusterView(http),
+    }),
   ]
 }

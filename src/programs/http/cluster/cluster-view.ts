@@ -4,24 +4,25 @@ import type { cluster } from '../answers.ts'
 import { leaderAmong, type MemberAnswer } from '../../../server/diagnosis/member-answer.ts'
 import type { HttpContext } from '../http-context.ts'
 
-/** All members as they are now, each asked itself. */
+/** The current status of all members, each as that member reports it. */
 export type ClusterView = Sent<z.output<typeof cluster>>
 export type ClusterMemberView = ClusterView['members'][number]
 
 export async function clusterView(
   context: Pick<HttpContext, 'world' | 'node' | 'members'>,
 ): Promise<ClusterView> {
-  const own = context.node.status()
+  const self = context.node.status()
   const members = await Promise.all(
     context.members.members.map(async (member): Promise<ClusterMemberView> => {
-      const isOwn = member.id === own.id
+      const isOwn = member.id === self.id
       const answer = isOwn
-        ? { ...member, status: own, clockAheadMs: 0, roundTripMs: 0 }
+        ? { ...member, status: self, clockAheadMs: 0, roundTripMs: 0 }
         : await context.members.ask(member)
+      const { id, address } = member
       const { status, clockAheadMs, roundTripMs } = answer
       return {
-        id: member.id,
-        address: member.address,
+        id,
+        address,
         httpAddress: status?.httpAddress,
         status: status ?? null,
         clockAheadMs,
@@ -30,14 +31,14 @@ export async function clusterView(
     }),
   )
   return {
-    clusterId: own.clusterId,
+    clusterId: self.clusterId,
     leader: leaderAmong(answersOf({ members }))?.id ?? 0,
     members,
     at: context.world.clock.wallMs(),
   }
 }
 
-/** The view as what is diagnosed. */
+/** Converts the view to the input of the health checks. */
 export function answersOf({ members }: Pick<ClusterView, 'members'>): MemberAnswer[] {
   return members.map(({ id, address, status, clockAheadMs, roundTripMs }) => ({
     id,

@@ -6,7 +6,7 @@ export type ProcessAction = (typeof processActions)[number]
 
 const replyTimeoutMs = 2_000
 
-/** Talks to the supervisor of the local cluster that this node is part of. */
+/** Calls the supervisor of the local cluster that this node belongs to, for the console's fault panel. */
 export class ControlClient {
   readonly #address: string
 
@@ -19,7 +19,7 @@ export class ControlClient {
     return (await this.#call('GET', '/processes')) as readonly ProcessStatus[]
   }
 
-  /** Rejects with `not-found` (no such process) or `conflict` (its state does not allow it). */
+  /** Rejects with `not-found` for an unknown process, or with `conflict` if its state forbids the action. */
   async act(name: string, action: ProcessAction): Promise<ProcessStatus> {
     return (await this.#call('POST', `/processes/${encodeURIComponent(name)}/${action}`)) as ProcessStatus
   }

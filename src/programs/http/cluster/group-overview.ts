@@ -4,32 +4,27 @@ import type { group } from '../answers.ts'
 import type { GroupStatus } from '../../../cluster/node/node-status.ts'
 import type { HttpContext } from '../http-context.ts'
 
-/** One group as its copies say. */
+/** One replication group, as its replicas report it. */
 export type GroupView = Sent<z.output<typeof group>>
 
 type ListedGroup = Pick<GroupView, 'id' | 'name' | 'replicas' | 'members' | 'isSettled'> & {
   readonly protocol?: string
 }
 
-interface Copy extends GroupStatus {
+interface Replica extends GroupStatus {
   readonly node: number
 }
 
-/** Every group: the leader of the cluster is asked which there are, each member for its copies. Rejects with `unavailable` where there is no leader. */
+/** Asks the leader for the groups, and each member for its replicas. Rejects with `unavailable` without a leader. */
 export async function groupOverview(http: Pick<HttpContext, 'node' | 'members'>): Promise<GroupView[]> {
-  const [listed, copies] = await Promise.all([
+  const [listed, reports] = await Promise.all([
     http.node.operate('group.list', null) as Promise<unknown> as Promise<readonly ListedGroup[]>,
-    copiesOf(http),
+    replicasOf(http),
   ])
-  return listed.map((group) =>
-    viewOf(
-      group,
-      copies.filter(({ id }) => id === group.id),
-    ),
-  )
+  return listed.map((group) => viewOf(group, reports))
 }
 
-async function copiesOf({ members }: Pick<HttpContext, 'members'>): Promise<Copy[]> {
+async function replicasOf({ members }: Pick<HttpContext, 'members'>): Promise<Replica[]> {
   const found = await Promise.all(
     members.members.map(async (member) => {
       try {
@@ -45,11 +40,12 @@ async function copiesOf({ members }: Pick<HttpContext, 'members'>): Promise<Copy
 
 function viewOf(
   { id, name, replicas, members, isSettled, protocol = 'raft' }: ListedGroup,
-  copies: readonly Copy[],
+  allReports: readonly Replica[],
 ): GroupView {
-  const leading = copies.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0]
-  const known = leading ?? [...copies].sort((a, b) => b.appliedIndex - a.appliedIndex)[0]
-  const commitIndex = Math.max(0, ...copies.map((copy) => copy.commitIndex))
+  const reports = allReports.filter((report) => report.id === id)
+  const leading = reports.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0]
+  const newest = leading ?? [...reports].sort((a, b) => b.appliedIndex - a.appliedIndex)[0]
+  const commitIndex = Math.max(0, ...reports.map((report) => report.commitIndex))
   return {
     id,
     name,
@@ -58,11 +54,11 @@ function viewOf(
     members,
     isSettled,
     leader: leading?.node ?? 0,
-    term: known?.term ?? 0,
-    keys: known?.keys ?? 0,
-    bytes: known?.bytes ?? 0,
-    quotaBytes: known?.quotaBytes ?? 0,
-    copies: copies.map(({ node, voters, appliedIndex }) => ({
+    term: newest?.term ?? 0,
+    keys: newest?.keys ?? 0,
+    bytes: newest?.bytes ?? 0,
+    quotaBytes: newest?.quotaBytes ?? 0,
+    copies: reports.map(({ node, voters, appliedIndex }) => ({
       node,
       isVoter: voters.includes(node),
       behind: commitIndex - appliedIndex,

@@ -6,10 +6,10 @@ import { groupOverview } from './group-overview.ts'
 import type { HttpContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
 
-/** How long the answer waits for a new group to serve; it comes to serve all the same. */
+/** How long the response waits for a new group to serve. The group's start continues after that. */
 const waitMs = 5_000
 
-/** Stores of their own beside the cluster's. */
+/** The HTTP routes that list, create and remove replication groups, each of which is a separate store. */
 export function groupRoutes(http: HttpContext): Route[] {
   return [
     plainRoute({

@@ -6,7 +6,7 @@ import { type ControlClient, processActions } from './control-client.ts'
 import type { HttpContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
 
-/** Faults on purpose, for drills on a cluster that a supervisor runs on this machine. */
+/** The HTTP routes that inject faults into a local cluster, which a supervisor runs on this machine. */
 export function localRoutes(http: HttpContext): Route[] {
   return [
     plainRoute({
@@ -74,7 +74,7 @@ function partition(http: HttpContext): Route {
   })
 }
 
-/** Each side drops what it has for the other, so that a message gets through neither way. */
+/** Cuts `node` off, or reconnects it. Both sides block each other, so that no message passes either way. */
 async function setIsolated(
   http: HttpContext,
   node: number,
@@ -86,13 +86,13 @@ async function setIsolated(
   const silent: number[] = []
   const apply = async (member: Member): Promise<void> => {
     const block = await http.members.call(member, async (client) => {
-      const was = new Set((await client.status()).blocked)
+      const peers = new Set((await client.status()).blocked)
       for (const peer of member.id === node ? others : [node]) {
-        if (isIsolated) was.add(peer)
-        else was.delete(peer)
+        if (isIsolated) peers.add(peer)
+        else peers.delete(peer)
       }
-      await client.blockPeers([...was])
-      return [...was]
+      await client.blockPeers([...peers])
+      return [...peers]
     })
     blocked[String(member.id)] = block
   }

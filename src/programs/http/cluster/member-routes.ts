@@ -5,14 +5,14 @@ import * as answers from '../answers.ts'
 import type { HttpContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../../../server/http/route.ts'
 
-/** A change of members goes on by itself: the answer says how far it is by then. */
+/** How long the response waits. A membership change continues after that, and the response says how far it is. */
 const waitMs = 5_000
 const maxBodyBytes = 1_024
 
 const id = z.number().int().min(1)
 const address = z.string().min(1).max(255).optional().describe('address of the new member, as `host:port`')
 
-/** Who belongs to the cluster, and changes of it. They are made by the leader, on whichever node they are asked for. */
+/** The HTTP routes that list and change the members. Any node forwards a change to the leader. */
 export function memberRoutes(http: HttpContext): Route[] {
   return [
     plainRoute({
@@ -90,7 +90,7 @@ function replaceRoute(http: HttpContext): Route {
   })
 }
 
-/** What is asked of one node itself. */
+/** The routes that act on one node: drain, undrain and lead. */
 function nodeRoutes(http: HttpContext): Route[] {
   const route = (
     action: string,

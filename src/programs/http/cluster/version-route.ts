@@ -10,7 +10,7 @@ const processVersion = z.object({
   roles: z.array(z.object({ kind: z.string(), name: z.string() })),
 })
 
-/** A console outside the nodes has no members to ask. */
+/** The route that lists the versions of all processes. A console outside the nodes passes no `askMembers`. */
 export function versionRoute(http: StoreContext, askMembers?: () => Promise<readonly MemberAnswer[]>): Route {
   return plainRoute({
     at: 'GET /api/v1/versions',

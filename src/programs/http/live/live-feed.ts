@@ -2,13 +2,10 @@ import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
-/** Milliseconds from one snapshot to the next, while somebody listens. */
+/** The interval between snapshots, while anyone listens. */
 export const liveIntervalMs = 1_000
 
-/**
- * One snapshot about every second for all who listen, taken once, and not at all while nobody does. A listener that is slow gets the newest:
- * nothing is queued.
- */
+/** Shares one snapshot a second among all consoles, while any listens. A slow listener skips to the newest. */
 export class LiveFeed {
   readonly #world: World
   readonly #take: () => Promise<string>
@@ -19,7 +16,7 @@ export class LiveFeed {
   #latest: { readonly text: string; readonly atMs: number } | undefined
   #next: Deferred<void> = createDeferred<void>()
 
-  /** `take` makes a snapshot, as the text that goes out. */
+  /** `take` returns a snapshot as the text to send. */
   constructor(world: World, take: () => Promise<string>) {
     this.#world = world
     this.#take = take
@@ -29,7 +26,7 @@ export class LiveFeed {
     return this.#listeners
   }
 
-  /** Snapshots as they come, until the signal fires or the loop is left. */
+  /** Yields each new snapshot, until the signal fires or the caller stops. */
   async *follow(signal: AbortSignal): AsyncGenerator<string> {
     this.#listeners += 1
     this.#run()
@@ -47,13 +44,13 @@ export class LiveFeed {
     }
   }
 
-  /** Takes no more snapshots. Those who listen are ended by their own signals. */
+  /** Stops taking snapshots. Listeners end by their own signals. */
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
   }
 
-  /** One that is older than an interval tells a new listener of a time before it came. */
+  /** Whether the latest snapshot is recent enough for a new listener. */
   #isFresh(): boolean {
     return this.#latest !== undefined && this.#world.clock.monotonicMs() - this.#latest.atMs < liveIntervalMs
   }
@@ -69,15 +66,12 @@ export class LiveFeed {
     try {
       const text = await this.#take()
       this.#latest = { text, atMs: this.#world.clock.monotonicMs() }
-      const told = this.#next
+      const waiters = this.#next
       this.#next = createDeferred<void>()
-      told.resolve()
+      waiters.resolve()
     } catch (error) {
-      this.#world.logger.log(
-        'error',
-        'could not collect live data for the console; trying again at the next interval',
-        { error: String(error) },
-      )
+      const message = 'could not collect live data for the console; trying again at the next interval'
+      this.#world.logger.log('error', message, { error: String(error) })
     }
     const spentMs = this.#world.clock.monotonicMs() - startedMs
     if (this.#isClosed) return

@@ -1,24 +1,25 @@
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { type Figures, sum } from '../../../server/http/live/live-sample.ts'
+import { type LiveSample, sum } from '../../../server/http/live/live-sample.ts'
 
-export function liveMetricsOf({ members, at }: ClusterView, ofBlocks: Partial<Figures>): Figures {
+/** Combines the members' statuses and the blocks' metrics into one sample for the console's charts. */
+export function liveMetricsOf({ members, at }: ClusterView, blockMetrics: Partial<LiveSample>): LiveSample {
   const statuses = members.flatMap(({ status }) => status ?? [])
-  const figures: Figures = {
+  const sample: LiveSample = {
     atMs: at,
-    entries: most(statuses.map(({ commitIndex }) => commitIndex)),
-    changes: most(statuses.map(({ revision }) => revision)),
+    entries: max(statuses.map(({ commitIndex }) => commitIndex)),
+    changes: max(statuses.map(({ revision }) => revision)),
     reads: sum(statuses.map(({ operations }) => operations?.activity.reads)),
     writes: sum(statuses.map(({ operations }) => operations?.activity.writes)),
-    ...ofBlocks,
-    diskMs: most(statuses.map(({ vitals }) => vitals?.diskSyncP99Ms)),
-    loopMs: most(statuses.map(({ vitals }) => vitals?.loopDelay.p99Ms)),
-    leaderChanges: most(statuses.map(({ operations }) => operations?.leadership.changesLastHour)),
+    ...blockMetrics,
+    diskMs: max(statuses.map(({ vitals }) => vitals?.diskSyncP99Ms)),
+    loopMs: max(statuses.map(({ vitals }) => vitals?.loopDelay.p99Ms)),
+    leaderChanges: max(statuses.map(({ operations }) => operations?.leadership.changesLastHour)),
   }
-  const known = Object.entries(figures).filter(([, value]) => Number.isFinite(value))
-  return Object.fromEntries(known) as unknown as Figures
+  const known = Object.entries(sample).filter(([, value]) => Number.isFinite(value))
+  return Object.fromEntries(known) as unknown as LiveSample
 }
 
-function most(values: readonly (number | undefined)[]): number | undefined {
+function max(values: readonly (number | undefined)[]): number | undefined {
   const known = values.filter((value) => value !== undefined)
   return known.length === 0 ? undefined : Math.max(...known)
 }

@@ -1,9 +1,8 @@
 import { z } from 'zod'
-import * as answers from '../answers.ts'
 import { type EventMessage, eventStream } from '../../../server/http/live/event-stream.ts'
 import type { HttpContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../../../server/http/route.ts'
-import { figures } from '../../../server/http/live/live-sample.ts'
+import { liveSample } from '../../../server/http/live/live-sample.ts'
 
 export function liveRoutes(http: HttpContext): Route[] {
   return [
@@ -16,7 +15,7 @@ export function liveRoutes(http: HttpContext): Route[] {
       summary: 'Returns the cluster metrics that this node sampled in the last five minutes, oldest first',
       description:
         'Samples are taken every five seconds, or every second while a client streams `/api/v1/live`.',
-      answer: { json: z.array(figures) },
+      answer: { json: z.array(liveSample) },
       handle: async () => http.history.kept,
     }),
     plainRoute({

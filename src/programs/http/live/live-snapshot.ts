@@ -7,26 +7,26 @@ import type { HttpContext } from '../http-context.ts'
 import { type TrafficView, TrafficMeter } from './traffic-meter.ts'
 import type { HttpPlugin, LiveParts, NodeContext, ReadPart } from '../../../server/http/http-plugin.ts'
 import { merged } from '../../load-plugins.ts'
-import type { Figures } from '../../../server/http/live/live-sample.ts'
+import type { LiveSample } from '../../../server/http/live/live-sample.ts'
 
-/** All that the console shows, at about one moment. A part that cannot be read now is null, and `problems` says why. */
+/** All that the console shows, at about one moment. An unreadable part is null, and `problems` says why. */
 export interface LiveSnapshot extends LiveParts {
   readonly cluster: ClusterView
-  /** Null too where no supervisor runs. */
+  /** Also null if no supervisor runs the cluster. */
   readonly processes: readonly ProcessStatus[] | null
   readonly traffic: TrafficView
-  readonly figures: Figures
-  /** What endangers the cluster, most serious first; what is well is left out. */
+  readonly figures: LiveSample
+  /** The warnings and problems, most serious first. */
   readonly findings: readonly Finding[]
   readonly problems: Readonly<Record<string, string>>
 }
 
 type SnapshotContext = NodeContext & Pick<HttpContext, 'control' | 'health' | 'history'>
 
-/** Short: the console must show a cluster without a quorum too. */
+/** Short, because the console must also show a cluster without a quorum. */
 const partTimeoutMs = 900
 
-/** Takes the snapshots of one node, and measures rates from one to the next. */
+/** Takes the live snapshots of one node, and measures rates between them. */
 export class LiveSnapshots {
   readonly #context: SnapshotContext
   readonly #plugins: readonly HttpPlugin[]
@@ -49,9 +49,9 @@ export class LiveSnapshots {
     ])
     const derived = await merged(this.#plugins.map((each) => each.derive?.(read)))
     const parts = { ...read, ...derived } as LiveParts
-    const ofBlocks = await merged(this.#plugins.map((each) => each.figures?.(this.#context, parts)))
+    const blockMetrics = await merged(this.#plugins.map((each) => each.sample?.(this.#context, parts)))
     const traffic = this.#meter.measure(cluster, world.clock.monotonicMs())
-    const metrics = liveMetricsOf(cluster, ofBlocks)
+    const metrics = liveMetricsOf(cluster, blockMetrics)
     history.add(metrics)
     const findings = health.judge(answersOf(cluster)).filter(({ severity }) => severity !== 'ok')
     return { cluster, ...parts, processes, traffic, figures: metrics, findings, problems }

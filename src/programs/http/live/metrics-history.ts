@@ -1,21 +1,21 @@
-import type { Figures } from '../../../server/http/live/live-sample.ts'
+import type { LiveSample } from '../../../server/http/live/live-sample.ts'
 
 const keptMs = 5 * 60_000
-/** Those who ask more often are given the same. */
+/** A sample that comes sooner than this after the last is dropped. */
 const spacingMs = 900
 
-/** The figures of the last five minutes, at most one a second: a page that is opened now shows what was before. */
+/** The last five minutes of metrics, at most one sample a second, so that a newly opened console has a history. */
 export class MetricsHistory {
-  #kept: readonly Figures[] = []
+  #kept: readonly LiveSample[] = []
 
   /** Oldest first. */
-  get kept(): readonly Figures[] {
+  get kept(): readonly LiveSample[] {
     return this.#kept
   }
 
-  add(metrics: Figures): void {
+  add(metrics: LiveSample): void {
     const { atMs } = metrics
-    // What a clock that was set back has left in the future is dropped.
+    // Also drops samples from the future, which remain after the clock was set back.
     const before = this.#kept.filter((each) => each.atMs <= atMs && each.atMs > atMs - keptMs)
     const last = before.at(-1)
     this.#kept = last !== undefined && atMs - last.atMs < spacingMs ? before : [...before, metrics]

@@ -1,15 +1,15 @@
 import type { ClusterView } from '../cluster/cluster-view.ts'
 
-/** What the store does, as the member that has got furthest shows it. */
+/** The store's activity, as the most advanced member reports it. */
 export interface TrafficView {
-  /** Changes of the store (revisions) a second since the last snapshot; null on the first. */
+  /** Revisions a second since the last snapshot, or null in the first. */
   readonly changesPerSecond: number | null
   /** Committed log entries a second, lease and session traffic included. */
   readonly entriesPerSecond: number | null
   readonly revision: number
   readonly keys: number
   readonly leases: number
-  /** Over all members. */
+  /** The sum over all members, like `clients`. */
   readonly watchers: number
   readonly clients: number
 }
@@ -20,7 +20,7 @@ interface Sample {
   readonly commitIndex: number
 }
 
-/** Rates from the difference between two looks at the cluster. */
+/** Computes the console's rates from the difference between two snapshots of the cluster. */
 export class TrafficMeter {
   #last: Sample | undefined
 
@@ -36,7 +36,7 @@ export class TrafficMeter {
       commitIndex: Math.max(0, ...statuses.map(({ commitIndex }) => commitIndex)),
     }
     const last = this.#last
-    // A look that found fewer members than the last may have found only ones that are behind.
+    // If fewer members answered this time, they may all be behind. Such a sample is not kept.
     if (last === undefined || sample.revision >= last.revision) this.#last = sample
     return {
       changesPerSecond: rate(last, sample, 'revision'),

@@ -2,13 +2,13 @@ import { type ByteString, byteStringFromText, prefixEnd } from '../../../core/ba
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { KeyRange } from '../../../core/contracts/store.ts'
 
-/** One key, given as text. Throws `invalid-argument` for an empty one: no key is. */
+/** The range of one key that is given as text. Throws `invalid-argument` if it is empty. */
 export function keyRange(key: string): KeyRange {
   if (key === '') throw invalidArgument('key', key, 'at least one character')
   return { key: byteStringFromText(key) }
 }
 
-/** All keys that start with `prefix`, from `first` on (included) when that is given. */
+/** The range of all keys with `prefix`, starting at `first` if that is given. */
 export function prefixKeyRange(
   prefix: string,
   first?: ByteString,

@@ -1,33 +1,31 @@
 import type { ByteString } from '../../../core/base/bytes.ts'
 import type { KeyValue, RangeReply, RangeRequest } from '../../../core/contracts/store.ts'
 
-/** Keys read at a time: the node does its other work between two reads. */
+/** The keys in one read. The node does its other work between two reads. */
 const readKeys = 2_000
 
-/** Keys that one search looks at. */
+/** The most keys that one search scans. */
 export const maxExaminedKeys = 100_000
 
 export interface KeySearch {
   readonly key: ByteString
-  /** `null`: to the last key. */
+  /** `null` means up to the last key. */
   readonly end: ByteString | null
-  /** Bytes that stand anywhere in a key. */
+  /** The bytes to find, anywhere in a key. */
   readonly contains: ByteString
-  /** Keys wanted. */
+  /** The most matches to return. */
   readonly limit: number
   readonly skipCount?: boolean | undefined
 }
 
 export interface KeySearchReply extends RangeReply {
   readonly examined: number
-  /** The last key that was looked at: a search goes on after it. */
+  /** The last key that was scanned. The next search continues after it. */
   readonly last: ByteString | undefined
 }
 
-/**
- * Finds keys by any part of them. No index has that, so it looks at one key after another, and stops at `limit` keys found or {@link maxExaminedKeys} looked at: `more` says that
- * there are others to look at. The values are left out.
- */
+// Finds the keys that contain a text, without their values. No index helps, so it scans until it has `limit` matches
+// or has seen `maxExaminedKeys`. `more` says that keys remain to be scanned.
 export async function searchKeys(
   read: (request: RangeRequest) => Promise<RangeReply>,
   { end, contains, limit, skipCount, ...from }: KeySearch,

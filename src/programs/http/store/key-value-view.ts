@@ -1,13 +1,12 @@
 import type { z } from 'zod'
 import type { Sent } from '../../../core/block/operation.ts'
 import type { item } from '../answers.ts'
-import { textFromByteString, textFromBytes } from '../../../core/base/bytes.ts'
-import type { ByteString } from '../../../core/base/bytes.ts'
+import { type ByteString, textFromBytes, textFromByteString } from '../../../core/base/bytes.ts'
 import { mask, maskedValue } from '../../../core/base/masking.ts'
 import { isForReader } from '../../../server/http/access/caller-context.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 
-/** A key and its value as JSON: text where the bytes are UTF-8, base64 where they are not. */
+/** A key and its value as JSON: text if the bytes are UTF-8, and otherwise base64. */
 export type KeyValueView = Sent<z.output<typeof item>>
 
 export function keyValueView(kv: KeyValue, withValue = true): KeyValueView {
@@ -22,7 +21,7 @@ export function keyValueView(kv: KeyValue, withValue = true): KeyValueView {
   }
 }
 
-/** A reader gets no values of Althing's own keys: they hold tokens, webhooks and the secrets of hosts, in any encoding. */
+/** Masks secrets for a read-only caller. Althing's own values are hidden whole: they hold secrets in any encoding. */
 export function shownValue({ key, value }: KeyValue): Uint8Array {
   if (!isForReader()) return value
   if (key.startsWith('/althing/')) return Buffer.from(mask)

@@ -1,10 +1,16 @@
+// The HTTP routes that list, read, write and delete keys.
 import type { Context } from 'hono'
 import { z } from 'zod'
 import { type ByteString, byteStringFromText } from '../../../core/base/bytes.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { refuseOwn } from '../../../core/contracts/own-names.ts'
-import type { KeyValue, RangeReply, RangeRequest } from '../../../core/contracts/store.ts'
-import { readsOwnCopy, storeLimits } from '../../../core/contracts/store.ts'
+import {
+  type KeyValue,
+  type RangeReply,
+  type RangeRequest,
+  readsOwnCopy,
+  storeLimits,
+} from '../../../core/contracts/store.ts'
 import { flagField } from '../../../core/block/operation-fields.ts'
 import { deletedBy } from '../../../core/store/typed-store.ts'
 import { keyRange, prefixKeyRange } from './key-range.ts'
@@ -18,7 +24,7 @@ import { levelFields, onChosenStore, sessionHeader, storeFields, type StoreReque
 import type { StoreContext } from '../../../server/http/store-context.ts'
 
 const maxLimit = 10_000
-/** The first key of a page. A key need not be text, so its bytes stand in base64url. */
+/** The first key of a page, in base64url, since a key need not be text. */
 const cursorField = z
   .string()
   .regex(/^[\w-]+$/)
@@ -80,14 +86,14 @@ function listItems(http: StoreContext): Route {
         revision: z.number().int(),
       }),
     },
-    handle: async (asked) => {
-      const { query } = asked
+    handle: async (call) => {
+      const { query } = call
       const { prefix, contains, from, cursor, limit, keysOnly = false, revision } = query
       const first = cursor ?? (from === undefined ? undefined : byteStringFromText(from))
       const wanted = { ...prefixKeyRange(prefix, first), limit, skipCount: query.skipCount }
-      const read = (request: RangeRequest) => range(http, asked, request)
+      const read = (request: RangeRequest) => range(http, call, request)
       if (contains !== undefined) {
-        // An older state of the store is put together anew for each read.
+        // Each of the search's reads would have to rebuild the older state of the store.
         if (revision !== undefined)
           throw new AlthingError(
             'invalid-argument',
@@ -196,16 +202,16 @@ function cursorAfter(key: ByteString): string {
   return Buffer.from(`${key}\0`, 'latin1').toString('base64url')
 }
 
-/** A serializable read asks this node's own copy, and nobody else: it works when the rest of the cluster is gone. */
-function range(http: StoreContext, asked: StoreRequest, request: RangeRequest): Promise<RangeReply> {
-  return onChosenStore(http, asked, (store, options) =>
+/** Reads a range. A serializable read asks only this node's replica, so it works without the rest of the cluster. */
+function range(http: StoreContext, call: StoreRequest, request: RangeRequest): Promise<RangeReply> {
+  return onChosenStore(http, call, (store, options) =>
     store === http.store && readsOwnCopy(options)
       ? http.node.rangeHere(request)
       : store.range(request, options),
   )
 }
 
-/** The value may be anything, a page with scripts too: no browser may take it for one. */
+/** Sends a value as a download, so that no browser runs it as a page with scripts. */
 function rawReply(kv: KeyValue, context: Context): Response {
   return context.body(Buffer.from(shownValue(kv)), 200, {
     'Content-Type': 'application/octet-stream',

@@ -2,17 +2,17 @@ import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Compare, TxnReply } from '../../../core/contracts/store.ts'
 
-/** What must hold of a key for a write to be done. */
+/** The condition of an HTTP write on its key's revision. */
 export interface Precondition {
   readonly compare: readonly Compare[]
-  /** Said by a header: a mismatch is then status 412, as HTTP has it, and 409 otherwise. */
+  /** Whether a header gave it. A mismatch then has status 412, as HTTP requires, and otherwise 409. */
   readonly isHeader: boolean
   readonly expected: string
 }
 
 const etag = /^"(\d{1,16})"$/
 
-/** From `ifRevision`, `If-Match` or `If-None-Match`, of which at most one may be given. Throws `invalid-argument`. */
+/** Parses `ifRevision`, `If-Match` or `If-None-Match`. At most one may be given. Throws `invalid-argument`. */
 export function preconditionOf(key: string, ifRevision: number | undefined, headers: Headers): Precondition {
   const ifMatch = headers.get('if-match')
   const ifNoneMatch = headers.get('if-none-match')

@@ -14,7 +14,7 @@ import { callOptions, type StoreContext } from '../../../server/http/store-conte
 
 export const sessionHeader = 'Althing-Session'
 
-/** What every route on keys takes. */
+/** The query fields of every route on keys. */
 export const storeFields = {
   shards: z
     .string()
@@ -25,7 +25,7 @@ export const storeFields = {
   timeout: timeoutField,
 }
 
-/** What reads take besides. */
+/** The further query fields of reads. */
 export const levelFields = {
   consistency: z
     .enum(consistencies)
@@ -49,7 +49,7 @@ export interface StoreRequest {
   readonly context: Context
 }
 
-/** Calls the store that the request names, as its caller. */
+/** Runs `work` as the caller, on the sharded store that the request names, or else on the default store. */
 export async function onChosenStore<T>(
   http: StoreContext,
   { query, signal, context }: StoreRequest,

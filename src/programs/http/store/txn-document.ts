@@ -60,7 +60,7 @@ const operation = z.discriminatedUnion('op', [
 
 const { txnOperationsMax } = storeLimits
 
-/** A transaction as a JSON document: what `POST /api/v1/txn` and `althing txn` take. */
+/** A transaction as a JSON document, for `POST /api/v1/txn` and `althing txn`. */
 export const txnDocument = z
   .strictObject({
     compare: z
@@ -75,12 +75,12 @@ export const txnDocument = z
 
 export type TxnDocument = z.output<typeof txnDocument>
 
-/** Throws `invalid-argument` or `too-large`, naming the first places that are wrong. */
+/** Validates a document. Throws `invalid-argument` or `too-large`, and names the first wrong fields. */
 export function txnDocumentFrom(value: unknown): TxnDocument {
   return checkedDocument('document', txnDocument, value)
 }
 
-/** Throws `invalid-argument`, naming the field. */
+/** Converts a document to a store's request. Throws `invalid-argument`, and names the field. */
 export function txnRequestFrom(document: TxnDocument): TxnRequest {
   return {
     compare: (document.compare ?? []).map((each, i) => compareFrom(each, `compare[${i}]`)),
@@ -105,14 +105,7 @@ function operationFrom(each: z.output<typeof operation>, field: string): Operati
   return { ...options, op: op === 'get' ? 'range' : 'delete', ...rangeFrom(each, field) } as Operation
 }
 
-function rangeFrom(
-  each: {
-    readonly key?: string | undefined
-    readonly end?: string | undefined
-    readonly prefix?: string | undefined
-  },
-  field: string,
-): KeyRange {
+function rangeFrom(each: { key?: string; end?: string; prefix?: string }, field: string): KeyRange {
   if ((each.key === undefined) === (each.prefix === undefined))
     throw invalidArgument(field, each, "an object with exactly one of 'key' and 'prefix'")
   if (each.prefix !== undefined) {
@@ -123,16 +116,13 @@ function rangeFrom(
   return each.end === undefined ? { key: start } : { key: start, end: byteStringFromText(each.end) }
 }
 
-function valueFrom(
-  each: { readonly value?: string | undefined; readonly valueBase64?: string | undefined },
-  field: string,
-): Uint8Array {
+function valueFrom(each: { value?: string; valueBase64?: string }, field: string): Uint8Array {
   if ((each.value === undefined) === (each.valueBase64 === undefined))
     throw invalidArgument(field, each, "an object with exactly one of 'value' and 'valueBase64'")
   return each.value === undefined ? Buffer.from(each.valueBase64 ?? '', 'base64') : bytesFromText(each.value)
 }
 
-/** What a transaction did, as JSON. The replies stand in the order of the operations of the branch that was taken. */
+/** A transaction's result as JSON. The replies follow the order of the operations in the branch that ran. */
 export type TxnView = Described<typeof txn>
 
 export function txnView(reply: TxnReply): TxnView {

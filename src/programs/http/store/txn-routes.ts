@@ -7,7 +7,7 @@ import * as answers from '../answers.ts'
 import { jsonRoute, type Route } from '../../../server/http/route.ts'
 import type { StoreContext } from '../../../server/http/store-context.ts'
 
-/** Values may be base64, which takes a third more, in JSON, which escapes. */
+/** Twice the store's limit, since base64 and JSON escapes make values larger. */
 const maxBodyBytes = 2 * storeLimits.txnBytesMax
 
 export function txnRoutes(http: StoreContext): Route[] {
@@ -20,11 +20,11 @@ export function txnRoutes(http: StoreContext): Route[] {
       query: z.object(storeFields),
       body: { json: txnDocument, bytesMax: maxBodyBytes },
       answer: { json: answers.txn },
-      handle: async ({ body, ...asked }) => {
+      handle: async ({ body, ...input }) => {
         const txn = txnRequestFrom(body)
         if ([txn.then, txn.else].flat().some((each) => each?.op === 'put')) http.assertMayPut?.()
         return txnView(
-          await onChosenStore(http, asked, (store, call) =>
+          await onChosenStore(http, input, (store, call) =>
             sparingOwnKeys(txn, (request) => store.txn(request, call)),
           ),
         )

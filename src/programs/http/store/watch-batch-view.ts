@@ -1,11 +1,11 @@
 import type { WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
 import { keyValueView, type KeyValueView, keyView } from './key-value-view.ts'
 
-/** A batch of a watch as JSON. `revision`: all up to it has been told. */
+/** A watch's batch as JSON. All changes up to `revision` have been sent. */
 export type WatchBatchView =
   | { readonly kind: 'created' | 'progress'; readonly revision: number }
   | { readonly kind: 'events'; readonly revision: number; readonly events: readonly WatchEventView[] }
-  /** Changes since `fromRevision` were compacted away: `items` is all there is. */
+  /** The changes since `fromRevision` were compacted, so `items` holds all current keys instead. */
   | {
       readonly kind: 'resync'
       readonly fromRevision: number

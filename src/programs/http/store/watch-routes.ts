@@ -9,7 +9,7 @@ import { type EventMessage, eventStream } from '../../../server/http/live/event-
 import { plainRoute, type Route } from '../../../server/http/route.ts'
 import type { StoreContext } from '../../../server/http/store-context.ts'
 
-/** A listener that hears nothing else hears, this often, up to which revision nothing happened. */
+/** How often an idle watch reports the revision up to which nothing has changed. */
 const progressMs = 10_000
 
 export function watchRoutes(http: StoreContext): Route[] {

@@ -18,23 +18,23 @@ import type {
 import type { ShardedStores } from './sharded-stores.ts'
 import type { ServiceOfCaller } from './caller-stores.ts'
 
-/** Who makes the request that is being served. */
+/** The caller of the current HTTP request. Routes read it from an async context, with {@link currentCaller}. */
 export interface HttpCaller {
   readonly principal: PrincipalRef
   readonly store: Store
   readonly sharded: ShardedStores
   readonly service: ServiceOfCaller
-  /** May read everything, and change nothing. Credentials are masked in its answers, or it could act with them. */
+  /** True if it may read everything and change nothing. Its answers mask credentials, or it could act with them. */
   readonly isReader: boolean
-  /** Fires, with the reason, when the caller may ask for this route no more. */
+  /** Fires, with the reason, when the caller loses its permission for this route. */
   readonly revoked: AbortSignal
-  /** For an answer that goes on after the route has returned. Returns what lets go; it may be called more than once. */
+  /** Keeps the caller's store open for a response that outlasts the route. Returns an idempotent release. */
   hold(): () => void
 }
 
 const callers = keptStorage<HttpCaller>()
 
-/** Whatever `work` does, and starts, is done for this caller. */
+/** Runs `work`, and everything that it starts, on behalf of this caller. */
 export function runFor<T>(caller: HttpCaller, work: () => T): T {
   return callers.run(caller, work)
 }
@@ -43,7 +43,7 @@ export function isForReader(): boolean {
   return callers.getStore()?.isReader === true
 }
 
-/** Throws `internal` outside of a request: nothing is done for nobody. */
+/** Throws `internal` outside a request. */
 export function currentCaller(): HttpCaller {
   const caller = callers.getStore()
   if (caller === undefined)
@@ -51,10 +51,7 @@ export function currentCaller(): HttpCaller {
   return caller
 }
 
-/**
- * The cluster's store as the caller of the request that is being served may use it. So a route cannot forget to ask whether its caller may do what it
- * does.
- */
+/** Forwards each call to the current caller's store, so that no route can forget to check permissions. */
 export class CurrentCallersStore implements Store {
   readonly capabilities: Store['capabilities']
 
@@ -112,6 +109,6 @@ export class CurrentCallersStore implements Store {
     return shards
   }
 
-  /** The callers' stores are closed by who opened them. */
+  /** Does nothing: `CallerStores` closes the stores behind it. */
   async close(): Promise<void> {}
 }

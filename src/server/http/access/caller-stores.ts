@@ -5,7 +5,7 @@ import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { ShardedStores } from './sharded-stores.ts'
 
-/** Callers that may have requests or watches open at this node's HTTP face at a time. */
+/** The most callers that may have requests or watches in flight on one node. */
 const maxCallers = 256
 
 interface Speaker {
@@ -15,9 +15,9 @@ interface Speaker {
 
 export interface CallerStoresOptions {
   readonly world: World
-  /** Opens a store of the cluster on which a node speaks for that caller. */
+  /** Opens a client of the cluster, through which this node acts in the caller's name. */
   open(speaker: Speaker): Store
-  /** The same for a sharded store that exists. */
+  /** Like `open`, for an existing sharded store. */
   openSharded(speaker: Speaker, name: string): Promise<Store>
   credentials(): Credentials
 }
@@ -38,17 +38,17 @@ interface CallerStore {
   uses: number
 }
 
-/** A store of the cluster for each caller of the HTTP face, in whose name its requests are made: the nodes decide what the caller may do, as for any client. */
+/** Keeps a cluster client for each HTTP caller, so that the nodes check its permissions as for any other client. */
 export class CallerStores {
   readonly #options: CallerStoresOptions
-  /** The one used longest ago first. */
+  /** The least recently used comes first. */
   readonly #stores = new Map<string, CallerStore>()
 
   constructor(options: CallerStoresOptions) {
     this.#options = options
   }
 
-  /** For one request; `release` when it has ended. Throws `overloaded` when too many callers have requests open. */
+  /** Lends the caller's store until `release`. Throws `overloaded` if too many callers have requests in flight. */
   take(
     principal: PrincipalRef,
   ): Pick<CallerStore, 'store' | 'sharded'> & { service: ServiceOfCaller; release(): void } {

@@ -7,13 +7,14 @@ import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 
 const tokenPath = /^\/t\/([^/?]+)(.*)$/s
+/** The token that was in each request's path. Node.js owns the requests, so they cannot carry it as a field. */
 const addressTokens = new WeakMap<IncomingMessage, string>()
 
 export function newConsoleToken(world: Pick<World, 'random'>): string {
   return randomId(world, 16)
 }
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` unless the token is long enough and printable. */
 export function checkConsoleToken(token: unknown): void {
   if (typeof token === 'string' && /^[!-~]{16,}$/.test(token)) return
   throw refusal(
@@ -28,12 +29,12 @@ export function consoleAddress(origin: string, token: string | undefined): strin
   return token === undefined ? `${origin}/` : `${origin}/t/${encodeURIComponent(token)}/`
 }
 
-/** Takes the token out of a request's path, before any route, span or log line can see it. */
+/** Wraps a listener to remove the token from each request's path, before any route, span or log line sees it. */
 export function takingAddressTokens(listener: RequestListener): RequestListener {
   return (incoming, outgoing) => {
     const [, token, rest = ''] = tokenPath.exec(incoming.url ?? '') ?? []
     if (token === undefined) return listener(incoming, outgoing)
-    // The page's links are relative.
+    // Adds the trailing slash, because the page's links are relative.
     if (!rest.startsWith('/')) return void outgoing.writeHead(302, { Location: `./${token}/` }).end()
     addressTokens.set(incoming, unescape(token))
     incoming.url = rest

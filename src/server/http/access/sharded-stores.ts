@@ -1,7 +1,7 @@
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 
-/** The sharded stores that one caller has used. Only those that exist are kept. */
+/** Caches one HTTP caller's clients of sharded stores, by name. It keeps only stores that exist. */
 export class ShardedStores {
   readonly #open: (name: string) => Promise<Store>
   readonly #stores = new Map<string, Promise<Store>>()
@@ -10,16 +10,16 @@ export class ShardedStores {
     this.#open = open
   }
 
-  /** Rejects with `not-found`, or as `work` does. */
+  /** Runs `work` on the named store. Rejects with `not-found`, or with the error of `work`. */
   async use<T>(name: string, work: (store: Store) => Promise<T>): Promise<T> {
-    const known = this.#stores.get(name)
-    if (known !== undefined) {
+    const cached = this.#stores.get(name)
+    if (cached !== undefined) {
       try {
-        return await work(await known)
+        return await work(await cached)
       } catch (error) {
-        // It was removed, and another may have its name by now.
+        // After `not-found`, opens the store again: it was removed, and another may have its name by now.
         if (!isAlthingError(error, 'not-found') || error.outcome === 'unknown') throw error
-        await this.#drop(name, known)
+        await this.#drop(name, cached)
       }
     }
     return await work(await (this.#stores.get(name) ?? this.#opened(name)))

@@ -8,15 +8,15 @@ import { type MemberAnswer, timedStatus } from '../../diagnosis/member-answer.ts
 export interface MemberClientsOptions {
   readonly world: World
   readonly clusterId: string
-  /** As they are now. */
+  /** Returns the current members. */
   members(): readonly Member[]
   /** A member that has not answered by then counts as silent. */
   readonly timeoutMs: number
-  /** What this node shows of itself to the others. */
+  /** Returns this node's credentials for calls to the others. */
   credentials(): Credentials
 }
 
-/** Connections to the members of the cluster, one each, made when first needed and again after a failure. */
+/** Keeps one connection to each member of the cluster. It connects at first use, and again after a failure. */
 export class MemberClients {
   readonly #options: MemberClientsOptions
   readonly #clients = new Map<string, Promise<NodeClient>>()
@@ -30,7 +30,7 @@ export class MemberClients {
     return this.#options.members()
   }
 
-  /** Without a status when the member does not answer in time. */
+  /** Asks a member for its status. The answer has no `status` if the member does not reply in time. */
   async ask(member: Member): Promise<MemberAnswer> {
     const { clock } = this.#options.world
     const { id, address } = member
@@ -60,11 +60,11 @@ export class MemberClients {
   #client({ address }: Member): Promise<NodeClient> {
     const existing = this.#clients.get(address)
     if (existing !== undefined) return existing
-    // Nobody would close a connection that is made now.
+    // Nothing would close a connection that is opened now.
     if (this.#isClosed) throw refusal('closed', 'this node is shutting down; retry on another node')
     const { world, clusterId, timeoutMs, credentials } = this.#options
-    const shown = { credentials: credentials(), as: 'node' } as const
-    const opening = NodeClient.open(world, address, { clusterId, timeoutMs, ...shown })
+    const identity = { credentials: credentials(), as: 'node' } as const
+    const opening = NodeClient.open(world, address, { clusterId, timeoutMs, ...identity })
     this.#clients.set(address, opening)
     return opening
   }

@@ -6,10 +6,9 @@ import { every } from '../../../core/contracts/every.ts'
 import { currentCaller } from '../access/caller-context.ts'
 import type { StoreContext } from '../store-context.ts'
 
-/** Proxies close a connection that is silent for long, often after 30 s or a minute. */
+/** Proxies close an idle connection, often after 30 s or a minute. */
 const heartbeatMs = 15_000
 
-/** One event of a stream. */
 export interface EventMessage {
   readonly event: string
   /** JSON. */
@@ -18,17 +17,18 @@ export interface EventMessage {
 }
 
 /**
- * Answers with server-sent events, as they come from `messages`, the next of which is asked for when the last has been written. The signal fires when the caller has gone, or may
- * see them no more: what it was refused for is then the last event, `error`, as is what `messages` throws. Throws `overloaded`.
+ * Responds with server-sent events. It pulls each message once the previous one is written. `ended` fires when the
+ * caller disconnects or loses permission. That refusal, or an error of `messages`, becomes the last event, `error`.
+ * Throws `overloaded`.
  */
 export function eventStream(
   http: Pick<StoreContext, 'streams' | 'world'>,
   context: Context,
   messages: (ended: AbortSignal) => AsyncIterable<EventMessage>,
 ): Response {
-  const free = http.streams.take()
+  const freeSlot = http.streams.take()
   const { revoked, hold, isReader } = currentCaller()
-  const letGo = hold()
+  const releaseCaller = hold()
   return streamSSE(context, async (stream) => {
     const ended = new AbortController()
     const end = (): void => ended.abort()
@@ -45,15 +45,15 @@ export function eventStream(
       } catch (error) {
         failure = error
       }
-      // The caller's own requests end too then; that they were cut off says less than why.
+      // A revocation also fails the caller's store calls. Its reason says more than their errors do.
       const reason: unknown = revoked.aborted ? revoked.reason : failure
       if (reason !== undefined)
         await stream.writeSSE({ event: 'error', data: JSON.stringify({ error: asAlthingError(reason) }) })
     } finally {
       heartbeats.cancel()
       revoked.removeEventListener('abort', end)
-      free()
-      letGo()
+      freeSlot()
+      releaseCaller()
     }
   })
 }

@@ -2,29 +2,29 @@ import { z } from 'zod'
 import { whole } from '../../../core/block/operation-fields.ts'
 import type { Sent } from '../../../core/block/operation.ts'
 
-const figure = z.number().optional()
+const metric = z.number().optional()
 
-export const figures = z
+export const liveSample = z
   .object({
     atMs: whole.describe('when the sample was taken, in milliseconds since the Unix epoch'),
-    entries: figure.describe('total number of committed log entries'),
-    changes: figure.describe('total number of store revisions'),
-    reads: figure.describe('total number of reads'),
-    writes: figure.describe('total number of writes'),
-    requests: figure.describe('total number of requests that the gateways answered'),
-    errors: figure.describe('total number of gateway requests that failed'),
-    diskMs: figure.describe(
+    entries: metric.describe('total number of committed log entries'),
+    changes: metric.describe('total number of store revisions'),
+    reads: metric.describe('total number of reads'),
+    writes: metric.describe('total number of writes'),
+    requests: metric.describe('total number of requests that the gateways answered'),
+    errors: metric.describe('total number of gateway requests that failed'),
+    diskMs: metric.describe(
       '99th percentile of durable write latency on the slowest member, in milliseconds',
     ),
-    loopMs: figure.describe('99th percentile of event loop delay on the slowest member, in milliseconds'),
-    leaderChanges: figure.describe('leader changes in the last hour'),
+    loopMs: metric.describe('99th percentile of event loop delay on the slowest member, in milliseconds'),
+    leaderChanges: metric.describe('leader changes in the last hour'),
   })
   .meta({ id: 'Figures' })
 
-/** What the console draws, of one moment and over the whole cluster. Absent: not known then. */
-export type Figures = Sent<z.output<typeof figures>>
+/** One sample of the whole cluster's metrics, for the console's charts. A metric that was unknown is absent. */
+export type LiveSample = Sent<z.output<typeof liveSample>>
 
-/** `undefined` when some part of it is not known: a sum that lacks a part is not the sum. */
+/** Adds the values. Returns `undefined` if there are none, or if any is unknown. */
 export function sum(values: readonly (number | undefined)[]): number | undefined {
   if (values.length === 0 || values.includes(undefined)) return undefined
   return values.reduce<number>((total, value) => total + (value ?? 0), 0)

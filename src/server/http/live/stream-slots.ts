@@ -13,7 +13,7 @@ export class StreamSlots {
     return this.#open
   }
 
-  /** Throws `overloaded`. The function returned frees the slot; it may be called more than once. */
+  /** Takes a slot, or throws `overloaded`. Returns an idempotent function that frees it. */
   take(): () => void {
     if (this.#open >= this.#max)
       throw new AlthingError(
