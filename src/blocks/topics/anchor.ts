@@ -1,12 +1,12 @@
-// An offset alone is wrong once its partition has been rewound or created again. So a position also names a message before it.
+// An offset is meaningless once its partition was rewound or recreated, so a position also names an earlier message.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Log, Partition } from '../../core/contracts/log.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 
-/** A message that was read. If the log still has it, it also has the same messages before it. */
+/** Identifies a message that was read. If the log still has it, the history before it is unchanged too. */
 export type Anchor = readonly [offset: number, timeMs: number]
 
-/** A position that is not in the partition's present history. */
+/** Describes a reader's position that is not in the partition's current history. */
 export interface Divergence {
   /** The first offset that the reader has not seen, going by the messages' times. */
   readonly offset: number
@@ -14,7 +14,7 @@ export interface Divergence {
   readonly isCertain: boolean
 }
 
-/** A message that retention or compaction has removed proves nothing, and passes. */
+/** Whether the log still has the anchor. A message removed by retention or compaction counts as present. */
 export async function hasAnchor(
   log: Log,
   of: Partition,
@@ -31,6 +31,7 @@ export async function hasAnchor(
   }
 }
 
+/** Finds where a reader should resume after its partition was rewound or recreated. */
 export async function findDivergence(
   log: Log,
   of: Partition,

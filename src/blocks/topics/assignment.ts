@@ -2,12 +2,12 @@ import type { Assignment } from './topic-types.ts'
 
 export const assignments: readonly Assignment[] = ['cooperative', 'sticky', 'range', 'round-robin']
 
-/** The member for each partition. `members`: one or more, the oldest first. No two get shares that differ by more than one. */
+/** Returns the owner of each partition. `members` is non-empty, oldest first. Shares differ by at most one. */
 export function assign(
   strategy: Assignment,
   members: readonly string[],
   partitions: number,
-  before: readonly string[] = [],
+  previousOwners: readonly string[] = [],
 ): string[] {
   const shareOf = (rank: number): number =>
     Math.floor(partitions / members.length) + (rank < partitions % members.length ? 1 : 0)
@@ -15,16 +15,18 @@ export function assign(
     return members.flatMap((member, rank) => Array<string>(shareOf(rank)).fill(member))
   if (strategy === 'round-robin')
     return Array.from({ length: partitions }, (_, partition) => members[partition % members.length] as string)
-  // The larger shares go to the members that have most, so the fewest partitions move.
-  const had = (member: string): number => before.filter((owner) => owner === member).length
-  const room = new Map(members.toSorted((a, b) => had(b) - had(a)).map((member, i) => [member, shareOf(i)]))
+  // Sticky and cooperative: the larger shares go to the members that own most, so the fewest partitions move.
+  const countOwnedBy = (member: string): number => previousOwners.filter((owner) => owner === member).length
+  const room = new Map(
+    members.toSorted((a, b) => countOwnedBy(b) - countOwnedBy(a)).map((member, i) => [member, shareOf(i)]),
+  )
   const kept = Array.from({ length: partitions }, (_, partition) => {
-    const member = before[partition] ?? ''
+    const member = previousOwners[partition] ?? ''
     const left = room.get(member) ?? 0
     if (left === 0) return undefined
     room.set(member, left - 1)
     return member
   })
-  const places = [...room].flatMap(([member, left]) => Array<string>(left).fill(member))
-  return kept.map((member) => member ?? (places.shift() as string))
+  const freeSlots = [...room].flatMap(([member, left]) => Array<string>(left).fill(member))
+  return kept.map((member) => member ?? (freeSlots.shift() as string))
 }

@@ -1,3 +1,4 @@
+// Registers topics with `open()`, the cluster node, backup, access control, the CLI and the simulator.
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { topicInventory } from './topic-inventory.ts'

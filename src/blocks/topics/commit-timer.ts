@@ -1,6 +1,6 @@
 import type { Timer, Timers } from '../../core/contracts/world.ts'
 
-/** One timer for all partitions of a consumer, so that their commits share a packet and a sync. It runs only while a commit is wanted. */
+/** One timer for all partitions of a consumer, so that their commits share a packet and a disk sync. */
 export class CommitTimer {
   readonly #timers: Timers
   readonly #everyMs: number

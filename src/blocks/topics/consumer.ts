@@ -34,12 +34,12 @@ export interface ConsumerParts<Data> extends LeaseParts {
   readonly format: OwnedParts<Data>['format']
   readonly settings: ConsumeSettings
   readonly signal: AbortSignal | undefined
-  /** Takes the messages in place of a loop. `fail` ends the consumer. */
+  /** For `topic.process`: creates the handlers that receive messages in place of a loop. `fail` ends the consumer. */
   handlers?(leaving: AbortSignal, fail: (error: unknown) => void): OwnedParts<Data>['feed']
 }
 
 const seekTimeoutMs = 60_000
-const rejoining = 'the consumer lost its group membership; rejoining'
+const rejoiningMessage = 'the consumer lost its group membership; rejoining'
 
 /**
  * A member of a consumer group. It joins immediately, and rejoins after an outage. Iterate over it once;
@@ -161,8 +161,8 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
       .endWith(options.signal)
       .endWith(this.#leaving.signal, ({ reason }) => reason)
       .endAfter(world, timeoutMs, () => refusal('timeout', `the seek took longer than ${timeoutMs} ms`))
-    const within = <T>(step: Promise<T>): Promise<T> =>
-      untilAborted(step, limit.signal, ({ reason }) => reason)
+    const { signal } = limit
+    const within = <T>(step: Promise<T>): Promise<T> => untilAborted(step, signal, ({ reason }) => reason)
     try {
       while (this.#member?.isSettled !== true) await within(this.#settled.promise)
       const { owned } = this.#member
@@ -172,9 +172,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
         const owner = owned.get(partition)
         if (owner === undefined)
           throw refusal('conflict', `partition ${partition} is not assigned to this consumer`, { partition })
-        const offset = await offsetOf(log, { topic: keys.topic, partition }, position, {
-          signal: limit.signal,
-        })
+        const offset = await offsetOf(log, { topic: keys.topic, partition }, position, { signal })
         if (!(await owner.moveTo(offset))) throw notOwned(keys, partition)
       })
       await within(Promise.all(moves))
@@ -218,7 +216,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     await keepingAlive(this.#parts.world, this.closed)
   }
 
-  /** No loop could throw the error, so it is logged. */
+  /** Stops the consumer. With handlers there is no loop to throw the error from, so it is logged. */
   #fail(error: unknown): void {
     if (this.#leaving.signal.aborted) return
     const { world, keys } = this.#parts
@@ -246,25 +244,26 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     while (!signal.aborted) {
       try {
         const topic = await catalog.find(keys.topic, wanted, { signal })
-        // A topic that is removed under the consumer stays removed.
+        // If the topic is removed while the consumer runs, rejoining must not recreate it.
         wanted = { ...wanted, create: false }
-        await this.#beMember(await catalog.log(), topic, () => backoff.reset())
+        await this.#runMembership(await catalog.log(), topic, () => backoff.reset())
       } catch (error) {
         if (signal.aborted) break
-        if (!isOutage(error) && !isAlthingError(error, 'lost') && !isAlthingError(error, 'lease-not-found')) {
+        const lostMembership = isAlthingError(error, 'lost') || isAlthingError(error, 'lease-not-found')
+        if (!isOutage(error) && !lostMembership) {
           this.#fail(error)
           break
         }
         const subject = { topic: keys.topic, group: keys.group }
-        if (isOutage(error)) reportFailure(world, rejoining, error, subject)
-        else world.logger.log('warn', rejoining, { ...subject, error: String(error) })
+        if (isOutage(error)) reportFailure(world, rejoiningMessage, error, subject)
+        else world.logger.log('warn', rejoiningMessage, { ...subject, error: String(error) })
         await pause(world, backoff.nextMs(), signal, true)
       }
     }
     return this.#failure
   }
 
-  async #beMember(log: Log, topic: TopicSettings, onSuccess: () => void): Promise<void> {
+  async #runMembership(log: Log, topic: TopicSettings, onSuccess: () => void): Promise<void> {
     const { keeper, settings } = this.#parts
     const leaving = this.#leaving.signal
     const lease = await keeper.keep(settings.ttlMs, { signal: leaving })
@@ -294,7 +293,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 
   #ownerOf({ partition, lost }: GroupMessage<Data> | GroupBatch<Data>): OwnedPartition<Data> {
     const owned = this.#member?.owned.get(partition)
-    // Each tenure has a signal of its own.
+    // Each period of ownership has its own `lost` signal, so this also rejects messages from an earlier one.
     if (owned?.lost !== lost) throw notOwned(this.#parts.keys, partition)
     return owned
   }
@@ -302,7 +301,8 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 
 function spanOf(work: GroupMessage<unknown> | GroupBatch<unknown>): Span {
   const isOfGroup = typeof work === 'object' && work?.lost instanceof AbortSignal
-  const messages = !isOfGroup ? [] : 'messages' in work ? work.messages : [work]
+  let messages: readonly GroupMessage<unknown>[] = []
+  if (isOfGroup) messages = 'messages' in work ? work.messages : [work]
   const first = messages[0]?.offset
   const last = messages.at(-1)?.offset
   const timeMs = messages.at(-1)?.timeMs

@@ -17,7 +17,7 @@ export interface DeadRecord extends Failure, Pick<RawMessage, 'partition' | 'off
 type Action = 'replay' | 'drop'
 type Kind = 'dead' | 'replays'
 
-/** The messages that a group's handler gave up on. A replay moves one from `dead/` to `replays/`, for its partition's owner. */
+/** Stores the messages that a group's handler gave up on. A replay moves one from `dead/` to `replays/`. */
 export class DeadLetters {
   readonly #store: Store
   readonly #keys: GroupKeys
@@ -34,18 +34,18 @@ export class DeadLetters {
   put(
     { partition, offset, timeMs, key, headers, data }: RawMessage,
     failure: Failure,
-    isWhole = true,
+    includesMessage = true,
   ): Operation {
     const record = { partition, offset, timeMs, ...failure }
     const whole = jsonBytes({
       ...record,
       copy: { key, headers, value: data && Buffer.from(data).toString('base64') },
     })
-    const fits = isWhole && whole.length <= limitsOf(this.#store.capabilities).valueBytesMax - 16_384
+    const fits = includesMessage && whole.length <= limitsOf(this.#store.capabilities).valueBytesMax - 16_384
     return { op: 'put', key: this.#key('dead', idOf(record)), value: fits ? whole : jsonBytes(record) }
   }
 
-  /** One page, by partition and offset. */
+  /** Returns one page of dead letters, ordered by partition and offset. */
   async list(limit: number, after: string | undefined, call: CallOptions): Promise<DeadRecord[]> {
     const { key, end } = this.range('dead')
     const from = after === undefined ? key : `${this.#key('dead', after)}\0`
@@ -53,7 +53,7 @@ export class DeadLetters {
     return kvs.map((kv) => recordIn<DeadRecord>(kv))
   }
 
-  /** Resolves one dead letter, or all. Returns their ids. */
+  /** Replays or drops the dead letter `only`, or all of them. Returns their IDs. */
   async resolveAll(action: Action, only: string | undefined, call: CallOptions): Promise<string[]> {
     if (only !== undefined) return (await this.resolve(action, only, call)) ? [only] : []
     const ids: string[] = []

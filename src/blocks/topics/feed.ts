@@ -5,31 +5,31 @@ import { currentOperation, enterOperation, type Operation } from '../../core/con
 
 /** The messages of one partition. */
 export interface Source<Message> {
-  /** It has a message, or a failure to throw. */
+  /** Whether it has a message, or a failure to throw. */
   readonly isReady: boolean
-  /** The span of what was taken last. */
+  /** The tracing span of the messages taken last. */
   readonly handling?: Operation | undefined
   take(): Message
-  /** One or more. */
+  /** Returns at least one message. */
   takeMany(max: number): Message[]
-  /** The application has asked for more, so it is done with what it took. */
+  /** Called when the application asks for more, which means that it has finished what it took. */
   finish?(): void
 }
 
-/** So many messages of one partition, then the next has its turn. */
+/** After this many messages from one partition, the next partition has its turn. */
 const turnLength = 100
-/** Buffered messages need no input, so a busy loop would keep timers and sockets waiting. It lets them run this often. */
+/** Buffered messages need no I/O, so a busy loop would starve timers and sockets. It yields to them this often. */
 const yieldEveryMs = 20
 
-/** Hands the messages of several partitions to one loop. Written by hand, because an async generator costs several promises for each message. */
+/** Merges several partitions into one loop. Not an async generator, which costs several promises per message. */
 export class Feed<Message> {
   readonly #world: World
   readonly #close: () => Promise<void> | void
-  /** In the order of their turns. */
+  /** The sources that may have messages, in the order of their turns. */
   readonly #offered = new Set<Source<Message>>()
   #current: Source<Message> | undefined
   #turnLeft = 0
-  #atWork: Source<Message> | undefined
+  #inProgress: Source<Message> | undefined
   #yieldAtMs = 0
   #leaveSpan: (() => void) | undefined
   #wake: Deferred<void> | undefined
@@ -46,7 +46,7 @@ export class Feed<Message> {
     this.#wake?.resolve()
   }
 
-  /** Ends the loop when it next asks. The first call counts. */
+  /** Ends the loop at its next iteration. Only the first call has an effect. */
   end(error?: unknown): void {
     this.#end ??= { error }
     this.#offered.clear()
@@ -65,23 +65,23 @@ export class Feed<Message> {
   }
 
   #iterator<Item>(take: (source: Source<Message>) => Item): AsyncIterableIterator<Item> {
-    // Who asks again before the answer gets the same answer: a message that nobody saw must not count as finished.
+    // Overlapping `next()` calls share one result, so that a message that nobody saw is not marked as finished.
     let waiting: Promise<IteratorResult<Item>> | undefined
     const iterator: AsyncIterableIterator<Item> = {
       [Symbol.asyncIterator]: () => iterator,
       next: () => {
         if (waiting !== undefined) return waiting
         this.#leaveSpan?.()
-        this.#atWork?.finish?.()
-        this.#atWork = undefined
-        const result = this.#world.clock.monotonicMs() < this.#yieldAtMs ? this.#taken(take) : undefined
+        this.#inProgress?.finish?.()
+        this.#inProgress = undefined
+        const result = this.#world.clock.monotonicMs() < this.#yieldAtMs ? this.#tryTake(take) : undefined
         if (result !== undefined) return Promise.resolve(result)
         waiting = this.#wait(take).finally(() => (waiting = undefined))
         return waiting
       },
       return: async () => {
         this.#leaveSpan?.()
-        this.#atWork = undefined
+        this.#inProgress = undefined
         this.end()
         await this.#close()
         return { done: true, value: undefined }
@@ -97,7 +97,7 @@ export class Feed<Message> {
       this.#yieldAtMs = clock.monotonicMs() + yieldEveryMs
     }
     for (;;) {
-      const result = this.#taken(take)
+      const result = this.#tryTake(take)
       if (result !== undefined) return result
       if (this.#end !== undefined) break
       this.#wake ??= createDeferred()
@@ -111,14 +111,14 @@ export class Feed<Message> {
     return { done: true, value: undefined }
   }
 
-  #taken<Item>(take: (source: Source<Message>) => Item): IteratorResult<Item> | undefined {
+  #tryTake<Item>(take: (source: Source<Message>) => Item): IteratorResult<Item> | undefined {
     if (this.#end !== undefined) return undefined
     const source = this.#turnLeft > 0 && this.#current?.isReady === true ? this.#current : this.#nextSource()
     if (source === undefined) return undefined
     try {
       this.#turnLeft -= 1
       const value = take(source)
-      this.#atWork = source
+      this.#inProgress = source
       return source.handling === undefined ? { done: false, value } : this.#inSpan(source.handling, value)
     } catch (error) {
       this.end(error)
@@ -126,7 +126,7 @@ export class Feed<Message> {
     }
   }
 
-  /** `for await` reads `value` right before its body, so only the body enters the span. `next` may run in the loop's caller. */
+  /** Enters the span when `for await` reads `value`, right before its body. `next()` may run in the caller. */
   #inSpan<Item>(span: Operation, item: Item): IteratorResult<Item> {
     const enter = (): void => {
       if (hasOwnContext() && currentOperation() !== span) this.#leaveSpan = enterOperation(span)

@@ -33,19 +33,20 @@ export interface MemberParts<Data> extends StoreParts {
   readonly transactions: Transactions
   readonly feed: OwnedParts<Data>['feed']
   readonly lease: KeptLease
-  /** The member is to leave. */
+  /** Fires when the member should leave the group. */
   readonly leaving: AbortSignal
-  /** It has every partition that the plan gives it. */
+  /** Called when the member owns every partition that the plan gives it. */
   onSettled(): void
 }
 
-/** How long a member that leaves waits for the store to take its last commits. */
+/** How long a leaving member waits for its last commits. */
 const lastCommitMs = 5_000
 const releaseMs = 1_000
 
 /**
- * One membership in a group, for the life of one lease. There is no coordinator. Whenever the group changes, each member reads it, mends the plan if that
- * is out of date, gives up the partitions that the plan takes from it, and claims those of its own that are free.
+ * One membership in a consumer group, for the life of one lease. There is no coordinator: on each change, every
+ * member
+ * reads the group, updates the plan if it is stale, releases the partitions it has lost, and claims its free ones.
  */
 export class GroupMember<Data> {
   readonly owned = new Map<number, OwnedPartition<Data>>()
@@ -53,7 +54,7 @@ export class GroupMember<Data> {
   readonly #id: string
   readonly #commitTimer: CommitTimer
   /** Fires with the reason why the membership ends. */
-  readonly #over: LinkedSignal
+  readonly #ended: LinkedSignal
   #topic: TopicSettings
   #changed = createDeferred<void>()
   #planned: readonly number[] | undefined
@@ -62,10 +63,10 @@ export class GroupMember<Data> {
     this.#parts = parts
     this.#id = randomId(parts.world)
     this.#commitTimer = new CommitTimer(parts.world.timers, parts.settings.commitEveryMs)
-    this.#over = new LinkedSignal([parts.leaving, parts.lease.lost])
-    this.#over.signal.addEventListener('abort', () => this.#changed.resolve())
+    this.#ended = new LinkedSignal([parts.leaving, parts.lease.lost])
+    this.#ended.signal.addEventListener('abort', () => this.#changed.resolve())
     this.#topic = parts.topic
-    parts.catalog.follow(parts.topic, this.#over.signal, (grown) => {
+    parts.catalog.follow(parts.topic, this.#ended.signal, (grown) => {
       this.#topic = grown
       this.#changed.resolve()
     })
@@ -76,10 +77,10 @@ export class GroupMember<Data> {
     return this.#planned?.every((partition) => this.owned.get(partition)?.isLeaving === false) === true
   }
 
-  /** Resolves when it has left, and rejects with why it ended otherwise. Either way the lease is given up. */
+  /** Resolves when the member has left, or rejects with the reason why it ended. Either way, the lease is released. */
   async run(): Promise<void> {
     const { world, lease, leaving } = this.#parts
-    const { signal } = this.#over
+    const { signal } = this.#ended
     try {
       await throughOutages(world, signal, () => this.#join())
       this.#watch()
@@ -90,7 +91,7 @@ export class GroupMember<Data> {
         await this.#changed.promise
       }
     } catch (error) {
-      this.#over.abort(error)
+      this.#ended.abort(error)
     }
     if (leaving.aborted) await this.#handOverAll()
     this.#loseAll(signal.reason)
@@ -101,19 +102,19 @@ export class GroupMember<Data> {
   async #join(): Promise<void> {
     const { store, keys, lease, program, settings } = this.#parts
     const record: MemberRecord = { program, althing: version, assignment: settings.assignment }
-    const { signal } = this.#over
+    const { signal } = this.#ended
     await untilOlderProcessesLeave(this.#parts, keys.range('members').key, signal)
     await store.txn({ then: [putJson(keys.of('members', this.#id), record, lease.id)] }, { signal })
   }
 
-  /** Offsets lie between the two ranges, and change far too often to be watched. */
+  /** Watches two ranges to leave out the offsets, which sort between them and change too often. */
   #watch(): void {
     const { store, world, keys } = this.#parts
-    const { signal } = this.#over
+    const { signal } = this.#ended
     const ownersAndPlan = { key: keys.range('owners').key, end: `${keys.plan}\u0000` }
     for (const range of [keys.range('members'), ownersAndPlan])
       followRange({ store, world, range, signal, onState: () => this.#changed.resolve() }).catch(
-        (error: unknown) => this.#over.abort(error),
+        (error: unknown) => this.#ended.abort(error),
       )
   }
 
@@ -123,16 +124,12 @@ export class GroupMember<Data> {
     const planned = allPartitions(this.#topic).filter((partition) => plan.owners[partition] === this.#id)
     this.#planned = planned
     for (const [partition, owned] of this.owned) {
-      if (view.owners.get(partition)?.createRevision !== owned.token)
-        owned.lose(
-          lostError(
-            'removed',
-            `this consumer lost partition ${partition}: its ownership record was deleted from the store`,
-          ),
-        )
-      else if (!planned.includes(partition)) void owned.leave()
+      if (view.owners.get(partition)?.createRevision !== owned.token) {
+        const reason = `this consumer lost partition ${partition}: its ownership record was deleted from the store`
+        owned.lose(lostError('removed', reason))
+      } else if (!planned.includes(partition)) void owned.leave()
     }
-    // A claim that timed out may have arrived since. It is taken up, and given back if the plan has moved on.
+    // A claim that timed out may have succeeded since. It is resumed here, and released later if the plan has changed.
     const claimed = [...view.owners].filter(([, kv]) => kv.lease === lease.id).map(([partition]) => partition)
     const free = planned.filter((partition) => !view.owners.has(partition))
     const wanted = [...claimed, ...free].filter((partition) => !this.owned.has(partition))
@@ -141,10 +138,10 @@ export class GroupMember<Data> {
     if (wanted.length > 0) this.#changed.resolve()
   }
 
-  /** The group, once it has all its offsets and a plan for its present members. */
+  /** Reads the group, first storing any missing offsets and a plan for its current members. */
   async #agreedView(): Promise<{ readonly view: GroupView; readonly plan: PlanRecord }> {
     const { store, keys, catalog } = this.#parts
-    const call = { signal: this.#over.signal }
+    const call = { signal: this.#ended.signal }
     for (;;) {
       const view = await readGroup(store, keys, call)
       const members = view.members.map(({ id }) => id)
@@ -156,7 +153,7 @@ export class GroupMember<Data> {
       if ((plan?.owners.length ?? 0) > this.#topic.partitions) await catalog.refresh(call)
       const topic = this.#topic
       const missing = allPartitions(topic).filter((partition) => !view.offsets.has(partition))
-      if (missing.length > 0) await this.#begin(missing, plan !== undefined)
+      if (missing.length > 0) await this.#storeStartOffsets(missing, plan !== undefined)
       else if (plan?.members.join() === members.join() && plan.owners.length === topic.partitions)
         return { view, plan }
       else {
@@ -167,10 +164,10 @@ export class GroupMember<Data> {
     }
   }
 
-  /** Stores where the group begins, in every partition at once: otherwise `'end'` would move on until a partition's first commit. */
-  async #begin(partitions: readonly number[], areAdded: boolean): Promise<void> {
+  /** Stores the starting offsets of all partitions at once. Otherwise `'end'` would move until the first commit. */
+  async #storeStartOffsets(partitions: readonly number[], areAdded: boolean): Promise<void> {
     const { store, log, keys, settings } = this.#parts
-    const call = { signal: this.#over.signal }
+    const call = { signal: this.#ended.signal }
     // All messages of an added partition are newer than the group.
     const from = areAdded && settings.from === 'end' ? 'start' : settings.from
     const then = await Promise.all(
@@ -185,7 +182,7 @@ export class GroupMember<Data> {
   async #claim(partition: number, view: GroupView): Promise<void> {
     const { store, keys, lease } = this.#parts
     const topic = this.#topic
-    const { signal } = this.#over
+    const { signal } = this.#ended
     const key = keys.of('owners', partition)
     const reads = [key, keys.of('offsets', partition)].map((each) => ({ op: 'range', key: each }) as const)
     const { replies } = await store.txn(
@@ -206,19 +203,11 @@ export class GroupMember<Data> {
     if (signal.aborted) return await offset.close()
     const onEnd = (error: unknown): void => {
       this.owned.delete(partition)
-      if (error !== undefined) this.#over.abort(error)
+      if (error !== undefined) this.#ended.abort(error)
       this.#changed.resolve()
     }
-    this.owned.set(
-      partition,
-      new OwnedPartition({
-        ...parts,
-        partitions: topic.partitions,
-        offset,
-        commitTimer: this.#commitTimer,
-        onEnd,
-      }),
-    )
+    const ownership = { partitions: topic.partitions, offset, commitTimer: this.#commitTimer, onEnd }
+    this.owned.set(partition, new OwnedPartition({ ...parts, ...ownership }))
   }
 
   async #handOverAll(): Promise<void> {

@@ -27,8 +27,10 @@ export interface Span {
 }
 
 /**
- * A group's offset in one partition, as its owner writes it: one write at a time. Each compares the owner's token, and the revision of the write before.
- * So a write that timed out cannot arrive later and move the offset back. Methods reject with `stale-token` once the partition has another owner.
+ * Writes a group's offset in one partition, for its owner. Writes run one at a time, and each compares the owner's
+ * token
+ * and the previous write's revision, so one that timed out cannot arrive later and move the offset back.
+ * Methods reject with `stale-token` once the partition has another owner.
  */
 export class GroupOffset {
   readonly #parts: GroupOffsetParts
@@ -45,7 +47,7 @@ export class GroupOffset {
     this.#parts = parts
     this.#key = parts.keys.of('offsets', parts.of.partition)
     this.#ownerKey = parts.keys.of('owners', parts.of.partition)
-    this.#learn(stored)
+    this.#rememberStored(stored)
   }
 
   get committed(): number {
@@ -60,7 +62,7 @@ export class GroupOffset {
     return this.#stored.begun
   }
 
-  /** Before reading. Where the group uses the log's own transactions, this fences the former owner there and learns its offset. */
+  /** Call before reading. With the log's native transactions, it fences the previous owner and reads its offset. */
   async takeOver(call: CallOptions): Promise<void> {
     const { log, keys, of } = this.#parts
     if (this.#stored.isNative !== true || log.native === undefined) return
@@ -68,7 +70,7 @@ export class GroupOffset {
     this.#native = { writer, offset: writer.committed ?? 0 }
   }
 
-  /** Never moves it back. `offset` is asked for when the write has its turn, so calls that wait together cost one write. */
+  /** Moves the offset forward only. `offset` is evaluated when the write runs, so queued calls cost one write. */
   advance(offset: () => number, call: CallOptions): Promise<void> {
     return this.#writes.run(async () => {
       const wanted = offset()
@@ -98,7 +100,7 @@ export class GroupOffset {
     return this.#writes.run(() => this.#write({ offset }, call))
   }
 
-  /** Commits the changes together with the offset. False: a comparison failed, and nothing was changed. */
+  /** Commits the changes atomically with the offset. Returns false, changing nothing, if a comparison fails. */
   commitWith({ appends, compare, then }: Changes, span: Span, call: CallOptions): Promise<boolean> {
     return this.#writes.run(async () => {
       this.assertUncommitted(span)
@@ -121,7 +123,7 @@ export class GroupOffset {
   ): Promise<void> {
     return this.#writes.run(async () => {
       this.assertUncommitted(span)
-      const native = this.#native ?? (await this.#turnNative(transactions, call))
+      const native = this.#native ?? (await this.#switchToNative(transactions, call))
       await native.writer.commit(appends, span.last + 1, call)
       native.offset = span.last + 1
     })
@@ -145,8 +147,8 @@ export class GroupOffset {
     await this.#writes.run(async () => await this.#native?.writer.close()).catch(() => {})
   }
 
-  /** The mark in the store comes before the first native commit, so every later owner asks the log too. */
-  async #turnNative(
+  /** Switches to native transactions. `isNative` is stored first, so that every later owner asks the log too. */
+  async #switchToNative(
     transactions: NativeTransactions,
     call: CallOptions,
   ): Promise<{ readonly writer: NativeWriter; offset: number }> {
@@ -155,7 +157,7 @@ export class GroupOffset {
     this.#native = native
     const { offset } = this.#stored
     if ((writer.committed ?? 0) > offset) {
-      // The group was moved back since. Only a writer that was taken by the present owner may tell the log.
+      // The group's offset was reset since. Confirm ownership before moving the log's offset back too.
       await this.#refresh(call)
       await writer.commit([], offset, call)
     }
@@ -164,7 +166,7 @@ export class GroupOffset {
   }
 
   async #write(record: OffsetRecord, call: CallOptions): Promise<void> {
-    for (let isWritten = false; !isWritten; ) isWritten = await this.#tryWrite(record, call)
+    while (!(await this.#tryWrite(record, call)));
   }
 
   async #tryWrite(
@@ -183,13 +185,13 @@ export class GroupOffset {
     const { store, keys, of, token } = this.#parts
     const [owner, stored] = await readKeys(store, [this.#ownerKey, this.#key], call)
     if (owner?.createRevision !== token) throw notOwned(keys, of.partition)
-    if ((stored?.modRevision ?? 0) >= this.#revision) return this.#learn(stored)
-    // A failover has lost commits, and with them what their handlers stored. The next owner repeats those messages.
+    if ((stored?.modRevision ?? 0) >= this.#revision) return this.#rememberStored(stored)
+    // A failover lost commits, along with what their handlers stored. The next owner repeats those messages.
     await store.txn({ compare: [this.#guard()[0]], then: [deleteKey(this.#ownerKey)] }, call)
     throw notOwned(keys, of.partition)
   }
 
-  #learn(stored: KeyValue | undefined): void {
+  #rememberStored(stored: KeyValue | undefined): void {
     this.#remember(
       stored === undefined ? { offset: 0 } : recordIn<OffsetRecord>(stored),
       stored?.modRevision ?? 0,

@@ -1,4 +1,4 @@
-// What operators see of groups, and how they put them right.
+// Describes consumer groups for operators, and resets or removes idle ones.
 import { prefixRange } from '../../core/base/bytes.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
@@ -16,7 +16,7 @@ import type {
   TopicPosition,
 } from './topic-types.ts'
 
-/** A topic that exists, for one call. */
+/** An existing topic, with what one call needs to reach it. */
 export interface OpenTopic {
   readonly store: Store
   readonly log: Log
@@ -84,17 +84,13 @@ export async function removeGroup(open: OpenTopic, keys: GroupKeys): Promise<voi
   const view = await readGroup(open.store, keys, open.call)
   if (!view.exists) throw refusal('not-found', `topic '${topic}' has no group '${group}'`, { topic, group })
   const prefixes = [keys.prefix, keys.letters('dead'), keys.letters('replays')]
-  await changeIdleGroup(
-    open,
-    keys,
-    view,
-    prefixes.map((each) => ({ op: 'delete', ...prefixRange(each) })),
-  )
+  const deletes = prefixes.map((prefix): Operation => ({ op: 'delete', ...prefixRange(prefix) }))
+  await changeIdleGroup(open, keys, view, deletes)
   for (const partition of view.offsets.keys())
     open.log.shared?.showOffset(group, { topic, partition }, undefined)
 }
 
-/** A member that joins meanwhile changes the plan before it claims a partition. */
+/** Applies `then` only if the group has no members. One that joins meanwhile changes the plan, failing the write. */
 async function changeIdleGroup(
   { store, call }: OpenTopic,
   keys: GroupKeys,
@@ -117,7 +113,7 @@ export function lagOf(
   const partitions = states.map(({ partition, start, end }) => {
     const committed = view.offsets.get(partition)
     const owner = view.owners.get(partition)
-    // A group that is outside the partition goes on at its start.
+    // A group whose offset is outside the partition resumes at its start.
     const next = committed !== undefined && committed >= start && committed <= end ? committed : start
     return { partition, committed, end, lag: end - next, owner: owner && recordIn<OwnerRecord>(owner).member }
   })

@@ -4,15 +4,15 @@ import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts
 import { prefixRange } from '../../core/base/bytes.ts'
 import type { GroupKeys, MemberRecord, OffsetRecord, PlanRecord } from './topic-keys.ts'
 
-/** A group at one revision of the store. */
+/** A consumer group as read at one revision of the store. */
 export interface GroupView {
   readonly exists: boolean
-  /** The oldest first. */
+  /** Oldest first. */
   readonly members: readonly (MemberRecord & { readonly id: string })[]
   readonly owners: ReadonlyMap<number, KeyValue>
   readonly offsets: ReadonlyMap<number, number>
   readonly plan: PlanRecord | undefined
-  /** 0 without a plan. */
+  /** The plan's mod revision, or 0 without a plan. */
   readonly planRevision: number
 }
 

@@ -1,4 +1,5 @@
-// A mark in a separate log names the copy of the store that uses it. See `docs/decisions/0162-a-log-carries-its-owners-mark.md`.
+// A log that is separate from the store carries a mark, which names the copy of the store that owns it. This keeps a
+// cloned store away from the original's log. See `docs/decisions/0162-a-log-carries-its-owners-mark.md`.
 import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { diverged } from '../../core/block/pairing.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -9,29 +10,33 @@ import { writersPrefix } from './topic-keys.ts'
 interface Mark {
   /** The owner's incarnation. Empty for an original. */
   readonly copy: string
-  /** The log's latest addresses and server names. A log with none of them is a copy, which has only inherited the mark. */
+  /** The log's latest addresses and server names. A log with none of them is a clone that inherited the mark. */
   readonly names: readonly string[]
 }
 
-/** Names the store's notes, so that unrelated stores can share a topic. */
+/** Holds the ID under which this store writes its notes in the log, so that unrelated stores can share a topic. */
 export const notesKey = `${writersPrefix}logs/@notes`
 export const logRemedy = 'Give a clone a log of its own. If the original is gone, run `althing topics adopt`'
-/** Kafka allows a note 4 KiB. */
+/** Keeps a mark within the 4 KiB that Kafka allows a note. */
 const maxNames = { servers: 8, all: 16, length: 200 }
 
-const keyOf = (place = ''): string => `${writersPrefix}logs/${encodeURIComponent(place).slice(0, 400)}`
+const addressKeyOf = (place = ''): string => `${writersPrefix}logs/${encodeURIComponent(place).slice(0, 400)}`
 const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
 
-/** This record guards a log that has no mark. */
+/** Records in the store that this copy uses the log at `place`. The record protects a log that has no mark. */
 export async function noteAddress(store: Store, place: string): Promise<void> {
-  await store.txn({ then: [putJson(keyOf(place), await copyOf(store))] })
+  await store.txn({ then: [putJson(addressKeyOf(place), await copyOf(store))] })
 }
 
-/** Rejects with `conflict` if the log belongs to another copy of the store. False if its address is yet to be noted. */
-export async function checkOwner(store: Store, log: Log, unread: (error: unknown) => void): Promise<boolean> {
+/** Rejects with `conflict` if another copy of the store owns the log. Returns whether its address is recorded. */
+export async function checkOwner(
+  store: Store,
+  log: Log,
+  onUnreadable: (error: unknown) => void,
+): Promise<boolean> {
   const [copy, [id, noted]] = await Promise.all([
     copyOf(store),
-    readKeys(store, [notesKey, keyOf(log.place)]),
+    readKeys(store, [notesKey, addressKeyOf(log.place)]),
   ])
   if (copy === '') return noted !== undefined
   const isNoted = noted !== undefined && recordIn(noted) === copy
@@ -40,7 +45,7 @@ export async function checkOwner(store: Store, log: Log, unread: (error: unknown
     (await readMark(log, recordIn(id)).catch((error: unknown) => {
       // Publishing needs no access to the mark.
       if (!isNoted && !isAlthingError(error, 'permission-denied')) throw error
-      unread(error)
+      onUnreadable(error)
       return undefined
     }))
   const isTaken = found?.mark
@@ -50,7 +55,7 @@ export async function checkOwner(store: Store, log: Log, unread: (error: unknown
   return isNoted
 }
 
-/** Keeps the mark current, and leaves another copy's alone. On Kafka, the first one is attached to `topic`. */
+/** Updates the mark, unless it is another copy's. On Kafka, the first mark is attached to `topic`. */
 export async function markLog(store: Store, log: Log, id: string, topic: string): Promise<void> {
   const [copy, { notes, topics, mark, names }] = await Promise.all([copyOf(store), readMark(log, id)])
   const known = mark?.copy === copy ? mark.names : []

@@ -10,7 +10,7 @@ import { LogPairing } from './log-pairing.ts'
 import { topicsPrefix } from './topic-keys.ts'
 import { recordKey } from './unmoved-topic.ts'
 
-/** Closes the log and rejects with `conflict` if it belongs to another copy of the store. */
+/** Returns the log with ownership checks. If another copy of the store owns it, closes it and throws `conflict`. */
 export async function ownedLog(store: Store, world: World, log: Log): Promise<Log> {
   const hasCopies = store.control?.incarnation !== undefined
   const isPaired = store.control?.serverRuns !== undefined && log.shared !== undefined
@@ -18,7 +18,7 @@ export async function ownedLog(store: Store, world: World, log: Log): Promise<Lo
   const pairing = new LogPairing(store, world, log)
   try {
     if (hasCopies && !(await checkOwner(store, log, (error) => pairing.failed(error))))
-      // A role that only reads must not wait for it.
+      // Not awaited, so that a read-only role is not held up by this write.
       void noteAddress(store, log.place).catch((error: unknown) =>
         reportFailure(world, 'could not record which log this store uses', error),
       )
@@ -29,6 +29,7 @@ export async function ownedLog(store: Store, world: World, log: Log): Promise<Lo
   }
 }
 
+/** Makes this store the owner of the log at `place`, forgetting its notes and topic records. */
 export async function adoptLog(store: Store, place: string): Promise<void> {
   await store.txn({ then: [deleteKey(notesKey)] })
   for (const topic of await storedSegments(store, topicsPrefix, {}))
@@ -36,9 +37,9 @@ export async function adoptLog(store: Store, place: string): Promise<void> {
   await noteAddress(store, place)
 }
 
-/** Once the topics have moved without the store, its positions count in the new log. A reader of the old one would overwrite them. */
+/** Throws if the topics were migrated without the store, whose offsets then refer to the new log. */
 export async function assertNotMoved(store: Store, call: CallOptions): Promise<void> {
-  // A cluster's nodes refuse the readers themselves, and would audit each denied read of the seal.
+  // A cluster's nodes reject such readers themselves, and would audit each denied read of the seal.
   if (store.hasRole !== undefined) return
   const seals = await readSeals(store, { ...call, consistency: 'serializable' })
   if (seals.log !== undefined && seals.log !== seals.store) throw sealedError(seals.log)

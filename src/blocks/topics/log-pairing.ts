@@ -14,11 +14,11 @@ import type { World } from '../../core/contracts/world.ts'
 import { logRemedy, markLog, notesKey } from './log-mark.ts'
 import { writersPrefix } from './topic-keys.ts'
 
-/** The pairing is renewed after this many looks, so a new generation is due at every second renewal. */
+/** The pairing is renewed after this many polls, so a new generation is due at every second renewal. */
 const renewalRounds = 16
 const pairKey = `${writersPrefix}logs/@pair`
 
-/** Keeps a log marked with its owner. On Kafka, it also keeps a physical copy of the store away. */
+/** Keeps a log marked with its owner. On Kafka, it also locks out a physical copy of the store. */
 export class LogPairing {
   readonly #store: Store
   readonly #world: World
@@ -26,7 +26,7 @@ export class LogPairing {
   readonly #pairing: Pairing
   readonly #closed = new AbortController()
   #notes: LogNotes | undefined
-  /** The first note goes to a topic that this process uses. */
+  /** The topic that this process used last, to which the first note is attached. */
   #topic: string | undefined
   #round: Promise<void> | undefined
   #refusal: Error | undefined
@@ -35,7 +35,7 @@ export class LogPairing {
     this.#store = store
     this.#world = world
     this.#log = log
-    const sides = { store: sideInStore(store, pairKey), part: () => this.#side() }
+    const sides = { store: sideInStore(store, pairKey), part: () => this.#readLogSide() }
     const title = `the log at ${log.place}`
     this.#pairing = new Pairing({ world, ...sides, title, remedy: logRemedy, isImmutable: true })
   }
@@ -65,12 +65,12 @@ export class LogPairing {
   }
 
   #use(topic: string): Promise<never> | undefined {
-    if (this.#topic === undefined) void detached(() => this.#keep())
+    if (this.#topic === undefined) void detached(() => this.#keepRenewing())
     this.#topic = topic
     return this.#refusal && Promise.reject(this.#refusal)
   }
 
-  async #keep(): Promise<void> {
+  async #keepRenewing(): Promise<void> {
     const { signal } = this.#closed
     for (let round = 0; !signal.aborted; round++) {
       this.#round = this.#renew(round % renewalRounds === 0).catch((error: unknown) => this.failed(error))
@@ -80,7 +80,7 @@ export class LogPairing {
   }
 
   async #renew(isDue: boolean): Promise<void> {
-    if (!isDue && (await this.#side()).record?.claimedAtMs === undefined) return
+    if (!isDue && (await this.#readLogSide()).record?.claimedAtMs === undefined) return
     const [id] = await readKeys(this.#store, [notesKey])
     if (id === undefined) {
       await this.#store.txn({
@@ -100,12 +100,12 @@ export class LogPairing {
     if (isAlthingError(error, 'conflict')) this.#refusal = error
     if (this.#closed.signal.aborted) return
     reportFailure(this.#world, 'could not confirm that the log belongs to this store', error)
-    // Brokers log each denial.
+    // Stop renewing, because brokers log each denial.
     if (isAlthingError(error, 'permission-denied')) this.#closed.abort()
   }
 
-  /** A late write can only set the record back, which the next renewal repairs. */
-  async #side(): Promise<SideState> {
+  /** Reads the log's side of the pairing. A late write can only set it back, which the next renewal repairs. */
+  async #readLogSide(): Promise<SideState> {
     const found = [...((await this.#notes?.read()) ?? [])]
     const records = found.flatMap(([, text]) => objectFromBytes(bytesFromText(text)) ?? []) as PairRecord[]
     const topics = found.length > 0 ? found.map(([topic]) => topic) : [this.#topic as string]

@@ -25,7 +25,7 @@ export interface Outgoing {
   readonly message: NewTopicMessage<unknown>
 }
 
-/** A value or a promise of it. */
+/** A value or a promise of it, so that synchronous schemas cost no promise. */
 export type Soon<T> = T | Promise<T>
 
 export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
@@ -41,20 +41,20 @@ interface Reading<Data> {
   readonly result: SchemaResult<Data>
 }
 
-/** Marks the output of a schema that would change it again: see `reconversion.ts`. */
+/** Marks a schema's output that the schema would convert again on reading. See `reconversion.ts`. */
 const convertedHeader = 'althing-converted'
-/** That header's value if the schema refuses its own output. */
+/** The value of that header if the schema rejects its own output. */
 const refusedMark = '1'
 
 const loneSurrogate = /\p{Surrogate}/u
 
 const parseWithDates = (text: string): unknown => parseExactJson(text, 'shared+dates')
 
-const json = (parse: (text: string) => unknown): Codec<unknown> => ({
+const jsonCodecWith = (parse: (text: string) => unknown): Codec<unknown> => ({
   encode: (data) => {
     const text = valueJson('data', checkLoss('data', data), valueDialects.shared)
     if (text === '') throw invalidArgument('data', data, 'a JSON value')
-    // Takes small buffers from a pool, which TextEncoder does not.
+    // `Buffer.from` pools small buffers, which `TextEncoder` does not.
     return Buffer.from(text)
   },
   // Producers on .NET may begin with a byte order mark.
@@ -71,13 +71,14 @@ export class MessageFormat<Data> {
   readonly #codec: Codec<Data>
   /** Reads dates as text, for a schema that converts them itself. */
   readonly #withoutDates: Codec<unknown> | undefined
-  #turn: number
+  #nextRoundRobin: number
 
   constructor(options: TopicOptions<Data>, world: World) {
     this.#options = options
-    this.#codec = options.codec ?? (json(parseWithDates) as Codec<Data>)
-    this.#withoutDates = options.codec === undefined ? json(parseSharedJson) : undefined
-    this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.maxPartitions) : 0
+    this.#codec = options.codec ?? (jsonCodecWith(parseWithDates) as Codec<Data>)
+    this.#withoutDates = options.codec === undefined ? jsonCodecWith(parseSharedJson) : undefined
+    this.#nextRoundRobin =
+      options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.maxPartitions) : 0
   }
 
   /** Validates and encodes a message. Throws `invalid-argument` or `too-large`. */
@@ -108,12 +109,15 @@ export class MessageFormat<Data> {
           data: acceptedData(checked),
         }))
       const data = acceptedData(result)
-      const again = mark === undefined ? undefined : reconversionOf(stored, data)
-      return { data: again !== undefined && again.mark === mark ? (again.restored as Data) : data }
+      const reconversion = mark === undefined ? undefined : reconversionOf(stored, data)
+      return {
+        data:
+          reconversion !== undefined && reconversion.mark === mark ? (reconversion.restored as Data) : data,
+      }
     })
   }
 
-  /** Applies the schema to a stored value. If it refuses that, it gets the dates as text. */
+  /** Applies the schema to a stored value. If the schema rejects it, tries again with dates left as text. */
   #read(schema: StandardSchema<Data>, value: Uint8Array): Soon<Reading<Data>> {
     const readWith = (codec: Codec<unknown>): Soon<Reading<Data>> => {
       const stored = codec.decode(value)
@@ -132,7 +136,7 @@ export class MessageFormat<Data> {
     if (topic.compact === true && record.key === undefined)
       throw invalidArgument('key', undefined, `given, because '${topic.name}' is compacted`)
     if (message.partition !== undefined) return checkedPartition('partition', message.partition, topic)
-    if (partitioner === 'round-robin') return this.#turn++ % topic.partitions
+    if (partitioner === 'round-robin') return this.#nextRoundRobin++ % topic.partitions
     if (partitioner === 'key')
       return record.key === undefined ? undefined : partitionOfKey(record.key, topic.partitions)
     const chosen = partitioner(message as NewTopicMessage<Data>, topic.partitions)
@@ -145,7 +149,7 @@ export class MessageFormat<Data> {
     return after(mark, (known) => outgoing({ ...message, data }, bytes, known))
   }
 
-  /** `undefined` if a reader with this schema gets the value that was stored. */
+  /** The value of {@link convertedHeader}, or `undefined` if reading with this schema returns the stored value. */
   #markOf(schema: StandardSchema<Data>, bytes: Uint8Array): Soon<string | undefined> {
     try {
       const mark = after(this.#read(schema, bytes), ({ stored, result }) => {
@@ -188,7 +192,7 @@ function headersOf({ headers }: NewTopicMessage<unknown>): NewRecord['headers'] 
   const isObject = Object.prototype.toString.call(headers) === '[object Object]'
   if (!isObject || !Object.values(headers).every((text) => typeof text === 'string'))
     throw invalidArgument('headers', headers, 'an object with string values')
-  // A handler may pass on the headers of another message.
+  // Drop our own header, because a handler may forward the headers of another message.
   const { [convertedHeader]: _, ...own } = headers
   return traceparent === undefined ? own : { traceparent, ...own }
 }

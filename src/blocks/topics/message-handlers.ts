@@ -33,10 +33,10 @@ export interface HandlerParts<Data> extends StoreParts {
   fail(this: void, error: unknown): void
 }
 
-/** Buffered messages need no input, so a busy loop would keep timers and sockets waiting. */
+/** Buffered messages need no I/O, so a busy loop would starve timers and sockets. It yields to them this often. */
 const yieldEveryMs = 20
-/** After a crash, so many messages are noted one by one, to find the one that may have caused it. */
-const notedAfterCrash = 1_000
+/** After a crash, the start of this many messages is recorded one by one, to find the one that caused it. */
+const recordedAfterCrash = 1_000
 
 /** Calls the handler of `topic.process`. Each partition has its own loop, so a retry holds up no other. */
 export class MessageHandlers<Data> {
@@ -45,8 +45,8 @@ export class MessageHandlers<Data> {
   readonly #refusals: RefusalLog
   readonly #owned = new Map<number, Owned>()
   readonly #busy = new WeakSet<Owned>()
-  /** How many more messages are noted in the store before they begin. Usually only a tenure's first is. */
-  readonly #toNote = new WeakMap<Owned, number>()
+  /** How many more messages are recorded in the store before they start. Usually only a new owner's first is. */
+  readonly #leftToRecord = new WeakMap<Owned, number>()
   /** By partition, then by key. */
   readonly #replays = new Map<number, Map<string, KeyValue>>()
 
@@ -56,11 +56,11 @@ export class MessageHandlers<Data> {
     this.#letters = new DeadLetters(store, keys)
     this.#refusals = new RefusalLog(world)
     const range = this.#letters.range('replays')
-    const onState = (state: RangeState) => this.#learn(state)
+    const onState = (state: RangeState) => this.#updateReplays(state)
     followRange({ store, world, range, signal, onState, survivesDenial: true }).catch(parts.fail)
   }
 
-  /** The partition is new, or has new messages. */
+  /** Called when a partition is newly owned, or has new messages. */
   offer(owned: Owned): void {
     this.#owned.set(owned.partition, owned)
     if (this.#busy.has(owned)) return
@@ -68,11 +68,12 @@ export class MessageHandlers<Data> {
     detached(() => this.#serve(owned)).catch(this.#parts.fail)
   }
 
-  #learn({ kvs, changed }: RangeState): void {
+  #updateReplays({ kvs, changed }: RangeState): void {
     if (changed === undefined) this.#replays.clear()
     for (const key of changed ?? kvs.keys()) {
       const partition = Number.parseInt(key.slice(key.lastIndexOf('/') + 1), 10)
-      const [replays = new Map<string, KeyValue>(), kv] = [this.#replays.get(partition), kvs.get(key)]
+      const replays = this.#replays.get(partition) ?? new Map<string, KeyValue>()
+      const kv = kvs.get(key)
       this.#replays.set(partition, replays)
       if (kv === undefined) replays.delete(key)
       else replays.set(key, kv)
@@ -80,7 +81,7 @@ export class MessageHandlers<Data> {
     for (const owned of this.#owned.values()) this.offer(owned)
   }
 
-  /** A partition that it returns from early stays busy, so no later message can overtake the unfinished one. */
+  /** Handles a partition's messages in turn. An early return leaves it busy, so none overtakes an unfinished one. */
   async #serve(owned: Owned): Promise<void> {
     const { world, leaving } = this.#parts
     for (let yieldAtMs = 0; ; ) {
@@ -99,8 +100,10 @@ export class MessageHandlers<Data> {
 
   async #handleNext(owned: Owned): Promise<boolean> {
     const message = owned.take()
-    const isNoted = (this.#toNote.get(owned) ?? 1) > 0
-    const failure = await (isNoted ? this.#notedAttempts(owned, message) : this.#attempts(owned, message))
+    const isRecorded = (this.#leftToRecord.get(owned) ?? 1) > 0
+    const failure = await (isRecorded
+      ? this.#recordedAttempts(owned, message)
+      : this.#attempts(owned, message))
     if (typeof failure === 'boolean') return failure
     return await owned.write([this.#letters.put(message, failure)], message)
   }
@@ -109,25 +112,13 @@ export class MessageHandlers<Data> {
     const record = recordIn<DeadRecord>(kv)
     const { partition, offset, timeMs, copy } = record
     const { key, headers = {} } = copy ?? {}
-    const stored = {
-      topic: this.#parts.keys.topic,
-      partition,
-      offset,
-      timeMs,
-      key,
-      headers,
-      data: valueOf(record),
-    }
+    const { topic } = this.#parts.keys
+    const stored = { topic, partition, offset, timeMs, key, headers, data: valueOf(record) }
     owned.begin(stored)
     const message = copy === undefined ? await owned.reread(stored) : stored
-    const failure =
-      message === undefined
-        ? {
-            attempts: record.attempts,
-            atMs: record.atMs,
-            error: 'the message was too large to copy, and the topic no longer has it',
-          }
-        : await this.#notedAttempts(owned, message)
+    const error = 'the message was too large to copy, and the topic no longer has it'
+    const gone: Failure = { attempts: record.attempts, atMs: record.atMs, error }
+    const failure = message === undefined ? gone : await this.#recordedAttempts(owned, message)
     if (failure === false || !(await owned.noteBegun(undefined))) return false
     const replays = this.#replays.get(partition)
     if (replays?.get(kv.key) === kv) replays.delete(kv.key)
@@ -136,11 +127,11 @@ export class MessageHandlers<Data> {
     return await owned.write([deleteKey(kv.key), dead])
   }
 
-  /** As {@link #attempts}, but a message that keeps killing its process fails for good. */
-  async #notedAttempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
+  /** Like {@link #attempts}, but counts crashes, so that a message that keeps killing its process fails for good. */
+  async #recordedAttempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
     const { offset } = message
     const crashes = owned.begun?.offset === offset ? owned.begun.count : 0
-    this.#toNote.set(owned, crashes > 0 ? notedAfterCrash : (this.#toNote.get(owned) ?? 1) - 1)
+    this.#leftToRecord.set(owned, crashes > 0 ? recordedAfterCrash : (this.#leftToRecord.get(owned) ?? 1) - 1)
     if (crashes < maxCrashes)
       return (await owned.noteBegun({ offset, count: crashes + 1 })) && (await this.#attempts(owned, message))
     const error = new Error(crashReason("this message's handler", crashes))
@@ -152,18 +143,13 @@ export class MessageHandlers<Data> {
     const { topic, partition, offset } = message
     const command = `${commandLine('topics replay', topic, keys.group)} --id ${idOf(message)}`
     const fields = { topic, group: keys.group, partition, offset, attempt: attempts, command }
-    logUserError(
-      world,
-      'final',
-      'a topic message has failed for good; it becomes a dead letter',
-      error,
-      fields,
-    )
+    const text = 'a topic message has failed for good; it becomes a dead letter'
+    logUserError(world, 'final', text, error, fields)
     const cause = storedError(error)
     return { error: failureText(error).slice(0, 2_000), cause, attempts, atMs: world.clock.wallMs() }
   }
 
-  /** True if the handler has succeeded, and false if the partition has moved on. */
+  /** Calls the handler with retries. Returns true on success, false if the partition was lost, or the final failure. */
   async #attempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
     const { world, keys, retries } = this.#parts
     let [counted, retryHint]: [number, RetryHint] = [0, {}]
@@ -184,7 +170,7 @@ export class MessageHandlers<Data> {
       counted = attempts
       const { topic, partition, offset } = message
       const fields = { topic, group: keys.group, partition, offset, attempt }
-      // The process has survived this message.
+      // The process survived this message, so it does not count as a crash.
       if (owned.begun?.offset === offset && !(await owned.noteBegun(undefined))) return false
       if (delayMs === undefined) return this.#giveUp(message, error, attempt)
       if (wait !== undefined)

@@ -1,4 +1,5 @@
-// Transactions have no coordinator. A writer's decision is a key in the store, and anybody who needs it writes the markers.
+// Resolves topic transactions without a coordinator. A writer's decision to commit is a key in the store, and any
+// process that needs the outcome reads that key and writes the markers.
 import { prefixRange } from '../../core/base/bytes.ts'
 import { isAlthingError, ifError } from '../../core/contracts/errors.ts'
 import type { Log, Partition, TransactionMarker } from '../../core/contracts/log.ts'
@@ -9,15 +10,17 @@ import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { storeIdKey, writerKeys, writersPrefix } from './topic-keys.ts'
 
-/** The last transaction that a writer committed; number 0 before the first. */
+/** The last transaction that a writer committed. Its number is 0 before the first. */
 export interface Decision {
   readonly transaction: number
   readonly partitions: readonly Partition[]
 }
 
 /**
- * An id that says where the writer's transactions are decided. Programs on other stores may read the same log: they find no key of the writer, and must not take it for dead.
- * A store in memory leaves nobody behind who could tell, so its writers name none.
+ * Creates a writer ID that names the store holding its decisions. A program on another store may read the same log,
+ * and
+ * must not take the writer for dead because it finds no key. An in-memory store dies with its writers, so is not
+ * named.
  */
 export async function newWriterId(store: Store, world: World, call: CallOptions): Promise<string> {
   const id = randomId(world, 12)
@@ -32,7 +35,7 @@ export async function newWriterId(store: Store, world: World, call: CallOptions)
   return `${recordIn<string>(stored as KeyValue)}@${id}`
 }
 
-/** Ends the open transactions of a partition that are decided, or whose writer is dead. Never rejects: the caller comes again. */
+/** Ends a partition's open transactions that are decided or whose writer is dead. Never rejects: callers retry. */
 export async function resolveOpenTransactions(
   { store, world, log }: { readonly store: Store; readonly world: Pick<World, 'logger'>; readonly log: Log },
   of: Partition,
@@ -42,11 +45,12 @@ export async function resolveOpenTransactions(
   try {
     for (const { producer, transaction } of (await log.state(of, { signal })).open) {
       const keys = writerKeys(producer)
-      const [alive, decision, own] = await readKeys(store, [keys.alive, keys.decision, storeIdKey], {
+      const [alive, decision, storeId] = await readKeys(store, [keys.alive, keys.decision, storeIdKey], {
         signal,
       })
       const decidedIn = /^(\w+)@/.exec(producer)?.[1]
-      if (decidedIn !== undefined && (own === undefined || recordIn<string>(own) !== decidedIn)) continue
+      if (decidedIn !== undefined && (storeId === undefined || recordIn<string>(storeId) !== decidedIn))
+        continue
       const isCommitted = decision !== undefined && recordIn<Decision>(decision).transaction === transaction
       if (!isCommitted && alive !== undefined) continue
       const outcome = isCommitted ? 'commit' : 'abort'
@@ -54,14 +58,9 @@ export async function resolveOpenTransactions(
     }
   } catch (error) {
     const level = isAlthingError(error, 'permission-denied') ? 'warn' : 'debug'
-    world.logger.log(
-      level,
-      'could not determine whether an open topic transaction was committed or aborted; retrying later',
-      {
-        ...of,
-        error: String(error),
-      },
-    )
+    const message =
+      'could not determine whether an open topic transaction was committed or aborted; retrying later'
+    world.logger.log(level, message, { ...of, error: String(error) })
   }
 }
 
@@ -73,13 +72,13 @@ export async function writeMarkers(
 ): Promise<void> {
   await Promise.all(
     partitions.map(async (of) => {
-      // Its topic was removed.
+      // `not-found` means that the topic was removed.
       await log.endTransaction?.(of, marker, call).catch(ifError('not-found'))
     }),
   )
 }
 
-/** Deletes the decisions of dead writers. The markers come first: without its decision, a transaction counts as aborted. */
+/** Deletes dead writers' decisions. Markers are written first, as a transaction with no decision counts as aborted. */
 export async function sweepDecisions(store: Store, log: Log, call: CallOptions): Promise<void> {
   const { kvs } = await readWholeRange(store, prefixRange(writersPrefix), call)
   const keys = new Set(kvs.map(({ key }) => key))
@@ -88,7 +87,7 @@ export async function sweepDecisions(store: Store, log: Log, call: CallOptions):
     const { alive, decision } = writerKeys(producer)
     if (kv.key !== decision || keys.has(alive)) continue
     const { transaction, partitions } = recordIn<Decision>(kv)
-    // Its markers belong in another log than this program's.
+    // The markers belong in a different log from the one this program uses.
     if (partitions.length > 0 && log.capabilities.transactions !== 'markers') continue
     await writeMarkers(log, partitions, { producer, transaction, outcome: 'commit' }, call)
     await store.txn({ then: [deleteKey(decision)] }, call)

@@ -7,7 +7,7 @@ import type { World } from '../../core/contracts/world.ts'
 
 export const outagePauses = { minMs: 50, maxMs: 2_000 }
 
-const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const transientCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'no-space',
   'session-expired',
   'node-failed',
@@ -16,12 +16,12 @@ const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'internal',
 ])
 
-/** The engine is away or unwell, and the same call may succeed later. */
+/** Whether the engine is unreachable or unhealthy, so that the same call may succeed later. */
 export function isOutage(error: unknown): boolean {
-  return isAlthingError(error) && (error.retryable || passing.has(error.code))
+  return isAlthingError(error) && (error.retryable || transientCodes.has(error.code))
 }
 
-/** Repeats a call through outages, until the signal fires or the time is up. The call must be safe to apply twice. */
+/** Retries a call through outages, until the signal fires or the time is up. The call must be idempotent. */
 export async function throughOutages<T>(
   world: World,
   signal: AbortSignal,

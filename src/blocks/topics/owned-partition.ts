@@ -34,16 +34,17 @@ export interface OwnedParts<Data> extends GroupOffsetParts {
   readonly lease: KeptLease
   readonly offset: GroupOffset
   readonly commitTimer: CommitTimer
-  /** It is not owned any more. With an error, the consumer cannot go on. */
+  /** Called when the ownership ends. An error means that the consumer cannot continue. */
   onEnd(error?: unknown): void
 }
 
-/** Before a partition whose transaction failed begins again. */
+/** The pause before a partition whose transaction failed is delivered again. */
 const redeliveryPauseMs = 100
 
 /**
- * One tenure of one partition: what was handed to the application, what it has finished, and when that is committed. To go back (after a seek or a failed
- * transaction) the tenure ends and the member claims the partition anew. The new token fences every write that is still on its way.
+ * One period of ownership of a partition: what was handed to the application, what it has finished, and when that is
+ * committed. To rewind after a seek or a failed transaction, the ownership ends and the member claims the partition
+ * again. The new token fences off every write still in flight.
  */
 export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   readonly #parts: OwnedParts<Data>
@@ -52,23 +53,23 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   readonly #ended = sharedAbortController()
   /** Fires when no more work may begin. */
   readonly #stopping = new AbortController()
-  /** Offsets after the last message that was handed out, and the last that is finished: `finished <= handed`. */
+  /** The offsets after the last message handed out, and after the last one finished: `finished <= handed`. */
   #handed: number
   #finished: number
-  #isAtWork = false
+  #isHandling = false
   #handling: Operation | undefined
   #handedMs: number | undefined
-  /** First offsets of the transactions under way, which run in order. */
+  /** The first offsets of the pending transactions, which run in order. */
   readonly #transactions: number[] = []
   #lastTransaction: Promise<unknown> = Promise.resolve()
-  /** The first offset of a failed transaction. Nothing is committed past it by itself. */
+  /** The first offset of a failed transaction. Nothing past it is committed automatically. */
   #failedAt = Infinity
   #movedTo: number | undefined
   #commitTimer: Timer | undefined
   #idle: Deferred<void> | undefined
   #workEnded: Promise<void> | undefined
   #leaving: Promise<boolean> | undefined
-  /** The application may not commit any more. */
+  /** Whether the application may no longer commit. */
   #isOver = false
 
   constructor(parts: OwnedParts<Data>) {
@@ -117,16 +118,16 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   /** `PARTITION/OFFSET` of the last message that was handed out, until the application has finished it. */
   get unfinished(): string | undefined {
-    const isBusy = this.#isAtWork || this.#transactions.length > 0
+    const isBusy = this.#isHandling || this.#transactions.length > 0
     return isBusy ? `${this.#parts.of.partition}/${this.#handed - 1}` : undefined
   }
 
-  /** While it leaves: the wait for the application. */
+  /** While the partition is being released, resolves when the wait for the application is over. */
   get workEnded(): Promise<void> {
     return this.#workEnded ?? Promise.resolve()
   }
 
-  /** The lease is asked, because its timer has not run yet after a stall. */
+  /** Checks the lease too, because after a stall its expiry timer may not have run yet. */
   get isReady(): boolean {
     return this.#reader.isReady && this.#parts.lease.isValid
   }
@@ -144,8 +145,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   }
 
   finish(): void {
-    if (!this.#isAtWork) return
-    this.#isAtWork = false
+    if (!this.#isHandling) return
+    this.#isHandling = false
     this.#endHandling('succeeded')
     if (this.#parts.settings.commit === 'auto') {
       this.#finished = this.#handed
@@ -156,7 +157,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   /** Begins work on a message, or another attempt at it. A hand-over waits for {@link finish}. */
   begin({ topic, partition, offset, headers }: TopicMessage<unknown>, isOneOfMany = false): void {
-    this.#isAtWork = true
+    this.#isHandling = true
     this.#handling = undefined
     this.#handedMs = workStart()
     const isSampled = samples(isOneOfMany ? undefined : headers['traceparent'])
@@ -165,20 +166,20 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#handling = beginOperation(handlingOf(handled, isSampled))
   }
 
-  /** The attempt has failed, and its message is still unfinished. */
+  /** Records a failed attempt. Its message stays unfinished. */
   fail(error: unknown): void {
     this.#endHandling('failed', error)
     this.#handling = undefined
   }
 
-  /** Waits before a retry. A hand-over does not wait for that: the result is false, and the next owner retries. */
+  /** Waits before a retry. A hand-over cuts the wait short: the result is then false, and the next owner retries. */
   async backOff(delayMs: number): Promise<boolean> {
     await pause(this.#parts.world, delayMs, this.#stopping.signal, true)
     if (!this.mayWork && !this.#isOver) void this.leaveNow()
     return this.mayWork
   }
 
-  /** Writes as the owner, and commits the offset `past` a message with it. False if the tenure has ended. */
+  /** Writes as the owner, and atomically commits the offset after `past`. Returns false if the ownership has ended. */
   async write(then: readonly Write[], past?: TopicMessage<unknown>): Promise<boolean> {
     const { world, offset } = this.#parts
     const { signal } = this.#ended
@@ -195,7 +196,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return this.#parts.offset.begun
   }
 
-  /** Commits the finished messages, and stores which one begins. False if the tenure has ended. */
+  /** Commits the finished messages, and records which one starts now. Returns false if the ownership has ended. */
   async noteBegun(begun: Begun | undefined): Promise<boolean> {
     const { world, offset } = this.#parts
     const call = { signal: this.#ended.signal }
@@ -208,7 +209,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return !this.#isOver
   }
 
-  /** Reads an earlier message again. `undefined` if the log no longer has it, or the tenure has ended. */
+  /** Reads an earlier message again. Returns `undefined` if the log no longer has it, or the ownership has ended. */
   async reread(message: TopicMessage<Data>): Promise<TopicMessage<Data> | undefined> {
     const { world, log, of, format } = this.#parts
     const { offset, timeMs } = message
@@ -253,27 +254,27 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return await result
   }
 
-  /** Commits `offset`, wherever it lies, and ends the tenure. False when the partition was lost before. */
+  /** Commits `offset`, forwards or backwards, and ends the ownership. Returns false if the partition was lost first. */
   async moveTo(offset: number): Promise<boolean> {
     if (this.#isOver) return false
     this.#movedTo = offset
     return await this.leaveNow()
   }
 
-  /** Frees the partition once the application has finished its work, or has had its time. Resolves with whether the position was committed. */
+  /** Releases the partition once the application finishes or times out. Returns whether the position was committed. */
   leave(): Promise<boolean> {
     this.#leaving ??= detached(() => this.#leave())
     return this.#leaving
   }
 
-  /** The message at work stays unfinished. */
+  /** Releases the partition without waiting. The message in progress stays unfinished. */
   leaveNow(): Promise<boolean> {
     const leaving = this.leave()
     this.#idle?.resolve()
     return leaving
   }
 
-  /** Another member may have it at any moment. */
+  /** Ends the ownership at once, because another member may take the partition at any moment. */
   lose(reason: unknown): void {
     if (!this.#isOver) this.#lost.abort(reason)
     this.#end()
@@ -299,12 +300,12 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   #afterWork(): void {
     this.#commitSoon()
-    if (this.#isAtWork || this.#transactions.length > 0) return
+    if (this.#isHandling || this.#transactions.length > 0) return
     if (this.#failedAt < Infinity) void this.leave()
     this.#idle?.resolve()
   }
 
-  /** Where the group may go on. It passes gaps, and messages that were skipped. */
+  /** The offset at which the group may resume. It moves past gaps and skipped messages. */
   #position(): number {
     const finished = this.#finished < this.#handed ? this.#finished : this.#reader.position
     return Math.min(finished, this.#failedAt, this.#transactions[0] ?? Infinity)
@@ -315,17 +316,15 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
       this.#parts.feed.offer(this)
       return this.#commitSoon()
     }
-    // The log has lost messages that were read. The next tenure starts from the stored offset.
+    // The log has lost messages that were read. The next owner starts from the stored offset.
     const { world, of, keys } = this.#parts
-    world.logger.log('warn', "the partition has lost messages; resuming at the group's committed offset", {
-      ...of,
-      group: keys.group,
-    })
+    const message = "the partition has lost messages; resuming at the group's committed offset"
+    world.logger.log('warn', message, { ...of, group: keys.group })
     this.#failedAt = 0
     void this.leave()
   }
 
-  /** A store's own log is the same log after a failover. Any other may be a wrong one, so its times prove nothing. */
+  /** Only a store's own log is surely the right one after a failover. A separate log's times prove nothing. */
   #onDiverged({ offset, isCertain }: Divergence): void {
     const { world, log, of, keys } = this.#parts
     const fields = { ...of, group: keys.group, offset: this.#parts.offset.committed, next: offset }
@@ -334,11 +333,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
         `partition ${of.partition} of '${of.topic}' no longer has the last message that the group '${keys.group}' handled. Check the log's URL. To go on at the first newer message, run \`althing topics reset-offsets ${of.topic} ${keys.group} ${offset} --partition ${of.partition}\``,
         fields,
       )
-    world.logger.log(
-      'warn',
-      "the consumer group's offset is past the end of the messages that survive; moving it back",
-      fields,
-    )
+    const message = "the consumer group's offset is past the end of the messages that survive; moving it back"
+    world.logger.log('warn', message, fields)
     void this.moveTo(offset)
   }
 
@@ -380,7 +376,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
       natively: async (native, appends) => {
         this.#assertOwned(span.last)
         await offset.commitNatively(native, appends, span, call).catch((error: unknown) => {
-          // Only a new writer can tell what became of it.
+          // Only a new writer can find out whether the commit succeeded.
           this.#isOver = true
           void this.leaveNow()
           throw error
@@ -394,7 +390,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     const { signal } = this.#ended
     this.#reader.stop()
     this.#stopping.abort()
-    if (this.#isAtWork || this.#transactions.length > 0) {
+    if (this.#isHandling || this.#transactions.length > 0) {
       this.#idle = createDeferred()
       this.#workEnded = this.#awaitWork(this.#idle.promise)
       await this.#workEnded
@@ -402,11 +398,9 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#isOver = true
     const position = this.#position()
     const movedTo = this.#movedTo
-    if (position < this.#handed || this.#isAtWork) {
-      const limit =
-        settings.handOverMs === undefined
-          ? ''
-          : ` (handOverTimeout is ${formatDurationMs(settings.handOverMs)})`
+    if (position < this.#handed || this.#isHandling) {
+      const { handOverMs } = settings
+      const limit = handOverMs === undefined ? '' : ` (handOverTimeout is ${formatDurationMs(handOverMs)})`
       const message = `partition ${of.partition} of '${of.topic}' was revoked before this consumer finished its work${limit}`
       this.#lost.abort(refusal('lost', message, { cause: 'removed', ...of }))
     }
@@ -418,7 +412,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
           : offset.moveTo(movedTo, { signal }),
       )
       isCommitted = true
-      // This process has survived its message.
+      // This process survived its message, so clear the crash count.
       await throughOutages(world, signal, () => offset.noteBegun(undefined, { signal }))
       if (this.#failedAt < Infinity) await pause(world, redeliveryPauseMs, signal, true)
       await throughOutages(world, signal, () => offset.release({ signal }))
@@ -429,22 +423,23 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return isCommitted
   }
 
-  /** Moving the partition under a running handler would repeat its message, and let newer ones overtake it. */
+  /** Waits for the handler. Moving the partition now would repeat its message, and let newer ones overtake it. */
   #awaitWork(idle: Promise<void>): Promise<void> {
     const { world, settings, keys, of } = this.#parts
     if (settings.handOverMs !== undefined) return settledWithin(world, idle, settings.handOverMs, false)
-    // A committed message is not repeated, and a caller that drives the iterator by hand may never ask for the next.
+    // All is committed, so limit the wait: a caller that drives the iterator by hand may never ask for the next
+    // message.
     if (this.#finished >= this.#handed) return settledWithin(world, idle, stuckAfterMs, false)
-    const unname = nameWhenSlow(this.#parts, () => ({
+    const stopReporting = nameWhenSlow(this.#parts, () => ({
       subject: `topic ${of.topic} (group ${keys.group})`,
       message: `partition ${of.partition} of '${of.topic}' cannot move, since the group '${keys.group}' is still handling offset ${this.#handed - 1}`,
       advice: 'check the handler, and restart its process or set handOverTimeout',
       command: commandLine('topics show', of.topic),
     }))
-    return idle.finally(unname)
+    return idle.finally(stopReporting)
   }
 
-  /** Notices when the store says that the partition has another owner. */
+  /** Awaits a write, and releases the partition if the store says that it has another owner. */
   async #fenced<T>(write: Promise<T>): Promise<T> {
     try {
       return await write

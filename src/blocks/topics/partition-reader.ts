@@ -28,8 +28,8 @@ export interface ReaderParts<Data> extends StoreParts {
   readonly offset: number
   readonly anchor?: Anchor | undefined
   /**
-   * `offset` is not in the log's history. Throw to stop; otherwise the reader goes on at the divergence. Without this
-   * function, or once the reader has moved, it fails with `future-revision`.
+   * Called if `offset` is not in the log's history. Throw to stop; otherwise the reader resumes at the divergence.
+   * Without this function, or once the reader has advanced, the read fails with `future-revision`.
    */
   onDiverged?(this: void, divergence: Divergence): void
   /** Stops before this offset. Default: never. */
@@ -37,25 +37,25 @@ export interface ReaderParts<Data> extends StoreParts {
   /** How many partitions share the buffer. */
   readonly partitions: number
   readonly unreadable: Unreadable
-  /** Put on each message. */
+  /** Attached to each message. */
   readonly lost?: AbortSignal
-  /** It has new messages or a failure, its position has moved, or it has reached its end. */
+  /** Called on new messages, on a failure, when the position moves, and at the end. */
   onChange(): void
-  /** `isCaughtUp` may have become true without another change. */
+  /** Called when `isCaughtUp` may have become true without any other change. */
   onCaughtUp?(): void
 }
 
-/** One read of each partition together. A reader holds two: the one at work, and the next. */
+/** The total size of one read from every partition. A reader buffers two reads: the current one and the next. */
 const sharedBytes = 16 * 1024 * 1024
-/** A loop with an end is often left after one page. So its first read is this small, and each next one twice as large. */
+/** A finite loop is often left after one page, so its first read is this small, and each later one twice as large. */
 const firstFiniteBytes = 16 * 1024
 /** While messages flow, a short wait soon reveals a server that has stopped answering. */
 const busyWaitMs = 1_000
 const idleWaitMs = 5_000
-/** Behind an open transaction: after so long the reader looks whether its writer has died. */
+/** When blocked by an open transaction, the reader checks after this time whether its writer has died. */
 const stuckWaitMs = 500
 const emptyPauseMs = 20
-/** A read with an end gives up after an outage this long. */
+/** A finite read gives up after an outage this long. */
 const finiteOutageMs = 30_000
 const noHeaders = Object.freeze({})
 
@@ -63,9 +63,9 @@ const noHeaders = Object.freeze({})
 export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   readonly #parts: ReaderParts<Data>
   readonly #stop = new AbortController()
-  /** None is empty. */
+  /** The buffered messages, one non-empty chunk per read. */
   readonly #chunks: TopicMessage<Data>[][] = []
-  #at = 0
+  #indexInChunk = 0
   #next: number
   #failure: { readonly error: unknown } | undefined
   #room: Deferred<void> | undefined
@@ -92,41 +92,41 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     return !this.#isStopped && (this.#chunks.length > 0 || this.#failure !== undefined)
   }
 
-  /** All that the partition had at the last read has been taken. */
+  /** Whether every message that the partition had at the last read has been taken. */
   get isCaughtUp(): boolean {
     return this.#hasReadAll && !this.isReady
   }
 
-  /** Comes after the messages that were read before it. */
+  /** The error to throw once the messages read before it have been taken. */
   get failure(): unknown {
     return this.#failure?.error
   }
 
   /** Every message before this offset has been taken. */
   get position(): number {
-    return this.#chunks[0]?.[this.#at]?.offset ?? this.#next
+    return this.#chunks[0]?.[this.#indexInChunk]?.offset ?? this.#next
   }
 
-  /** Belongs with {@link position}. */
+  /** The anchor for {@link position}: the last message taken. */
   get anchor(): Anchor | undefined {
     return this.#lastTaken
   }
 
-  /** The log has confirmed the position. */
+  /** Whether the log has confirmed the position. */
   get isChecked(): boolean {
     return this.#continuity !== undefined
   }
 
   take(): TopicMessage<Data> {
     const chunk = this.#firstChunk()
-    const message = chunk[this.#at] as TopicMessage<Data>
+    const message = chunk[this.#indexInChunk] as TopicMessage<Data>
     this.#advance(chunk, 1)
     return message
   }
 
   takeMany(max: number): TopicMessage<Data>[] {
     const chunk = this.#firstChunk()
-    const messages = chunk.slice(this.#at, this.#at + max)
+    const messages = chunk.slice(this.#indexInChunk, this.#indexInChunk + max)
     this.#advance(chunk, messages.length)
     return messages
   }
@@ -144,11 +144,11 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   }
 
   #advance(chunk: readonly TopicMessage<Data>[], count: number): void {
-    this.#at += count
-    const last = chunk[this.#at - 1]
+    this.#indexInChunk += count
+    const last = chunk[this.#indexInChunk - 1]
     if (last !== undefined) this.#lastTaken = [last.offset, last.timeMs]
-    if (this.#at < chunk.length) return
-    this.#at = 0
+    if (this.#indexInChunk < chunk.length) return
+    this.#indexInChunk = 0
     this.#chunks.shift()
     this.#room?.resolve()
   }
@@ -166,8 +166,8 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       maxBytes = Math.min(2 * maxBytes, fullBytes)
       const { highWatermark } = reply
       const isBusy = reply.next > offset && world.clock.monotonicMs() - beganMs < busyWaitMs
-      waitMs =
-        reply.next < highWatermark ? stuckWaitMs : isBusy ? busyWaitMs : (log.idleWaitMs?.() ?? idleWaitMs)
+      if (reply.next < highWatermark) waitMs = stuckWaitMs
+      else waitMs = isBusy ? busyWaitMs : (log.idleWaitMs?.() ?? idleWaitMs)
       const hasReadAll = reply.next >= highWatermark || reply.next === offset
       this.#hasReadAll &&= hasReadAll
       await this.#buffer(reply, until)
@@ -201,12 +201,8 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     } catch (error) {
       const start = isAlthingError(error, 'compacted') ? error.details?.start : undefined
       if (typeof start !== 'number') throw error
-      const fields = { ...of, offset, start }
-      world.logger.log(
-        'warn',
-        'messages were deleted before they were read; resuming at the oldest remaining message',
-        fields,
-      )
+      const message = 'messages were deleted before they were read; resuming at the oldest remaining message'
+      world.logger.log('warn', message, { ...of, offset, start })
       return { records: [], next: start, highWatermark: start }
     }
   }
@@ -215,10 +211,10 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     const { log, of } = this.#parts
     const call = { signal: this.#stop.signal }
     const before = log.continuity?.() ?? ''
-    const isSure = (): boolean =>
+    const isContinuous = (): boolean =>
       this.#lastRead === undefined || this.#continuity === (log.continuity?.() ?? '')
-    const reply = await log.read(of, isSure() ? request : { ...request, waitMs: 0 }, call)
-    if (!isSure() && !(await hasAnchor(log, of, this.#lastRead as Anchor, call)))
+    const reply = await log.read(of, isContinuous() ? request : { ...request, waitMs: 0 }, call)
+    if (!isContinuous() && !(await hasAnchor(log, of, this.#lastRead as Anchor, call)))
       throw refusal(
         'future-revision',
         `partition ${of.partition} of '${of.topic}' has lost messages before offset ${request.offset}; read it again from a time`,
@@ -273,18 +269,13 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     return { data, key, headers, topic, partition, offset, timeMs, lost } as TopicMessage<Data>
   }
 
-  /** `undefined`: it is skipped. */
+  /** Returns the error for an unreadable message, or `undefined` if it is skipped. */
   #unreadable({ offset }: LogRecord, cause: unknown): AlthingError | undefined {
     const { world, of, unreadable } = this.#parts
     const details = { ...of, offset }
     if (unreadable === 'skip') {
-      logUserError(
-        world,
-        'warn',
-        'skipped a topic message that could not be decoded or validated',
-        cause,
-        details,
-      )
+      const warning = 'skipped a topic message that could not be decoded or validated'
+      logUserError(world, 'warn', warning, cause, details)
       return undefined
     }
     const message =

@@ -12,18 +12,18 @@ import type { TopicMessage, TopicReadOptions } from './topic-types.ts'
 export interface PlainReadParts<Data> extends StoreParts {
   readonly catalog: TopicCatalog
   readonly format: MessageFormat<Data>
-  /** Of the service. */
+  /** Fires when the service closes. */
   readonly closing: AbortSignal
   open(signal: AbortSignal): Promise<{ readonly log: Log; readonly topic: TopicSettings }>
 }
 
-/** One loop over a topic, without a group. */
+/** One loop of `topic.read`, which reads a topic without a consumer group. */
 export class PlainRead<Data> {
   readonly feed: Feed<TopicMessage<Data>>
   readonly #parts: PlainReadParts<Data>
   readonly #options: TopicReadOptions
   readonly #ended: LinkedSignal
-  /** Those that have not reached their end. */
+  /** The readers that have not reached their end. */
   readonly #readers = new Set<PartitionReader<Data>>()
 
   constructor(parts: PlainReadParts<Data>, options: TopicReadOptions) {
@@ -67,22 +67,22 @@ export class PlainRead<Data> {
   #read(parts: Omit<ReaderParts<Data>, 'onChange'>): void {
     const { offset, until = Infinity } = parts
     if (offset >= until) return
-    const look = (): void => {
+    const endIfDone = (): void => {
       if (reader.position >= until) this.#readers.delete(reader)
       if (this.#readers.size === 0) this.feed.end()
     }
     const onChange = (): void => {
       this.feed.offer(reader)
-      look()
+      endIfDone()
     }
-    const reader = Object.assign(new PartitionReader({ ...parts, onChange }), { finish: look })
+    const reader = Object.assign(new PartitionReader({ ...parts, onChange }), { finish: endIfDone })
     this.#readers.add(reader)
   }
 
   #stop(): void {
     const { signal, until } = this.#options
     for (const reader of this.#readers) reader.stop()
-    // A loop that is cut short must not look complete.
+    // A finite read that is cut short throws, so that it does not seem complete.
     if (until === undefined) this.feed.end()
     else this.feed.end(signal?.aborted === true ? abortedError(signal) : this.#parts.closing.reason)
   }

@@ -1,3 +1,4 @@
+// Validates positions in a topic, and resolves them to partitions and offsets.
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../core/contracts/log.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -9,16 +10,12 @@ export function checkPosition(field: string, position: TopicPosition): void {
   if (position === 'start' || position === 'end') return
   const isObject = typeof position === 'object' && position !== null && Object.keys(position).length === 1
   if (isObject && 'time' in position) return void timeMsOf(`${field}.time`, position)
-  if (
-    !isObject ||
-    !('offsets' in position) ||
-    typeof position.offsets !== 'object' ||
-    position.offsets === null
-  )
+  const offsets = isObject && 'offsets' in position ? position.offsets : undefined
+  if (typeof offsets !== 'object' || offsets === null)
     throw invalidArgument(field, position, "'start', 'end', { time } or { offsets }")
-  for (const [partition, offset] of Object.entries(position.offsets)) {
+  for (const [partition, offset] of Object.entries(offsets)) {
     if (!/^(0|[1-9]\d*)$/.test(partition))
-      throw invalidArgument(`${field}.offsets`, position.offsets, 'offsets by partition, such as { 0: 17 }')
+      throw invalidArgument(`${field}.offsets`, offsets, 'offsets by partition, such as { 0: 17 }')
     wholeNumber(`${field}.offsets.${partition}`, offset, 0)
   }
 }
@@ -39,7 +36,7 @@ export function checkedPartition(field: string, partition: number, topic: TopicS
   throw invalidArgument(field, partition, `a partition of '${topic.name}': 0 to ${topic.partitions - 1}`)
 }
 
-/** The partitions that a position is about: all, or those that its `offsets` name. */
+/** The partitions that a position covers: all, or those that its `offsets` name. */
 export function partitionsAt(field: string, position: TopicPosition, topic: TopicSettings): number[] {
   if (typeof position === 'string' || 'time' in position) return allPartitions(topic)
   return Object.keys(position.offsets).map((named) =>
@@ -47,7 +44,7 @@ export function partitionsAt(field: string, position: TopicPosition, topic: Topi
   )
 }
 
-/** Throws `invalid-argument` for an offset past the end. One before the start stays as it is. */
+/** Resolves a position to an offset. Throws `invalid-argument` past the end; one before the start is kept as is. */
 export async function offsetOf(
   log: Log,
   of: Partition,

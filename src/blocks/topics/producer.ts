@@ -22,7 +22,7 @@ export interface ProducerParts extends Pick<TopicOptions<never>, 'acks' | 'compr
   readonly topic: string
 }
 
-/** The handle that publishes. */
+/** The topic handle that a call came through. */
 export interface Sender {
   readonly wanted: WantedTopic
   readonly format: Pick<MessageFormat<unknown>, 'partitionOf'>
@@ -41,7 +41,7 @@ interface Queued {
   readonly outgoing: Outgoing
 }
 
-/** Of a partition that has had more to send than one batch holds. */
+/** Tracks a partition that has had more to send than fits in one batch. */
 interface Backlog {
   readonly detector: OverloadDetector
   takenMs: number
@@ -54,27 +54,28 @@ interface Link {
 }
 
 const maxBufferBytes = 128 * 1024 * 1024
-/** Counted for a call whose schema has not answered yet. */
+/** The size assumed for a call whose asynchronous schema is still running. */
 const uncheckedBytes = 1024
 const appendTimeoutMs = 5_000
 
 /**
- * Publishes to one topic. Each partition has one append under way; the calls that come meanwhile form its next batch. A call that cannot be routed yet
- * (its schema is asynchronous, or the topic is not known) waits in a line, and later calls wait behind it. So calls keep their order.
+ * Publishes to one topic. Each partition has one append in flight, and the calls that arrive meanwhile form its next
+ * batch. A call that cannot be routed yet, because its schema is asynchronous or the topic is not known, waits in a
+ * queue. Later calls wait behind it, so that calls keep their order.
  */
 export class Producer {
   readonly #parts: ProducerParts
-  /** Only partitions with something to send. */
+  /** The queued messages of each partition that has something to send. */
   readonly #lanes = new Map<number, Queued[]>()
   readonly #backlogs = new Map<number, Backlog>()
   readonly #place: Place
   readonly #overloaded = overloaded('topics')
-  #line: Waiting[] | undefined
+  #unrouted: Waiting[] | undefined
   #link: Link | undefined
   #sequence = 0
   #bytes = 0
   #maxBatchBytes: number = logLimits.maxBatchBytes
-  /** Where messages without a key go, modulo the partitions, and how many bytes went there. */
+  /** The partition that keyless messages currently go to, and how many bytes have gone there. */
   readonly #sticky: { turn: number; partition: number; bytes: number }
   #flushed: Deferred<void> | undefined
 
@@ -84,41 +85,41 @@ export class Producer {
     this.#sticky = { turn: parts.world.random.integer(0, logLimits.maxPartitions), partition: -1, bytes: 0 }
   }
 
-  /** Ends in `call`. */
+  /** Queues the messages. The result or error is delivered through `call`. */
   send(call: PublishCall, sender: Sender, messages: Soon<readonly Outgoing[]>): void {
-    const isLate = messages instanceof Promise
-    // Its turn may come after it has failed.
-    if (isLate) messages.catch(() => {})
+    const isAsync = messages instanceof Promise
+    // The promise may reject before its turn, when it is awaited.
+    if (isAsync) messages.catch(() => {})
     if (this.#bytes >= maxBufferBytes) {
-      // Otherwise the backlog would seem level, and stand for longer than its callers wait.
+      // Count the arrival. Otherwise the backlog would seem steady, and outlast its callers' timeouts.
       this.#sheds(call, [...this.#backlogs.keys()])
       const text = `the publish buffer of '${this.#parts.topic}' is full (${maxBufferBytes} bytes); await earlier calls`
       return call.fail(refusal('overloaded', text, { limit: maxBufferBytes }))
     }
     const topic = this.#parts.catalog.known(this.#parts.topic, sender.wanted)
-    if (!isLate && this.#line === undefined && this.#link !== undefined && topic !== undefined)
+    if (!isAsync && this.#unrouted === undefined && this.#link !== undefined && topic !== undefined)
       return this.#route(call, sender, messages, topic)
-    const bytes = isLate ? uncheckedBytes : messages.reduce((sum, each) => sum + each.bytes, 0)
+    const bytes = isAsync ? uncheckedBytes : messages.reduce((sum, each) => sum + each.bytes, 0)
     this.#bytes += bytes
-    if (this.#line !== undefined) return void this.#line.push({ call, sender, messages, bytes })
-    this.#line = [{ call, sender, messages, bytes }]
-    void detached(() => this.#serveLine())
+    if (this.#unrouted !== undefined) return void this.#unrouted.push({ call, sender, messages, bytes })
+    this.#unrouted = [{ call, sender, messages, bytes }]
+    void detached(() => this.#routeWaiting())
   }
 
-  /** Resolves when nothing waits any more. */
+  /** Resolves when nothing is queued or in flight. */
   async flush(): Promise<void> {
-    if (this.#line === undefined && this.#lanes.size === 0) return
+    if (this.#unrouted === undefined && this.#lanes.size === 0) return
     this.#flushed ??= createDeferred()
     await this.#flushed.promise
   }
 
-  async #serveLine(): Promise<void> {
+  async #routeWaiting(): Promise<void> {
     const { catalog, topic: name } = this.#parts
-    for (let line = this.#line ?? []; line.length > 0; line = this.#line ?? []) {
-      this.#line = []
-      /** An engine that is away costs the whole line one wait, not one for each call. */
+    for (let waiting = this.#unrouted ?? []; waiting.length > 0; waiting = this.#unrouted ?? []) {
+      this.#unrouted = []
+      /** After an outage error, the remaining calls fail at once rather than each waiting in turn. */
       let outage: unknown
-      for (const { call, sender, messages, bytes } of line) {
+      for (const { call, sender, messages, bytes } of waiting) {
         try {
           const checked = await messages
           if (outage !== undefined) throw outage
@@ -134,8 +135,8 @@ export class Producer {
         }
       }
     }
-    this.#line = undefined
-    this.#tellIfFlushed()
+    this.#unrouted = undefined
+    this.#resolveIfFlushed()
   }
 
   async #connect(): Promise<Link> {
@@ -167,7 +168,7 @@ export class Producer {
     }
   }
 
-  /** Calls are shed whole, the newest first, so the others keep their order. */
+  /** Whether to shed this call for overload. Whole calls are shed, newest first, so the others keep their order. */
   #sheds({ timeoutMs }: PublishCall, partitions: readonly number[]): boolean {
     const nowMs = this.#parts.world.clock.monotonicMs()
     const deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs
@@ -175,15 +176,15 @@ export class Producer {
       const { detector } = this.#backlogs.get(partition) ?? {}
       const lane = this.#lanes.get(partition) ?? []
       if (detector?.arrived(nowMs, lane.length, deadlineMs) !== true) return false
-      if (lane.length > 2 * detector.room) this.#shorten(lane, Math.ceil(detector.room), nowMs)
+      if (lane.length > 2 * detector.room) this.#shedBacklog(lane, Math.ceil(detector.room), nowMs)
       return true
     })
     if (isFull) this.#place.countShed(nowMs)
     return isFull
   }
 
-  /** Sheds the backlog that grew before overload was certain. A call that has begun, or that begins within the room, stays. */
-  #shorten(lane: Queued[], room: number, nowMs: number): void {
+  /** Sheds the backlog from before overload was detected. Calls that have started, or start within `room`, stay. */
+  #shedBacklog(lane: Queued[], room: number, nowMs: number): void {
     const kept = lane[room - 1]?.call
     for (let last = lane.at(-1); last && last.call !== kept && last.call.sent === 0; last = lane.at(-1)) {
       lane.pop()
@@ -198,10 +199,7 @@ export class Producer {
     this.#place.admitted += taken
     if (left === 0 && !this.#backlogs.has(partition)) return
     const nowMs = this.#parts.world.clock.monotonicMs()
-    const backlog = this.#backlogs.get(partition) ?? {
-      detector: new OverloadDetector(),
-      takenMs: nowMs,
-    }
+    const backlog = this.#backlogs.get(partition) ?? { detector: new OverloadDetector(), takenMs: nowMs }
     this.#place.waitedMs += left * (nowMs - backlog.takenMs)
     backlog.takenMs = nowMs
     backlog.detector.started(nowMs, taken)
@@ -229,7 +227,7 @@ export class Producer {
     return lane
   }
 
-  /** After the callers that were just answered have published again. */
+  /** Sends the next batch on the next tick, so that callers who were just answered can add to it. */
   #sendSoon(partition: number, lane: Queued[]): void {
     this.#parts.world.timers.immediate(() => {
       const batch = this.#takeBatch(lane)
@@ -237,7 +235,7 @@ export class Producer {
       if (this.#sticky.partition === partition) this.#sticky.partition = -1
       if (batch.length > 0) return void this.#append(partition, lane, batch)
       this.#lanes.delete(partition)
-      this.#tellIfFlushed()
+      this.#resolveIfFlushed()
     })
   }
 
@@ -278,13 +276,13 @@ export class Producer {
       if (isAlthingError(error) && error.outcome === 'none') for (const { call } of batch) call.sent -= 1
       if (isAlthingError(error, 'too-large') && error.outcome === 'none' && batch.length > 1)
         return this.#split(partition, lane, batch)
-      // The calls behind it fail too. Otherwise they would overtake the messages that their callers send again.
+      // Fail the queued calls too. Otherwise they would overtake the messages that callers send again.
       for (const { call } of [...batch, ...lane]) call.fail(error)
     }
     this.#sendSoon(partition, lane)
   }
 
-  /** The server has a lower limit than ours, such as Kafka's `max.message.bytes`. The messages go again, in smaller batches. */
+  /** Retries in smaller batches, when the server has a lower limit than ours, such as Kafka's `max.message.bytes`. */
   #split(partition: number, lane: Queued[], batch: readonly Queued[]): void {
     const bytes = batch.reduce((sum, { outgoing }) => sum + outgoing.bytes, 0)
     this.#maxBatchBytes = Math.min(this.#maxBatchBytes, bytes / 2)
@@ -295,8 +293,8 @@ export class Producer {
     this.#sendSoon(partition, again)
   }
 
-  #tellIfFlushed(): void {
-    if (this.#line !== undefined || this.#lanes.size > 0) return
+  #resolveIfFlushed(): void {
+    if (this.#unrouted !== undefined || this.#lanes.size > 0) return
     this.#flushed?.resolve()
     this.#flushed = undefined
   }

@@ -6,12 +6,12 @@ import type { Published } from './topic-types.ts'
 
 /** One call of `publish` or `publishMany`, until each of its messages is stored or one has failed. */
 export class PublishCall {
-  /** Of the one message, or of all in a list. */
+  /** Resolves with one result for `publish`, or a list for `publishMany`. */
   readonly promise: Promise<Published | Published[]>
   readonly timeoutMs: number
-  /** Messages that may be in the log. */
+  /** How many of its messages may be in the log. */
   sent = 0
-  /** Messages that are not sent yet are dropped. */
+  /** Set on failure. Messages that have not been sent are then dropped. */
   isOver = false
   readonly #results: Published[] | undefined
   #left: number
@@ -19,7 +19,7 @@ export class PublishCall {
   #resolve!: (result: Published | Published[]) => void
   #reject!: (error: unknown) => void
 
-  /** `count`: absent for a single message. */
+  /** `count` is `undefined` for a single message. */
   constructor(world: World, count: number | undefined, { signal, timeoutMs }: CallOptions) {
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve
@@ -34,11 +34,9 @@ export class PublishCall {
     limit.signal.addEventListener('abort', () => this.fail(limit.signal.reason))
     limit.endWith(signal)
     if (timeoutMs === undefined) return
-    limit.endAfter(
-      world,
-      timeoutMs,
-      () => new AlthingError('timeout', `the message was not acknowledged within ${timeoutMs} ms`),
-    )
+    const timedOut = () =>
+      new AlthingError('timeout', `the message was not acknowledged within ${timeoutMs} ms`)
+    limit.endAfter(world, timeoutMs, timedOut)
   }
 
   stored(index: number, published: Published): void {

@@ -1,13 +1,16 @@
-// A publisher stores what its schema returns, and a reader applies its own schema to that. Whether the two share a
-// conversion, as from euros to cents, shows in what they do: the reader would make the same changes a second time.
+// Keeps a schema's conversion, such as euros to cents, from being applied twice. A publisher stores its schema's
+// output,
+// and a reader applies its own schema to that. The publisher marks the changes that a second pass would make. A
+// reader
+// whose schema makes exactly those changes has the same conversion, and undoes them.
 import { isPlainObject } from '../../core/base/any-realm.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { digestOf } from '../../core/block/digest.ts'
 
 export interface Reconversion {
-  /** Identifies the values that the schema has replaced. Fields that it has added or dropped do not count. */
+  /** A digest of the values that the schema replaced. Fields that it added or dropped do not count. */
   readonly mark: string
-  /** The schema's result, with the stored values back in those places. */
+  /** The schema's result, with the replaced values restored. */
   readonly restored: unknown
 }
 

@@ -7,10 +7,10 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { TopicAccess } from './topic-access.ts'
 import { detached } from '../../core/base/async-context.ts'
 
-/** Work that fails notes here what it was working on, for the log. */
+/** Log fields that failing work fills in, to say what it was working on. */
 export type Subject = Record<string, unknown>
 
-/** Goes on until `signal` fires. Calls `progressed` after each step that succeeded. */
+/** Runs until `signal` fires. Calls `progressed` after each successful step. */
 type Work = (signal: AbortSignal, progressed: () => void, subject: Subject) => Promise<void>
 
 const pauses = { minMs: 100, maxMs: 5_000 }
@@ -24,7 +24,7 @@ export class Runner {
   readonly #ended: Promise<void>
   #failure: unknown
 
-  /** `what` is named in the log. */
+  /** `what` names the work in log messages. */
   constructor(parts: TopicAccess, what: string, signal: AbortSignal | undefined, work: Work) {
     if (parts.closing.aborted) throw parts.closing.reason
     this.#parts = parts

@@ -5,7 +5,7 @@ import type { SqlQuery } from '../../core/contracts/sql-transaction.ts'
 import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
 import type { Compression } from './model/batch.ts'
 
-/** What a log adds when it shares a SQL database with its store, and with the application. */
+/** The extra operations of a log that shares a SQL database with its store and the application. */
 export interface SqlLog {
   /** Whether the tables are known to exist. Looking up an existing topic finds that out. */
   readonly hasTables: boolean
@@ -18,11 +18,11 @@ export interface SqlLog {
     compression?: Compression,
   ): Promise<void>
   /**
-   * Publishes events and moves their stream's head, in one commit. It declines all but the plain case: the expected
-   * version, a new id, and nothing pending. With `'unknown'`, an earlier attempt may have appended them.
+   * Publishes events and advances their stream's head in one commit. It declines unless the version is as expected,
+   * the ID is new, and nothing is pending. `'unknown'` means that an earlier attempt may have appended them.
    */
   appendEvents(events: SqlEvents, call: CallOptions): Promise<'appended' | 'declined' | 'unknown'>
-  /** The same, during the commit of the user's transaction. That commit fails if the stream has changed meanwhile. */
+  /** Like `appendEvents`, when the user's transaction commits. That commit fails if the stream has changed. */
   stageEvents(query: SqlQuery, events: SqlEvents): Promise<StagedEvents>
 }
 
@@ -33,7 +33,7 @@ export type JoinedEntry = Pick<KeyValue, 'key' | 'value' | 'modRevision'>
  * transactions hold the whole pool, waiting for another one is a deadlock.
  */
 export interface JoinedLog {
-  /** Given full settings, it creates a missing topic if the transaction allows that. */
+  /** Looks up a topic. Given full settings, it creates a missing one if the transaction allows that. */
   topic(topic: TopicSettings | { readonly name: string }): Promise<TopicSettings | undefined>
   key(key: ByteString): Promise<JoinedEntry | undefined>
   /** Fails with SQLSTATE 40001 if another writer has overtaken the transaction's staged appends. */
@@ -53,7 +53,7 @@ export interface StagedBatch {
   readonly records: readonly NewRecord[]
 }
 
-/** The partition applies only to a new stream. */
+/** An append to an event stream. Its partition applies only if the stream is new. */
 export interface SqlEvents extends Partition {
   readonly keys: readonly [head: ByteString, pending: ByteString]
   readonly expected: number

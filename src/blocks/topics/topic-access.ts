@@ -6,17 +6,17 @@ import type { TopicCatalog } from './topic-catalog.ts'
 import type { TopicOptions } from './topic-types.ts'
 import type { TransactionWork } from './transactions.ts'
 
-/** What event stores and change feeds use of the topic service. */
+/** The parts of the topic service that event stores, change feeds and sinks use. */
 export interface TopicAccess extends StoreParts {
   readonly catalog: TopicCatalog
-  /** Whether the log is the store's own, and not one that was paired with it. */
+  /** Whether the log is the store's own, rather than a separate one from the option `log`. */
   readonly isOwnLog: boolean
   /** Fires when the service is closed. */
   readonly closing: AbortSignal
-  /** What the service closes. */
+  /** The objects that close with the service, each with its close function. */
   readonly held: Map<object, () => unknown>
   keeper(): LeaseKeeper
-  /** `stated` has the options that count for the topic's settings. Default: all. */
+  /** Opens a handle. Only the options in `stated` affect the topic's settings. Default: all of `options`. */
   topic<Data>(name: string, options: TopicOptions<Data>, stated?: TopicOptions<Data>): Topic<Data>
   transaction<Result>(run: TransactionWork<Result>, call: CallOptions): Promise<Result>
   whileOpen<T>(signal: AbortSignal | undefined, work: (either: AbortSignal) => Promise<T>): Promise<T>

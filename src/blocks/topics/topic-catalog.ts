@@ -18,7 +18,7 @@ import { assertNothingUnmoved, checkRecordedLog, recordLog } from './unmoved-top
 /** The topic settings that a caller requested. */
 export type WantedTopic = Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact' | 'create'>
 
-/** How often a shared log is asked for added partitions. */
+/** How often a shared log, such as Kafka, is polled for added partitions. */
 const refreshMs = 10_000
 
 /** Opens the log on first use, creates topics, and caches their settings. */
@@ -30,16 +30,19 @@ export class TopicCatalog {
   /** SQL transactions share one wait for each new topic. */
   readonly #creations = new Map<string, Promise<void>>()
   readonly #followers = new Set<{ readonly name: string; see(partitions: number): void }>()
-  /** The options of the handles whose settings were applied to their topic. */
+  /** Caches which handles' options have been applied. Weak, because handles are never closed. */
   readonly #applied = new WeakSet<WantedTopic>()
-  /** The same by topic and value, since a program may open a handle for each message. Aborting ends the report of a conflict. */
+  /**
+   * The applied settings by topic and value, as a program may open a handle per message.
+   * Aborting an entry ends the report of its conflict.
+   */
   readonly #statements = new Map<string, Map<string, AbortController>>()
   readonly #closed = new AbortController()
   #log: Promise<Log> | undefined
-  /** Only on a shared log. */
+  /** The polling loop, which runs only on a shared log. */
   #refreshing: Promise<void> | undefined
 
-  /** `user` is the store that keeps positions in the log. */
+  /** `user` is the store that keeps consumers' positions in this log. */
   constructor(
     openLog: (() => Promise<Log>) | undefined,
     world: World,
@@ -83,38 +86,31 @@ export class TopicCatalog {
     if (this.#user?.isOwnLog === true) await assertNotMoved(this.#user.store, call)
     if (log.shared !== undefined) this.#refreshing ??= detached(() => this.#keepRefreshing())
     let listed: readonly TopicSettings[] = []
-    const look = async (): Promise<TopicSettings | undefined> =>
+    const lookUp = async (): Promise<TopicSettings | undefined> =>
       log.shared === undefined
         ? (listed = await log.topics(call)).find((topic) => topic.name === name)
         : await log.shared.topic(name, call)
-    let found = await look()
+    let found = await lookUp()
     // A cluster hides the topics that a role may not use, and would audit each denied read of their record.
     const isHidden = found === undefined && wanted.create === false && this.#user?.store.hasRole === true
     const user =
       this.#known.has(name) || isHidden ? undefined : this.#user && { ...this.#user, log, world: this.#world }
     const isUnrecorded = user !== undefined && !(await checkRecordedLog(user, name, call)) && !user.isOwnLog
-    if (isUnrecorded) await assertNothingUnmoved(user, name, look, call)
+    if (isUnrecorded) await assertNothingUnmoved(user, name, lookUp, call)
     if (found === undefined && wanted.create !== false) {
       await log.create(newTopic(name, wanted), call).catch(async (error: unknown) => {
         // A conflict means that another program was first, or that there is no room for more partitions.
-        if (!isAlthingError(error, 'conflict') || (await look()) === undefined) throw error
+        if (!isAlthingError(error, 'conflict') || (await lookUp()) === undefined) throw error
       })
-      found = await look()
+      found = await lookUp()
     }
     if (found === undefined) {
       this.forget(name)
-      const hint = didYouMean(
-        name,
-        listed.map((topic) => topic.name),
-      )
+      const names = listed.map((topic) => topic.name)
+      const hint = didYouMean(name, names)
       // A cluster lists only the topics that the caller may use.
-      throw refusal(
-        'not-found',
-        `there is no topic '${name}', or the caller has no permission for it${hint}`,
-        {
-          topic: name,
-        },
-      )
+      const message = `there is no topic '${name}', or the caller has no permission for it${hint}`
+      throw refusal('not-found', message, { topic: name })
     }
     if (isUnrecorded) await recordLog(user, found, call)
     if (!this.#isApplied(found, wanted)) found = await this.#apply(log, found, wanted, call)
@@ -136,7 +132,7 @@ export class TopicCatalog {
     const log = await this.log()
     const sql = sqlLogOf(log)
     if (sql?.hasTables !== true) return await this.find(name, wanted, call)
-    // Only this fills the cache, because the transaction may see a topic that it never commits.
+    // Only `find` fills the cache, because the transaction may see a topic that it never commits.
     const finding = detached(() => this.find(name, wanted, { timeoutMs: call.timeoutMs }))
     // Its failure matters only where it is awaited below.
     finding.catch(() => {})
@@ -164,7 +160,7 @@ export class TopicCatalog {
     signal.addEventListener('abort', () => this.#followers.delete(follower))
   }
 
-  /** Looks for added partitions now. */
+  /** Checks for added partitions now. */
   async refresh(call: CallOptions): Promise<void> {
     const names = new Set([...this.#known.values(), ...this.#followers].map(({ name }) => name))
     const counts = await (await this.log()).shared?.partitions([...names], call)
@@ -183,7 +179,7 @@ export class TopicCatalog {
     await (await this.#log?.catch(() => undefined))?.close()
   }
 
-  /** A program goes on working after an operator has added partitions. */
+  /** On a shared log the topic may have more, so that a program keeps working after an operator adds partitions. */
   #fits(topic: TopicSettings, partitions = topic.partitions): boolean {
     return this.#refreshing === undefined ? partitions === topic.partitions : partitions <= topic.partitions
   }
@@ -193,13 +189,9 @@ export class TopicCatalog {
     while (!signal.aborted) {
       await pause(this.#world, refreshMs, signal)
       // Readers and writers report an outage themselves.
+      const message = 'could not refresh the list of topics; trying again at the next interval'
       await this.refresh({ signal }).catch((error: unknown) =>
-        loopFailed(
-          this.#world,
-          signal,
-          'could not refresh the list of topics; trying again at the next interval',
-          error,
-        ),
+        loopFailed(this.#world, signal, message, error),
       )
     }
   }
@@ -213,7 +205,7 @@ export class TopicCatalog {
     return true
   }
 
-  /** A conflict is reported and not thrown, since a deploy or a rollback must not stop the topic's users. */
+  /** Applies a handle's settings. A conflict is only reported, so that a deploy or rollback breaks nobody. */
   async #apply(
     log: Log,
     found: TopicSettings,

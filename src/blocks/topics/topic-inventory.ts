@@ -1,3 +1,4 @@
+// The keys that topics use and how long each kind lasts, for backup, migration and `doctor`.
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { movedPosition } from './feeds/move-feed.ts'
@@ -7,7 +8,7 @@ export const topicInventory: BlockData = {
   keys: [
     { prefix: '/althing/topics/', lifetime: 'process' },
     { prefix: '/althing/topics/*/groups/*/offsets/', lifetime: 'durable', decode: recordIn },
-    // The new store may be the log itself. Otherwise the topic's next user writes this again.
+    // A migration drops this record, as the new store may be the log itself. The topic's next user rewrites it.
     {
       prefix: '/althing/topics/*/log',
       lifetime: 'durable',

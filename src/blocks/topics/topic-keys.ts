@@ -5,24 +5,24 @@ import type { Anchor } from './anchor.ts'
 import type { Assignment } from './topic-types.ts'
 
 /**
- * Where topics are in the store:
+ * The store keys of topics, under this prefix:
  *
- *     NAME/log                       the separate log that has the topic
- *     NAME/producers/PRODUCER        its mod revision is the epoch of the producer of that name
- *     NAME/configured/OPTION         `configure` has set `retention` or `compact`, so opening does not change it
- *     NAME/events/…                  only in an event store's topic
- *     NAME/feeds/PREFIX/late/ID      keys that a deposed feed may have published after its successor
- *     NAME/groups/GROUP/members/ID   on the member's lease
- *     NAME/groups/GROUP/offsets/N    where the group goes on in partition N
- *     NAME/groups/GROUP/owners/N     on the member's lease; the create revision is the fencing token
- *     NAME/groups/GROUP/plan         which member is to have which partition
- *     NAME/dead/GROUP/N-OFFSET       a message that the group's handler gave up on
- *     NAME/replays/GROUP/N-OFFSET    such a message, until the owner of partition N has handled it again
- *     _writers/store                 the id of this store, which begins the ids of its writers
- *     _writers/logs/PLACE            the incarnation of this store that uses that log
- *     _writers/logs/@note/ID         the mark of another store that uses this store's log
- *     _writers/ID/alive              on the lease of a writer of transactions; no topic's name begins with `_`
- *     _writers/ID/decision           its last committed transaction
+ * NAME/log                       the separate log that holds the topic
+ * NAME/producers/PRODUCER        its mod revision is the epoch of the producer of that name
+ * NAME/configured/OPTION         `configure` has set `retention` or `compact`, so opening does not change it
+ * NAME/events/…                  only in an event store's topic
+ * NAME/feeds/PREFIX/late/ID      keys that a deposed feed may have published after its successor
+ * NAME/groups/GROUP/members/ID   attached to the member's lease
+ * NAME/groups/GROUP/offsets/N    where the group resumes in partition N
+ * NAME/groups/GROUP/owners/N     attached to the member's lease; the create revision is the fencing token
+ * NAME/groups/GROUP/plan         which member should own which partition
+ * NAME/dead/GROUP/N-OFFSET       a message that the group's handler gave up on
+ * NAME/replays/GROUP/N-OFFSET    such a message, until the owner of partition N has handled it again
+ * _writers/store                 the ID of this store, which prefixes the IDs of its writers
+ * _writers/logs/PLACE            the incarnation of this store that uses that log
+ * _writers/logs/@note/ID         the mark of another store that uses this store's log
+ * _writers/ID/alive              attached to a transaction writer's lease; no topic's name begins with `_`
+ * _writers/ID/decision           the writer's last committed transaction
  */
 export const topicsPrefix = '/althing/topics/'
 export const writersPrefix = `${topicsPrefix}_writers/`
@@ -39,21 +39,21 @@ export interface OwnerRecord {
 export interface OffsetRecord {
   readonly offset: number
   readonly anchor?: Anchor | undefined
-  /** The log's own transactions move the offset too, and may be ahead. */
+  /** Set if the log's native transactions also move the offset, so that the log's offset may be ahead. */
   readonly isNative?: boolean | undefined
   readonly begun?: Begun | undefined
 }
 
-/** Owners have begun to handle this message `count` times in a row, and none is known to have survived it. */
+/** Counts crashes: owners have started this message `count` times in a row, and none is known to have survived it. */
 export interface Begun {
   readonly offset: number
   readonly count: number
 }
 
 export interface PlanRecord {
-  /** The oldest first. */
+  /** Oldest first. */
   readonly members: readonly string[]
-  /** By partition. */
+  /** The member assigned to each partition. */
   readonly owners: readonly string[]
 }
 
@@ -93,7 +93,7 @@ export class GroupKeys {
     return `${this.prefix}${kind}/${id}`
   }
 
-  /** Outside {@link prefix}, of which every member holds a copy. */
+  /** The prefix of dead letters or replays. It is outside {@link prefix}, which every member reads in full. */
   letters(kind: 'dead' | 'replays'): ByteString {
     return `${topicPrefix(this.topic)}${kind}/${keySegment('group', this.group)}/`
   }

@@ -1,3 +1,4 @@
+// The operator's view of topics. Each operation becomes a CLI command and an HTTP route.
 import { z } from 'zod'
 import { textLines } from '../../core/base/text-lines.ts'
 import { logLimits, type TopicSettings } from '../../core/contracts/log.ts'
@@ -115,7 +116,7 @@ const limits = {
 const { read, change } = operationsOn((context) => context)
 const { serve } = TopicOperator
 
-const resolving = (action: 'replay' | 'drop', done: string, summary: string) =>
+const deadLetterOperation = (action: 'replay' | 'drop', done: string, summary: string) =>
   change({
     http: `POST /topics/{name}/groups/{group}/dead-letters/${action}`,
     summary,
@@ -211,7 +212,7 @@ export const operations = {
       partition: partition.describe('partition to publish to (default: chosen by the key)'),
     },
     bytesMax: 2 * logLimits.maxBatchBytes,
-    // A message is users' data, as the value of a key is.
+    // Not audited, because a message is user data, like the value of a key.
     isAudited: false,
     answer: z.object({ partition: whole, offset: whole.optional() }),
     run: (context, message, call) => serve(context, call, (topics) => topics.publish(message)),
@@ -261,8 +262,12 @@ export const operations = {
         ...letters.map(({ id, key = '-', attempts, error }) => [id, key, String(attempts), error]),
       ]),
   }),
-  replay: resolving('replay', 'replayed', "give a consumer group's dead letters to its handler again"),
-  purge: resolving('drop', 'deleted', "delete a consumer group's dead letters"),
+  replay: deadLetterOperation(
+    'replay',
+    'replayed',
+    "give a consumer group's dead letters to its handler again",
+  ),
+  purge: deadLetterOperation('drop', 'deleted', "delete a consumer group's dead letters"),
   removeGroup: change({
     http: 'DELETE /topics/{name}/groups/{group}',
     summary: 'delete the offsets of a consumer group that has no members',

@@ -1,4 +1,4 @@
-// Checks of what users pass. Each function throws `invalid-argument`.
+// Validates the options of topics and applies their defaults. Each function throws `invalid-argument`.
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { byteCount } from '../../core/contracts/byte-size.ts'
@@ -27,7 +27,7 @@ const topicOptionNames = [
   ...['partitions', 'retention', 'compact', 'create', 'schema', 'codec'],
   ...['partitioner', 'acks', 'compression', 'producer'],
 ]
-/** Leaves room for a prefix in the id of a producer. */
+/** Leaves room for a prefix in a producer's ID. */
 const maxProducerChars = 190
 
 export function checkTopicOptions<Data>(options: TopicOptions<Data>): void {
@@ -61,7 +61,7 @@ export function withFullRetention<Options>(options: ShortRetention<Options>): Op
   ) as Options
 }
 
-/** Only the settings that are named. A `retention` names both of its limits. */
+/** Returns only the settings that are given. A `retention` sets both of its limits. */
 export function settingsFrom({ retention, compact }: TopicConfiguration): Partial<TopicSettings> {
   if (compact !== undefined) checkBoolean('compact', compact)
   const compacted = compact === undefined ? {} : { compact }
@@ -103,7 +103,7 @@ export interface ConsumeSettings
   extends Required<Pick<ConsumeOptions, 'assignment' | 'commit' | 'from' | 'batchSize' | 'unreadable'>> {
   readonly commitEveryMs: number
   readonly ttlMs: number
-  /** `undefined`: a partition moves only once its message is finished. */
+  /** If `undefined`, a partition moves only once its message is finished. */
   readonly handOverMs: number | undefined
 }
 

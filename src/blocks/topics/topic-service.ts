@@ -67,9 +67,10 @@ export class TopicService extends Service {
   readonly #isOwnLog: boolean
   readonly #catalog: TopicCatalog
   readonly #transactions: Transactions
-  /** Handles that publish alike share one, so a handle costs nothing. */
+  /** Handles with the same publishing options share a producer, so that opening a handle is cheap. */
   readonly #producers = new Map<string, Producer>()
   readonly #consumers = new Set<Pick<Consumer, typeof interrupt>>()
+  /** The internals of this service's handles. A lookup also rejects the handles of another service. */
   readonly #targets = new WeakMap<object, Target>()
 
   constructor(options: TopicServiceOptions) {
@@ -77,11 +78,8 @@ export class TopicService extends Service {
     const { store, world, program = '', openLog = store.openLog?.bind(store) } = options
     this.#program = program
     this.#isOwnLog = options.openLog === undefined
-    this.#catalog = new TopicCatalog(
-      openLog && (async () => ownedLog(store, world, await openLog())),
-      world,
-      { store, isOwnLog: this.#isOwnLog },
-    )
+    const openOwnedLog = openLog && (async () => ownedLog(store, world, await openLog()))
+    this.#catalog = new TopicCatalog(openOwnedLog, world, { store, isOwnLog: this.#isOwnLog })
     this.#transactions = new Transactions({
       store,
       world,

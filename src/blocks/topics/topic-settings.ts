@@ -1,4 +1,4 @@
-// Who may change a topic's retention and compaction, or delete its messages.
+// The rules for changing a topic's retention and compaction, and for deleting its messages.
 import { prefixRange } from '../../core/base/bytes.ts'
 import { putJson, readKeys } from '../../core/block/key-operations.ts'
 import { conflictFinding, mergeStated, type OptionConflict } from '../../core/block/stated-options.ts'
@@ -18,9 +18,9 @@ import { eventsPrefix, topicPrefix } from './topic-keys.ts'
 type Setting = 'retentionMs' | 'retentionBytes' | 'compact'
 export type Settings = Pick<TopicSettings, Setting>
 
-const lookEveryMs = 60_000
+const pollEveryMs = 60_000
 const optionOf = { retentionMs: 'retention', retentionBytes: 'retention', compact: 'compact' } as const
-/** While two statements disagree, the one that keeps more messages holds. */
+/** While two processes state different settings, the one that keeps more messages wins. */
 const keepsMore = {
   retentionMs: Math.max,
   retentionBytes: Math.max,
@@ -40,7 +40,7 @@ export async function refuseLoss({ store, topic: { name }, call }: OpenTopic, ac
   throw refusal('invalid-argument', message, { field: 'topic', block: 'events' })
 }
 
-/** Changes the named settings. From then on, they outrank those that code gives to `topics.open`. */
+/** Changes the given settings. From then on, they override those that code passes to `topics.open`. */
 export async function configureTopic(open: OpenTopic, changes: Settings): Promise<TopicSettings> {
   const { store, log, topic, call } = open
   const changed = checkTopic({ ...topic, ...changes }, log.capabilities)
@@ -58,8 +58,8 @@ export function differing(topic: TopicSettings, stated: Settings): Setting[] {
 }
 
 /**
- * Gives an existing topic the settings that code states, whichever process has created it. Opening deletes no
- * message, so a setting that would do so at once is a conflict, as is a limit below the topic's own.
+ * Applies the settings from `topics.open` to an existing topic. Opening must not delete messages, so a setting that
+ * would do so at once is returned as a conflict, as is a limit below the topic's own.
  */
 export async function applyStated(
   open: OpenTopic,
@@ -70,11 +70,8 @@ export async function applyStated(
   let { topic } = open
   if (deletesMessages(stated)) await refuseLoss(open, 'limit or compact')
   const names = differing(topic, stated)
-  const marks = await readKeys(
-    store,
-    names.map((name) => configuredKey(topic, optionOf[name])),
-    call,
-  )
+  const keys = names.map((name) => configuredKey(topic, optionOf[name]))
+  const marks = await readKeys(store, keys, call)
   const unconfigured = names.filter((_, i) => marks[i] === undefined)
   for (const name of unconfigured) {
     const statements = [topic, stated].map((each) => ({ program: '', options: { [name]: each[name] } }))
@@ -103,39 +100,34 @@ export async function reportConflicts(
   report: AbortController,
 ): Promise<void> {
   const { signal } = report
-  const finding = conflictFinding(
-    `the topic '${topic.name}'`,
-    conflicts,
-    commandLine('topics configure', topic.name),
-  )
+  const command = commandLine('topics configure', topic.name)
+  const finding = conflictFinding(`the topic '${topic.name}'`, conflicts, command)
   const message = `${finding.message}. It keeps its setting until you call configure()`
-  reportStuck(
-    reporter,
-    { ...finding, message, advice: 'configure the topic, or give the same value in the code' },
-    signal,
-  )
+  const advice = 'configure the topic, or give the same value in the code'
+  reportStuck(reporter, { ...finding, message, advice }, signal)
   const keys = conflicts.map(({ option }) => configuredKey(topic, option))
   while (!signal.aborted) {
-    await pause(forUpkeep(reporter.world), lookEveryMs, signal)
+    await pause(forUpkeep(reporter.world), pollEveryMs, signal)
     const marks = await readKeys(reporter.store, keys, { signal }).catch(() => [undefined])
     if (!marks.includes(undefined)) report.abort()
   }
 }
 
+/** Whether applying the setting could delete messages at once. */
 async function deletesNow(
   { log, topic, call }: OpenTopic,
   name: Setting,
   value: Settings[Setting],
   nowMs: number,
 ): Promise<boolean> {
-  const looks = allPartitions(topic).map(async (partition) => {
+  const checks = allPartitions(topic).map(async (partition) => {
     const of = { topic: topic.name, partition }
     const { start, highWatermark, bytes = Infinity } = await log.state(of, call)
     if (start === highWatermark) return false
     if (name !== 'retentionMs') return name === 'compact' || bytes > Number(value)
     return (await log.offsetAt(of, Math.max(0, Math.ceil(nowMs - Number(value))), call)) > start
   })
-  return (await Promise.all(looks)).includes(true)
+  return (await Promise.all(checks)).includes(true)
 }
 
 function configuredKey({ name }: TopicSettings, option: string): string {

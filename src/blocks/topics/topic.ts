@@ -61,7 +61,7 @@ export interface TopicParts<Data> {
   readonly name: string
   readonly wanted: WantedTopic & Pick<TopicOptions<never>, 'compression' | 'producer'>
   readonly format: MessageFormat<Data>
-  /** Of the service. */
+  /** Fires when the service closes. */
   readonly closing: AbortSignal
   whileOpen<T>(signal: AbortSignal | undefined, work: (either: AbortSignal) => Promise<T>): Promise<T>
   producer(): Producer
@@ -113,11 +113,8 @@ export class Topic<Data = unknown> {
       options = this.#publishOptions(options, publishOptionNames)
       const { key, headers, partition } = options
       const outgoing = this.#parts.format.encode({ data, key, headers, partition })
-      return this.#send(
-        outgoing instanceof Promise ? outgoing.then((late) => [late]) : [outgoing],
-        undefined,
-        options,
-      )
+      const messages = outgoing instanceof Promise ? outgoing.then((late) => [late]) : [outgoing]
+      return this.#send(messages, undefined, options)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -200,7 +197,10 @@ export class Topic<Data = unknown> {
     })
   }
 
-  /** Lists a group's dead letters by partition and offset. `await` gives the first `limit` (default 100), and `for await` gives all. */
+  /**
+   * Lists a group's dead letters by partition and offset.
+   * `await` gives the first `limit` (default 100), and `for await` gives all.
+   */
   deadLetters(
     group: string,
     options: CallOptions & { readonly limit?: number } = {},
@@ -224,7 +224,7 @@ export class Topic<Data = unknown> {
     )
   }
 
-  /** Gives a dead letter to its group again, with its attempts reset. Returns false if the group has no such dead letter. */
+  /** Redelivers a dead letter to its group, with its attempts reset. Returns false if there is no such dead letter. */
   async replayDeadLetter(group: string, id: string, options: CallOptions = {}): Promise<boolean> {
     const call = callOptions(options, callNames)
     return await this.#letters(group).resolve('replay', id, call)
@@ -252,27 +252,22 @@ export class Topic<Data = unknown> {
 
   /** Returns the topic's settings, and each partition's offsets and size. */
   async describe(options: CallOptions = {}): Promise<TopicDescription> {
-    return await this.#with(options, async (open) => {
+    return await this.#withTopic(options, async (open) => {
       const { name, retentionMs, retentionBytes, compact = false } = open.topic
-      return {
-        name,
-        retentionMs,
-        retentionBytes,
-        compact,
-        partitions: await overview.describePartitions(open),
-      }
+      const partitions = await overview.describePartitions(open)
+      return { name, retentionMs, retentionBytes, compact, partitions }
     })
   }
 
   /** Returns how far a consumer group is behind. For a group that has never run, all messages count. */
   async lag(group: string, options: CallOptions = {}): Promise<GroupLag> {
     const keys = new GroupKeys(this.name, group)
-    return await this.#with(options, (open) => overview.groupLag(open, keys))
+    return await this.#withTopic(options, (open) => overview.groupLag(open, keys))
   }
 
   /** Lists the topic's consumer groups with their members and lag. */
   groups(options: CallOptions = {}): Listing<GroupDescription, GroupDescription[]> {
-    return listing(async () => await this.#with(options, overview.describeGroups))
+    return listing(async () => await this.#withTopic(options, overview.describeGroups))
   }
 
   /** Sets the offsets at which a consumer group resumes. Throws `conflict` while it has members. */
@@ -282,36 +277,40 @@ export class Topic<Data = unknown> {
     const { to, dryRun = false, ...call } = options
     checkPosition('to', to)
     checkBoolean('dryRun', dryRun)
-    return await this.#with(call, (open) => overview.resetOffsets(open, keys, to, dryRun))
+    return await this.#withTopic(call, (open) => overview.resetOffsets(open, keys, to, dryRun))
   }
 
   /**
-   * Deletes a consumer group's offsets and dead letters. Throws `conflict` while it has members, or `not-found` if it is
-   * unknown.
+   * Deletes a consumer group's offsets and dead letters.
+   * @throws `conflict` while it has members, or `not-found` if it is unknown.
    */
   async removeGroup(group: string, options: CallOptions = {}): Promise<void> {
     const keys = new GroupKeys(this.name, group)
-    await this.#with(options, (open) => overview.removeGroup(open, keys))
+    await this.#withTopic(options, (open) => overview.removeGroup(open, keys))
   }
 
   /**
-   * Changes the given settings, whatever `topics.open` states. `retention` replaces both limits, so `retention: {}` removes them.
+   * Changes the given settings, overriding those passed to `topics.open`.
+   * `retention` replaces both limits, so `retention: {}` removes them.
    * @throws `invalid-argument` if it would delete the messages of an event store or a stream job.
    */
   async configure(changes: ShortRetention<TopicConfiguration>, options: CallOptions = {}): Promise<void> {
     assertKnownOptions(changes, ['retention', 'compact'])
     const settings = settingsFrom(withFullRetention(changes))
-    await this.#with(options, async (open) => {
+    await this.#withTopic(options, async (open) => {
       await configureTopic(open, settings)
       this.#parts.catalog.forget(this.name)
       await this.#parts.catalog.find(this.name, { create: false }, open.call)
     })
   }
 
-  /** Deletes the messages before a position; with `offsets`, only in the partitions named. Refuses the topic of an event store. */
+  /**
+   * Deletes the messages before a position; with `offsets`, only in the partitions named.
+   * Refuses the topic of an event store.
+   */
   async trim(before: TopicPosition, options: CallOptions = {}): Promise<void> {
     checkPosition('before', before)
-    await this.#with(options, async (open) => {
+    await this.#withTopic(options, async (open) => {
       const { log, topic, call } = open
       await refuseLoss(open, 'trim')
       const cuts = await Promise.all(
@@ -334,7 +333,7 @@ export class Topic<Data = unknown> {
       let missing: unknown
       await (await catalog.log()).remove(name, call).catch((error: unknown) => {
         if (!isAlthingError(error, 'not-found')) throw error
-        // An earlier call may have failed half way.
+        // Delete the keys anyway, because an earlier call may have failed halfway.
         missing = error
       })
       catalog.forget(name)
@@ -382,7 +381,7 @@ export class Topic<Data = unknown> {
     return await stageMessages(this.#parts, joinTransaction(transaction), checked, { signal, timeoutMs })
   }
 
-  #with<T>(options: CallOptions, work: (open: overview.OpenTopic) => Promise<T>): Promise<T> {
+  #withTopic<T>(options: CallOptions, work: (open: overview.OpenTopic) => Promise<T>): Promise<T> {
     options = callOptions(options, callNames)
     return this.#parts.whileOpen(options.signal, async (signal) =>
       work(await this.#open({ ...options, signal })),

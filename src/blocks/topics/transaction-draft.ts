@@ -20,7 +20,7 @@ import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
 import { messageOptionNames } from './topic-options.ts'
 import type { TopicMessageOptions } from './topic-types.ts'
 
-/** A topic that a transaction can publish to. Pass the result of `topics.topic`. */
+/** A topic that a transaction can publish to. Pass the result of `topics.open`. */
 export interface TransactionTopic<Data> {
   /** The name of the topic. */
   readonly name: string
@@ -55,7 +55,7 @@ export interface Target {
 export interface DraftParts extends StoreParts {
   readonly random: Random
   readonly catalog: TopicCatalog
-  /** Throws `invalid-argument` for what is no topic of this service. */
+  /** Throws `invalid-argument` unless the topic is a handle of this service. */
   targetOf(topic: object): Target
 }
 
@@ -67,10 +67,10 @@ export interface Changes {
 }
 
 const maxPublishedBytes = 16 * 1024 * 1024
-/** The commit adds up to so many comparisons, and writes, of its own. */
+/** The commit adds up to this many comparisons, and as many writes, of its own. */
 const ownOperations = 3
 
-/** One run of a transaction's function. */
+/** Collects the reads, writes and messages of one run of a transaction's function. */
 export class TransactionDraft implements TopicTransaction {
   readonly #parts: DraftParts
   readonly #call: CallOptions
@@ -89,7 +89,7 @@ export class TransactionDraft implements TopicTransaction {
     assertKnownOptions(options, messageOptionNames)
     const target = this.#parts.targetOf(topic)
     const outgoing = target.format.encode({ ...options, data })
-    // The commit reports it.
+    // A rejection is reported at the commit.
     if (outgoing instanceof Promise) outgoing.catch(() => {})
     this.#messages.push({ target, outgoing })
   }
@@ -166,10 +166,8 @@ export class TransactionDraft implements TopicTransaction {
   }
 
   #assertOpen(): void {
-    if (this.#isEnded)
-      throw refusal(
-        'closed',
-        'the transaction was used after its function returned; await all calls inside the function',
-      )
+    const message =
+      'the transaction was used after its function returned; await all calls inside the function'
+    if (this.#isEnded) throw refusal('closed', message)
   }
 }

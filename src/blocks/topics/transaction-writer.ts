@@ -13,21 +13,22 @@ import type { Changes } from './transaction-draft.ts'
 
 export interface WriterParts extends LeaseParts {
   readonly log: Log
-  /** Shown to operators while its transaction holds readers up. */
+  /** Shown to operators while its transaction blocks readers. */
   readonly program: string
-  /** Of the service. */
+  /** Fires when the service closes. */
   readonly closing: AbortSignal
 }
 
-/** After the death of a writer, readers wait at its open transaction for this long. */
+/** After a writer dies, its open transaction blocks readers for this long. */
 const ttlMs = 10_000
-/** So long it tries to learn the outcome of a commit that was not answered. */
+/** How long to keep trying to learn the outcome of a commit that got no reply. */
 const settleMs = 15_000
 const releaseMs = 1_000
 
 /**
- * Commits one transaction at a time: it appends the messages, decides in one transaction of the store, and writes the markers. The store keeps only its
- * last decision. So a writer that could not write its markers must not decide again, and is retired.
+ * Commits one topic transaction at a time: appends the messages, decides in one store transaction, and writes the
+ * markers.
+ * The store keeps only a writer's last decision, so one that could not write its markers is retired.
  */
 export class TransactionWriter {
   readonly #parts: WriterParts
@@ -50,10 +51,8 @@ export class TransactionWriter {
     const writer = new TransactionWriter(parts, id, lease)
     const none: Decision = { transaction: 0, partitions: [] }
     try {
-      await parts.store.txn(
-        { then: [putJson(alive, { program: parts.program }, lease.id), putJson(decision, none)] },
-        call,
-      )
+      const then = [putJson(alive, { program: parts.program }, lease.id), putJson(decision, none)]
+      await parts.store.txn({ then }, call)
       return writer
     } catch (error) {
       void writer.#retire()
@@ -65,7 +64,7 @@ export class TransactionWriter {
     return !this.#isRetired && this.#lease.isValid
   }
 
-  /** The revision of the commit. `undefined`: a comparison failed, and nothing was changed. */
+  /** Returns the commit's revision, or `undefined` if a comparison failed and nothing was changed. */
   async commit(changes: Changes, call: CallOptions): Promise<number | undefined> {
     const partitions = changes.appends.map(({ topic, partition }) => ({ topic, partition }))
     const decision = { transaction: ++this.#transaction, partitions }
@@ -88,7 +87,7 @@ export class TransactionWriter {
     return reply.succeeded ? reply.revision : undefined
   }
 
-  /** Between transactions. Never rejects. */
+  /** Call only between transactions. Never rejects. */
   async close(): Promise<void> {
     if (this.isUsable) {
       const { alive, decision } = writerKeys(this.#id)
@@ -117,7 +116,11 @@ export class TransactionWriter {
     )
   }
 
-  /** Ends the writer's key, so the commit cannot arrive later, and reads the decision. Rejects with outcome `unknown` where that fails too. */
+  /**
+   * Finds out whether an unanswered commit succeeded: deletes the `alive` key, so that it cannot succeed later, and
+   * reads
+   * the decision. Rejects with outcome `unknown` if that fails too.
+   */
   async #settle(failure: unknown): Promise<number | undefined> {
     const { store, world, closing } = this.#parts
     const keys = writerKeys(this.#id)
@@ -126,7 +129,7 @@ export class TransactionWriter {
     const reply = await throughOutages(world, closing, end, settleMs).catch(() => undefined)
     void this.#retire()
     const decision = reply && kvsOf(reply, 1)[0]
-    // Without the key it was swept, and nobody can tell any more.
+    // The store did not answer, or the decision was swept, so the outcome cannot be known.
     if (decision === undefined) throw withOutcome(asAlthingError(failure), 'unknown')
     return recordIn<Decision>(decision).transaction === this.#transaction ? decision.modRevision : undefined
   }
@@ -136,7 +139,7 @@ export class TransactionWriter {
     throw withOutcome(asAlthingError(failure), 'none')
   }
 
-  /** Where this fails, readers write the markers. */
+  /** Writes the markers. If this fails, readers write them. */
   async #mark({ transaction, partitions }: Decision, outcome: 'commit' | 'abort'): Promise<void> {
     const marker = { producer: this.#id, transaction, outcome }
     await writeMarkers(this.#parts.log, partitions, marker).catch(() => void this.#retire())

@@ -22,7 +22,7 @@ import { type PooledWriter, WriterPool } from './writer-pool.ts'
 export interface TransactionParts extends DraftParts {
   readonly world: World
   readonly program: string
-  /** Of the service. */
+  /** Fires when the service closes. */
   readonly closing: AbortSignal
   keeper(): LeaseKeeper
 }
@@ -30,9 +30,9 @@ export interface TransactionParts extends DraftParts {
 /** The body of a transaction. It can run more than once, so it should act only through `tx`. */
 export type TransactionWork<Result> = (tx: TopicTransaction) => Soon<Result>
 
-/** The two ways to commit. */
+/** The two ways to commit: with a decision in the store, or with the log's native transactions. */
 export interface Committer {
-  /** False: a comparison failed, and nothing was changed. */
+  /** Returns false if a comparison failed, and nothing was changed. */
   inStore(changes: Changes): Promise<boolean>
   natively(native: NativeTransactions, appends: Changes['appends']): Promise<void>
 }
@@ -46,7 +46,7 @@ const maxAttempts = 30
 const conflictPauses = { minMs: 2, maxMs: 250 }
 const sweepEveryMs = 60_000
 
-/** Runs the transactions of one service. */
+/** Runs the topic transactions of one service, retrying those that conflict. */
 export class Transactions {
   readonly #parts: TransactionParts
   readonly #writers = new WriterPool<TransactionWriter>()
@@ -65,11 +65,11 @@ export class Transactions {
   ): Promise<Result> {
     const { world, catalog } = this.#parts
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
-      this.#assertWanted(call)
+      this.#throwIfAborted(call)
       const log = await catalog.log()
       const [result, changes] = await new TransactionDraft(this.#parts, call).run(work)
-      this.#assertWanted(call)
-      const native = nativeWay(log, changes)
+      this.#throwIfAborted(call)
+      const native = nativeTransactionsFor(log, changes)
       try {
         if (native !== undefined) await committer.natively(native, changes.appends)
         if (native !== undefined || (await committer.inStore(changes))) return result
@@ -79,25 +79,23 @@ export class Transactions {
       }
       await pause(world, backoffMs(world.random, conflictPauses, attempt), call.signal, true)
     }
-    throw refusal(
-      'conflict',
-      `the keys that the transaction read changed during each of ${maxAttempts} attempts`,
-    )
+    const message = `the keys that the transaction read changed during each of ${maxAttempts} attempts`
+    throw refusal('conflict', message)
   }
 
-  /** The revision of the commit; `undefined` when a comparison failed. */
+  /** Returns the commit's revision, or `undefined` if a comparison failed. */
   async commit(changes: Changes, call: CallOptions): Promise<number | undefined> {
     const { store, world, closing, catalog } = this.#parts
     const log = await catalog.log()
-    this.#assertWanted(call)
-    this.#sweepNowAndThen(log)
+    this.#throwIfAborted(call)
+    this.#sweepIfDue(log)
     const open = (): Promise<TransactionWriter> =>
       TransactionWriter.open(
         { store, world, log, closing, program: this.#parts.program, keeper: this.#parts.keeper() },
         call,
       ).catch(unchanged)
     return await this.#writers.use(open, call, (writer) => {
-      this.#assertWanted(call)
+      this.#throwIfAborted(call)
       return writer.commit(changes, call)
     })
   }
@@ -122,7 +120,7 @@ export class Transactions {
     }
   }
 
-  /** A native transaction always moves an offset. This writer has a group of its own for that, which nobody reads. */
+  /** A native transaction always commits an offset, so this writer gets a consumer group that nobody reads. */
   async #openNative(
     native: NativeTransactions,
     of: Partition,
@@ -133,28 +131,28 @@ export class Transactions {
     return { isUsable: true, writer, close: () => writer.close().catch(() => {}) }
   }
 
-  #sweepNowAndThen(log: Log): void {
+  #sweepIfDue(log: Log): void {
     const { store, world, closing } = this.#parts
     const nowMs = world.clock.monotonicMs()
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = nowMs + sweepEveryMs
+    const message = 'could not delete the records of finished topic transactions; trying again later'
     detached(() => sweepDecisions(store, log, { signal: closing })).catch((error: unknown) =>
-      reportFailure(
-        world,
-        'could not delete the records of finished topic transactions; trying again later',
-        error,
-      ),
+      reportFailure(world, message, error),
     )
   }
 
-  #assertWanted({ signal }: CallOptions): void {
+  #throwIfAborted({ signal }: CallOptions): void {
     if (signal?.aborted === true) throw abortedError(signal)
     if (this.#parts.closing.aborted) throw this.#parts.closing.reason
   }
 }
 
-/** The log's own transactions, where the changes need them. Throws `missing-guarantee` where nothing can commit them. */
-function nativeWay(log: Log, { appends, compare, then }: Changes): NativeTransactions | undefined {
+/** The log's native transactions, if the changes need them. Throws `missing-guarantee` if they cannot be committed. */
+function nativeTransactionsFor(
+  log: Log,
+  { appends, compare, then }: Changes,
+): NativeTransactions | undefined {
   if (appends.length === 0 || log.capabilities.transactions === 'markers') return undefined
   if (log.native !== undefined && compare.length + then.length === 0) return log.native
   const message =
@@ -164,7 +162,7 @@ function nativeWay(log: Log, { appends, compare, then }: Changes): NativeTransac
   throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['transactions'] })
 }
 
-/** For a step before the commit. */
+/** Rethrows an error from before the commit, with outcome `none`. */
 function unchanged(error: unknown): never {
   throw withOutcome(asAlthingError(error), 'none')
 }

@@ -1,4 +1,4 @@
-// A topic lives in one log. These checks refuse a process whose option `log` would lead it to another.
+// A topic lives in one log. These checks reject a process whose option `log` points to a different one.
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
@@ -12,14 +12,14 @@ import { allPartitions } from './positions.ts'
 import { topicPrefix } from './topic-keys.ts'
 import { readSeals } from '../../core/contracts/seals.ts'
 
-/** Says that a topic is in a separate log. A known `server` or address identifies it: the other may be an alias, or replaced. */
+/** Records a topic's separate log. A matching `server` or address is enough, as either can change alone. */
 interface LogRecord {
   readonly engine: string
   /** The store's incarnation. A clone chooses its log again. */
   readonly copy: string
   readonly server?: string | undefined
   readonly places?: readonly string[]
-  /** The store's servers. Under other names the store may be a physical clone, which has a log of its own. */
+  /** The store's servers. A store with other names may be a physical clone, which has its own log. */
   readonly storeNames?: readonly string[] | undefined
 }
 
@@ -35,7 +35,7 @@ type Find = () => Promise<TopicSettings | undefined>
 export const recordKey = (topic: string): string => `${topicPrefix(topic)}log`
 const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
 
-/** Rejects with `conflict` if the store records another log for the topic. False if it records none. */
+/** Rejects with `conflict` if the store records another log for the topic. Returns false if it records none. */
 export async function checkRecordedLog(parts: User, topic: string, call: CallOptions): Promise<boolean> {
   const { store, log } = parts
   const key = recordKey(topic)
@@ -44,11 +44,11 @@ export async function checkRecordedLog(parts: User, topic: string, call: CallOpt
   if (record === undefined || record.copy !== (await copyOf(store))) return false
   const { places = [], storeNames = [] } = record
   if (record.engine === log.engine) {
-    const now = await recordOf(parts, places)
-    if (now.server === undefined) return true
-    const isSame = (record.server ?? now.server) === now.server || places.includes(log.place ?? '')
-    if (isSame && JSON.stringify(now) !== JSON.stringify(record)) await save(store, topic, now, call)
-    if (isSame || !now.storeNames?.some((name) => storeNames.includes(name))) return true
+    const current = await recordOf(parts, places)
+    if (current.server === undefined) return true
+    const isSame = (record.server ?? current.server) === current.server || places.includes(log.place ?? '')
+    if (isSame && JSON.stringify(current) !== JSON.stringify(record)) await save(store, topic, current, call)
+    if (isSame || !current.storeNames?.some((name) => storeNames.includes(name))) return true
   }
   const own = log.engine === undefined ? 'has no option log' : `has another on ${log.engine} (${log.place})`
   const remedy = log.engine === undefined ? `del ${key} --force` : 'topics adopt'
@@ -59,7 +59,7 @@ export async function checkRecordedLog(parts: User, topic: string, call: CallOpt
   )
 }
 
-/** Call it once the topic exists in the separate log. The option may name the store's own server, which needs no record. */
+/** Records the log once the topic exists there, unless the option `log` names the store's own server. */
 export async function recordLog(parts: User, topic: TopicSettings, call: CallOptions): Promise<void> {
   const { store, log } = parts
   if (log.engine === undefined || (await ownTopic(parts, topic.name, async () => topic, call)) === 'same')
@@ -73,14 +73,14 @@ async function recordOf({ store, log, world }: User, places: readonly string[]):
   return {
     engine: log.engine as string,
     copy: await copyOf(store),
-    // The topic may be usable although the log's id is not.
+    // The topic may be usable even if the log's ID cannot be read.
     server: await notes?.identity?.(randomId(world)).catch(() => undefined),
     places: [...new Set([...places.slice(-15), log.place ?? ''])],
     storeNames: (await control?.serverRuns?.())?.slice(-1) ?? control?.serverNames?.() ?? serverHosts,
   }
 }
 
-/** A role may only read, and a full store must still serve its consumers. */
+/** Best effort, because a role may be read-only, and a full store must still serve its consumers. */
 async function save(store: Store, topic: string, record: LogRecord, call: CallOptions): Promise<void> {
   await store
     .txn({ then: [putJson(recordKey(topic), record)] }, call)
@@ -88,7 +88,7 @@ async function save(store: Store, topic: string, record: LogRecord, call: CallOp
     .catch(ifError('no-space'))
 }
 
-/** Refuses to begin a topic in a separate log while the store's own log has it. `find` looks it up in the separate log. */
+/** Refuses to start a topic in a separate log while the store's own log has it. `find` searches the separate log. */
 export async function assertNothingUnmoved(
   parts: Parts,
   topic: string,
@@ -120,14 +120,14 @@ export async function hasEvents(store: Store, topic: string): Promise<boolean> {
   return (await store.range({ ...heads, limit: 1, skipCount: true })).kvs.length > 0
 }
 
-/** What the store's own log has under this name: the `same` topic as the separate log, an `other`, or `none` in use. */
+/** Whether the store's own log has the `same` topic as the separate log, an `other` one, or `none` in use. */
 async function ownTopic(
   { store, log, world }: Parts,
   topic: string,
   find: Find,
   call: CallOptions,
 ): Promise<'none' | 'same' | 'other'> {
-  const look = async (own: Log): Promise<'none' | 'same' | 'other'> => {
+  const compare = async (own: Log): Promise<'none' | 'same' | 'other'> => {
     const old = (await own.topics(call)).find(({ name }) => name === topic)
     if (old === undefined || (await readSeals(store, call)).log !== undefined) return 'none'
     if (log.shared !== undefined || (await find())?.partitions !== old.partitions) return 'other'
@@ -142,11 +142,11 @@ async function ownTopic(
   }
   try {
     const own = await store.openLog?.()
-    return own === undefined ? 'none' : await endingWith(look(own), () => own.close())
+    return own === undefined ? 'none' : await endingWith(compare(own), () => own.close())
   } catch (error) {
     const { code, retryable } = asAlthingError(error)
     if (code === 'aborted' || code === 'timeout' || retryable) throw error
-    // A process that can never use the store's own log has never needed to.
+    // Not fatal: a process that can never open the store's own log has not been using its topics.
     if (world)
       reportFailure(world, "could not check whether the option log hides the store's own topics", error)
     return 'none'

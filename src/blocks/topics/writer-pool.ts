@@ -25,7 +25,7 @@ export class WriterPool<Writer extends PooledWriter> {
     work: (writer: Writer) => Promise<T>,
   ): Promise<T> {
     if (this.#lent < maxWriters) this.#lent += 1
-    else await this.#waitForPlace(signal)
+    else await this.#waitForSlot(signal)
     let writer = this.#idle.pop()
     try {
       for (; writer?.isUsable === false; writer = this.#idle.pop()) void writer.close()
@@ -33,18 +33,18 @@ export class WriterPool<Writer extends PooledWriter> {
       return await work(writer)
     } finally {
       if (writer !== undefined) this.#idle.push(writer)
-      this.#passPlaceOn()
+      this.#releaseSlot()
     }
   }
 
-  /** Waits for the transactions under way. */
+  /** Waits for the running transactions, and closes all writers. */
   async close(): Promise<void> {
     this.#returned = createDeferred()
     if (this.#lent > 0) await this.#returned.promise
     await Promise.all(this.#idle.splice(0).map((writer) => writer.close()))
   }
 
-  async #waitForPlace(signal: AbortSignal | undefined): Promise<void> {
+  async #waitForSlot(signal: AbortSignal | undefined): Promise<void> {
     if (this.#waiters.size >= maxWaiters)
       throw refusal(
         'overloaded',
@@ -56,12 +56,12 @@ export class WriterPool<Writer extends PooledWriter> {
     try {
       await untilAborted(turn.promise, signal)
     } catch (error) {
-      if (!this.#waiters.delete(turn)) this.#passPlaceOn()
+      if (!this.#waiters.delete(turn)) this.#releaseSlot()
       throw error
     }
   }
 
-  #passPlaceOn(): void {
+  #releaseSlot(): void {
     const [next] = this.#waiters
     if (next !== undefined) {
       this.#waiters.delete(next)

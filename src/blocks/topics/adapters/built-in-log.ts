@@ -28,20 +28,20 @@ import { maxReadWaitMs } from '../server/log/partition-readers.ts'
 import { decodeOffset, decodeReadReply, decodeState, encodeQuery, type Query } from '../server/log/queries.ts'
 
 export interface PartitionCall extends CallOptions {
-  /** `'change'`: doing it twice is as good as once. `'change-once'`: it must not be sent again when it may have arrived. */
+  /** A `'change'` is idempotent. A `'change-once'` must not be sent again if it may have arrived. */
   readonly kind: 'read' | 'change' | 'change-once'
-  /** The partition may take so long by itself; the time limit comes on top. */
+  /** How long the partition may wait on purpose. The timeout is added to it. */
   readonly waitMs?: number
 }
 
-/** The way to the topics: in this process, or over the network. Arguments are checked before. */
+/** The connection to the built-in topics, in this process or over the network. Arguments are already validated. */
 export interface TopicLink extends Pick<Log, 'create' | 'topics' | 'remove' | 'close'> {
-  /** `PartitionHost.ask` of the copy that leads. */
+  /** Sends an encoded request to `PartitionHost.ask` on the partition's leader. */
   ask(partition: Partition, request: Uint8Array, call: PartitionCall): Promise<Uint8Array>
 }
 
-/** With so many appends on their way that nobody waits for, the next one waits. */
-const maxUnheard = 64
+/** With this many fire-and-forget appends in flight, the next one waits for its answer. */
+const maxUnawaited = 64
 
 export function builtInCapabilities(durability: LogCapabilities['durability']): LogCapabilities {
   return {
@@ -55,12 +55,12 @@ export function builtInCapabilities(durability: LogCapabilities['durability']): 
   }
 }
 
-/** {@link Log} on the built-in engines. Records are packed into batches, and unpacked, on this side. */
+/** {@link Log} on the built-in engines. Records are packed into batches, and unpacked, on the client's side. */
 export class BuiltInLog implements Log {
   readonly capabilities: LogCapabilities
   readonly #world: World
   readonly #link: TopicLink
-  #unheard = 0
+  #unawaitedCount = 0
   #isClosed = false
 
   constructor(world: World, link: TopicLink, durability: LogCapabilities['durability']) {
@@ -70,23 +70,23 @@ export class BuiltInLog implements Log {
   }
 
   async create(topic: TopicSettings, options: CallOptions = {}): Promise<void> {
-    await this.#open.create(checkTopic(topic, this.capabilities), options)
+    await this.#openLink.create(checkTopic(topic, this.capabilities), options)
   }
 
   async topics(options: CallOptions = {}): Promise<readonly TopicSettings[]> {
-    return await this.#open.topics(options)
+    return await this.#openLink.topics(options)
   }
 
   async remove(topic: string, options: CallOptions = {}): Promise<void> {
-    await this.#open.remove(checkTopicName(topic), options)
+    await this.#openLink.remove(checkTopicName(topic), options)
   }
 
   async append(to: Partition, request: AppendRequest, options: CallOptions = {}): Promise<AppendReply> {
     checkAppend(request, this.capabilities)
     const kind = request.producer === undefined ? 'change-once' : 'change'
     const answer = this.#ask(to, encodeAppend(request), { ...options, kind })
-    if (request.acks === 'none' && this.#unheard < maxUnheard && options.signal?.aborted !== true) {
-      this.#forget(answer)
+    if (request.acks === 'none' && this.#unawaitedCount < maxUnawaited && options.signal?.aborted !== true) {
+      this.#finishInBackground(answer)
       return {}
     }
     const offset = decodeOffset(await answer)
@@ -129,7 +129,7 @@ export class BuiltInLog implements Log {
     await this.#link.close()
   }
 
-  get #open(): TopicLink {
+  get #openLink(): TopicLink {
     if (this.#isClosed) throw refusal('closed', 'the topic client has been closed')
     return this.#link
   }
@@ -140,20 +140,17 @@ export class BuiltInLog implements Log {
 
   #ask(partition: Partition, request: Uint8Array, call: PartitionCall): Promise<Uint8Array> {
     checkPartition(partition)
-    return this.#open.ask(partition, request, call)
+    return this.#openLink.ask(partition, request, call)
   }
 
-  #forget(answer: Promise<unknown>): void {
-    this.#unheard++
+  #finishInBackground(answer: Promise<unknown>): void {
+    this.#unawaitedCount++
     answer
       .catch((error: unknown) => {
         const reason = asAlthingError(error).message
-        this.#world.logger.log(
-          'debug',
-          'a fire-and-forget append to a topic failed; its messages may be lost',
-          { reason },
-        )
+        const message = 'a fire-and-forget append to a topic failed; its messages may be lost'
+        this.#world.logger.log('debug', message, { reason })
       })
-      .finally(() => this.#unheard--)
+      .finally(() => this.#unawaitedCount--)
   }
 }

@@ -10,15 +10,15 @@ import { partitionGroupName, topicVerbs, topicMethod } from '../server/topic-cal
 import { callCluster } from '../../../cluster/client/call.ts'
 import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
 
-/** The topics of a cluster, over one connection to each node. These are not the store's connections, so that no lease waits behind a batch. */
+/** A client's link to a cluster's topics. It has its own connection to each node, so no lease waits behind a batch. */
 export class ClusterTopics implements TopicLink {
   readonly #world: World
   readonly #pool: EndpointPool
   readonly #bursts: BurstTracker
   readonly #timeoutMs: number
-  /** Where each partition was last said to be led. */
+  /** The last known address of each partition's leader. */
   readonly #leaders = new Map<string, string>()
-  /** Of group 1: the newest that a node has told. */
+  /** The newest log index of group 1, which holds the list of topics, that any node has reported. */
   #index = 0
 
   constructor(world: World, pool: EndpointPool, timeoutMs: number) {
@@ -30,9 +30,12 @@ export class ClusterTopics implements TopicLink {
 
   async create(settings: TopicSettings, options: CallOptions = {}): Promise<void> {
     const { name: topic, partitions } = settings
-    const isNew = await this.#aboutAll(topicVerbs.create, [topic, settings], { ...options, kind: 'change' })
+    const isNew = await this.#callCatalog(topicVerbs.create, [topic, settings], {
+      ...options,
+      kind: 'change',
+    })
     if (isNew !== true) return
-    // The topic is there, whatever comes of this. It lets the first append have its whole time, instead of spending it on the first election.
+    // Wait for the first elections, so that the first append need not. The topic exists however this ends.
     const query = encodeQuery({ type: 'state' })
     await Promise.allSettled(
       Array.from({ length: partitions }, (_, partition) =>
@@ -42,13 +45,13 @@ export class ClusterTopics implements TopicLink {
   }
 
   async topics(options: CallOptions = {}): Promise<readonly TopicSettings[]> {
-    const topics = await this.#aboutAll(topicVerbs.list, [], { ...options, kind: 'read' })
+    const topics = await this.#callCatalog(topicVerbs.list, [], { ...options, kind: 'read' })
     if (!Array.isArray(topics)) throw malformed('list of topics')
     return topics as TopicSettings[]
   }
 
   async remove(topic: string, options: CallOptions = {}): Promise<void> {
-    await this.#aboutAll(topicVerbs.remove, [topic], { ...options, kind: 'change' })
+    await this.#callCatalog(topicVerbs.remove, [topic], { ...options, kind: 'change' })
   }
 
   async ask({ topic, partition }: Partition, request: Uint8Array, call: PartitionCall): Promise<Uint8Array> {
@@ -62,7 +65,7 @@ export class ClusterTopics implements TopicLink {
     this.#pool.close()
   }
 
-  async #aboutAll(verb: number, rest: readonly unknown[], call: PartitionCall): Promise<unknown> {
+  async #callCatalog(verb: number, rest: readonly unknown[], call: PartitionCall): Promise<unknown> {
     const answer = await this.#call([verb, this.#index, ...rest], call, undefined)
     const [index, value] = Array.isArray(answer) ? (answer as unknown[]) : []
     if (!isWhole(index)) throw malformed('topic response')
@@ -95,7 +98,7 @@ export class ClusterTopics implements TopicLink {
         noticed,
       })
     } catch (error) {
-      // The refusal of the last attempt says nothing of an earlier one.
+      // A refusal of the last attempt says nothing about an earlier one.
       throw isMutation && mayBeApplied ? withOutcome(asAlthingError(error), 'unknown') : error
     }
   }

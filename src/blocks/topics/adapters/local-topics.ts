@@ -18,11 +18,11 @@ import { ReadPacer } from '../server/log/read-pacer.ts'
 import { logModel, TopicCatalog } from '../server/log/topic-catalog.ts'
 import type { LocalTopicsOptions } from '../../../engines/engine-adapters.ts'
 
-/** A store of its own keeps the list of topics: a program may read and delete every key of group 1. */
+/** The list of topics has a store of its own, because an application may read and delete every key of group 1. */
 const listGroup: GroupId = 2
 const diskLow = 'the disk is almost full: trim or remove topics, or free disk space'
 
-/** The topics of the embedded engine: each partition is a group of one, on the write-ahead log of the store. */
+/** The topics of the embedded engine. Each partition is a single-node Raft group on the store's write-ahead log. */
 export class LocalTopics {
   readonly #options: LocalTopicsOptions
   readonly #list: StoreHost
@@ -30,7 +30,7 @@ export class LocalTopics {
   readonly #catalog: TopicCatalog
   readonly #pacer: ReadPacer
   readonly #hosts = new Map<GroupId, PartitionHost>()
-  /** Topics are made and removed one after the other. */
+  /** Topics are created and removed one at a time. */
   readonly #changes = new InOrder()
   #isClosed = false
 
@@ -49,7 +49,7 @@ export class LocalTopics {
     this.#catalog = new TopicCatalog(this.#system)
   }
 
-  /** Runs the partitions that the list names. Rejects with `corrupt` or `disk-failed`. */
+  /** Starts the partitions that the list names. Rejects with `corrupt` or `disk-failed`. */
   start(): Promise<void> {
     return this.#change(async () => {})
   }
@@ -107,7 +107,7 @@ export class LocalTopics {
       try {
         this.#hostOf(partition).ask(request, (error, answer) => {
           if (answer !== undefined) settle.resolve(answer)
-          else settle.reject(this.#whyNot(partition) ?? error)
+          else settle.reject(this.#closeReason(partition) ?? error)
         })
       } catch (error) {
         settle.reject(error)
@@ -129,8 +129,8 @@ export class LocalTopics {
     return host
   }
 
-  /** A copy knows only that it was closed under the call. */
-  #whyNot({ topic }: Partition): AlthingError | undefined {
+  /** A better error for a failed call, since the partition knows only that it was closed. */
+  #closeReason({ topic }: Partition): AlthingError | undefined {
     const outcome = 'unknown'
     if (this.#isClosed) return new AlthingError('closed', 'the store has been closed', { outcome })
     if (this.#catalog.has(topic)) return undefined
@@ -160,7 +160,7 @@ export class LocalTopics {
     await this.#system.change([this.#catalog.change(name, undefined)])
   }
 
-  /** The list first, and the groups after it: a process that dies in between does the rest at its next start. */
+  /** Changes the list first, and the groups after it. If the process dies in between, the next start does the rest. */
   #change(work: () => Promise<void>): Promise<void> {
     return this.#changes.run(async () => {
       if (this.#isClosed) throw closed()
@@ -193,7 +193,7 @@ export class LocalTopics {
   }
 }
 
-/** Makes the group of one if it is new, and resolves when it has applied its log. */
+/** Opens a single-node group, creating it if it is new. Resolves when it has applied its log. */
 async function runAlone<Copy extends GroupCopy>(
   options: LocalTopicsOptions,
   id: GroupId,
@@ -209,13 +209,17 @@ async function runAlone<Copy extends GroupCopy>(
   }
   const observer = { leaderReady: () => ready.resolve(), failed }
   const replication = { world, raft: { id: 1 }, keepEntries: 0, observer }
-  const copy = await openCopy(opened, { ...replication, snapshotEntries, snapshotBytes, snapshotAgeMs }, open)
-  copy.group.start()
+  const replica = await openCopy(
+    opened,
+    { ...replication, snapshotEntries, snapshotBytes, snapshotAgeMs },
+    open,
+  )
+  replica.group.start()
   await ready.promise.catch((error: unknown) => {
-    copy.close()
+    replica.close()
     throw error
   })
-  return copy
+  return replica
 }
 
 function closed(): AlthingError {

@@ -36,10 +36,10 @@ export interface PairedLog {
 }
 
 const logins = ['token', 'user', 'password', 'secret', 'tls'] as const
-const form =
+const urlFormats =
   "'kafka://HOST:PORT,HOST:PORT', 'redis://HOST:PORT', 'nats://HOST:PORT,HOST:PORT' or 'althing://HOST:PORT,HOST:PORT'"
 
-/** Connects, so that a wrong address or login shows at once. Rejects as `open` does. */
+/** Opens the server of `open`'s `log` option. It connects, so that a wrong address or login fails at once. */
 export async function openPairedLog(
   given: string | LogPlace,
   { world, timeout, awaitStore, logger }: EngineOptions,
@@ -48,7 +48,7 @@ export async function openPairedLog(
   assertKnownOptions(place, ['url', ...logins])
   const { url, ...security } = place
   const options = { ...security, world, timeout, awaitStore, logger }
-  if (typeof url !== 'string') throw invalidArgument('log', url, form)
+  if (typeof url !== 'string') throw invalidArgument('log', url, urlFormats)
   const paired = await logAt(url, options)
   const name = url
     .replace(/^\w+:\/\/([^?]*@)?|\?.*/g, '')
@@ -66,13 +66,13 @@ export async function openPairedLog(
 async function logAt(url: string, options: EngineOptions): Promise<PairedLog & Pick<Log, 'notes'>> {
   if (isKafkaUrl(url) && simulatedPlaceOf(options) === undefined) return await pairKafka(url, options)
   if (!/^(althing|kafkas?|nats|rediss?|valkeys?):/.test(url))
-    throw invalidArgument('log', withoutCredentials(url), form)
+    throw invalidArgument('log', withoutCredentials(url), urlFormats)
   const store = await storeAt(url, options)
   const notes = (id: string) => storeNotes(store, id)
   return { openLog: () => store.openLog?.() as Promise<Log>, notes, close: () => store.close() }
 }
 
-/** The login in the environment is meant for the store, or for a cluster. NATS would take it too. */
+/** The login in the environment is for the store or a cluster, so it is withheld from NATS. */
 async function storeAt(url: string, options: EngineOptions): Promise<Store> {
   const simulated = simulatedPlaceOf(options)
   if (simulated !== undefined && /^(kafka|nats)/.test(url))
@@ -80,11 +80,8 @@ async function storeAt(url: string, options: EngineOptions): Promise<Store> {
   if (url.startsWith('nats:')) {
     const settings = { url, timeoutMs: timeoutMsOf(options), connect: natsSecurityOf(url, options, {}) }
     const { connectNats } = await import('../../../engines/nats/open-nats-store.ts')
-    return await connectNats(
-      options.world ?? quietWorld('.', { logger: options.logger }),
-      settings,
-      topicAdapters,
-    )
+    const world = options.world ?? quietWorld('.', { logger: options.logger })
+    return await connectNats(world, settings, topicAdapters)
   }
   if (!url.startsWith('althing:')) refuseFields(options, logins, 'Redis takes its login in the URL')
   return (await engineKindOf(url).open(url, options, { ...topicAdapters, ...shardAdapters })).store
@@ -98,12 +95,9 @@ function refuseFields(options: ClientSecurity, fields: readonly (keyof ClientSec
 async function pairKafka(url: string, options: EngineOptions): Promise<PairedLog> {
   const { user, password, tls, world = quietWorld('.', { logger: options.logger }) } = options
   refuseFields(options, ['token', 'secret'], 'Kafka takes user, password and tls')
+  const actual = user === undefined ? 'given' : 'absent'
   if ((user === undefined) !== (password === undefined))
-    throw invalidArgument(
-      'log.password',
-      user === undefined ? 'given' : 'absent',
-      'given together with log.user',
-    )
+    throw invalidArgument('log.password', actual, 'given together with log.user')
   const settings = {
     url,
     timeoutMs: timeoutMsOf(options),

@@ -2,7 +2,7 @@ import { isAbsent, putJson, readKeys, recordIn } from '../../../core/block/key-o
 import { type LogNotes, logNotesPrefix } from '../../../core/contracts/log.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 
-/** A log on Redis, NATS or a cluster keeps one note for all topics, in the store beside it. */
+/** The notes by which a store recognises its log (see `log-pairing.ts`). On Redis, NATS or a cluster, it is one key. */
 export function storeNotes(store: Store, id: string): LogNotes {
   const key = logNotesPrefix + id
   return {

@@ -1,7 +1,7 @@
 import { lateModule } from '../../../core/base/late-module.ts'
 import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
 
-/** The log of each engine. */
+/** Opens the log of topics for each engine, and loads its code on first use. */
 export const topicAdapters: EngineAdapters = {
   async clusterLog({ world, openPool, timeoutMs }) {
     const [{ BuiltInLog }, { ClusterTopics }] = await lateModule(() =>

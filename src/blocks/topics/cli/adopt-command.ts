@@ -5,6 +5,7 @@ import { print } from '../../../cli/output.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { adoptLog } from '../log-owner.ts'
 
+/** Adds `althing topics adopt`, which makes this store the owner of a log that another copy of it has used. */
 export function registerAdoptCommand(topics: Command): void {
   addCommand(topics, 'adopt', {
     about: 'after a restore or a move, let this store use the log in $ALTHING_LOG_URL',

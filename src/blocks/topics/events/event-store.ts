@@ -159,8 +159,8 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     const id = this.#idOf(given)
     const attempt = async (call: CallOptions, joined?: Joined): Promise<number> => {
       const { state, version, head } = await this.#load(stream, fold, call, joined)
-      const made = given === undefined ? undefined : await this.#streams.versionOf(id, head, call)
-      if (made !== undefined) return made
+      const repeated = given === undefined ? undefined : await this.#streams.versionOf(id, head, call)
+      if (repeated !== undefined) return repeated
       const events = await decide(state, version)
       if (Array.isArray(events) && events.length === 0) return version
       return await this.#append({ stream, id, expectedVersion: version }, events, { ...call, fence }, joined)
@@ -181,9 +181,9 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       return await this.#commands.run(call, (pending) =>
         withTurn(store, async (turn) => {
           const inTurn = async (leftMs: number): Promise<number> => {
-            const reached = ++attempts > 1 && turn(this.#prefix + stream)
-            if (reached)
-              await untilAborted(settledWithin({ timers: pending }, reached, Math.max(0, leftMs)), signal)
+            const turnReached = ++attempts > 1 && turn(this.#prefix + stream)
+            if (turnReached)
+              await untilAborted(settledWithin({ timers: pending }, turnReached, Math.max(0, leftMs)), signal)
             return await attempt(call)
           }
           const repeat = (): Promise<number> => retry(world, inTurn, rules)
@@ -246,7 +246,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     if (sql === undefined || !isOwnLog) throw noSqlLog()
     const wanted = { partitions: this.#partitions }
     const topic = catalog.known(this.name, wanted) ?? (await catalog.findIn(query, this.name, wanted, call))
-    this.#assertKeepsAll(topic)
+    this.#assertKeepsAllMessages(topic)
     return {
       ...sql.join(query),
       partitions: topic.partitions,
@@ -266,7 +266,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       fold.snapshot === undefined
         ? undefined
         : new Snapshot<State>(this.#access, this.#prefix, stream, fold.snapshot)
-    // In this order, so that the snapshot is never ahead of the head.
+    // The snapshot is read first, so that it is never ahead of the head.
     const saved = (await snapshot?.read(call, joined)) ?? { state: fold.initial(), version: 0 }
     const head = await this.#streams.head(stream, call, joined)
     let { state } = saved
@@ -276,7 +276,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     const save = async (options: CallOptions): Promise<void> =>
       await snapshot?.saveIfDue({ state, version }, version - saved.version, options)
     if (joined === undefined) await save(call)
-    // Saving needs another connection. It comes before the staged events, which may be rolled back.
+    // Saving needs another connection. It happens before the staged events are applied, as they may be rolled back.
     else void detached(() => save({}))
     for (const append of head.staged)
       for (const event of await this.#codec.decode(append, version)) {
@@ -294,11 +294,11 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     const { catalog } = this.#access
     const wanted = { partitions: this.#partitions }
     const topic = catalog.known(this.name, wanted) ?? (await catalog.find(this.name, wanted, call))
-    this.#assertKeepsAll(topic)
+    this.#assertKeepsAllMessages(topic)
     return await catalog.log()
   }
 
-  #assertKeepsAll(topic: TopicSettings): void {
+  #assertKeepsAllMessages(topic: TopicSettings): void {
     if (!deletesMessages(topic)) return
     this.#access.catalog.forget(this.name)
     const message = `topic '${this.name}' deletes old messages, so it cannot store events: turn off its retention and compaction`

@@ -37,10 +37,10 @@ export type StreamEvent<Types extends EventTypes> = NewEvent<Types> & {
   readonly timeMs: number
 }
 
-/** The events of one append: one message of the topic. */
+/** The events of one append, which are stored as one message of the topic. */
 export interface Append {
   readonly stream: string
-  /** Of the first event. */
+  /** The stream version of the first event. */
   readonly version: number
   readonly id: string
   readonly timeMs: number
@@ -51,7 +51,7 @@ export function lastVersionOf({ version, events }: Append): number {
   return version + events.length - 1
 }
 
-/** Checks events on their way in, and upgrades them on their way out. Each kind is the message type `TOPIC.KIND`. */
+/** Validates events on write and upgrades them on read. Each event type is the message type `TOPIC.TYPE`. */
 export class EventCodec<Types extends EventTypes> {
   readonly #types = new Map<string, MessageType>()
   readonly #declared = new Set<MessageType>()
@@ -76,29 +76,25 @@ export class EventCodec<Types extends EventTypes> {
   ): Promise<TypedData[]> {
     if (!Array.isArray(events)) throw invalidArgument('events', events, 'a list of events')
     const encoded: TypedData[] = []
-    const used = new Set<MessageType>()
+    const undeclared = new Set<MessageType>()
     for (const event of events as readonly NewEvent<Types>[]) {
       const type = this.#types.get(event?.type)
       if (type === undefined)
         throw invalidArgument('type', event?.type, `one of ${[...this.#types.keys()].join(', ')}`)
-      encoded.push({
-        ...(await type.encode(event.data)),
-        type: event.type,
-      })
-      if (!this.#declared.has(type)) used.add(type)
+      encoded.push({ ...(await type.encode(event.data)), type: event.type })
+      if (!this.#declared.has(type)) undeclared.add(type)
     }
-    for (const type of used) {
+    for (const type of undeclared) {
       if (joined === undefined) await declareType(this.#parts.store, type, call)
-      else if (
-        !(await declareInTransaction(this.#parts, type, async (key) => (await joined.key(key))?.value))
-      )
-        continue
-      this.#declared.add(type)
+      const isDeclared =
+        joined === undefined ||
+        (await declareInTransaction(this.#parts, type, async (key) => (await joined.key(key))?.value))
+      if (isDeclared) this.#declared.add(type)
     }
     return encoded
   }
 
-  /** The events above version `after`. Throws `incompatible-peer` for a kind or version that this program does not know. */
+  /** Returns the events after version `after`. Throws `incompatible-peer` for an unknown type or type version. */
   async decode(append: Append, after: number): Promise<StreamEvent<Types>[]> {
     const { stream, id, timeMs } = append
     const decoded = []

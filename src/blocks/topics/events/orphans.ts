@@ -9,18 +9,20 @@ import type { Streams } from './streams.ts'
 
 type Message = TopicMessage<Append>
 
-/** Beyond this, the links are forgotten and read again. */
+/** When more links than this are cached, the cache is cleared. */
 const maxLinks = 1_000_000
 
 /**
- * A store that was rewound without its log gives the versions of its lost events to new ones. A projection would apply the
- * lost events, and take the new ones for repeats. The store decides, so this drops the appends that it does not know.
+ * Drops orphans: appends that are in the topic but unknown to the store. A store that was rewound without its log
+ * reuses
+ * the versions of the events it lost, so a projection would apply the lost events and skip the new ones as
+ * duplicates.
  */
 export class OrphanFilter {
   readonly #streams: Streams
   readonly #access: TopicAccess
   readonly #prefix: string
-  /** `OFFSET/STREAM` of appends that are still to come, so that a rebuild walks each stream once. */
+  /** Caches `OFFSET/STREAM` of known appends that are not yet read, so that a rebuild walks each stream once. */
   readonly #linked = new Set<string>()
 
   constructor(streams: Streams, access: TopicAccess, prefix: string) {
@@ -34,22 +36,21 @@ export class OrphanFilter {
     if (this.#linked.size > maxLinks) this.#linked.clear()
     const orphans = new Set<Message>()
     let answer: Promise<boolean> | undefined
-    const once = () => (answer ??= this.#mayHaveLostStreams(call))
+    const askOnce = () => (answer ??= this.#mayHaveLostStreams(call))
     await Promise.all(
       [...grouped(messages, ({ data }) => data.stream).values()].map(async (ofStream) => {
-        for (const message of ofStream) if (!(await this.#isKnown(message, once, call))) orphans.add(message)
+        for (const message of ofStream)
+          if (!(await this.#isKnown(message, askOnce, call))) orphans.add(message)
       }),
     )
-    if (orphans.size > 0)
-      this.#access.world.logger.log(
-        'warn',
-        'a projection skipped events that the store lost in a failover or restore',
-        { topic: messages[0]?.topic, appends: orphans.size },
-      )
+    if (orphans.size > 0) {
+      const warning = 'a projection skipped events that the store lost in a failover or restore'
+      this.#access.world.logger.log('warn', warning, { topic: messages[0]?.topic, appends: orphans.size })
+    }
     return messages.filter((message) => !orphans.has(message))
   }
 
-  /** A store without streams only reads those of another. */
+  /** A store with no streams at all has lost none: it only reads those that another store wrote. */
   async #mayHaveLostStreams(call: CallOptions): Promise<boolean> {
     const { store } = this.#access
     if ((await store.incarnation?.())?.mayHaveLostWrites !== true) return false
@@ -67,7 +68,7 @@ export class OrphanFilter {
     for (const [, at] of (await this.#streams.blocksAfter(head, version - 1, call)).flat())
       if (at >= offset) this.#linked.add(`${at}/${stream}`)
     if (this.#linked.delete(`${offset}/${stream}`)) return true
-    // It may be pending, or have been published twice.
+    // The append may still be pending, or have been published twice.
     const known = await this.#streams.appendAfter(head, version - 1, call)
     return known?.id === id && known.version === version
   }

@@ -5,7 +5,7 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
 
-/** Each read may fetch a whole batch of 1 MiB. */
+/** The most concurrent reads. Each may fetch a whole batch of 1 MiB. */
 const maxReads = 64
 
 interface Waiter {
@@ -13,7 +13,7 @@ interface Waiter {
   value?: Uint8Array | undefined
 }
 
-/** Reads single messages of one topic. A log returns the rest of the batch too, which serves the reads that still wait. */
+/** Reads single messages of a topic. The log returns the rest of the batch too, which is shared with waiting reads. */
 export class PointReads {
   readonly #clock: Clock
   readonly #gate = new EntryGate(maxReads)
@@ -66,7 +66,7 @@ export class PointReads {
     return records[0]?.value
   }
 
-  /** Only with those who came before the read was sent: after a restore, an offset may hold another message. */
+  /** Serves only waiters that arrived before the read was sent: after a restore, an offset may hold another message. */
   #share({ partition }: Partition, records: readonly LogRecord[], arrivals: number): void {
     for (const { offset, value } of records) {
       const waiter = this.#waiters[partition]?.get(offset)

@@ -56,10 +56,10 @@ export interface ProjectionParts<Types extends EventTypes> {
   readonly streams: Streams
 }
 
-/** Each may read and write two keys beside its position, before the transaction must be split. */
+/** Leaves room for each event to read and write two keys besides its position, before a transaction must be split. */
 const eventsPerTransaction = 20
 const sweepEveryMs = 1_000
-const lookEveryMs = 20
+const pollEveryMs = 20
 
 /**
  * Builds one version of a read model. Processes that run it share the partitions as a consumer group. It
@@ -108,11 +108,11 @@ export class Projection<Types extends EventTypes = EventTypes> {
     await access.whileOpen(options.signal, async (signal) => {
       await Promise.all((await streams.pending({ signal })).kvs.map((kv) => streams.finish(kv, { signal })))
       const ends = (await topic.describe({ signal })).partitions.map(({ end }) => end)
-      const isThere = async (): Promise<boolean> => {
+      const hasCaughtUp = async (): Promise<boolean> => {
         const { offsets } = await readGroup(access.store, this.#groupKeys, { signal })
         return ends.every((end, partition) => (offsets.get(partition) ?? 0) >= end)
       }
-      if (await pollUntil(access.world, isThere, { everyMs: lookEveryMs, timeoutMs, signal })) return
+      if (await pollUntil(access.world, hasCaughtUp, { everyMs: pollEveryMs, timeoutMs, signal })) return
       if (signal.aborted) throw abortedError(signal)
       throw refusal('timeout', `projection '${this.name}' has not caught up within ${timeoutMs} ms`)
     })
@@ -151,8 +151,8 @@ export class Projection<Types extends EventTypes = EventTypes> {
     await access.store.txn({ compare: [isAbsent(live)], then: [putJson(live, this.version)] }, { signal })
     const consumer = topic.consume(this.group, { ttl, signal, commitEvery: '50ms' })
     const orphans = new OrphanFilter(this.#parts.streams, access, this.#parts.prefix)
-    const over = new AbortController()
-    void this.#sweep(over.signal)
+    const finished = new AbortController()
+    void this.#sweep(finished.signal)
     try {
       for await (const { messages, lost } of consumer.batches()) {
         const events: StreamEvent<Types>[] = []
@@ -165,7 +165,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
         progressed()
       }
     } finally {
-      over.abort()
+      finished.abort()
       await consumer.close()
     }
   }
@@ -195,12 +195,12 @@ export class Projection<Types extends EventTypes = EventTypes> {
       delete: (key) => tx.delete(keyOf(key)),
       signal,
     }
-    // All at once; the transaction remembers them.
+    // Prefetch the positions in parallel. The transaction caches them.
     await Promise.all(events.map((event) => tx.get(positionOf(event))))
     for (const event of events) {
       const position = (await tx.get<number>(positionOf(event))) ?? 0
       if (event.version <= position) {
-        // A stream that began again repeats its first version.
+        // A first event that repeats may mean that the store lost the stream, and it has started again.
         if (event.version === 1) await this.#assertNotAhead(event.stream, position, signal)
         continue
       }
@@ -224,22 +224,18 @@ export class Projection<Types extends EventTypes = EventTypes> {
     )
   }
 
-  /** Publishes the appends of writers that died: those that were there at the last look too. */
+  /** Publishes the appends of crashed writers, which are those still pending since the previous sweep. */
   async #sweep(signal: AbortSignal): Promise<void> {
     const { access, streams } = this.#parts
-    let lookedAt = 0
+    let sweptRevision = 0
     while (!signal.aborted) {
       try {
         const { revision, kvs } = await streams.pending({ signal })
-        for (const kv of kvs) if (kv.modRevision <= lookedAt) await streams.finish(kv, { signal })
-        lookedAt = revision
+        for (const kv of kvs) if (kv.modRevision <= sweptRevision) await streams.finish(kv, { signal })
+        sweptRevision = revision
       } catch (error) {
-        await loopFailed(
-          access.world,
-          signal,
-          'could not publish stored events to their topic; retrying',
-          error,
-        )
+        const message = 'could not publish stored events to their topic; retrying'
+        await loopFailed(access.world, signal, message, error)
       }
       await pause(forUpkeep(access.world), sweepEveryMs, signal)
     }

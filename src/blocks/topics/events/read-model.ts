@@ -23,18 +23,18 @@ export interface ReadModelPage<Value> {
   readonly more: boolean
 }
 
-/**
- * Where a projection is in the store:
- *
- *     live                        the version that is read
- *     VERSION/positions/STREAM    the version of the stream's last event that was applied
- *     VERSION/state/KEY           what the projection has put
- */
 interface LiveVersion {
   readonly version?: number
   readonly revision: number
 }
 
+/**
+ * The store keys of a projection:
+ *
+ * live                        the version that is read
+ * VERSION/positions/STREAM    the version of the stream's last applied event
+ * VERSION/state/KEY           the projection's state
+ */
 export class ProjectionKeys {
   readonly live: ByteString
   readonly #prefix: ByteString
@@ -105,15 +105,15 @@ export class ReadModel<Value = unknown> {
     options = callOptions(options, ['limit', 'from', ...callNames])
     const { limit, from = prefix, ...call } = options
     const { version = 0, revision } = await live(call)
-    const full = (key: string): string => this.#keys.state(version, key)
-    const { items, more } = await this.#store.list(full(prefix), {
+    const storeKeyOf = (key: string): string => this.#keys.state(version, key)
+    const { items, more } = await this.#store.list(storeKeyOf(prefix), {
       ...call,
       limit,
       skipCount: true,
       revision,
-      from: full(from),
+      from: storeKeyOf(from),
     })
-    return { items: items.map(({ key, value }) => ({ key: key.slice(full('').length), value })), more }
+    return { items: items.map(({ key, value }) => ({ key: key.slice(storeKeyOf('').length), value })), more }
   }
 
   async #live(call: CallOptions): Promise<LiveVersion> {

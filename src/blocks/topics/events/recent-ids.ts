@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto'
 import { type Append, lastVersionOf } from './event-types.ts'
 
-/** A repeated id is recognised among this many of a stream's newest events. */
+/** A repeated append ID is recognized within this many of a stream's newest events. */
 export const idsRemembered = 100
 const hashChars = 4
 
 /**
- * Short hashes of the ids of a stream's newest appends, so that a new id needs no search of the topic.
- * If a head lacks the list, it starts there, and counts once it covers enough events.
+ * Short hashes of the IDs of a stream's newest appends, so that a new ID needs no search of the topic.
+ * A head without the list starts one, which is trusted once it covers enough events.
  */
 export interface RecentIds {
   /** The stream's version when the list was started. */
@@ -24,7 +24,7 @@ export function withId(ids: RecentIds | undefined, append: Append): RecentIds {
   return { since, version: lastVersionOf(append), hashes: newest }
 }
 
-/** False means that the topic must be searched. */
+/** Whether no recent append has this ID. If false, the topic must be searched. */
 export function isSurelyNew(id: string, ids: RecentIds | undefined, version: number): boolean {
   const isComplete = ids?.version === version && ids.since <= Math.max(0, version - idsRemembered)
   return isComplete && !ids.hashes.includes(hashOf(id))

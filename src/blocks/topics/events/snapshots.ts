@@ -35,11 +35,11 @@ interface SnapshotRecord<State> extends Loaded<State> {
   readonly fold: number
 }
 
-/** The snapshot of one stream and fold, for one load. */
+/** Reads and saves the snapshot of one stream and reducer. An instance serves one load. */
 export class Snapshot<State> {
   readonly #parts: Pick<TopicAccess, 'store' | 'world'>
   readonly #key: ByteString
-  readonly #fold: number
+  readonly #foldVersion: number
   readonly #every: number
   #found: SnapshotRecord<State> | undefined
   #revision = 0
@@ -54,7 +54,7 @@ export class Snapshot<State> {
     const { name, version = 1, every = 100 } = options
     this.#parts = parts
     this.#key = `${prefix}snapshots/${keySegment('snapshot.name', name)}/${keySegment('stream', stream)}`
-    this.#fold = wholeNumber('snapshot.version', version, 1, 1e6)
+    this.#foldVersion = wholeNumber('snapshot.version', version, 1, 1e6)
     this.#every = wholeNumber('snapshot.every', every, 1, 1e6)
   }
 
@@ -63,28 +63,23 @@ export class Snapshot<State> {
     const kv = joined ? await joined.key(key) : (await this.#parts.store.range({ key }, call)).kvs[0]
     this.#revision = kv?.modRevision ?? 0
     this.#found = kv && (jsonCodec.decode(kv.value) as SnapshotRecord<State>)
-    return this.#found?.fold === this.#fold ? this.#found : undefined
+    return this.#found?.fold === this.#foldVersion ? this.#found : undefined
   }
 
   /** Never rejects: without a snapshot, loads are only slower. The state is copied before this returns. */
-  async saveIfDue(loaded: Loaded<State>, folded: number, call: CallOptions): Promise<void> {
-    // During a release, old programs leave the snapshots of new ones alone.
-    if (folded < this.#every || (this.#found?.fold ?? 0) > this.#fold) return
+  async saveIfDue(loaded: Loaded<State>, replayedCount: number, call: CallOptions): Promise<void> {
+    // During a rolling deploy, an older reducer must not overwrite the snapshot of a newer one.
+    if (replayedCount < this.#every || (this.#found?.fold ?? 0) > this.#foldVersion) return
     const { store, world } = this.#parts
     const key = this.#key
     try {
-      const value = bytesFromText(unchangedJson('value', { ...loaded, fold: this.#fold }, 'store'))
+      const value = bytesFromText(unchangedJson('value', { ...loaded, fold: this.#foldVersion }, 'store'))
       await store.txn({ compare: [writtenAt(key, this.#revision)], then: [{ op: 'put', key, value }] }, call)
     } catch (error) {
       const level = isAlthingError(error) && (error.retryable || error.code === 'closed') ? 'debug' : 'warn'
-      world.logger.log(
-        level,
-        'could not save a snapshot of an event stream; no events are lost, but loading the stream replays more of them',
-        {
-          key,
-          error: failureText(error),
-        },
-      )
+      const message =
+        'could not save a snapshot of an event stream; no events are lost, but loading the stream replays more of them'
+      world.logger.log(level, message, { key, error: failureText(error) })
     }
   }
 }

@@ -1,13 +1,16 @@
-// The store decides the order of a stream, and the topic keeps its history. An append takes three steps:
+// Stores event streams. The store decides a stream's order, and the topic keeps its history. An append has three
+// steps:
 //
-//   1. One store transaction raises the version in `heads/STREAM` and puts the events into `pending/STREAM`. They now count.
-//   2. The events are published as one message.
-//   3. The head gets the message's offset, and the pending key is deleted.
+// 1. One store transaction raises the version in `heads/STREAM` and puts the events in `pending/STREAM`. This
+// commits.
+// 2. The events are published as one message.
+// 3. The head records the message's offset, and the pending key is deleted.
 //
-// Anyone may finish steps 2 and 3 for a writer that died, and the next append waits for them. So this needs no transactions of the log. The
-// topic may hold a message twice, but the first copies of a stream's messages are in order.
+// Any process may finish steps 2 and 3 for a crashed writer, and the next append waits for them, so no log
+// transactions
+// are needed. The topic may hold a message twice, but the first copies of a stream's messages are in order.
 //
-// PostgreSQL keeps both the store and the topic, so there the usual append is one commit: see `SqlLog`.
+// PostgreSQL keeps both the store and the topic, so there an append is usually a single commit: see `SqlLog`.
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -41,13 +44,13 @@ import { idsRemembered, isSurelyNew, type RecentIds, withId } from './recent-ids
 
 export interface StreamParts extends Pick<TopicAccess, 'catalog' | 'isOwnLog'>, StoreParts {
   readonly topic: Topic<Append>
-  /** Of all keys of this event store. */
+  /** The prefix of all keys of this event store. */
   readonly prefix: ByteString
-  /** The log, once the topic exists. */
+  /** Returns the log, once the topic exists. */
   log(call: CallOptions): Promise<Log>
 }
 
-/** A user's SQL transaction, for the length of one call. */
+/** A user's SQL transaction, for the duration of one call. */
 export interface Joined extends JoinedLog {
   readonly partitions: number
   stage(events: SqlEvents): Promise<StagedEvents>
@@ -57,7 +60,7 @@ export interface Joined extends JoinedLog {
 type Link = readonly [version: number, offset: number]
 
 interface LinkedAppend extends Append {
-  /** In the first append of a block: the block before. So a reader follows one link for every {@link blockLinks} appends. */
+  /** The previous block, in a block's first append. A reader follows one link per {@link blockLinks} appends. */
   readonly before?: readonly Link[]
 }
 
@@ -83,8 +86,8 @@ export interface Head extends HeadRecord {
 const blockLinks = 16
 /** No store refuses a key of this length. */
 const shortKeyBytes = 512
-/** Time for a writer to publish its own append, before the next one does it. */
-const patience = { everyMs: 10, timeoutMs: 500 }
+/** How long a writer gets to publish its own append, before the next writer does so for it. */
+const publishWait = { everyMs: 10, timeoutMs: 500 }
 
 export class Streams {
   readonly #parts: StreamParts
@@ -106,7 +109,7 @@ export class Streams {
     return pending === undefined ? found : { ...found, pending: recordIn<LinkedAppend>(pending) }
   }
 
-  /** Resolves with the stream's version after this append, also where an earlier call with its id has made it. */
+  /** Resolves with the stream's version after this append, even if an earlier call with the same ID stored it. */
   async append(append: Append, { fence, ...call }: WriteOptions, mayBeRepeat = false): Promise<number> {
     boundedJson('events', append.events, undefined, valueDialects.internal)
     const direct =
@@ -121,7 +124,7 @@ export class Streams {
     }
   }
 
-  /** Transactions that take turns on a stream do not fail each other's commits. */
+  /** Waits for other SQL transactions on this stream, so that they do not fail each other's commits. */
   takeTurn(joined: Joined, stream: string, waitMs: number): Promise<void> {
     return joined.takeTurn(this.#keysOf(stream)[0], waitMs)
   }
@@ -147,7 +150,7 @@ export class Streams {
     }
   }
 
-  /** `undefined` unless the store and the topic share a SQL database. */
+  /** Prepares a single-commit append. Returns `undefined` unless the store and the topic share a SQL database. */
   async #direct(
     append: Append,
     mayBeRepeat: boolean,
@@ -196,18 +199,15 @@ export class Streams {
       const repeated = mayBeRepeat ? await this.versionOf(id, head, call).catch(unchanged) : undefined
       if (repeated !== undefined) return repeated
       if (head.version !== expected) {
-        const made = await this.appendAfter(head, expected, call).catch(unchanged)
-        if (made?.id === id && made.version === append.version) return lastVersionOf(made)
+        const existing = await this.appendAfter(head, expected, call).catch(unchanged)
+        if (existing?.id === id && existing.version === append.version) return lastVersionOf(existing)
         throw wrongVersion(stream, expected, head.version)
       }
       const committed = await this.#commit(head, append, { ...call, fence })
       if (committed === undefined) continue
       await this.#publish(committed, call).catch((error: unknown) => {
-        reportFailure(
-          this.#parts.world,
-          'could not publish stored events; they reach their topic later',
-          error,
-        )
+        const message = 'could not publish stored events; they reach their topic later'
+        reportFailure(this.#parts.world, message, error)
       })
       return committed.version
     }
@@ -223,7 +223,7 @@ export class Streams {
     return undefined
   }
 
-  /** The appends that hold events above version `after`, oldest first. Reads no message of another stream. */
+  /** Yields the appends with events after version `after`, oldest first. Reads no message of another stream. */
   async *appendsAfter(head: Head, after: number, call: CallOptions): AsyncGenerator<Append> {
     for (const block of await this.blocksAfter(head, after, call)) {
       const wanted = block.filter((_, i) => (block[i + 1]?.[0] ?? Infinity) > after + 1)
@@ -253,16 +253,16 @@ export class Streams {
     if (head.revision === modRevision) await this.#publish(head, call)
   }
 
-  /** The head without a pending append, or one of another version than expected. */
+  /** Waits until the head has no pending append, or has a version other than `expected`. */
   async #headToFollow(stream: string, expected: number, call: CallOptions): Promise<Head> {
-    // A topic that cannot be made refuses the append here, before it counts.
+    // If the topic cannot be created, the append fails here, before it commits.
     await this.#parts.log(call)
     let head: Head
     const isDecided = async (): Promise<boolean> => {
       head = await this.head(stream, call)
       return head.pending === undefined || head.version !== expected
     }
-    while (!(await pollUntil(this.#parts.world, isDecided, { ...patience, signal: call.signal })))
+    while (!(await pollUntil(this.#parts.world, isDecided, { ...publishWait, signal: call.signal })))
       await this.#publish(head!, call)
     return head!
   }
@@ -272,7 +272,7 @@ export class Streams {
     return undefined
   }
 
-  /** `undefined` when another writer was faster. */
+  /** Step 1 of an append. Returns `undefined` if another writer was faster. */
   async #commit(head: Head, append: Append, call: WriteOptions): Promise<Head | undefined> {
     const { stream, partition, block } = head
     const [headKey, pendingKey] = this.#keysOf(stream)
@@ -294,11 +294,12 @@ export class Streams {
     return succeeded ? { ...record, stream, revision, pending, staged: [] } : undefined
   }
 
+  /** Steps 2 and 3 of an append. */
   async #publish(head: Head, call: CallOptions): Promise<void> {
     const { stream, revision, version, block, ids, pending } = head
     if (pending === undefined) return
     const { store, topic } = this.#parts
-    // A stream stays in its partition when the topic gets more: its links hold only offsets.
+    // A stream stays in its partition when partitions are added, because its links hold only offsets.
     const to = { key: stream, partition: block.length > 0 ? head.partition : undefined }
     const { partition, offset } = await topic.publish(pending, { ...to, ...call })
     const link: Link = [pending.version, offset as number]
@@ -341,7 +342,7 @@ function wrongVersion(stream: string, expected: number, actual: number, isOwn = 
   return refusal('conflict', message, { stream, expected, actual })
 }
 
-/** Only Althing writes a topic of events, so a long number in an old event stays a number. */
+/** Only Althing writes a topic of events, so a large number in an old event is decoded as a number. */
 export const appendCodec: Codec<Append> = {
   encode: jsonBytes,
   decode: (bytes) => parseExactJson(textFromBytes(bytes)) as Append,

@@ -29,9 +29,9 @@ export interface FeedTermParts {
   readonly range: KeySpan
   readonly fromRevision: number | undefined
   readonly lingerMs: number
-  /** Of the saved position. */
+  /** The key of the saved position. */
   readonly key: ByteString
-  /** Lists of keys that a deposed term may have published after its successor. */
+  /** Holds lists of late keys: those that a deposed publisher may have published after its successor. */
   readonly late: KeySpan
   readonly hold: ExclusiveHold
   /** Ends the term. */
@@ -39,7 +39,7 @@ export interface FeedTermParts {
   progressed(): void
 }
 
-/** Changes are published in the order of revision, then key. So a revision may be larger than a transaction. */
+/** Changes are published in order of revision, then key, so that one revision can span several transactions. */
 interface Position {
   /** The changes up to this revision are in the topic. Absent: unknown, so topic and range must be compared. */
   readonly revision?: number
@@ -48,7 +48,7 @@ interface Position {
 }
 
 export interface SavedPosition extends Position {
-  /** Of the term that may move it. */
+  /** The fencing token of the term that may advance the position. */
   readonly token: number
 }
 
@@ -63,10 +63,10 @@ const chunkLimits = { maxCount: 1_000, bytesMax: 2 * 1024 * 1024 }
 /** Leaves room for the headers. */
 const maxChangeBytes = logLimits.maxBatchBytes - 1_000
 const progressMs = 10_000
-/** A quiet range saves its position when the store is this far ahead, so that a restart does not find its revision compacted. */
+/** An idle feed saves its position when the store is this far ahead, so a restart does not find it compacted. */
 const idleRevisions = 100
 
-/** The work of the one process that publishes a feed, until it loses that role. */
+/** One term of the process that publishes a change feed: from winning that role until losing it. */
 export class FeedTerm {
   readonly #parts: FeedTermParts
   #position: Position = {}
@@ -85,7 +85,7 @@ export class FeedTerm {
     const isNew = (change: Change): boolean => change.revision > revision || change.key > (key ?? '')
     const fromRevision = key === undefined ? revision + 1 : revision
     const watch = access.store.watch({ ...range, fromRevision, progressMs, signal })
-    // What happens during one commit shares the next.
+    // Changes that arrive during one commit are batched into the next.
     for await (const batches of readAhead(watch, bytesOfBatch, chunkLimits.bytesMax)) {
       const changes: Change[] = []
       let reached = 0
@@ -104,14 +104,14 @@ export class FeedTerm {
     }
   }
 
-  /** `all`: the changes from the position up to `revision`. */
+  /** Publishes `all`, the changes from the current position up to `revision`. */
   async #follow(all: readonly Change[], revision: number): Promise<void> {
-    const changes = all.filter(isUsers)
+    const changes = all.filter(isUserKey)
     if (changes.length > 0 || revision >= (this.#position.revision ?? 0) + idleRevisions)
       await this.#publish(changes, revision, (last) => ({ revision: last.revision, key: last.key }))
   }
 
-  /** Writes its token into the position, so that no transaction of an earlier term can commit any more. */
+  /** Writes this term's token into the position, which fences off the transactions of earlier terms. */
   async #claim(): Promise<void> {
     const { access, hold, key, fromRevision, signal } = this.#parts
     const first = fromRevision === undefined ? {} : { revision: fromRevision - 1 }
@@ -124,7 +124,7 @@ export class FeedTerm {
     }
   }
 
-  /** Publishes what the topic lacks of the range's content. Only the topic knows which keys were deleted meanwhile. */
+  /** Publishes the difference between the range and the topic. Only the topic knows which keys have been deleted. */
   async #reconcile(content: { readonly revision: number; readonly kvs: readonly KeyValue[] }): Promise<void> {
     const { topic, range, signal } = this.#parts
     const published = new Map<ByteString, number>()
@@ -139,15 +139,15 @@ export class FeedTerm {
       published.delete(kv.key)
     }
     for (const key of published.keys()) changes.push({ key, revision: content.revision })
-    await this.#publish(changes.filter(isUsers), content.revision, () => ({}))
+    await this.#publish(changes.filter(isUserKey), content.revision, () => ({}))
     this.#parts.progressed()
   }
 
-  /** `halfWay`: the position after some of the changes. */
+  /** Commits the changes in chunks. `positionAfter` gives the position to save after each chunk but the last. */
   async #publish(
     all: readonly Change[],
     revision: number,
-    halfWay: (last: Change) => Position,
+    positionAfter: (last: Change) => Position,
   ): Promise<void> {
     const changes: Change[] = []
     for (const change of all.toSorted((a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1)))
@@ -155,7 +155,7 @@ export class FeedTerm {
       else await this.#assertReplaced(change)
     const chunks = [...inChunks(changes, bytesOf, chunkLimits)]
     const last = chunks.pop() ?? []
-    for (const chunk of chunks) await this.#commit(chunk, halfWay(chunk.at(-1) as Change))
+    for (const chunk of chunks) await this.#commit(chunk, positionAfter(chunk.at(-1) as Change))
     await this.#commit(last, { revision })
   }
 
@@ -178,9 +178,10 @@ export class FeedTerm {
       await untilAborted(publishing, signal)
         .then(() => hold.txn({ then: [putJson(key, saved)] }, { signal }))
         .catch((error: unknown) => {
-          void throughOutages(access.world, access.closing, () => this.#noteLate(publishing, changes)).catch(
-            (failure: unknown) =>
-              reportFailure(access.world, 'could not ask a change feed to repair late messages', failure),
+          void throughOutages(access.world, access.closing, () =>
+            this.#recordLateKeys(publishing, changes),
+          ).catch((failure: unknown) =>
+            reportFailure(access.world, 'could not ask a change feed to repair late messages', failure),
           )
           throw error
         })
@@ -188,8 +189,8 @@ export class FeedTerm {
     this.#position = position
   }
 
-  /** If a successor has begun before these messages were stored, they may hide its newer ones. */
-  async #noteLate(publishing: Promise<unknown>, changes: readonly Change[]): Promise<void> {
+  /** Records the keys for repair if a successor took over first: these messages may then hide its newer ones. */
+  async #recordLateKeys(publishing: Promise<unknown>, changes: readonly Change[]): Promise<void> {
     const { access, hold, key, late } = this.#parts
     await publishing.catch(() => {})
     const [found] = await readKeys(access.store, [key])
@@ -199,7 +200,7 @@ export class FeedTerm {
       await access.store.txn({ then: [putJson(`${late.key}${hold.fence.token}-${i}`, chunk)] })
   }
 
-  /** Publishes the present state of late keys. A key with a change yet to be published needs no repair. */
+  /** Republishes the current state of late keys. A key with an unpublished change needs no repair. */
   async #repair(): Promise<void> {
     const { access, late, signal } = this.#parts
     const { revision = 0 } = this.#position
@@ -215,7 +216,7 @@ export class FeedTerm {
     }
   }
 
-  /** A change that no message can hold stops the feed, until its key is mended. */
+  /** A change that fits no message stops the feed, until its key is changed or deleted. */
   async #assertReplaced({ key, revision }: Change): Promise<void> {
     const { access, signal } = this.#parts
     const { kvs } = await access.store.range({ key, keysOnly: true }, { signal })
@@ -223,14 +224,9 @@ export class FeedTerm {
     const message = `${name} cannot be published as a message, which needs a key in UTF-8 and at most ${maxChangeBytes} bytes`
     if (kvs[0]?.modRevision === revision)
       throw refusal('too-large', `${message}; change or delete it`, { key: name, limit: maxChangeBytes })
-    access.world.logger.log(
-      'warn',
-      'a change feed skipped a change that cannot be published as a message; a later change of the key replaces it',
-      {
-        revision,
-        error: message,
-      },
-    )
+    const warning =
+      'a change feed skipped a change that cannot be published as a message; a later change of the key replaces it'
+    access.world.logger.log('warn', warning, { revision, error: message })
   }
 
   #saved(position: Position): SavedPosition {
@@ -243,7 +239,7 @@ function changeOf(event: WatchEvent): Change {
   return { key: event.kv.key, revision: event.kv.modRevision, value: event.kv.value }
 }
 
-function isUsers({ key }: Change): boolean {
+function isUserKey({ key }: Change): boolean {
   return !key.startsWith(ownPrefix)
 }
 

@@ -1,40 +1,41 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
 
 /**
- * Gives all items that have arrived since the loop last asked. The source waits while they have `maxBytes` or more. It is left at its next item after the
- * loop has ended, so the caller ends it too.
+ * Reads `source` ahead of the loop, and yields all items buffered since the last iteration. Reading pauses at
+ * `maxBytes`.
+ * After the loop ends, the source is closed only at its next item, so the caller should abort it too.
  */
 export async function* readAhead<Item>(
   source: AsyncIterable<Item>,
   bytesOf: (item: Item) => number,
   maxBytes: number,
 ): AsyncGenerator<Item[]> {
-  const held = { items: [] as Item[], bytes: 0, isOver: false }
+  const buffer = { items: [] as Item[], bytes: 0, isOver: false }
   let arrived = createDeferred<void>()
   let taken = createDeferred<void>()
   const pump = async (): Promise<void> => {
     for await (const item of source) {
-      held.items.push(item)
-      held.bytes += bytesOf(item)
+      buffer.items.push(item)
+      buffer.bytes += bytesOf(item)
       arrived.resolve()
-      if (held.bytes >= maxBytes && !held.isOver) await taken.promise
-      if (held.isOver) return
+      if (buffer.bytes >= maxBytes && !buffer.isOver) await taken.promise
+      if (buffer.isOver) return
     }
   }
   const end = (): void => {
-    held.isOver = true
+    buffer.isOver = true
     arrived.resolve()
     taken.resolve()
   }
   const pumping = pump()
   pumping.then(end, end)
   try {
-    while (!held.isOver || held.items.length > 0) {
+    while (!buffer.isOver || buffer.items.length > 0) {
       await arrived.promise
       taken.resolve()
       ;[arrived, taken] = [createDeferred(), createDeferred()]
-      held.bytes = 0
-      if (held.items.length > 0) yield held.items.splice(0)
+      buffer.bytes = 0
+      if (buffer.items.length > 0) yield buffer.items.splice(0)
     }
     await pumping
   } finally {

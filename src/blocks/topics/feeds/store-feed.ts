@@ -34,7 +34,7 @@ export interface FeedOptions extends Pick<TopicOptions<never>, 'partitions' | 'r
   readonly signal?: AbortSignal
 }
 
-/** Publishes a range of the store, whenever no other process does. */
+/** Starts a change feed, which publishes a key range to a topic. Only one process at a time publishes it. */
 export function startFeed(access: TopicAccess, name: string, options: FeedOptions): Runner {
   assertKnownOptions(options, [
     'prefix',
@@ -51,7 +51,7 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
   checkTopicOptions(wanted)
   if (fromRevision !== undefined) wholeNumber('fromRevision', fromRevision, 1)
   const { store, world, catalog } = access
-  // This handle never makes the topic. It is compacted only so that it takes messages without data.
+  // This handle never creates the topic. `compact` is set only so that it accepts messages without data.
   const format = { codec: bytesCodec, compact: true }
   const topic = access.topic<Uint8Array | undefined>(name, format, { create: false })
   const keys = `${topicPrefix(name)}feeds/${keySegment('prefix', prefix)}/`
@@ -68,16 +68,16 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
   }
   return new Runner(access, what, signal, async (stopped, progressed) => {
     await catalog.find(name, wanted, { signal: stopped })
-    // The role would swallow the failure of a term.
-    const over = new LinkedSignal([stopped])
-    await holdRole({ ...role, keeper: access.keeper() }, over.signal, async (hold) => {
-      const term = new FeedTerm({ ...feed, hold, progressed, signal: anySignal([over.signal, hold.lost]) })
+    // `holdRole` would swallow a term's failure, so the failure is passed on as this signal's reason.
+    const ended = new LinkedSignal([stopped])
+    await holdRole({ ...role, keeper: access.keeper() }, ended.signal, async (hold) => {
+      const term = new FeedTerm({ ...feed, hold, progressed, signal: anySignal([ended.signal, hold.lost]) })
       await term.run().then(
-        () => over.abort(hold.lost.reason),
-        (error: unknown) => over.abort(error),
+        () => ended.abort(hold.lost.reason),
+        (error: unknown) => ended.abort(error),
       )
     })
-    over.release()
-    over.signal.throwIfAborted()
+    ended.release()
+    ended.signal.throwIfAborted()
   })
 }

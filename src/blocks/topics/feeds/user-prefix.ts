@@ -1,10 +1,10 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkedName } from '../../../core/block/names.ts'
 
-/** The blocks' own keys. A feed of them would feed on itself, and a sink would overwrite them. */
+/** The prefix of Althing's own keys. A feed of them would trigger itself, and a sink would overwrite them. */
 export const ownPrefix = '/althing/'
 
-/** Throws `invalid-argument`. */
+/** Throws `invalid-argument` unless the prefix is outside Althing's own keys. */
 export function checkUserPrefix(prefix: string): void {
   if (checkedName('prefix', prefix).startsWith(ownPrefix))
     throw invalidArgument('prefix', prefix, `outside of ${ownPrefix}`)

@@ -1,9 +1,8 @@
-/**
- * The records of one append, as they travel and as they lie on the disk. The client makes a batch and the reader takes it apart: a node passes it on whole.
- *
- *     batch    compression (byte), then the records, deflated or not
- *     record   which parts follow (byte), offsets skipped before it, key, value, headers
- */
+// The format of a batch: the records of one append, the same on the wire and on disk. The client encodes it and the
+// reader decodes it. A node passes it on whole.
+//
+// batch    compression (byte), then the records, deflated or not
+// record   which parts follow (byte), offsets skipped before it, key, value, headers
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
@@ -13,7 +12,7 @@ export type Compression = NonNullable<AppendRequest['compression']>
 
 /** Where a batch is in its partition. */
 export interface BatchPlace {
-  /** Of its first record, before any compaction. */
+  /** The offset of its first record, before any compaction. */
   readonly offset: number
   readonly timeMs: number
 }
@@ -27,7 +26,7 @@ export function compressionOf(batch: Uint8Array): Compression {
   return batch[0] === deflated ? 'gzip' : 'none'
 }
 
-/** Adds the batch to `writer`. `gapBefore`: how many offsets before a record have none. */
+/** Writes a batch to `writer`. `gapBefore` returns how many offsets before a record are unused. */
 export function writeBatch<Item extends NewRecord>(
   writer: BinaryWriter,
   records: readonly Item[],
@@ -43,23 +42,20 @@ export function writeBatch<Item extends NewRecord>(
   if (body !== writer) writer.raw(deflateRawSync(body.finish(), { level: 1 }))
 }
 
-/** A batch of some of the records that began at `offset`, each where it was. */
+/** Encodes the records that compaction kept of the batch at `offset`, preserving their offsets. */
 export function thinnedBatch(
   offset: number,
   kept: readonly LogRecord[],
   compression: Compression,
 ): Uint8Array {
   const writer = new BinaryWriter(4_096)
-  writeBatch(
-    writer,
-    kept,
-    compression,
-    (record, i) => record.offset - ((kept[i - 1]?.offset ?? offset - 1) + 1),
-  )
+  const gapBefore = (record: LogRecord, i: number): number =>
+    record.offset - (kept[i - 1]?.offset ?? offset - 1) - 1
+  writeBatch(writer, kept, compression, gapBefore)
   return writer.finish()
 }
 
-/** Adds the records from offset `from` on to `records`; their bytes are views. Throws `corrupt`. */
+/** Adds the records at or after offset `from` to `records`, as views of the batch. Throws `corrupt`. */
 export function readBatch(batch: Uint8Array, place: BatchPlace, from: number, records: LogRecord[]): void {
   const reader = bodyOf(batch)
   const { timeMs } = place
@@ -77,7 +73,7 @@ export function readBatch(batch: Uint8Array, place: BatchPlace, from: number, re
   }
 }
 
-/** Looks through a batch that a client sent, so that it cannot stop the readers. Throws `corrupt`. */
+/** Validates a batch that a client sent, so that a malformed one cannot stop the readers. Throws `corrupt`. */
 export function surveyBatch(batch: Uint8Array): { readonly count: number; readonly hasAllKeys: boolean } {
   const reader = bodyOf(batch)
   let count = 0
@@ -118,23 +114,18 @@ function writeRecord(writer: BinaryWriter, { key, value, headers }: NewRecord, g
 }
 
 function readHeaders(reader: BinaryReader): Record<string, string> {
-  // Not by assignment: a header may be named `__proto__`.
+  // `fromEntries` rather than assignment, because a header may be named `__proto__`.
   return Object.fromEntries(Array.from({ length: reader.count(2) }, () => [reader.text(), reader.text()]))
 }
 
 function bodyOf(batch: Uint8Array): BinaryReader {
   const body = batch.subarray(1)
-  if (batch[0] === plain) return new BinaryReader(body, 'a batch of topic messages')
-  if (batch[0] !== deflated)
-    throw new AlthingError('corrupt', 'a batch of topic messages uses an unknown compression codec')
+  const what = 'a batch of topic messages'
+  if (batch[0] === plain) return new BinaryReader(body, what)
+  if (batch[0] !== deflated) throw new AlthingError('corrupt', `${what} uses an unknown compression codec`)
   try {
-    return new BinaryReader(
-      inflateRawSync(body, { maxOutputLength: logLimits.maxBatchBytes }),
-      'a batch of topic messages',
-    )
+    return new BinaryReader(inflateRawSync(body, { maxOutputLength: logLimits.maxBatchBytes }), what)
   } catch (cause) {
-    throw new AlthingError('corrupt', 'a batch of topic messages is damaged, and cannot be decompressed', {
-      cause,
-    })
+    throw new AlthingError('corrupt', `${what} is damaged, and cannot be decompressed`, { cause })
   }
 }

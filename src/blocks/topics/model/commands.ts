@@ -1,16 +1,17 @@
+// The commands in a partition's replicated log, and their binary encoding.
 import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
 import type { AppendRequest, ProducerStamp, TransactionMarker } from '../../../core/contracts/log.ts'
 import { writeBatch } from './batch.ts'
 
 export interface AppendCommand {
   readonly type: 'append'
-  /** By the leader's clock, unless the records are restored. */
+  /** The leader's clock time, or the original time if the records come from a backup. */
   readonly timeMs: number
   readonly count: number
   readonly producer: ProducerStamp | undefined
-  /** 0: none. */
+  /** The producer's transaction number, or 0 for none. */
   readonly transaction: number
-  /** Of records that are restored. */
+  /** Set if the records come from a backup, and must keep their offsets. */
   readonly originalOffset: number | undefined
   /** The client does not wait for a quorum. */
   readonly isHasty: boolean
@@ -22,10 +23,10 @@ export type LogCommand =
   | ({ readonly type: 'marker' } & TransactionMarker)
   | { readonly type: 'trim'; readonly offset: number }
 
-/** The first byte of a command. Higher ones are free for what is no command. */
+/** The first byte of a command. Higher values are free for requests that are not commands. */
 const types = { append: 1, marker: 2, trim: 3 } as const
 const flags = { producer: 1, original: 2, hasty: 4 } as const
-/** The time of an append follows its type, in a fixed number of bytes: the leader writes it there. */
+/** An append's time follows its type in a fixed number of bytes, so that the leader can write it in place. */
 const timeBytes = 6
 const maxTimeMs = 2 ** (8 * timeBytes) - 1
 
@@ -63,7 +64,7 @@ export function encodeAppend(request: AppendRequest): Uint8Array {
   return command
 }
 
-/** Changes an encoded append in place, and returns the time that it has now. */
+/** Sets the time of an encoded append in place. Returns the time, clamped and rounded down. */
 export function setTime(append: Uint8Array, timeMs: number): number {
   const whole = Math.min(maxTimeMs, Math.max(0, Math.floor(timeMs)))
   Buffer.from(append.buffer, append.byteOffset, append.byteLength).writeUIntLE(whole, 1, timeBytes)
@@ -86,7 +87,7 @@ export function encodeTrim(offset: number): Uint8Array {
   return writer.finish()
 }
 
-/** Throws `corrupt`. The batch of an append is a view of `bytes`, and is not looked into. */
+/** Throws `corrupt`. An append's batch is a view of `bytes`, and is not validated. */
 export function decodeLogCommand(bytes: Uint8Array): LogCommand {
   const reader = new BinaryReader(bytes, 'a write to a topic partition')
   const command = readCommand(reader)
@@ -113,13 +114,15 @@ function readCommand(reader: BinaryReader): LogCommand {
 function readAppend(reader: BinaryReader): AppendCommand {
   let timeMs = 0
   for (let i = 0; i < timeBytes; i++) timeMs += reader.byte() * 256 ** i
-  const given = reader.byte()
+  const flagBits = reader.byte()
   const count = reader.uint()
   const producer =
-    given & flags.producer ? { id: reader.text(), epoch: reader.uint(), sequence: reader.uint() } : undefined
+    flagBits & flags.producer
+      ? { id: reader.text(), epoch: reader.uint(), sequence: reader.uint() }
+      : undefined
   const transaction = producer === undefined ? 0 : reader.uint()
-  const originalOffset = given & flags.original ? reader.uint() : undefined
-  const isHasty = (given & flags.hasty) !== 0
+  const originalOffset = flagBits & flags.original ? reader.uint() : undefined
+  const isHasty = (flagBits & flags.hasty) !== 0
   return {
     type: 'append',
     timeMs,

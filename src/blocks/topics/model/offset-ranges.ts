@@ -1,9 +1,9 @@
 import { firstWhere } from '../../../core/base/first-where.ts'
 
-/** The offsets from `[0]` to before `[1]`. */
+/** A half-open range of offsets: `[first, end)`. */
 export type OffsetRange = readonly [number, number]
 
-/** Ranges that do not overlap, in order. */
+/** A sorted set of offset ranges that do not overlap. */
 export class OffsetRanges {
   #ranges: OffsetRange[]
 
@@ -19,7 +19,7 @@ export class OffsetRanges {
     return (this.#ranges[this.#firstEndingAfter(offset)]?.[0] ?? Number.POSITIVE_INFINITY) <= offset
   }
 
-  /** Of a range that overlaps none of the others. */
+  /** The range must not overlap an existing one. */
   add([first, end]: OffsetRange): void {
     const at = this.#firstEndingAfter(first)
     const before = this.#ranges[at - 1]
@@ -27,7 +27,7 @@ export class OffsetRanges {
     else this.#ranges.splice(at, 0, [first, end])
   }
 
-  /** Forgets the ranges that end by `offset`. */
+  /** Drops the ranges that end at or before `offset`. */
   dropBefore(offset: number): void {
     this.#ranges = this.#ranges.slice(this.#firstEndingAfter(offset))
   }

@@ -11,7 +11,7 @@ export type PartitionReply =
   | {
       readonly ok: true
       readonly offset: number
-      /** Set where the batch is new, and has to be stored: its time. */
+      /** The batch's time. Set only if the batch is new, and so must be stored. */
       readonly storedAtMs?: number
     }
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string }
@@ -19,7 +19,7 @@ export type PartitionReply =
 /** What a partition remembers of a producer. */
 interface Producer {
   readonly epoch: number
-  /** Of its last append; -1 before the first. */
+  /** The sequence number of its last append, or -1 before the first. */
   readonly sequence: number
   readonly offset: number
   /** The highest transaction that has a marker. */
@@ -28,7 +28,7 @@ interface Producer {
 
 interface Transaction {
   readonly number: number
-  /** One for each append. */
+  /** The offsets of each of its appends. */
   readonly ranges: OffsetRange[]
 }
 
@@ -43,21 +43,23 @@ interface State {
 }
 
 const snapshotVersion = 1
-/** Beyond this number the producer that has been silent longest is forgotten. */
+/** Beyond this many producers, the least recently active one is forgotten. */
 export const maxProducers = 10_000
 export const maxOpenTransactions = 1_000
 const newProducer: Producer = { epoch: 0, sequence: -1, offset: 0, ended: 0 }
 
 /**
- * One partition without its records: which offsets there are, who appended last, and which transactions are open or aborted. It says where a batch belongs, and its owner stores
- * it there. Only committed commands are applied, so the end of the partition is its high watermark. Markers take no offsets.
+ * The state machine of one partition, without its records: its offsets, each producer's last append, and the open and
+ * aborted transactions. It assigns each batch its offset, and the caller stores the batch there. Only committed
+ * commands
+ * are applied, so the end of the partition is its high watermark. Markers take no offsets.
  */
 export class PartitionModel implements Model<LogCommand, PartitionReply> {
   #start = 0
   #highWatermark = 0
-  /** Of the last batch: times never fall, so they can be searched. */
+  /** The time of the last batch. Times never decrease, so they can be searched. */
   #timeMs = 0
-  /** The one that was heard of last comes last. */
+  /** Ordered from least to most recently active. */
   #producers = new Map<string, Producer>()
   /** By producer, in the order of their first offsets. */
   #open = new Map<string, Transaction>()
@@ -71,7 +73,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     return this.#highWatermark
   }
 
-  /** Readers get the records before this offset: the fate of each of them is known. */
+  /** The last stable offset: every record before it is known to be committed or aborted. */
   get stable(): number {
     if (this.#open.size === 0) return this.#highWatermark
     const [oldest] = this.#open.values()
@@ -93,11 +95,10 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
   apply(command: LogCommand): PartitionReply {
     if (command.type === 'append') return this.#append(command)
     if (command.type === 'marker') return this.#mark(command)
-    if (command.offset > this.#highWatermark)
-      return refused(
-        'future-revision',
-        `offset ${command.offset} is past the end of the partition, which is at offset ${this.#highWatermark}`,
-      )
+    if (command.offset > this.#highWatermark) {
+      const message = `offset ${command.offset} is past the end of the partition, which is at offset ${this.#highWatermark}`
+      return refused('future-revision', message)
+    }
     this.#start = Math.max(this.#start, command.offset)
     this.#aborted.dropBefore(this.#start)
     return { ok: true, offset: this.#start }
@@ -135,11 +136,10 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     const answer = producer === undefined ? undefined : this.#answerWithoutStoring(producer, transaction)
     if (answer !== undefined) return answer
     const offset = originalOffset ?? this.#highWatermark
-    if (offset < this.#highWatermark)
-      return refused(
-        'conflict',
-        `offset ${offset} is already in use: the partition ends at ${this.#highWatermark}`,
-      )
+    if (offset < this.#highWatermark) {
+      const message = `offset ${offset} is already in use: the partition ends at ${this.#highWatermark}`
+      return refused('conflict', message)
+    }
     this.#highWatermark = offset + count
     this.#timeMs = Math.max(this.#timeMs, command.timeMs)
     if (producer !== undefined) {
@@ -150,7 +150,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
     return { ok: true, offset, storedAtMs: this.#timeMs }
   }
 
-  /** For a retry, and for what the producer may not do. */
+  /** Returns the reply to a duplicate or forbidden append, or `undefined` if the append is to be stored. */
   #answerWithoutStoring(
     { id, epoch, sequence }: ProducerStamp,
     transaction: number,
@@ -192,7 +192,7 @@ export class PartitionModel implements Model<LogCommand, PartitionReply> {
       this.#open.delete(producer)
       if (outcome === 'abort') for (const range of open.ranges) this.#aborted.add(range)
     }
-    // Also where nothing is open: an append that is still on its way must not open the transaction again, with nobody left to end it.
+    // Recorded even if nothing is open, so that an append still in flight cannot reopen the transaction.
     const last = this.#producers.get(producer) ?? newProducer
     this.#remember(producer, { ...last, ended: Math.max(last.ended, transaction) })
     return { ok: true, offset: this.#highWatermark }
@@ -218,7 +218,7 @@ function refused(code: ErrorCode, message: string): PartitionReply {
   return { ok: false, code, message }
 }
 
-/** The file of a snapshot has checksums, so a look at its version is enough. */
+/** Checks only the version, because the snapshot's file has checksums. */
 function stateFrom(bytes: Uint8Array): State {
   let state: Partial<State> | null
   try {
@@ -228,8 +228,6 @@ function stateFrom(bytes: Uint8Array): State {
   }
   if (state?.version === snapshotVersion) return state as State
   refuseNewerFormat('the snapshot of a partition', state?.version, snapshotVersion)
-  throw new AlthingError(
-    'corrupt',
-    `the snapshot of a partition has version ${state?.version}, not ${snapshotVersion}`,
-  )
+  const message = `the snapshot of a partition has version ${state?.version}, not ${snapshotVersion}`
+  throw new AlthingError('corrupt', message)
 }

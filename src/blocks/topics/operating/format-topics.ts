@@ -1,3 +1,4 @@
+// Formats reports about topics as text for the CLI.
 import { counted } from '../../../core/base/counted.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { formatTable } from '../../../core/base/format-table.ts'
@@ -40,13 +41,8 @@ export function formatTopic(topic: TopicReport, nowMs: number): string {
   ].join('\n')
 }
 
-export function formatSettings({
-  name,
-  partitions,
-  retentionMs,
-  retentionBytes,
-  compact,
-}: TopicSettings): string {
+export function formatSettings(topic: TopicSettings): string {
+  const { name, partitions, retentionMs, retentionBytes, compact } = topic
   const rules = [
     ...(retentionMs === undefined ? [] : [`messages for ${formatDurationMs(retentionMs)}`]),
     ...(retentionBytes === undefined ? [] : [`up to ${formatBytes(retentionBytes)} in each partition`]),
@@ -64,7 +60,7 @@ export function formatMessages({ messages, next }: MessagePage): string {
   return textLines(next === undefined ? lines : [...lines, `more: --from ${next}`])
 }
 
-/** Offsets before and after a reset or a trim. */
+/** Formats the offsets before and after a reset or a trim. */
 export function formatMoves(
   moves: readonly { readonly partition: number; readonly from?: number | undefined; readonly to: number }[],
   effectOf: (step: number) => string,
@@ -73,8 +69,8 @@ export function formatMoves(
   const table = formatTable([
     ['PARTITION', 'FROM', 'TO', ''],
     ...moves.map(({ partition, from, to }) => {
-      const effect = from === undefined ? 'had no offset' : from === to ? '' : effectOf(to - from)
-      return [partition, from ?? '-', to, effect]
+      if (from === undefined) return [partition, '-', to, 'had no offset']
+      return [partition, from, to, from === to ? '' : effectOf(to - from)]
     }),
   ])
   return isDryRun ? `${table}dry run: nothing has changed\n` : table

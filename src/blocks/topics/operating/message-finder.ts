@@ -11,19 +11,19 @@ export type MessageView = MessagePage['messages'][number]
 export type MessagePage = Described<typeof messagePage>
 
 export interface MessageSearch {
-  /** `'end'`: the newest messages. */
+  /** With `'end'`, finds the newest messages. */
   readonly from: Position
   readonly limit: number
-  /** Of the value, of the key, and of the headers together. */
+  /** The most bytes to show of the value, of the key, and of all headers together. */
   readonly bytes: number
 }
 
 const maxReadBytes = 128 * 1024
-/** Reads that bring no message, for one partition: aborted transactions and compaction leave long gaps. */
+/** The most empty reads per partition. Aborted transactions and compaction leave long gaps. */
 const maxEmptyReads = 32
-const maxTogether = 8
+const maxParallel = 8
 
-/** Looks into partitions without joining a group. It holds one page and a few reads in memory. */
+/** Reads messages for an operator without joining a group. It holds one page and a few reads in memory. */
 export class MessageFinder {
   readonly #log: Log
   readonly #search: MessageSearch
@@ -41,8 +41,8 @@ export class MessageFinder {
     if (only !== undefined && partitions.length === 1) return await this.#page(only)
     const { from, limit } = this.#search
     let messages: MessageView[] = []
-    for (let at = 0; at < partitions.length; at += maxTogether) {
-      const pages = await Promise.all(partitions.slice(at, at + maxTogether).map((each) => this.#page(each)))
+    for (let at = 0; at < partitions.length; at += maxParallel) {
+      const pages = await Promise.all(partitions.slice(at, at + maxParallel).map((each) => this.#page(each)))
       messages = [...messages, ...pages.flatMap((page) => page.messages)].sort((a, b) => a.timeMs - b.timeMs)
       messages = from === 'end' ? messages.slice(-limit) : messages.slice(0, limit)
     }
@@ -54,17 +54,14 @@ export class MessageFinder {
     const { start, highWatermark, open } = await this.#log.state(of, this.#call)
     const end = open[0]?.offset ?? highWatermark
     if (from === 'end') return { messages: await this.#newest(of, start, end) }
-    const asked =
-      from === 'start'
-        ? start
-        : 'offset' in from
-          ? from.offset
-          : await this.#log.offsetAt(of, from.time, this.#call)
+    let asked = start
+    if (from !== 'start')
+      asked = 'offset' in from ? from.offset : await this.#log.offsetAt(of, from.time, this.#call)
     const { messages, next } = await this.#read(of, Math.max(start, asked), end, limit)
     return { messages, next: next < end ? next : undefined }
   }
 
-  /** A log is read forwards only, so this steps back, further each time that a step finds nothing. */
+  /** A log can only be read forwards, so this steps back from the end, further each time a step finds nothing. */
   async #newest(of: Partition, start: number, end: number): Promise<readonly MessageView[]> {
     const { limit } = this.#search
     let found: readonly MessageView[] = []
@@ -110,8 +107,8 @@ export class MessageFinder {
 
 function viewOf(partition: number, record: LogRecord, maxBytes: number): MessageView {
   const { offset, timeMs, key, value, headers = {} } = record
-  const [keyText, keyBase64] = shown(key, maxBytes)
-  const [valueText, valueBase64] = shown(value, maxBytes)
+  const [keyText, keyBase64] = textOrBase64(key, maxBytes)
+  const [valueText, valueBase64] = textOrBase64(value, maxBytes)
   let room = maxBytes
   const kept = Object.entries(headers).filter(([name, text]) => (room -= name.length + text.length + 1) >= 0)
   const isCut = room < 0 || Math.max(key?.byteLength ?? 0, value?.byteLength ?? 0) > maxBytes
@@ -123,14 +120,14 @@ function viewOf(partition: number, record: LogRecord, maxBytes: number): Message
   }
 }
 
-function shown(
+function textOrBase64(
   bytes: Uint8Array | undefined,
   maxBytes: number,
 ): [text?: string | undefined, base64?: string] {
   if (bytes === undefined) return []
   const part = bytes.subarray(0, maxBytes)
   try {
-    // As a stream, the decoder leaves out a character that the cut went through.
+    // In stream mode, the decoder drops a character that the truncation split.
     const stream = part.byteLength < bytes.byteLength
     return [new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(part, { stream })]
   } catch {

@@ -23,9 +23,10 @@ import { MessageFinder, type MessagePage } from './message-finder.ts'
 import { reportTopics, type TopicReport, TopicReporter } from './topic-report.ts'
 import { type Position, positionFrom } from './typed-position.ts'
 
+/** Topic settings as an operator typed them. */
 interface TypedSettings {
   readonly name: string
-  /** `none` lifts a limit. */
+  /** `none` removes a limit. */
   readonly retentionTime: string | undefined
   readonly retentionSize: string | undefined
   readonly compact: boolean | undefined
@@ -40,17 +41,17 @@ interface TypedMessage {
   readonly partition: number | undefined
 }
 
-/** Some partitions of a topic. */
-interface Choice {
+/** Selects one or all partitions of a topic. */
+interface PartitionChoice {
   readonly name: string
-  /** Absent: all. */
+  /** `undefined` selects all partitions. */
   readonly partition: number | undefined
 }
 
 const maxPageBytes = 4 * 1024 * 1024
 const base64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 
-/** One call of an operator. It has a log of its own, opened with the caller's rights. Only `create` makes a topic. */
+/** Serves one operator's call, on a log opened with the caller's permissions. Only `create` creates a topic. */
 export class TopicOperator {
   readonly #context: OperationContext
   readonly #call: CallOptions
@@ -64,11 +65,8 @@ export class TopicOperator {
     work: (topics: TopicOperator) => Promise<T>,
   ): Promise<T> {
     const { store, world, openLog = store.openLog?.bind(store) } = context
-    const catalog = new TopicCatalog(
-      openLog,
-      world,
-      context.openLog === undefined ? { store, isOwnLog: true } : undefined,
-    )
+    const user = context.openLog === undefined ? { store, isOwnLog: true } : undefined
+    const catalog = new TopicCatalog(openLog, world, user)
     const topics = new TopicOperator(context, call, catalog, await catalog.log())
     try {
       return await work(topics)
@@ -94,7 +92,7 @@ export class TopicOperator {
     return await new TopicReporter(source, await this.#settings(name), this.#call).report()
   }
 
-  /** Whether it is new. Rejects with `conflict` when it exists with other settings. */
+  /** Returns whether the topic is new. Rejects with `conflict` if it exists with other settings. */
   async create(typed: TypedSettings & { readonly partitions: number }): Promise<boolean> {
     const wanted = checkTopic(
       { name: typed.name, partitions: typed.partitions, ...changesIn(typed) },
@@ -116,7 +114,7 @@ export class TopicOperator {
   async publish({ name, data, encoding, key, header, partition }: TypedMessage): Promise<Published> {
     if (encoding === 'json') jsonFrom('data', data)
     if (encoding === 'base64' && !base64.test(data)) throw invalidArgument('data', data, 'base64')
-    // As typed: parsing would round large numbers.
+    // Publish the text as typed, because parsing it would round large numbers.
     const bytes =
       encoding === 'base64' ? Buffer.from(data, 'base64') : Buffer.from(data.replace(/^\uFEFF/, ''))
     const headers = header && Object.fromEntries(header.map(headerFrom))
@@ -124,22 +122,23 @@ export class TopicOperator {
   }
 
   async messages(
-    search: Choice & { readonly from: string; readonly limit: number; readonly bytes: number },
+    search: PartitionChoice & { readonly from: string; readonly limit: number; readonly bytes: number },
   ): Promise<MessagePage> {
     const { limit, bytes } = search
-    if (limit * bytes > maxPageBytes)
-      throw invalidArgument(
-        'bytes',
-        bytes,
-        `at most ${Math.floor(maxPageBytes / limit)} for ${limit} messages`,
-      )
-    const [from, partitions] = await this.#place('from', search.from, search)
+    const maxBytes = Math.floor(maxPageBytes / limit)
+    if (bytes > maxBytes) throw invalidArgument('bytes', bytes, `at most ${maxBytes} for ${limit} messages`)
+    const [from, partitions] = await this.#parsePosition('from', search.from, search)
     return await new MessageFinder(this.#log, { from, limit, bytes }, this.#call).find(partitions)
   }
 
-  async resetOffsets(choice: Choice, group: string, to: string, dryRun: boolean): Promise<OffsetChange[]> {
+  async resetOffsets(
+    choice: PartitionChoice,
+    group: string,
+    to: string,
+    dryRun: boolean,
+  ): Promise<OffsetChange[]> {
     const offsets = await this.#offsets('to', to, choice)
-    // Only a warning, since an operator may place a group before its first run.
+    // Only a warning, since an operator may set a group's offsets before its first run.
     const names = await storedNames(this.#context.store, groupsPrefix(choice.name), this.#call).catch(
       ifError('permission-denied'),
     )
@@ -162,8 +161,8 @@ export class TopicOperator {
     return topic.removeGroup(group, this.#call).catch(suggestingName(group, () => topic.groups(this.#call)))
   }
 
-  /** How the start of each partition moves. */
-  async trim(choice: Choice, before: string, dryRun: boolean): Promise<OffsetChange[]> {
+  /** Returns how the start of each partition moves. */
+  async trim(choice: PartitionChoice, before: string, dryRun: boolean): Promise<OffsetChange[]> {
     const offsets = await this.#offsets('before', before, choice)
     if (dryRun) await refuseLoss(await this.#open(choice.name), 'trim')
     const changes = await Promise.all(
@@ -178,7 +177,7 @@ export class TopicOperator {
   }
 
   async remove(name: string): Promise<void> {
-    // Groups of a topic that this log lacks may belong to another log, and must stay.
+    // Check that the topic exists: if this log lacks it, its groups may belong to another log, and must stay.
     await this.#settings(name)
     await this.#topic(name).remove(this.#call)
   }
@@ -187,7 +186,7 @@ export class TopicOperator {
     return this.#catalog.find(checkTopicName(name), { create: false }, this.#call)
   }
 
-  /** The store is as good as the programs that use the topic have accepted. */
+  /** Accepts whatever guarantees the store has, because the programs that use the topic have already accepted them. */
   #topic(name: string): Topic<Uint8Array> {
     const { store, world } = this.#context
     const openLog = (): Promise<Log> => this.#catalog.log()
@@ -199,7 +198,11 @@ export class TopicOperator {
     return { store: this.#context.store, log: this.#log, topic: await this.#settings(name), call: this.#call }
   }
 
-  async #place(field: string, typed: string, { name, partition }: Choice): Promise<[Position, Partition[]]> {
+  async #parsePosition(
+    field: string,
+    typed: string,
+    { name, partition }: PartitionChoice,
+  ): Promise<[Position, Partition[]]> {
     const position = positionFrom(field, typed, this.#context.world.clock.wallMs())
     const topic = await this.#settings(name)
     const chosen =
@@ -209,8 +212,8 @@ export class TopicOperator {
     return [position, chosen.map((each) => ({ topic: name, partition: each }))]
   }
 
-  async #offsets(field: string, typed: string, choice: Choice): Promise<Record<number, number>> {
-    const [position, partitions] = await this.#place(field, typed, choice)
+  async #offsets(field: string, typed: string, choice: PartitionChoice): Promise<Record<number, number>> {
+    const [position, partitions] = await this.#parsePosition(field, typed, choice)
     const offsets = partitions.map(async (of) => {
       const isOffset = typeof position === 'object' && 'offset' in position
       const at = isOffset ? { offsets: { [of.partition]: position.offset } } : position
@@ -220,7 +223,7 @@ export class TopicOperator {
   }
 }
 
-/** Only the settings that are named. */
+/** Returns only the settings that were given. */
 function changesIn({ retentionTime: time, retentionSize: size, compact }: TypedSettings): Settings {
   return {
     ...(time !== undefined && {

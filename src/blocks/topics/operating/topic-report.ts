@@ -19,7 +19,7 @@ export type GroupPartition = GroupReport['partitions'][number]
 
 export type GroupReport = Described<typeof groupReport>
 
-/** Sums are over the partitions that answer. Messages are counted in offsets, so gaps count too. */
+/** Totals cover the partitions that respond. Messages are counted in offsets, so gaps count too. */
 export type TopicReport = Described<typeof topicReport>
 
 export interface ReportSource {
@@ -28,27 +28,27 @@ export interface ReportSource {
   readonly log: Log
 }
 
-/** A partition that takes longer counts as silent, so that the others can be shown. */
+/** A partition that takes longer is reported as unavailable, so that the others can still be shown. */
 const partitionTimeoutMs = 2_000
 const heldUpMs = 5_000
-const maxTogether = 16
-/** Reads that find only a gap, before the age of a message is given up. */
+const maxParallel = 16
+/** After this many reads that find only a gap, a message's age is left unknown. */
 const maxEmptyReads = 4
 
-/** Every topic that the caller may read. */
+/** Reports on every topic that the caller may read. */
 export async function reportTopics(source: ReportSource, call: CallOptions): Promise<TopicReport[]> {
   const topics = await source.log.topics(call)
   const unlessDenied = ifError<[]>('permission-denied', [])
   const reports: TopicReport[] = []
-  for (let at = 0; at < topics.length; at += maxTogether) {
-    const some = topics.slice(at, at + maxTogether)
+  for (let at = 0; at < topics.length; at += maxParallel) {
+    const some = topics.slice(at, at + maxParallel)
     const found = some.map((topic) => new TopicReporter(source, topic, call).report().catch(unlessDenied))
     reports.push(...(await Promise.all(found)).flat())
   }
   return reports
 }
 
-/** Finds out once what is stuck in a topic, and since when. It only reads. */
+/** Builds a read-only report on one topic: its partitions, its groups, and what is stuck since when. */
 export class TopicReporter {
   readonly #source: ReportSource
   readonly #topic: TopicSettings
@@ -62,7 +62,7 @@ export class TopicReporter {
 
   async report(): Promise<TopicReport> {
     const { name, retentionMs, retentionBytes, compact = false } = this.#topic
-    // The offsets first: read later, they could be past the ends.
+    // Read the groups' offsets first. Read later, they could be past the partitions' ends.
     const { views, problem } = await this.#groupViews()
     const partitions = await Promise.all(allPartitions(this.#topic).map((each) => this.#partition(each)))
     const groups: GroupReport[] = []
@@ -94,7 +94,13 @@ export class TopicReporter {
   async #partition(partition: number): Promise<PartitionReport> {
     const of = { topic: this.#topic.name, partition }
     try {
-      const { start, highWatermark: end, bytes, leader, open } = await this.#source.log.state(of, this.#brief)
+      const {
+        start,
+        highWatermark: end,
+        bytes,
+        leader,
+        open,
+      } = await this.#source.log.state(of, this.#shortCall)
       const report = { partition, leader, bytes, start, end }
       if (open[0] === undefined) return report
       const offset = Math.max(start, open[0].offset)
@@ -109,7 +115,7 @@ export class TopicReporter {
     }
   }
 
-  /** `undefined` for a writer that has ended, and for a caller who may not read its key. */
+  /** Returns `undefined` if the writer has ended, or the caller may not read its key. */
   async #programOf(producer: string): Promise<string | undefined> {
     const [alive] = await readKeys(this.#source.store, [writerKeys(producer).alive], this.#call).catch(
       () => [],
@@ -117,11 +123,11 @@ export class TopicReporter {
     return (alive && objectFromBytes<{ program: string }>(alive.value)?.program) || undefined
   }
 
-  /** Records of an open transaction cannot be read, so their time is searched, to the second. `undefined`: they are young. */
+  /** An open transaction's records are unreadable, so their time is found by binary search. `undefined` if recent. */
   async #heldSinceMs(of: Partition, offset: number): Promise<number | undefined> {
     const { log, world } = this.#source
     const isBefore = async (timeMs: number): Promise<boolean> =>
-      (await log.offsetAt(of, timeMs, this.#brief)) > offset
+      (await log.offsetAt(of, timeMs, this.#shortCall)) > offset
     let low = 0
     let high = Math.max(0, Math.floor(world.clock.wallMs()) - heldUpMs)
     if (!(await isBefore(high))) return undefined
@@ -153,13 +159,13 @@ export class TopicReporter {
     return { partition, owner, offset, lag, unreadSinceMs, missed }
   }
 
-  /** Of the first message from `offset` on, if it can be read. */
+  /** The time of the first message at or after `from`, if it can be read. */
   async #timeAt(partition: number, from: number): Promise<number | undefined> {
     const of = { topic: this.#topic.name, partition }
     for (let offset = from, reads = 0; reads < maxEmptyReads; reads++) {
-      // A trim may have come between. The lag is worth showing without its age.
+      // A trim may have happened since. The lag is still worth showing without its age.
       const reply = await this.#source.log
-        .read(of, { offset, bytesMax: 1 }, this.#brief)
+        .read(of, { offset, bytesMax: 1 }, this.#shortCall)
         .catch(() => undefined)
       if (reply === undefined || reply.records.length > 0 || reply.next === offset)
         return reply?.records[0]?.timeMs
@@ -168,7 +174,7 @@ export class TopicReporter {
     return undefined
   }
 
-  get #brief(): CallOptions {
+  get #shortCall(): CallOptions {
     const { timeoutMs = partitionTimeoutMs } = this.#call
     return { ...this.#call, timeoutMs: Math.min(timeoutMs, partitionTimeoutMs) }
   }

@@ -1,3 +1,4 @@
+// The node's side of backing up topics: lists the partitions, and streams a frozen replica of each.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { Partition } from '../../../core/contracts/log.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
@@ -14,7 +15,7 @@ import { decodeLogCommand } from '../model/commands.ts'
 import { fieldsOf, optionalFlag, requiredWhole } from '../../../cluster/operating/call-fields.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 
-/** One partition of a topic, at a moment after those of all stores. */
+/** One partition in a backup. It is captured after all stores. */
 export interface BackupPartition {
   readonly group: number
   readonly topic: string
@@ -27,7 +28,7 @@ export interface ListedPartition extends Partition {
   readonly group: number
 }
 
-/** The partitions of all topics that a state of the cluster's own group lists. */
+/** The partitions of all topics listed in a state of group 1. */
 export function partitionsIn({ keys: { current } }: StoreState): ListedPartition[] {
   return keysWithPrefix(current, topicsPrefix).flatMap((key) => {
     const { settings, groups } = JSON.parse(textFromBytes((current.get(key) as KeyValue).value)) as TopicEntry
@@ -35,9 +36,9 @@ export function partitionsIn({ keys: { current } }: StoreState): ListedPartition
   })
 }
 
-/** Topics for which `state` has the offsets of consumers, and which the cluster's own group does not list. */
-function topicsElsewhere(state: StoreState, own: StoreState): string[] {
-  const held = new Set(partitionsIn(own).map(({ topic }) => topic))
+/** The topics that have consumer offsets in `state` but are not listed in group 1, so are in a separate log. */
+function topicsElsewhere(state: StoreState, groupOne: StoreState): string[] {
+  const held = new Set(partitionsIn(groupOne).map(({ topic }) => topic))
   const consumed = keysWithPrefix(state.keys.current, '/althing/topics/').flatMap(
     (key) => /^\/althing\/topics\/([^/]+)\/groups\/[^/]+\/offsets\//.exec(key)?.[1] ?? [],
   )
@@ -51,7 +52,8 @@ export const topicSource: BackupSource = {
   // After all stores, so topics have every message that an offset or a transaction in a store refers to.
   order: 2,
   models: [logModel],
-  elsewhere: (state, own) => topicsElsewhere(state, own).map((topic) => `the messages of topic ${topic}`),
+  elsewhere: (state, groupOne) =>
+    topicsElsewhere(state, groupOne).map((topic) => `the messages of topic ${topic}`),
   list: (state) => ({ partitions: partitionsIn(state).map((each) => ({ ...each })) }),
   calls: { 'backup.partition': beginPartition },
 }
@@ -61,20 +63,20 @@ async function beginPartition(argument: Plain, backups: OpenBackups): Promise<Pl
   const fields = fieldsOf(argument, ['group', 'withoutMessages', 'serializable'])
   const group = requiredWhole(fields, 'group')
   const withoutMessages = optionalFlag(fields, 'withoutMessages') ?? false
-  const copy = backups.options.copyOf(group)
-  if (!(copy instanceof PartitionHost))
+  const replica = backups.options.copyOf(group)
+  if (!(replica instanceof PartitionHost))
     throw refusal('not-found', `node ${nodeId} has no topic partition in replication group ${group}`)
-  await backups.admit(copy, fields)
-  const frozen = fields['serializable'] === true ? salvagePartition(copy) : copy.freeze()
+  await backups.admit(replica, fields)
+  const frozen = fields['serializable'] === true ? salvagePartition(replica) : replica.freeze()
   const { model } = frozen
   if (withoutMessages) model.apply({ type: 'trim', offset: model.highWatermark })
   const id = backups.add(partitionChunks(frozen), frozen.release)
   return { id, clusterId, start: model.start, end: model.highWatermark }
 }
 
-function salvagePartition(copy: PartitionHost): FrozenPartition {
-  const rest = commandsOf(copy).map((data) => decodeLogCommand(data))
-  return withCommands(copy.freeze(), rest)
+function salvagePartition(replica: PartitionHost): FrozenPartition {
+  const rest = commandsOf(replica).map((data) => decodeLogCommand(data))
+  return withCommands(replica.freeze(), rest)
 }
 
 async function* partitionChunks({ model, frames }: FrozenPartition): AsyncGenerator<Chunk> {

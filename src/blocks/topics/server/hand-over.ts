@@ -1,4 +1,5 @@
-// Moves topics to a log that chooses its own offsets, such as Kafka, while the store stays. Gaps close, so group offsets are translated.
+// Moves topics to a log that chooses its own offsets, such as Kafka, while the store stays in place.
+// Gaps in the offsets close, so the groups' offsets are translated.
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -37,7 +38,7 @@ interface MovedOffset extends OffsetRecord {
   readonly former?: number
 }
 
-interface Copy {
+interface CopiedPartition {
   readonly of: Partition
   /** The old partition's high watermark. */
   readonly end: number
@@ -47,7 +48,7 @@ interface Copy {
 
 const call = { timeoutMs: 120_000 }
 
-/** Changes nothing, and lists the guarantees that a move loses. Rejects with `conflict` while a topic is consumed, or if its name is taken. */
+/** Lists the guarantees that a move would lose. Rejects with `conflict` if a topic is consumed or its name is taken. */
 export async function checkHandOver(
   parts: HandOverParts,
   topics: readonly TopicSettings[],
@@ -63,20 +64,20 @@ export async function checkHandOver(
     checkTopic(topic, to.capabilities)
     const found = taken.find(({ name }) => name === topic.name)
     if (isRepeated && found !== undefined) await assertOnlyCopies(parts, topic, found)
-    const misfit = found && (await misfitOf(parts, topic, found))
-    if (misfit !== undefined && !parts.replace)
+    const mismatch = found && (await mismatchOf(parts, topic, found))
+    if (mismatch !== undefined && !parts.replace)
       throw refusal(
         'conflict',
-        `the target already has a topic ${topic.name}, ${misfit}: remove it, or overwrite it with --replace, which deletes its messages`,
+        `the target already has a topic ${topic.name}, ${mismatch}: remove it, or overwrite it with --replace, which deletes its messages`,
       )
-    if (found !== undefined && misfit === undefined && keepsLess(found, topic))
+    if (found !== undefined && mismatch === undefined && keepsLess(found, topic))
       lost.push(`the prepared topic ${topic.name} has a shorter retention`)
     await groupKeysOf(parts.store, topic.name)
   }
   return lost
 }
 
-/** After a cut-over, messages that outnumber the old log's exist only in the new one. */
+/** Rejects if the new log has more messages than the old: after a cut-over, those exist nowhere else. */
 async function assertOnlyCopies(
   { from, to }: HandOverParts,
   topic: TopicSettings,
@@ -95,8 +96,8 @@ async function assertOnlyCopies(
   }
 }
 
-/** Why a topic that the target already has cannot be used as it is. */
-async function misfitOf(
+/** Explains why the target's existing topic cannot be used as it is, or returns `undefined` if it can. */
+async function mismatchOf(
   { store, to }: HandOverParts,
   topic: TopicSettings,
   found: TopicSettings,
@@ -115,7 +116,7 @@ function keepsLess(a: TopicSettings, b: TopicSettings): boolean {
   )
 }
 
-/** Returns the number of messages. Group offsets change only once everything is copied. */
+/** Moves the topics, and returns the number of messages. Group offsets change only once everything is copied. */
 export async function handOver(
   parts: HandOverParts,
   topics: readonly TopicSettings[],
@@ -124,11 +125,11 @@ export async function handOver(
   const { store, from, to } = parts
   await sweepDecisions(store, from, call)
   const taken = await to.topics(call)
-  const copies: Copy[] = []
+  const copies: CopiedPartition[] = []
   for (const topic of topics) {
     const found = taken.find(({ name }) => name === topic.name)
     const isReplaced =
-      found !== undefined && parts.replace && (await misfitOf(parts, topic, found)) !== undefined
+      found !== undefined && parts.replace && (await mismatchOf(parts, topic, found)) !== undefined
     if (isReplaced) await to.remove(topic.name, call)
     if (isReplaced || found === undefined) await to.create(topic, call)
     const kvs = await groupKeysOf(store, topic.name)
@@ -143,7 +144,7 @@ export async function handOver(
     }
   }
   await sealed(() => moveOffsets(parts, topics, copies))
-  // Otherwise a clone from a dump taken now would pass for the log's first user.
+  // Otherwise a clone restored from a dump taken now would be mistaken for the log's first user.
   if (to.place !== undefined) await adoptLog(store, to.place)
   return copies.reduce((sum, { count }) => sum + count, 0)
 }
@@ -151,7 +152,7 @@ export async function handOver(
 async function moveOffsets(
   { store, from }: HandOverParts,
   topics: readonly TopicSettings[],
-  copies: readonly Copy[],
+  copies: readonly CopiedPartition[],
 ): Promise<void> {
   for (const { name } of await from.topics(call))
     if (!topics.some((topic) => topic.name === name)) throw inUse(name)
@@ -175,28 +176,22 @@ async function copyPartition(
   { store, world, from, to }: HandOverParts,
   of: Partition,
   kvs: readonly KeyValue[],
-): Promise<Copy> {
+): Promise<CopiedPartition> {
   const groups = kvs
     .filter(({ key }) => key.endsWith(`/offsets/${of.partition}`))
     .map((kv) => {
       const { offset, former = offset } = recordIn<MovedOffset>(kv)
       return { kv, former, offset: 0 }
     })
-  await resolveOpenTransactions(
-    { store, world: { logger: { log: () => {} } }, log: from },
-    of,
-    new AbortController().signal,
-  )
+  const silent = { logger: { log: () => {} } }
+  await resolveOpenTransactions({ store, world: silent, log: from }, of, new AbortController().signal)
   const { start, highWatermark: end } = await from.state(of, call)
   const id = randomId(world, 12)
   let count = 0
   for await (const records of pagesOf(from, of, { start, highWatermark: end })) {
     for (const batch of batchesOf(records)) {
-      const stored = await to.append(
-        of,
-        { records: batch, producer: { id, epoch: 0, sequence: count } },
-        call,
-      )
+      const producer = { id, epoch: 0, sequence: count }
+      const stored = await to.append(of, { records: batch, producer }, call)
       if (stored.offset !== count) throw inUse(of.topic)
       count += batch.length
     }

@@ -9,11 +9,12 @@ import {
 } from '../../../core/contracts/log.ts'
 import { recordBytes } from '../../../core/contracts/log-arguments.ts'
 
-const nothing = new Uint8Array(0)
+const noBytes = new Uint8Array(0)
 
 /**
- * Copies the committed records of one partition, each to its offset and with its time. The end of the new partition says how far it is, and refuses a record that comes twice. So
- * any step may be repeated.
+ * Copies one partition's committed records to another log, keeping their offsets and times. The target's end shows
+ * the
+ * progress, and the target rejects a record that comes twice, so any step may be repeated.
  */
 export class PartitionMover {
   readonly #from: Log
@@ -26,9 +27,9 @@ export class PartitionMover {
     this.#of = of
   }
 
-  /** Whether the new partition is an earlier state of the old one, judged by its last record. It is not when the topic was removed and made again. */
+  /** Whether the target is an earlier state of the source, going by its last record. False for a recreated topic. */
   async isCopy({ compact = false, retentionMs, retentionBytes }: TopicSettings): Promise<boolean> {
-    // The new one first: both may be the same partition, which grows meanwhile.
+    // Read the target first, because both may be the same partition, which grows meanwhile.
     const target = await this.#to.state(this.#of)
     const source = await this.#from.state(this.#of)
     const last = target.highWatermark - 1
@@ -41,10 +42,10 @@ export class PartitionMover {
     const copy = await this.#recordAt(this.#to, last)
     if (original === undefined) return copy === undefined || compact
     if (copy === undefined) return compact && original.value === undefined
-    return original.timeMs === copy.timeMs && equalBytes(original.value ?? nothing, copy.value ?? nothing)
+    return original.timeMs === copy.timeMs && equalBytes(original.value ?? noBytes, copy.value ?? noBytes)
   }
 
-  /** Copies one read's worth from `offset` on, or from where the new partition ends. Returns where to go on: `offset` if there is nothing to read. */
+  /** Copies one read's worth from `offset` or the target's end. Returns the next offset: `offset` if none was read. */
   async step(offset: number): Promise<number> {
     const { highWatermark } = await this.#to.state(this.#of)
     try {
@@ -56,21 +57,21 @@ export class PartitionMover {
       return next
     } catch (error) {
       if (isAlthingError(error, 'compacted')) return (await this.#from.state(this.#of)).start
-      // An earlier attempt, or another run, has written them.
-      const now = isAlthingError(error, 'conflict') ? (await this.#to.state(this.#of)).highWatermark : 0
-      if (now > highWatermark) return now
+      // An earlier attempt, or another run, has already written the records.
+      const newEnd = isAlthingError(error, 'conflict') ? (await this.#to.state(this.#of)).highWatermark : 0
+      if (newEnd > highWatermark) return newEnd
       throw error
     }
   }
 
-  /** Lets the new partition begin where the old one does. */
+  /** Makes the target start where the source does. */
   async trim(start: number): Promise<void> {
     const target = await this.#to.state(this.#of)
     if (target.start >= start) return
-    // Only a record moves the end of a partition. The trim deletes this one.
+    // Only a record can move a partition's end, so append a placeholder, which the trim deletes.
     if (target.highWatermark < start)
       await this.#to.append(this.#of, {
-        records: [{ key: nothing }],
+        records: [{ key: noBytes }],
         original: { offset: start - 1, timeMs: 0 },
       })
     await this.#to.trim(this.#of, start)
@@ -82,7 +83,7 @@ export class PartitionMover {
   }
 }
 
-/** An append has one time, and offsets without a gap. */
+/** Groups records into appends, each with a single time and consecutive offsets. */
 function* batchesOf(records: readonly LogRecord[]): Generator<[LogRecord, ...LogRecord[]]> {
   let batch: [LogRecord, ...LogRecord[]] | undefined
   let bytes = 0

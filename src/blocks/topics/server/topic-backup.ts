@@ -1,3 +1,4 @@
+// Writes topic partitions to a backup file, verifies them, and restores them.
 import { answerFields } from '../../../cluster/backup/answer-fields.ts'
 import type { SectionKind } from '../../../cluster/backup/backup-format.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
@@ -24,7 +25,7 @@ import { logModel } from './log/topic-catalog.ts'
 import type { TakeBackupOptions, TakenBackup } from '../../../server/backup/backup-types.ts'
 
 interface VerifiedPartition extends BackupPartition {
-  /** Of its model. Its records are not kept in memory. */
+  /** The model's snapshot. The records are not kept in memory. */
   readonly snapshot: readonly Uint8Array[]
 }
 
@@ -37,17 +38,17 @@ declare module '../../../cluster/backup/backup-format.ts' {
 declare module '../../../server/backup/backup-types.ts' {
   interface TakenBackup {
     readonly partitions?: readonly BackupPartition[]
-    /** Partitions of which no copy was left. Only a `serializable` backup goes on without them. */
+    /** The partitions that had no reachable replica. Only a `serializable` backup continues without them. */
     readonly missing?: readonly ListedPartition[]
   }
   interface VerifiedBackup {
     readonly partitions: readonly VerifiedPartition[]
-    /** Partitions that the cluster's own group lists, and the backup lacks. */
+    /** The partitions that group 1 lists, but the backup lacks. */
     readonly missing: readonly ListedPartition[]
   }
 }
 
-/** Its `data` blocks are the model's snapshot, and its `frames` blocks whole frames of the segments. */
+/** In this section, `data` blocks hold the model's snapshot, and `frames` blocks hold whole frames. */
 export const topicSection: SectionKind<'partition'> = {
   type: 'partition',
   code: 6,
@@ -112,11 +113,8 @@ async function* takePartitions(
   listed: readonly ListedPartition[],
   options: TakeBackupOptions,
 ): AsyncGenerator<Uint8Array[], Pick<TakenBackup, 'partitions' | 'missing'>, undefined> {
-  const {
-    nodeOf = async () => options.groups[0]?.node,
-    withoutMessages = false,
-    serializable = false,
-  } = options
+  const { withoutMessages = false, serializable = false } = options
+  const { nodeOf = async () => options.groups[0]?.node } = options
   const partitions: BackupPartition[] = []
   const missing: ListedPartition[] = []
   for (const each of listed) {
@@ -169,7 +167,7 @@ function checkPartition(head: BackupPartition, found: VerifiedPartition[]): Sect
 
 interface RestoredPartition {
   readonly id: GroupId
-  /** `undefined`: the backup lacks it, and it begins empty. */
+  /** `undefined` if the backup lacks the partition, which then starts empty. */
   readonly snapshot: readonly Uint8Array[] | undefined
   readonly configuration: Configuration
 }
@@ -179,9 +177,9 @@ async function restorePartitions(
   partitions: readonly RestoredPartition[],
   readAgain: ReadAgain | undefined,
 ): Promise<void> {
-  const left = new Map(partitions.map((each) => [each.id, each]))
+  const remaining = new Map(partitions.map((each) => [each.id, each]))
   const open = async ({ id, snapshot, configuration }: RestoredPartition) => {
-    left.delete(id)
+    remaining.delete(id)
     const opened = await storage.createGroup(id, configuration)
     const model = new PartitionModel()
     if (snapshot !== undefined) model.restore(snapshot)
@@ -190,8 +188,8 @@ async function restorePartitions(
   }
   for (const each of partitions) if (each.snapshot === undefined) await (await open(each)).finish()
   let current: Awaited<ReturnType<typeof open>> | undefined
-  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
-    const wanted = part.type === 'partition' ? left.get(part.partition.group) : undefined
+  for await (const part of remaining.size === 0 ? [] : (readAgain?.() ?? [])) {
+    const wanted = part.type === 'partition' ? remaining.get(part.partition.group) : undefined
     if (wanted !== undefined) current = await open(wanted)
     else if (part.type === 'frames') await current?.restorer.add(part.data)
     else if (part.type === 'groupEnd') {
@@ -199,9 +197,6 @@ async function restorePartitions(
       current = undefined
     }
   }
-  if (left.size > 0)
-    throw new AlthingError(
-      'corrupt',
-      'partitions are missing from the backup file, which changed after it was verified',
-    )
+  const message = 'partitions are missing from the backup file, which changed after it was verified'
+  if (remaining.size > 0) throw new AlthingError('corrupt', message)
 }

@@ -1,3 +1,4 @@
+// The Prometheus metrics and `doctor` findings of topics.
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { seconds, byName, type Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
@@ -30,15 +31,15 @@ export const plugin = blockMetrics({
   },
   paired: {
     option: 'log',
-    async probe({ store, world, openLog }, signal, unread) {
+    async probe({ store, world, openLog }, signal, onUnreadable) {
       const log = await openLog?.()
       try {
         await log?.topics({ signal })
         if (log?.place === undefined) return
-        await checkOwner(store, log, unread)
+        await checkOwner(store, log, onUnreadable)
         await new LogPairing(store, world, log).check().catch((error: unknown) => {
           if (isAlthingError(error, 'conflict')) throw error
-          unread(error)
+          onUnreadable(error)
         })
       } finally {
         await log?.close()
@@ -88,17 +89,13 @@ export const plugin = blockMetrics({
 type Topics = Awaited<ReturnType<typeof reportTopics>>
 
 async function readTopics({ store, world, timeoutMs, openLog }: Scrape): Promise<Topics> {
-  // After a move, the groups' offsets do not belong to the old log.
-  // An application's role cannot read the seal, and each try would be an entry in the audit log.
-  if (
-    openLog === undefined &&
-    store.hasRole !== true &&
-    (await readSeals(store, { timeoutMs })).log !== undefined
-  )
-    return []
+  // After a migration, the groups' offsets no longer refer to the old log.
+  // An application's role cannot read the seal, and each attempt would add an entry to the audit log.
+  const checksSeal = openLog === undefined && store.hasRole !== true
+  if (checksSeal && (await readSeals(store, { timeoutMs })).log !== undefined) return []
   const log = await (openLog?.() ?? store.openLog?.())
   if (log === undefined) return []
-  // A silent partition uses up a whole call, and the others are still worth telling.
+  // An unresponsive partition uses up a whole call's timeout, and the others are still worth reporting.
   const limit = sharedAbortController()
   const timer = world.timers.after(2 * timeoutMs, () => limit.abort())
   try {

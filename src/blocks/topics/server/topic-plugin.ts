@@ -13,7 +13,7 @@ import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 import { topicSource } from './backup-topics.ts'
 import { sealKey, sealsIn } from '../../../core/contracts/seals.ts'
 
-/** A node's part in topics: it hosts partitions and serves their clients. */
+/** The node plugin that hosts topic partitions and serves their clients. */
 export function topicPlugin({ options: { world, log }, address, callsOf, home }: PluginNode): NodePlugin {
   const pacer = new ReadPacer(world)
   let catalog: TopicCatalog | undefined
@@ -62,14 +62,14 @@ function callerOf(
   { access, gate, replies }: ServedSession,
   operators: OperatorCalls,
 ): TopicCaller {
-  // The rights on a topic are those on one key of the default store, beside the keys of its groups.
-  const check = (topic: string, right: 'read' | 'write') => () =>
-    access.authorize(ref, `topic.${right}`, (principal) =>
-      needRange(principal.rightsIn(undefined), right, { key: `/althing/topics/${topic}/messages` }),
+  // The permissions on a topic are those on one key of the default store, next to its groups' keys.
+  const check = (topic: string, permission: 'read' | 'write') => () =>
+    access.authorize(ref, `topic.${permission}`, (principal) =>
+      needRange(principal.rightsIn(undefined), permission, { key: `/althing/topics/${topic}/messages` }),
     )
   return {
-    whenAllowed: (topic, right, work) => gate.whenAllowed(id, check(topic, right), work),
-    may: (topic, right) => access.rehearse(check(topic, right)) === undefined,
+    whenAllowed: (topic, permission, work) => gate.whenAllowed(id, check(topic, permission), work),
+    may: (topic, permission) => access.rehearse(check(topic, permission)) === undefined,
     operate: (name, argument) => {
       const caller = { name: access.nameOf(ref), remoteAddress: access.remoteAddress }
       return auditedOperation(access.control.audit, { name, argument, caller }, () =>

@@ -16,7 +16,7 @@ import type { SystemStore } from '../../../cluster/node/system-store.ts'
 import { partitionGroupName } from './topic-calls.ts'
 
 export interface TopicRegistryOptions {
-  /** This node's copy of group 1. */
+  /** This node's replica of group 1. */
   readonly group: ReplicatedGroup
   readonly system: SystemStore
   readonly catalog: TopicCatalog
@@ -27,7 +27,7 @@ export interface TopicRegistryOptions {
 const settingNames = ['name', 'partitions', 'retentionMs', 'retentionBytes', 'compact']
 const writeAttempts = 8
 
-/** What nodes ask each other about topics. A topic's entry and the descriptors of its partitions change in one transaction. */
+/** Serves calls about topics between nodes. A topic's entry and its partitions' descriptors change atomically. */
 export class TopicRegistry {
   readonly #options: TopicRegistryOptions
   readonly #changes = new InOrder()
@@ -36,7 +36,7 @@ export class TopicRegistry {
     this.#options = options
   }
 
-  /** For the leader of group 1. */
+  /** The calls that the leader of group 1 serves. */
   get leaderCalls(): Readonly<Record<string, OperatorCall>> {
     return {
       'topic.create': (argument) => this.#change(() => this.#create(argument)),
@@ -44,17 +44,17 @@ export class TopicRegistry {
     }
   }
 
-  /** For any node. */
+  /** The calls that any node serves. */
   get ownCalls(): Readonly<Record<string, OperatorCall>> {
     return { 'segments.read': (argument) => this.#readSegments(argument) }
   }
 
-  /** One after the other, since all of them take their ids from one counter. `attempt` gives `undefined` when something else came between. */
+  /** Runs changes one at a time, as they share an ID counter. `attempt` returns `undefined` to retry after a race. */
   #change(attempt: () => Promise<boolean | undefined>): Promise<Plain> {
     const { group } = this.#options
     return this.#changes.run(async () => {
       for (let i = 0; i < writeAttempts; i++) {
-        // "It is there already" must not be the word of a leader that was replaced.
+        // Confirm leadership, so that a deposed leader does not answer "it already exists".
         await caughtUp(group)
         const isNew = await attempt()
         if (isNew !== undefined) return [group.appliedIndex, isNew]
@@ -88,8 +88,8 @@ export class TopicRegistry {
     const fields = fieldsOf(argument, ['group', 'offset'])
     const group = requiredWhole(fields, 'group')
     const offset = fields['offset'] === 0 ? 0 : requiredWhole(fields, 'offset')
-    const copy = this.#options.copies.get(group)
-    if (copy instanceof PartitionHost) return await copy.framesFrom(offset)
+    const replica = this.#options.copies.get(group)
+    if (replica instanceof PartitionHost) return await replica.framesFrom(offset)
     throw refusal('unavailable', `this node has no topic partition in replication group ${group}`)
   }
 }

@@ -19,7 +19,7 @@ import { decodeQuery } from './log/queries.ts'
 
 export interface TopicServerOptions {
   readonly world: World
-  /** This node's copy of group 1. */
+  /** This node's replica of group 1. */
   readonly group: ReplicatedGroup
   readonly catalog: TopicCatalog
   readonly groups: KnownGroups
@@ -28,17 +28,17 @@ export interface TopicServerOptions {
   seals(): Seals
 }
 
-/** Who asks, as the connection knows it. */
+/** The client that made a request, as its connection knows it. */
 export interface TopicCaller {
-  /** Does the work if the caller has the right on the topic, and else answers the request with the refusal. */
+  /** Runs `work` if the caller has the permission on the topic, and otherwise answers the request with an error. */
   whenAllowed(topic: string, right: 'read' | 'write', work: () => void): void
   may(topic: string, right: 'read' | 'write'): boolean
-  /** A call of the cluster in the caller's name, with its lines in the audit log. */
+  /** Makes an audited operator call in the caller's name. */
   operate(name: string, argument: Plain): Promise<Plain>
   readonly done: Callback<unknown>
 }
 
-/** Serves the method `topics` of one node. Batches are never handed on: the client is told where the leader is, and goes there. */
+/** Serves the protocol method `topics` on one node. It never forwards batches, but redirects to the leader. */
 export class TopicServer {
   readonly #options: TopicServerOptions
 
@@ -86,25 +86,25 @@ export class TopicServer {
 
   #ask(partition: Partition, request: Uint8Array, done: Callback<unknown>): void {
     const id = this.#options.catalog.groupOf(partition)
-    const copy = this.#options.copies.get(id)
-    if (!(copy instanceof PartitionHost) || copy.group.role !== 'leader')
-      throw this.#elsewhere(partition, id, copy)
-    const { log: note, store } = this.#options.seals()
-    if (note !== undefined && (isAppend(request) || (note !== store && isOfReader(request))))
-      throw sealedError(note)
-    copy.ask(request, (error, answer) => {
-      // A copy that has moved away says that it is closed, but this node serves on.
+    const replica = this.#options.copies.get(id)
+    if (!(replica instanceof PartitionHost) || replica.group.role !== 'leader')
+      throw this.#redirectError(partition, id, replica)
+    const { log: logSeal, store } = this.#options.seals()
+    if (logSeal !== undefined && (isAppend(request) || (logSeal !== store && isFromConsumer(request))))
+      throw sealedError(logSeal)
+    replica.ask(request, (error, answer) => {
+      // A replica that has moved to another node reports `closed`, but this node is still running, so redirect.
       const isGone = error?.code === 'closed'
-      done(isGone ? withOutcome(this.#elsewhere(partition, id, undefined), 'unknown') : error, answer)
+      done(isGone ? withOutcome(this.#redirectError(partition, id, undefined), 'unknown') : error, answer)
     })
   }
 
-  #elsewhere({ topic, partition }: Partition, id: GroupId, copy: GroupCopy | undefined): AlthingError {
+  #redirectError({ topic, partition }: Partition, id: GroupId, replica: GroupCopy | undefined): AlthingError {
     const { world, groups, book } = this.#options
     const members = groups.all.get(id)?.members ?? []
-    // Any member knows more than a node without a copy; always the same one may be dead.
+    // Without a known leader, redirect to a random member, because a fixed one might be dead.
     const leader =
-      copy?.group.leader ?? members[world.random.integer(0, Math.max(0, members.length - 1))] ?? 0
+      replica?.group.leader ?? members[world.random.integer(0, Math.max(0, members.length - 1))] ?? 0
     const problem =
       leader === 0
         ? `partition ${partition} of topic ${topic} has no leader: a quorum of its replicas is needed`
@@ -113,8 +113,8 @@ export class TopicServer {
   }
 }
 
-/** A reader of the old log would overwrite positions that now count in the new one. A repeated move neither waits nor seeks. */
-function isOfReader(request: Uint8Array): boolean {
+/** Whether the request is a consumer's, which waits or seeks. A repeated migration does neither. */
+function isFromConsumer(request: Uint8Array): boolean {
   const query = isCommand(request) ? undefined : decodeQuery(request)
   return query?.type === 'offsetAt' || (query?.type === 'read' && query.waitMs > 0)
 }

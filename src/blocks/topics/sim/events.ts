@@ -17,7 +17,7 @@ const streams = ['a', 'b', 'c'] as const
 const types = { noted: {} }
 type Types = typeof types
 
-/** The state is the history itself: every event's data are a name that no other has. */
+/** The state is the history itself: each event's data is a unique name. */
 const history: Fold<Types, string[]> = {
   initial: () => [],
   apply: (names, { data }) => [...names, data as string],
@@ -30,11 +30,11 @@ interface Program {
   readonly projection: Projection<Types>
 }
 
-/** Every user sends commands to a few streams, repeats those that fail, and runs one projection with the others. */
+/** Simulates an event store. Every user sends commands to a few streams, retries some, and shares one projection. */
 class EventWorkload extends Workload {
   readonly leavesNothingUnder = [`${prefix}pending/`]
   readonly counts = { commands: 0, unanswered: 0, repeated: 0, projected: 0, messagesTwice: 0 }
-  /** The longest history of each stream that anybody was told. */
+  /** The longest history of each stream that any user has seen. */
   readonly #known = new Map<string, readonly string[]>()
   readonly #refused = new Set<string>()
   #commands = 0
@@ -124,20 +124,20 @@ class EventWorkload extends Workload {
     }
     const execute = () => events.execute(stream, history, decide, names.length > 1 ? { id } : {})
     const attempt = (): Promise<number | undefined> =>
-      tried(user, () => execute().catch(noteDoubt), ['conflict'])
-    const noteDoubt = (error: unknown): never => {
+      tried(user, () => execute().catch(recordUnknownOutcome), ['conflict'])
+    const recordUnknownOutcome = (error: unknown): never => {
       mayBeStored ||= asAlthingError(error).outcome === 'unknown'
       throw error
     }
     let version = await attempt()
     if (mayBeStored) this.counts.unanswered++
-    // Only a command with an id may be repeated, and it must not matter whether it was stored.
+    // Only a command with an ID may be repeated, and it must not matter whether it was stored.
     if (names.length > 1 && (version === undefined || user.random.chance(0.3))) {
       version = (await attempt()) ?? version
       this.counts.repeated++
     }
     if (version === undefined) return void (mayBeStored || this.#refused.add(id))
-    this.#saw(user, stream, [...(decidedOn.get(version - names.length) ?? ['nothing']), ...names])
+    this.#checkHistory(user, stream, [...(decidedOn.get(version - names.length) ?? ['nothing']), ...names])
     if (names.length > 1 && user.random.chance(0.3)) {
       const redelivered = names.map((data) => ({ type: 'noted' as const, data }))
       const options = { id, expectedVersion: version }
@@ -153,15 +153,12 @@ class EventWorkload extends Workload {
   async #load(user: User, events: EventStore<Types>, stream: string, fold: typeof history): Promise<void> {
     const before = this.#known.get(stream)?.length ?? 0
     const { state, version } = await events.load(stream, fold)
-    if (version < before || state.length !== version)
-      user.observations.violated(
-        'one-history',
-        `${stream} had ${before} events, then ${state.length} at version ${version}`,
-      )
-    this.#saw(user, stream, state)
+    const problem = `${stream} had ${before} events, then ${state.length} at version ${version}`
+    if (version < before || state.length !== version) user.observations.violated('one-history', problem)
+    this.#checkHistory(user, stream, state)
   }
 
-  #saw({ observations }: User, stream: string, names: readonly string[]): void {
+  #checkHistory({ observations }: User, stream: string, names: readonly string[]): void {
     const known = this.#known.get(stream) ?? []
     const at = names.findIndex((name, i) => i < known.length && known[i] !== name)
     if (at >= 0)

@@ -16,15 +16,15 @@ const keys = ['a', 'b', 'c', 'd'].map((name) => source + name)
 interface Change {
   readonly key: string
   readonly revision: number
-  /** No two puts have the same. Absent for a delete. */
+  /** Unique to each put, and `undefined` for a delete. */
   readonly value: number | undefined
 }
 
-/** Every user changes a few keys, and runs the feed of them and a sink that copies them back into the store. */
+/** Simulates change feeds. Every user changes a few keys, and runs their feed and a sink that copies them back. */
 class FeedWorkload extends Workload {
   readonly leavesNothingUnder = []
   readonly counts = { writes: 0, published: 0, resyncs: 0 }
-  /** The revisions that a watch passed over. */
+  /** The ranges of revisions that a watch skipped in a resync. */
   readonly #gaps: { readonly fromRevision: number; readonly revision: number }[] = []
   #published: Change[] = []
   #values = 0
@@ -79,7 +79,7 @@ class FeedWorkload extends Workload {
     return service
   }
 
-  /** Notes the gaps in watches of the source. */
+  /** Wraps `watch` to record the gaps in watches of the source. */
   #watchOf(store: Store): Store['watch'] {
     const gaps = this.#gaps
     const counts = this.counts

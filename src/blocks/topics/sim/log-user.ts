@@ -22,14 +22,14 @@ export interface Draft {
   readonly id: string
   readonly to: WatchedPartition
   readonly request: AppendRequest
-  /** Attempts that may have arrived. */
+  /** How many attempts may have arrived. */
   attempts: number
 }
 
 const keys = ['a', 'b', 'c', 'd', 'e'].map(bytesFromText)
 const sequencesPerEpoch = 1e9
 
-/** A user's calls to a log. Each is written into the history of its partition. */
+/** A simulated user's calls to a log. Each is recorded in its partition's history. */
 export class LogUser {
   readonly user: User
   readonly log: Log
@@ -57,7 +57,7 @@ export class LogUser {
     return { id, to, request: { ...options, records, compression }, attempts: 0 }
   }
 
-  /** True when it was answered. `codes` are the refusals that the caller is ready for. */
+  /** Returns true if the append succeeded. `codes` are the errors that the caller expects. */
   async send(draft: Draft, codes: readonly string[] = []): Promise<boolean> {
     const { id, to, request } = draft
     const { topic, partition, history } = to
@@ -73,7 +73,7 @@ export class LogUser {
     return reply !== undefined
   }
 
-  /** It is sent no more. */
+  /** Gives up on an append, and records it as rejected if no attempt can have arrived. */
   drop({ id, to, attempts }: Draft): void {
     if (attempts === 0) to.history.refused(id)
   }
@@ -91,7 +91,7 @@ export class LogUser {
     return state
   }
 
-  /** `offset` is not past a high watermark that somebody was told, so `future-revision` would take that back. */
+  /** `offset` must not be past a high watermark that any user has seen, so `future-revision` is a violation. */
   async read(from: WatchedPartition, offset: number, waitMs = 0): Promise<ReadReply | undefined> {
     const { topic, partition, history } = from
     const request = { offset, waitMs, bytesMax: this.user.random.pick([1, 500, 100_000]) }

@@ -7,10 +7,10 @@ import { insisted, rest, succeeded, tried, type User } from '../../../testing/re
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const retentionMs = 4_000
-/** A transaction that is open for so long is aborted by a reader. */
+/** A reader aborts a transaction that has been open this long. */
 const timeoutMs = 1_500
 
-/** What a user is to a partition: two producers, one of them for transactions. Each life of the user is an epoch. */
+/** A user's two producers, one of them for transactions. Each restart of the user starts a new epoch. */
 class Producers {
   readonly #user: User
   #sequence = 0
@@ -19,7 +19,7 @@ class Producers {
     this.#user = user
   }
 
-  /** Sequences leave a gap, for an append that comes too late. */
+  /** Sequence numbers leave gaps, so that a stale append can use one. */
   next(kind: 'plain' | 'transactional'): ProducerStamp {
     const [name, life] = this.#user.name.split('.')
     this.#sequence += 2
@@ -28,7 +28,7 @@ class Producers {
   }
 }
 
-/** The log contract by itself. Users append in every way there is, trim, and read the past; observers follow the end of every partition. */
+/** Simulates the log contract alone. Users append in every mode, trim and read; observers tail every partition. */
 class LogWorkload extends Workload {
   readonly leavesNothingUnder = []
   readonly counts = {
@@ -54,36 +54,36 @@ class LogWorkload extends Workload {
   readonly #plain = this.#partitions[0] as WatchedPartition
 
   async use(user: User): Promise<void> {
-    const own = await this.#open(user)
+    const client = await this.#open(user)
     const producers = new Producers(user)
     const work = async (partition: WatchedPartition): Promise<void> => {
       while (!user.isStopping()) {
-        await this.#step(own, partition, producers)
+        await this.#step(client, partition, producers)
         await rest(user)
         await pause(user.world, 100)
       }
     }
-    await Promise.all([...this.#partitions.map(work), this.#makeTwice(own)])
+    await Promise.all([...this.#partitions.map(work), this.#recreateTopic(client)])
   }
 
   override async observe(user: User): Promise<void> {
-    const own = await this.#open(user)
-    await Promise.all(this.#partitions.map((partition) => this.#follow(own, partition)))
+    const client = await this.#open(user)
+    await Promise.all(this.#partitions.map((partition) => this.#follow(client, partition)))
   }
 
-  /** Reads everything once more from each copy, and leaves a transaction open. */
+  /** Reads everything once more from each replica, and leaves a transaction open. */
   async take(user: User): Promise<void> {
-    const own = await this.#open(user)
-    for (let copy = 0; copy < user.configuration.nodes; copy++) {
+    const client = await this.#open(user)
+    for (let replica = 0; replica < user.configuration.nodes; replica++) {
       this.stage.handOverPartitions()
       await pause(user.world, 200)
-      await Promise.all(this.#partitions.map((partition) => this.#readAll(own, partition)))
+      await Promise.all(this.#partitions.map((partition) => this.#readAll(client, partition)))
     }
-    const draft = own.draft(this.#plain, {
+    const draft = client.draft(this.#plain, {
       producer: new Producers(user).next('transactional'),
       transaction: 1,
     })
-    while (!(await own.send(draft)));
+    while (!(await client.send(draft)));
   }
 
   override async takeOver(user: User): Promise<void> {
@@ -104,80 +104,81 @@ class LogWorkload extends Workload {
   #watch(topic: TopicSettings): WatchedPartition {
     const { name, compact = false } = topic
     const { configuration, nowMs } = this.stage
-    // Clocks drift; one that was stepped makes any record old.
+    // Allow for clock drift. A clock that was stepped can make any record seem old.
     const isTimed = topic.retentionMs !== undefined && !configuration.faultPlan.has('clock-step')
-    const keptMs = name === 'bounded' ? (isTimed ? retentionMs * 0.8 : 0) : undefined
+    const boundedMs = isTimed ? retentionMs * 0.8 : 0
+    const keptMs = name === 'bounded' ? boundedMs : undefined
     const history = new PartitionHistory({ name, isCompacted: compact, keptMs }, nowMs)
     return { topic: name, partition: 0, history }
   }
 
   async #open(user: User): Promise<LogUser> {
-    const own = await LogUser.open(user)
-    await Promise.all(this.#topics.map((topic) => insisted(user, () => own.log.create(topic))))
-    return own
+    const client = await LogUser.open(user)
+    await Promise.all(this.#topics.map((topic) => insisted(user, () => client.log.create(topic))))
+    return client
   }
 
-  async #step(own: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
-    const { random } = own.user
+  async #step(client: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
+    const { random } = client.user
     const { start, highWatermark } = partition.history.known
     const draw = random.float()
-    if (draw < 0.5) await this.#appendStamped(own, partition, producers.next('plain'))
-    else if (draw < 0.65) await this.#transact(own, partition, producers)
+    if (draw < 0.5) await this.#appendStamped(client, partition, producers.next('plain'))
+    else if (draw < 0.65) await this.#transact(client, partition, producers)
     else if (draw < 0.8) {
-      const draft = own.draft(partition, { acks: random.pick(['none', 'leader', 'quorum'] as const) })
-      await own.send(draft)
-      own.drop(draft)
-    } else if (draw < 0.9) await own.read(partition, random.integer(start, highWatermark))
-    else if (draw < 0.98 || partition !== this.#plain) await own.state(partition)
+      const draft = client.draft(partition, { acks: random.pick(['none', 'leader', 'quorum'] as const) })
+      await client.send(draft)
+      client.drop(draft)
+    } else if (draw < 0.9) await client.read(partition, random.integer(start, highWatermark))
+    else if (draw < 0.98 || partition !== this.#plain) await client.state(partition)
     else {
-      await own.trim(partition, random.integer(0, Math.floor((start + highWatermark) / 2)))
+      await client.trim(partition, random.integer(0, Math.floor((start + highWatermark) / 2)))
       this.counts.trims++
     }
   }
 
-  /** Repeats some that failed and some that did not, and follows some with an older one. */
-  async #appendStamped(own: LogUser, partition: WatchedPartition, producer: ProducerStamp): Promise<void> {
-    const { random } = own.user
-    const draft = own.draft(partition, { producer })
-    let isStored = await own.send(draft)
+  /** Appends with a producer stamp. Sometimes repeats it, failed or not, and sometimes sends a stale one next. */
+  async #appendStamped(client: LogUser, partition: WatchedPartition, producer: ProducerStamp): Promise<void> {
+    const { random } = client.user
+    const draft = client.draft(partition, { producer })
+    let isStored = await client.send(draft)
     if (!isStored) this.counts.unanswered++
     if (random.chance(isStored ? 0.15 : 0.7)) {
-      isStored = (await own.send(draft)) || isStored
+      isStored = (await client.send(draft)) || isStored
       this.counts.retries++
     }
-    own.drop(draft)
+    client.drop(draft)
     if (!isStored) return
     this.counts.appends++
     this.rounds++
     if (!random.chance(0.1)) return
     const older = random.chance(0.5) ? { epoch: producer.epoch - 1 } : { sequence: producer.sequence - 1 }
-    const stale = own.draft(partition, { producer: { ...producer, ...older } })
-    await own.send(stale, ['stale-token'])
-    own.drop(stale)
+    const stale = client.draft(partition, { producer: { ...producer, ...older } })
+    await client.send(stale, ['stale-token'])
+    client.drop(stale)
     this.counts.staleAppends++
   }
 
-  async #transact(own: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
-    const { random, world } = own.user
+  async #transact(client: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
+    const { random, world } = client.user
     const { id, sequence: transaction } = producers.next('transactional')
     for (let left = random.integer(1, 2); left > 0; left--) {
-      const draft = own.draft(partition, { producer: producers.next('transactional'), transaction })
-      await own.send(draft, ['stale-token'])
-      own.drop(draft)
+      const draft = client.draft(partition, { producer: producers.next('transactional'), transaction })
+      await client.send(draft, ['stale-token'])
+      client.drop(draft)
       await pause(world, random.exponential(random.pick([10, 400])))
     }
     const outcome = random.chance(0.6) ? 'commit' : 'abort'
-    await own.end(partition, { producer: id, transaction, outcome })
+    await client.end(partition, { producer: id, transaction, outcome })
     this.counts[`${outcome}s`]++
   }
 
-  /** A topic that is removed and made again has nothing of the first. */
-  async #makeTwice({ user, log }: LogUser): Promise<void> {
+  /** Checks that a topic that is removed and created again starts empty. */
+  async #recreateTopic({ user, log }: LogUser): Promise<void> {
     if (!user.random.chance(0.2)) return
     const topic = { name: `of-${user.name}`, partitions: 1 }
     const partition = { topic: topic.name, partition: 0 }
     const records = [{ value: user.random.bytes(500) }]
-    // An embedded store stops when it has no room for a partition's folder.
+    // An embedded store stops when it has no space for a partition's directory.
     const create = (): Promise<boolean> => succeeded(user, () => log.create(topic), ['disk-failed'])
     if (!(await create())) return
     if (!(await succeeded(user, () => log.append(partition, { records })))) return
@@ -189,39 +190,39 @@ class LogWorkload extends Workload {
     if (state.highWatermark > 0) user.observations.violated('stored-once', `${topic.name} is not empty`)
   }
 
-  async #follow(own: LogUser, partition: WatchedPartition): Promise<void> {
-    const { user } = own
+  async #follow(client: LogUser, partition: WatchedPartition): Promise<void> {
+    const { user } = client
     let offset = 0
     let movedMs = user.nowMs()
     while (!user.isClosing()) {
       offset = Math.max(offset, partition.history.known.start)
-      const reply = await own.read(partition, offset, 500)
+      const reply = await client.read(partition, offset, 500)
       this.counts.recordsRead += reply?.records.length ?? 0
       if (reply === undefined) await pause(user.world, 50)
       else if (reply.next > offset) [offset, movedMs] = [reply.next, user.nowMs()]
       else if (user.nowMs() - movedMs > timeoutMs) {
-        await this.#abortOpen(own, partition)
+        await this.#abortOpen(client, partition)
         movedMs = user.nowMs()
       }
     }
   }
 
   /** Resolves with the high watermark. */
-  async #abortOpen(own: LogUser, partition: WatchedPartition): Promise<number | undefined> {
-    const state = await own.state(partition)
+  async #abortOpen(client: LogUser, partition: WatchedPartition): Promise<number | undefined> {
+    const state = await client.state(partition)
     for (const { producer, transaction } of state?.open ?? []) {
-      await own.end(partition, { producer, transaction, outcome: 'abort' })
+      await client.end(partition, { producer, transaction, outcome: 'abort' })
       this.counts.abortsByReaders++
     }
     return state?.highWatermark
   }
 
-  async #readAll(own: LogUser, partition: WatchedPartition, from = 0): Promise<void> {
+  async #readAll(client: LogUser, partition: WatchedPartition, from = 0): Promise<void> {
     let end: number | undefined
-    while (end === undefined) end = await this.#abortOpen(own, partition)
+    while (end === undefined) end = await this.#abortOpen(client, partition)
     for (let offset = from; offset < end; ) {
       offset = Math.max(offset, partition.history.known.start)
-      offset = (await own.read(partition, offset, 100))?.next ?? offset
+      offset = (await client.read(partition, offset, 100))?.next ?? offset
     }
   }
 }

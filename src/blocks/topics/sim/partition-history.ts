@@ -10,7 +10,7 @@ import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 type Outcome = TransactionMarker['outcome']
 
-/** One append, over all its attempts. Each of its records has the headers `append`, which is its id, and `index`. */
+/** One append, across all its attempts. Each record has the headers `append`, which is this ID, and `index`. */
 export interface SentAppend {
   readonly id: string
   readonly records: readonly NewRecord[]
@@ -23,7 +23,7 @@ interface Append extends SentAppend {
   readonly sentMs: number
   /** Every attempt has failed with outcome `none`. */
   isRefused: boolean
-  /** Of its first record, once an answer or a reader has shown it. */
+  /** The offset of its first record, once a reply or a reader has revealed it. */
   offset?: number
   timeMs?: number
 }
@@ -36,20 +36,20 @@ interface Transaction {
 export interface PartitionRules {
   readonly name: string
   readonly isCompacted: boolean
-  /** Records may go by themselves once they are so old; absent: only a trim deletes them. */
+  /** Retention may delete records of this age. If absent, only a trim deletes them. */
   readonly keptMs?: number
 }
 
 /**
- * All that clients did to one partition and were told about it, by true time. What anybody was told holds for ever: it survives every restart and every change of the leader.
- * The methods that take an answer throw an {@link InvariantViolation} where it contradicts an earlier one.
+ * Everything that simulated clients did to one partition and were told about it, in true time. Every answer must hold
+ * across restarts and leader changes. A method that takes one throws {@link InvariantViolation} on a contradiction.
  */
 export class PartitionHistory {
   readonly #rules: PartitionRules
   readonly #nowMs: () => number
   readonly #appends = new Map<string, Append>()
-  readonly #at = new Map<number, Append>()
-  /** Offsets that a read passed over without a record. */
+  readonly #byOffset = new Map<number, Append>()
+  /** The offsets that a read skipped without returning a record. */
   readonly #gaps = new Set<number>()
   readonly #transactions = new Map<string, Transaction>()
   #trimAsked = 0
@@ -61,14 +61,14 @@ export class PartitionHistory {
     this.#nowMs = nowMs
   }
 
-  /** The highest that anybody was told. */
+  /** The highest start and high watermark that any client has seen. */
   get known(): Pick<PartitionState, 'start' | 'highWatermark'> {
     return { start: this.#start, highWatermark: this.#highWatermark }
   }
 
-  /** Records that were stored, and that a read has passed over. */
+  /** How many stored records a read has skipped. */
   get passedOver(): number {
-    return [...this.#gaps].filter((offset) => this.#at.has(offset)).length
+    return [...this.#gaps].filter((offset) => this.#byOffset.has(offset)).length
   }
 
   sending(append: SentAppend): void {
@@ -79,7 +79,7 @@ export class PartitionHistory {
     ;(this.#appends.get(id) as Append).isRefused = true
   }
 
-  /** By a quorum. */
+  /** Records that a quorum acknowledged the append. */
   acknowledged(id: string, offset: number): void {
     this.#place(this.#appends.get(id) as Append, offset)
   }
@@ -88,7 +88,7 @@ export class PartitionHistory {
     this.#transaction(producer, transaction).asked.add(outcome)
   }
 
-  /** The first marker counts: this one was the first if no other was asked for. */
+  /** The first marker decides. This one is known to be first if no other outcome was requested. */
   ended({ producer, transaction, outcome }: TransactionMarker): void {
     const state = this.#transaction(producer, transaction)
     if (state.asked.size === 1) state.outcome ??= outcome
@@ -98,11 +98,11 @@ export class PartitionHistory {
     this.#trimAsked = Math.max(this.#trimAsked, offset)
   }
 
-  /** A trim was acknowledged, or a call has told the start. */
+  /** Records the partition's start, from an acknowledged trim or from a reply. */
   started(start: number): void {
     const { keptMs } = this.#rules
     for (let offset = Math.max(this.#start, this.#trimAsked); offset < start; offset++) {
-      const ageMs = this.#nowMs() - (this.#at.get(offset)?.sentMs ?? -Infinity)
+      const ageMs = this.#nowMs() - (this.#byOffset.get(offset)?.sentMs ?? -Infinity)
       if (keptMs === undefined || ageMs < keptMs)
         throw this.#violation('records-are-kept', `offset ${offset} was deleted before its retention ended`)
     }
@@ -110,14 +110,13 @@ export class PartitionHistory {
     this.#highWatermark = Math.max(this.#highWatermark, start)
   }
 
-  /** `before` is what was {@link PartitionHistory.known} when the call began. */
+  /** Checks a reply to `state`. `before` is what was {@link PartitionHistory.known} when the call began. */
   stated(state: PartitionState, before: PartitionHistory['known']): void {
     for (const field of ['start', 'highWatermark'] as const)
-      if (state[field] < before[field])
-        throw this.#violation(
-          'records-are-kept',
-          `${field} went back from ${before[field]} to ${state[field]}`,
-        )
+      if (state[field] < before[field]) {
+        const message = `${field} went back from ${before[field]} to ${state[field]}`
+        throw this.#violation('records-are-kept', message)
+      }
     this.started(state.start)
     this.#highWatermark = Math.max(this.#highWatermark, state.highWatermark)
   }
@@ -132,7 +131,7 @@ export class PartitionHistory {
         )
       for (; expected < record.offset; expected++) this.#gaps.add(expected)
       expected++
-      this.#shown(record)
+      this.#checkRecord(record)
     }
     if (next < from || next > highWatermark)
       throw this.#violation(
@@ -143,11 +142,11 @@ export class PartitionHistory {
     this.#highWatermark = Math.max(this.#highWatermark, highWatermark)
   }
 
-  /** Once a reader has gone from the start to the end. */
+  /** The final check, for when a reader has read from the start to the end. */
   judge(): InvariantViolation | undefined {
     const newest = new Map<string, number>()
     const orders = new Map<string, number>()
-    const stored = [...this.#at].sort(([a], [b]) => a - b)
+    const stored = [...this.#byOffset].sort(([a], [b]) => a - b)
     for (const [offset, append] of stored) {
       const { id, producer, isRefused } = append
       if (isRefused)
@@ -165,15 +164,13 @@ export class PartitionHistory {
       if (!this.#gaps.has(offset)) continue
       if (this.#rules.isCompacted && (newest.get(keyAt(append, offset)) ?? 0) > offset) continue
       if (this.#mayBeAborted(append)) continue
-      return this.#violation(
-        'records-are-kept',
-        `${append.id} is stored at offset ${offset}, but a read skipped it`,
-      )
+      const message = `${append.id} is stored at offset ${offset}, but a read skipped it`
+      return this.#violation('records-are-kept', message)
     }
     return undefined
   }
 
-  #shown(record: LogRecord): void {
+  #checkRecord(record: LogRecord): void {
     const { offset, timeMs, headers = {} } = record
     const append = this.#appends.get(headers['append'] ?? '')
     const index = Number(headers['index'])
@@ -196,7 +193,7 @@ export class PartitionHistory {
     transaction.outcome = 'commit'
   }
 
-  /** The records of an append lie side by side. */
+  /** Records an append's position. Its records have consecutive offsets. */
   #place(append: Append, first: number): void {
     const { id, records } = append
     if ((append.offset ??= first) !== first)
@@ -205,13 +202,13 @@ export class PartitionHistory {
         `${id} is stored twice, at offset ${append.offset} and at ${first}`,
       )
     for (let offset = first; offset < first + records.length; offset++) {
-      const other = this.#at.get(offset) ?? append
+      const other = this.#byOffset.get(offset) ?? append
       if (other !== append)
         throw this.#violation(
           'one-record-an-offset',
           `offset ${offset} held ${other.id}, but now holds ${id}`,
         )
-      this.#at.set(offset, append)
+      this.#byOffset.set(offset, append)
     }
     this.#highWatermark = Math.max(this.#highWatermark, first + records.length)
   }

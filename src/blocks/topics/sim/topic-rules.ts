@@ -1,3 +1,4 @@
+// The invariants that the topics simulation checks.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
@@ -15,13 +16,13 @@ export interface FoundMessage {
 /** A message as its producer knows it. */
 export interface SentMessage {
   readonly producer: string
-  /** Grows with each call of the producer. */
+  /** Increases with each call of the producer. */
   readonly order: number
   outcome: 'stored' | 'none' | 'unknown'
   place?: { readonly partition: number; readonly offset: number | undefined }
 }
 
-/** What was acknowledged is there, what was refused is not, nothing is there twice, and a producer's messages are in its order. */
+/** Acknowledged messages are stored once, rejected ones are not stored, and each producer's are in order. */
 export function checkPublished(
   sent: ReadonlyMap<string, SentMessage>,
   found: readonly FoundMessage[],
@@ -48,7 +49,7 @@ export function checkPublished(
   )
 }
 
-/** Each message of the input has one result, and the results of a partition are in its order. */
+/** Each input message has exactly one result, and each partition's results are in its order. */
 export function checkOncePerMessage(
   input: readonly FoundMessage[],
   results: readonly FoundMessage[],
@@ -66,7 +67,7 @@ export function checkOncePerMessage(
   })
 }
 
-/** The program of the member that has the partition, by the keys that `get` reads. */
+/** The program that owns the partition, according to the keys that `get` reads. */
 export function ownerOf(
   keys: GroupKeys,
   partition: number,
@@ -78,8 +79,8 @@ export function ownerOf(
 }
 
 /**
- * By the store's log: a group's offsets never go back, and only the owner of a partition commits. Each transaction of the group writes the name of its program to
- * `signatures` + partition.
+ * Checks in the store's log that a group's offsets never go back, and that only a partition's owner commits.
+ * Each transaction of the group writes its program's name to the key `signatures` + partition.
  */
 export function checkCommits(
   log: CommittedLog,

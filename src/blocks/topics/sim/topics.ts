@@ -23,13 +23,13 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 
 const partitions = 3
 const assignments = ['cooperative', 'sticky', 'range', 'round-robin'] as const
-/** `billing` works in transactions, `mail` at least once. */
+/** `billing` consumes in transactions, and `mail` at least once. */
 const groups = ['billing', 'mail'] as const
 const refusedCommits = ['stale-token', 'conflict', 'lost', 'failed']
 
 type Group = (typeof groups)[number]
 
-/** A program with its topics. An invoice names the order that it is for. */
+/** A simulated program with its topics. An invoice names the order that it is for. */
 interface Shop {
   readonly user: User
   readonly program: string
@@ -38,7 +38,11 @@ interface Shop {
   readonly invoices: Topic<FoundMessage>
 }
 
-/** Every user publishes orders, and joins and leaves two groups. One of them writes an invoice for each order, and counts it in the store. Observers read the invoices. */
+/**
+ * Simulates consumer groups. Every user publishes orders, and joins and leaves two groups. One group writes an
+ * invoice
+ * for each order, and counts it in the store. Observers read the invoices.
+ */
 class TopicWorkload extends Workload<{ seen: number }> {
   readonly leavesNothingUnder = [...groups, 'succession'].flatMap((group) =>
     (['members', 'owners'] as const).map((kind) => keysOf(group).range(kind).key),
@@ -58,11 +62,11 @@ class TopicWorkload extends Workload<{ seen: number }> {
     deathsBeforeMarkers: 0,
   }
   readonly #sent = new Map<string, SentMessage>()
-  /** Orders that were published together with a key of their name. */
+  /** The orders that were published in a transaction together with a store key named after them. */
   readonly #signed = new Set<string>()
   readonly #mailed = new Set<string>()
-  /** The last offset that each tenure has handed out. */
-  readonly #tenures = new WeakMap<AbortSignal, number>()
+  /** The last offset handed out in each period of ownership, which its `lost` signal identifies. */
+  readonly #lastOffsets = new WeakMap<AbortSignal, number>()
   #found: { readonly orders: FoundMessage[]; readonly invoices: FoundMessage[] } = {
     orders: [],
     invoices: [],
@@ -74,7 +78,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     const publishing = this.#publishAll(this.#shop(user)).then(() => (isPublishing = false))
     const consuming = groups.map(async (group) => {
       while (isPublishing) {
-        await this.#beMember(user, group, () =>
+        await this.#runMember(user, group, () =>
           pause(user.world, Math.min(user.random.exponential(3_000), 6_000)),
         )
         await rest(user)
@@ -112,7 +116,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     return [...this.present.keys()].every(({ seen }) => seen === this.#total)
   }
 
-  /** Reads everything once more, and keeps all partitions of a group. */
+  /** Reads everything once more, and then holds all partitions of a group. */
   async take(user: User): Promise<void> {
     await Promise.all(groups.map((group) => this.#catchUp(user, group)))
     const { orders, invoices } = this.#shop(user)
@@ -167,7 +171,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     return { user, program, service, orders, invoices: service.open<FoundMessage>('invoices') }
   }
 
-  /** Now and then the process stops between the records of a transaction and its decision, or dies between the decision and its marker. */
+  /** Opens a log whose process sometimes pauses before a transaction's decision, or dies before its marker. */
   async #openLog(user: User): Promise<Log> {
     const { world, random, configuration } = user
     const log = (await user.store.openLog?.()) as Required<Log>
@@ -215,11 +219,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
           tx.put(`signed/${id}`, true)
         }
       })
-    await this.#record(
-      user,
-      drafts.map(([, sent]) => sent),
-      publish,
-    )
+    const messages = drafts.map(([, sent]) => sent)
+    await this.#record(user, messages, publish)
     this.counts.publishedInTransactions += drafts.length
   }
 
@@ -247,13 +248,13 @@ class TopicWorkload extends Workload<{ seen: number }> {
   }
 
   #catchUp(user: User, group: Group): Promise<void> {
-    return this.#beMember(user, group, async ({ orders }) => {
+    return this.#runMember(user, group, async ({ orders }) => {
       while ((await insisted(user, () => orders.lag(group))).total > 0) await pause(user.world, 200)
     })
   }
 
-  /** A program of its own, until `stay` resolves. */
-  async #beMember(user: User, group: Group, stay: (shop: Shop) => Promise<void>): Promise<void> {
+  /** Runs a member of the group as a separate program, until `stay` resolves. */
+  async #runMember(user: User, group: Group, stay: (shop: Shop) => Promise<void>): Promise<void> {
     const { random, configuration } = user
     const shop = this.#shop(user)
     const isManual = random.chance(0.3)
@@ -267,7 +268,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
     this.counts.memberships++
     const work = async (): Promise<void> => {
       for await (const batch of consumer.batches()) {
-        this.#handed(shop, group, batch)
+        this.#checkDelivery(shop, group, batch)
         if (group === 'billing') await this.#bill(shop, consumer, batch)
         else await this.#mail(user, batch, async () => isManual && consumer.commit(batch))
       }
@@ -279,21 +280,25 @@ class TopicWorkload extends Workload<{ seen: number }> {
     await shop.service.close()
   }
 
-  /** Only the owner gets messages, in order, and none that is committed. */
-  #handed({ user, program }: Shop, group: Group, { partition, messages, lost }: GroupBatch<string>): void {
+  /** Checks that only the owner gets messages, in order, and none that is already committed. */
+  #checkDelivery(
+    { user, program }: Shop,
+    group: Group,
+    { partition, messages, lost }: GroupBatch<string>,
+  ): void {
     const keys = keysOf(group)
     const owner = ownerOf(keys, partition, (key) => this.#get(key))
     if (owner !== program)
       user.observations.violated('one-owner', `${program} got messages of partition ${partition} of ${owner}`)
-    if (!this.#tenures.has(lost)) this.counts.tenures++
+    if (!this.#lastOffsets.has(lost)) this.counts.tenures++
     const committed = recordIn<OffsetRecord>(this.#get(keys.of('offsets', partition)) as KeyValue).offset
     for (const { offset } of messages) {
-      if (offset < committed || offset <= (this.#tenures.get(lost) ?? -1))
+      if (offset < committed || offset <= (this.#lastOffsets.get(lost) ?? -1))
         user.observations.violated(
           'log-order',
           `${program} got offset ${offset} of ${partition} out of order`,
         )
-      this.#tenures.set(lost, offset)
+      this.#lastOffsets.set(lost, offset)
     }
   }
 
@@ -306,8 +311,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
     const bill = () =>
       consumer.transaction(batch, async (tx) => {
         if (runs++ > 0) this.counts.transactionsRunAgain++
-        await this.#dawdle(user)
-        // A key that all share would keep a former owner from committing, even without a fence.
+        await this.#simulateWork(user)
+        // Mostly separate keys: a shared one would keep a former owner from committing even without fencing.
         const total = `totals/${user.random.chance(0.3) ? 'shared' : program}`
         tx.put(total, ((await tx.get<number>(total)) ?? 0) + batch.messages.length)
         tx.put(`biller/${batch.partition}`, program)
@@ -322,9 +327,9 @@ class TopicWorkload extends Workload<{ seen: number }> {
     if (isBilled) this.rounds++
   }
 
-  /** A commit by hand is repeated while it may succeed: nothing else would commit the last batch. */
+  /** A manual commit is retried while it can succeed, because nothing else would commit the last batch. */
   async #mail(user: User, { messages }: GroupBatch<string>, commit: () => Promise<unknown>): Promise<void> {
-    await this.#dawdle(user)
+    await this.#simulateWork(user)
     for (const { data: id } of messages) {
       if (this.#mailed.has(id)) this.counts.mailedAgain++
       this.#mailed.add(id)
@@ -337,7 +342,7 @@ class TopicWorkload extends Workload<{ seen: number }> {
       await pause(user.world, 50)
   }
 
-  async #dawdle({ world, random }: User): Promise<void> {
+  async #simulateWork({ world, random }: User): Promise<void> {
     const isStalled = random.chance(0.02)
     if (isStalled) this.counts.stalledHandlers++
     await pause(world, isStalled ? 2_000 : random.exponential(10))

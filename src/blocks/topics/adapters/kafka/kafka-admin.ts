@@ -22,7 +22,7 @@ export interface TopicFacts extends Pick<Metadata['topics'][number], 'name' | 'p
   readonly configs: Configs | undefined
 }
 
-/** Makes, lists, changes and removes topics. */
+/** Creates, lists, changes and removes topics in Kafka. */
 export class KafkaAdmin {
   readonly #cluster: KafkaCluster
   /** How long a broker waits for the controller. */
@@ -33,7 +33,7 @@ export class KafkaAdmin {
     this.#waitMs = Math.ceil(cluster.options.timeoutMs / 2)
   }
 
-  /** Resolves when each broker that answers knows the topic as it is now, and serves its partitions. */
+  /** Resolves when each reachable broker knows the topic's current settings, and serves its partitions. */
   async create(topic: TopicSettings, call: LogCall): Promise<void> {
     const { name, partitions } = topic
     const wanted = configsOf(topic)
@@ -48,20 +48,20 @@ export class KafkaAdmin {
       await this.#change(metadata, call, (link) =>
         link.ask(requests.createTopics, topics, this.#waitMs, false),
       ).catch((error: unknown) => {
-        throw isBrokerError(error, kafkaCodes.topicExists) ? notYet(name) : error
+        throw isBrokerError(error, kafkaCodes.topicExists) ? notYetPropagated(name) : error
       })
     }
     await this.#expectEverywhere(name, partitions, metadata)
   }
 
-  /** Of one topic, or with `null` of all that the login can see. */
+  /** The settings of one topic, or with `null`, of all that the login can see. */
   async list(name: string | null): Promise<readonly TopicSettings[]> {
     return (await this.facts(name)).map(settingsOf)
   }
 
   async facts(only: string | null): Promise<TopicFacts[]> {
     const metadata = await (only === null ? this.#cluster.metadata(null) : this.#cluster.topic(only))
-    // Kafka's own begin with an underscore.
+    // Kafka's internal topics begin with an underscore.
     const topics = metadata.topics.filter(({ name }) => /^[A-Za-z0-9]/.test(name))
     if (topics.length === 0) return []
     const resources = topics.map(
@@ -74,7 +74,7 @@ export class KafkaAdmin {
     return topics.flatMap(({ name, partitions }): TopicFacts[] => {
       const { errorCode = 0, errorMessage, configs = [] } = described.get(name) ?? {}
       if (errorCode === kafkaCodes.topicDenied) return [{ name, partitions, configs: undefined }]
-      // It was deleted between the two requests.
+      // The topic was deleted between the two requests.
       if (errorCode === kafkaCodes.unknownTopic && only === null) return []
       if (errorCode !== 0) throw brokerError(errorCode, errorMessage)
       return [
@@ -109,8 +109,8 @@ export class KafkaAdmin {
     await this.#change(metadata, call, (link) =>
       link.ask(requests.alterConfigs, [{ resourceType: topicResource, resourceName: name, configs }], false),
     )
-    // Brokers learn of it a moment later: the next attempt finds nothing left to change.
-    throw notYet(name)
+    // Brokers learn of the change a moment later. The retry then finds nothing left to change.
+    throw notYetPropagated(name)
   }
 
   async #change(
@@ -125,10 +125,10 @@ export class KafkaAdmin {
 
   async #expectEverywhere(name: string, partitions: number, { brokers }: Metadata): Promise<void> {
     const answers = await Promise.allSettled(brokers.map((broker) => this.#isReady(broker, name, partitions)))
-    if (answers.some((each) => each.status === 'fulfilled' && !each.value)) throw notYet(name)
+    if (answers.some((each) => each.status === 'fulfilled' && !each.value)) throw notYetPropagated(name)
   }
 
-  /** A broker names itself as a leader before it has opened the partition, and refuses appends until then. */
+  /** A broker names itself as leader before it has opened the partition, and refuses appends until then. */
   async #isReady(broker: Metadata['brokers'][number], name: string, count: number): Promise<boolean> {
     const metadata = await this.#cluster.metadata([name], broker)
     if (partitionsIn(metadata) !== count) return false
@@ -143,7 +143,7 @@ export class KafkaAdmin {
   }
 }
 
-function notYet(name: string): Error {
+function notYetPropagated(name: string): Error {
   return refusal('unavailable', `the change to topic '${name}' has not reached all Kafka brokers yet`)
 }
 
@@ -151,15 +151,12 @@ function partitionsIn({ topics }: Metadata): number {
   return topics[0]?.partitions.length ?? 0
 }
 
-function configsOf({
-  retentionMs = -1,
-  retentionBytes = -1,
-  compact,
-}: TopicSettings): Record<string, string> {
+function configsOf(settings: TopicSettings): Record<string, string> {
+  const { retentionMs = -1, retentionBytes = -1, compact } = settings
   return {
     'retention.ms': String(retentionMs),
     'retention.bytes': String(retentionBytes),
-    // Without `delete` a topic cannot be trimmed.
+    // Without `delete`, a topic cannot be trimmed.
     'cleanup.policy': compact === true ? 'compact,delete' : 'delete',
   }
 }

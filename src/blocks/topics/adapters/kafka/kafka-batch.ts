@@ -1,4 +1,5 @@
-// Kafka's record batch, format 2. The client's own codec verifies no checksum, and encodes at a third of the speed.
+// Encodes and decodes Kafka's record batches, format 2. The client library's codec verifies no checksum, and encodes
+// at a third of the speed.
 import { compressionsAlgorithmsByBitmask, crc32c } from '@platformatic/kafka'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
@@ -21,7 +22,7 @@ const at = {
 }
 const bits = { codec: 7, gzip: 1, zstd: 4, appendTime: 8, transaction: 16, control: 32 }
 
-/** Who a producer is to the brokers. */
+/** How the brokers identify a producer. */
 export interface ProducerIdentity {
   readonly producerId: bigint
   readonly producerEpoch: number
@@ -31,7 +32,7 @@ export interface ProducerIdentity {
 export type BatchSender = ProducerIdentity & { readonly firstSequence: number }
 
 export interface Batch {
-  /** The offset after it. Compaction may have deleted its last records, or all. */
+  /** The offset after the batch. Compaction may have deleted its last records, or all of them. */
   readonly end: number
   readonly producerId: bigint
   readonly isTransactional: boolean
@@ -67,7 +68,7 @@ export async function encodeBatch(
   return batch
 }
 
-/** Stops at a batch that the broker has cut off, and once the batches have expanded to the size of the largest read. */
+/** Stops at a batch that the broker has truncated, or once the batches have expanded to the largest read size. */
 export function decodeBatches(bytes: Buffer): Batch[] {
   const batches: Batch[] = []
   for (let rest = bytes, expanded = 0; rest.length > at.magic && expanded < logLimits.maxReadBytes; ) {
@@ -119,7 +120,7 @@ function batchOf(head: Buffer, body: Cursor): Batch {
   }
 }
 
-/** Records consist of zigzag varints, and of bytes after their length, which is -1 for none. */
+/** Reads and writes records. They consist of zigzag varints, and of bytes after their length, which is -1 for null. */
 class Cursor {
   readonly bytes: Buffer
   at: number
@@ -133,7 +134,7 @@ class Cursor {
     const fields = headers === undefined ? [] : Object.entries(headers).flat().map(keyToBytes)
     const fixed = 2 + intSize(index) + fieldSize(key) + fieldSize(value) + intSize(fields.length / 2)
     this.#writeInt(fields.reduce((sum, field) => sum + fieldSize(field), fixed))
-    // No attributes, and the time of the batch.
+    // The record has no attributes, and the same time as the batch.
     this.#writeInt(0)
     this.#writeInt(0)
     this.#writeInt(index)
@@ -143,7 +144,7 @@ class Cursor {
     for (const field of fields) this.#writeField(field)
   }
 
-  /** Of a header that other clients have repeated, the last counts. */
+  /** If another client has repeated a header, the last one counts. */
   readRecord(firstOffset: number, batchTimeMs: number, hasAppendTime: boolean): LogRecord {
     const end = this.#readInt() + this.at++
     const laterMs = this.#readInt()

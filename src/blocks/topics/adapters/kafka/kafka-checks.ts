@@ -43,19 +43,15 @@ const risks: readonly {
   },
 ]
 
-/** Changes nothing. It judges the topics that the login can see. */
+/** Checks the topics that the login can see for unsafe settings, for `althing doctor`. It changes nothing. */
 export const plugin: CheckServer = async (url, world) => {
   const options = checkKafkaOptions({ url })
   const { calls, cluster } = await connectKafka(world, options)
   try {
     const topics = await calls.run('read', {}, () => new KafkaAdmin(cluster).facts(null))
-    const checks: ServerCheck[] = [
-      {
-        severity: 'ok',
-        message:
-          'this Kafka cluster is safe for topics and at-least-once stream jobs: pass it to open() as the `log` option',
-      },
-    ]
+    const summary =
+      'this Kafka cluster is safe for topics and at-least-once stream jobs: pass it to open() as the `log` option'
+    const checks: ServerCheck[] = [{ severity: 'ok', message: summary }]
     for (const { has, risk, advice } of risks) {
       const names = topics
         .filter(has)

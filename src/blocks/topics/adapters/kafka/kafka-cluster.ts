@@ -10,7 +10,7 @@ import { requests } from './kafka-requests.ts'
 
 const maxLinks = 1_024
 const maxIdleMs = 30_000
-/** A deposed leader that is cut off from the controller goes on answering reads, with nothing new. */
+/** Leaders are looked up again this often: a deposed one that is cut off keeps answering reads with nothing new. */
 const maxLeadersMs = 30_000
 const coordinatorTypes = { group: 0, transaction: 1 } as const
 
@@ -19,7 +19,7 @@ export type CoordinatorKind = keyof typeof coordinatorTypes
 
 type Work<T> = (link: KafkaLink) => Promise<T>
 
-/** Knows which broker to ask, and lends each request a connection of its own: a read that waits would hold up all others behind it. */
+/** Routes requests to Kafka's brokers. Each borrows its own connection, since a waiting read would block the others. */
 export class KafkaCluster {
   readonly options: CheckedKafkaOptions
   readonly world: World
@@ -28,15 +28,15 @@ export class KafkaCluster {
   readonly #topics = new Map<string, Promise<Metadata>>()
   readonly #coordinators = new Map<string, BrokerAddress>()
   #forgetAtMs = 0
-  #known: readonly BrokerAddress[]
-  /** Which of them is asked where any will do. */
+  #brokers: readonly BrokerAddress[]
+  /** Selects the broker for requests that any of them can answer. */
   #turn = 0
   #isClosed = false
 
   constructor(world: World, options: CheckedKafkaOptions) {
     this.world = world
     this.options = options
-    this.#known = options.seeds
+    this.#brokers = options.seeds
   }
 
   async at<T>(address: BrokerAddress, work: Work<T>): Promise<T> {
@@ -53,28 +53,28 @@ export class KafkaCluster {
   async atAny<T>(work: Work<T>): Promise<T> {
     const turn = this.#turn
     try {
-      return await this.at(this.#known[turn % this.#known.length] as BrokerAddress, work)
+      return await this.at(this.#brokers[turn % this.#brokers.length] as BrokerAddress, work)
     } catch (error) {
       this.#turn = turn + 1
       throw error
     }
   }
 
-  /** After any failure the next call asks anew who leads. */
+  /** After any failure, the next call looks up the leader again. */
   async atLeader<T>(of: Partition, work: (link: KafkaLink, leader: BrokerAddress) => Promise<T>): Promise<T> {
     this.#forgetOldRoutes()
     const known = this.#topics.get(of.topic)
-    const asked = known ?? this.topic(of.topic)
-    this.#topics.set(of.topic, asked)
+    const lookup = known ?? this.topic(of.topic)
+    this.#topics.set(of.topic, lookup)
     try {
-      const { brokers, topics } = await asked
+      const { brokers, topics } = await lookup
       const partition = topics[0]?.partitions.find(({ partitionIndex }) => partitionIndex === of.partition)
       if (partition === undefined) throw known === undefined ? noPartition(of) : unknownLeader(of)
       const leader = brokers.find(({ nodeId }) => nodeId === partition.leaderId)
       if (leader === undefined) throw unknownLeader(of)
       return await this.at(leader, (link) => work(link, leader))
     } catch (error) {
-      if (this.#topics.get(of.topic) === asked) this.#topics.delete(of.topic)
+      if (this.#topics.get(of.topic) === lookup) this.#topics.delete(of.topic)
       throw error
     }
   }
@@ -94,11 +94,11 @@ export class KafkaCluster {
     }
   }
 
-  /** `null`: of all topics. Creates none. */
+  /** `null` means all topics. This request creates none. */
   async metadata(topics: string[] | null, broker?: BrokerAddress): Promise<Metadata> {
     const ask: Work<Metadata> = (link) => link.askEach(requests.metadata, topics, false)
     const metadata = await (broker === undefined ? this.atAny(ask) : this.at(broker, ask))
-    this.#known = [...this.options.seeds, ...metadata.brokers]
+    this.#brokers = [...this.options.seeds, ...metadata.brokers]
     return metadata
   }
 
@@ -108,10 +108,8 @@ export class KafkaCluster {
     const code = metadata.topics[0]?.errorCode ?? kafkaCodes.unknownTopic
     if (code === 0) return metadata
     if (code === kafkaCodes.unknownTopic) throw noTopic(name)
-    throw brokerError(
-      code,
-      code === kafkaCodes.topicDenied ? `no ACL allows access to the topic '${name}'` : null,
-    )
+    const message = code === kafkaCodes.topicDenied ? `no ACL allows access to the topic '${name}'` : null
+    throw brokerError(code, message)
   }
 
   close(): void {
@@ -162,10 +160,8 @@ export class KafkaCluster {
     }
     const idle = this.#idle.get(key) ?? []
     const timer = this.world.timers.after(maxIdleMs, () => {
-      idle.splice(
-        idle.findIndex((each) => each.link === link),
-        1,
-      )
+      const at = idle.findIndex((each) => each.link === link)
+      idle.splice(at, 1)
       this.#drop(link)
     })
     idle.push({ link, timer })

@@ -1,3 +1,4 @@
+// Translates the errors of Kafka and its client library into `AlthingError`s.
 import { protocolErrors } from '@platformatic/kafka'
 import { isError } from '../../../../core/base/any-realm.ts'
 import { errorText } from '../../../../core/base/error-text.ts'
@@ -10,7 +11,7 @@ import {
 
 type Meaning = readonly [code: ErrorCode, outcome: Outcome]
 
-/** Kafka's numbers of the errors that the engine acts on. */
+/** Kafka's codes for the errors that the adapter acts on. */
 export const kafkaCodes = {
   offsetOutOfRange: 1,
   unknownTopic: 3,
@@ -18,22 +19,23 @@ export const kafkaCodes = {
   topicDenied: 29,
   topicExists: 36,
   outOfOrderSequence: 45,
-  /** Said of the other parts of a request that one part has failed. */
+  /** Given to the other parts of a request when one part has failed. */
   notAttempted: 55,
   unknownProducer: 59,
   unknownGroup: 69,
 } as const
 
-/** By Kafka's numbers. Any other may pass, and may have changed something: a broker that has ceased to lead says so also of records that it has stored. */
+// By Kafka's codes. Any other code counts as transient, with an unknown outcome: a broker that has lost its
+// leadership reports that even for records that it has stored.
 const meanings: readonly (readonly [Meaning, ...number[]])[] = [
-  // The caller says which end was passed.
+  // An offset is out of range. The caller finds out which end was passed.
   [['future-revision', 'none'], 1],
-  // A broker does not know the topic, the coordinator is another or busy, too few replicas. The next attempt asks where things are.
+  // An unknown topic, a moved or busy coordinator, or too few replicas. The next attempt looks up the routes.
   [['unavailable', 'none'], 3, 5, 14, 15, 16, 19, 41, 51, 55, 88],
   [['overloaded', 'none'], 89],
   [['too-large', 'none'], 10, 18],
   [['conflict', 'none'], 17, 25, 36, 45, 59, 86],
-  // Partitions, replicas, settings, a request or a record that the broker does not take; its policy.
+  // The broker or its policy rejects the partitions, replicas, settings, request or record.
   [['invalid-argument', 'none'], 21, 24, 32, 37, 38, 40, 42, 44, 50, 87],
   [['permission-denied', 'none'], 29, 30, 31, 53, 73],
   [['unauthenticated', 'none'], 33, 34, 58],
@@ -42,7 +44,7 @@ const meanings: readonly (readonly [Meaning, ...number[]])[] = [
   [['stale-token', 'none'], 47, 48, 49, 90],
 ]
 
-/** An error number in a broker's answer. */
+/** Translates an error code in a broker's answer. */
 export function brokerError(kafkaCode: number, message?: string | null): AlthingError {
   const text =
     message ||
@@ -64,7 +66,7 @@ interface ClientError extends Error {
   readonly errors?: readonly { readonly apiCode?: number; readonly serverErrorMessage?: string | null }[]
 }
 
-/** An error of the client. Its innermost cause counts: a connection that breaks during a login is no refused login. */
+/** Translates a client error by its innermost cause: a connection that breaks during a login is not a refusal. */
 export function kafkaError(error: unknown): AlthingError {
   if (isAlthingError(error)) return error
   let root = error as ClientError

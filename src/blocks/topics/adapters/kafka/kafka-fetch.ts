@@ -1,3 +1,4 @@
+// Kafka's Fetch request for one partition, with our own decoding of the answer.
 import { createAPI, fetchV4, fetchV10, type Reader } from '@platformatic/kafka'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type { LogRecord, Partition, ReadReply, ReadRequest } from '../../../../core/contracts/log.ts'
@@ -53,13 +54,10 @@ export async function fetchRecords(
     },
   ]
   const topics = [{ topicId: topic, partitions }]
-  return replyOf(
-    await link.ask(fetchRequest, waitMs, 1, bytesMax, readCommitted, 0, -1, topics, [], ''),
-    offset,
-  )
+  const fetched = await link.ask(fetchRequest, waitMs, 1, bytesMax, readCommitted, 0, -1, topics, [], '')
+  return replyOf(fetched, offset)
 }
 
-/** The answer for one partition. */
 export function decodeFetch(version: number, reader: Reader): Fetched {
   const checkCode = (): void => {
     const code = reader.readInt16()
@@ -68,7 +66,7 @@ export function decodeFetch(version: number, reader: Reader): Fetched {
   const throttleTimeMs = reader.readInt32()
   if (version === 10) {
     checkCode()
-    // The session.
+    // Skip the session id.
     reader.skip(4)
   }
   if (reader.readInt32() === 0) return { throttleTimeMs }
@@ -77,7 +75,7 @@ export function decodeFetch(version: number, reader: Reader): Fetched {
   reader.readInt32()
   checkCode()
   const highWatermark = Number(reader.readInt64())
-  // The last stable offset, and the first offset.
+  // Skip the last stable offset, and the log's start offset.
   reader.skip(version === 10 ? 16 : 8)
   const aborted: Aborted[] = []
   for (let left = reader.readInt32(); left > 0; left--)
@@ -96,7 +94,7 @@ export function replyOf({ partition }: Fetched, offset: number): ReadReply {
   }
 }
 
-/** An aborted transaction is all that its producer wrote from its first offset to its next marker of an abort. */
+/** Drops markers and aborted records: those that a producer wrote from a listed first offset to its abort marker. */
 export function committed(batches: readonly Batch[], aborted: readonly Aborted[]): LogRecord[] {
   const coming = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
   const aborting = new Set<bigint>()

@@ -11,28 +11,27 @@ import type { KafkaLink } from './kafka-link.ts'
 import { requests } from './kafka-requests.ts'
 
 const everyMs = 1_000
-/** Brokers log each refusal. */
+/** The pause after a refusal. It is long, because brokers log each one. */
 const afterRefusalMs = 60_000
 
-interface Shown {
+interface GroupOffsets {
   readonly groupId: string
   readonly topic: string
-  /** By partition, those not sent yet. `undefined` deletes one. */
+  /** The offsets that are not sent yet, by partition. `undefined` deletes one. */
   readonly offsets: Map<number, number | undefined>
   /** Set by a refusal. */
   nextTryMs?: number
 }
 
-/**
- * Copies the offsets of groups to Kafka, for its tools. Nothing reads them back. The copies have a group id of their own: they are not fenced, so a late one must not replace
- * the offset of a transaction, or that of another client's group.
- */
+// Copies consumer groups' offsets to Kafka, so that its tools can show their lag. Nothing reads them back. The copies
+// have their own group id: they are not fenced, so a late one must not replace the offset of a transaction, or that
+// of another client's group.
 export class KafkaLag {
   readonly #world: World
   readonly #cluster: KafkaCluster
-  /** They outlive the calls of the log, for the last offsets. */
+  /** Separate from the log's calls, so that the last offsets can be sent after those are closed. */
   readonly #calls: LogCalls
-  readonly #unsent = new Map<string, Shown>()
+  readonly #unsent = new Map<string, GroupOffsets>()
   readonly #flushes = new InOrder()
   #timer: Timer | undefined
   #isClosed = false
@@ -45,9 +44,9 @@ export class KafkaLag {
 
   show(group: string, { topic, partition }: Partition, offset: number | undefined): void {
     const key = `${topic}:${group}`
-    const shown = this.#unsent.get(key) ?? { groupId: `althing.${group}`, topic, offsets: new Map() }
-    shown.offsets.set(partition, offset)
-    this.#unsent.set(key, shown)
+    const pending = this.#unsent.get(key) ?? { groupId: `althing.${group}`, topic, offsets: new Map() }
+    pending.offsets.set(partition, offset)
+    this.#unsent.set(key, pending)
     this.#flushSoon()
   }
 
@@ -65,42 +64,35 @@ export class KafkaLag {
 
   #flush(): Promise<void> {
     return this.#flushes.run(async () => {
-      for (const [key, shown] of this.#unsent) {
-        if ((shown.nextTryMs ?? 0) <= this.#world.clock.monotonicMs()) await this.#send(shown)
-        if (shown.offsets.size === 0) this.#unsent.delete(key)
+      for (const [key, pending] of this.#unsent) {
+        if ((pending.nextTryMs ?? 0) <= this.#world.clock.monotonicMs()) await this.#send(pending)
+        if (pending.offsets.size === 0) this.#unsent.delete(key)
       }
       this.#timer = undefined
       this.#flushSoon()
     })
   }
 
-  async #send(shown: Shown): Promise<void> {
-    const { groupId, topic, offsets } = shown
+  async #send(pending: GroupOffsets): Promise<void> {
+    const { groupId, topic, offsets } = pending
     const sent = new Map(offsets)
     try {
       await this.#calls.run('read', {}, () =>
-        this.#cluster.atCoordinator('group', groupId, (link) => write(link, { ...shown, offsets: sent })),
+        this.#cluster.atCoordinator('group', groupId, (link) => write(link, { ...pending, offsets: sent })),
       )
       for (const [partition, offset] of sent) if (offsets.get(partition) === offset) offsets.delete(partition)
     } catch (error) {
       const { retryable, code, message: reason } = asAlthingError(error)
       if (retryable || code === 'closed') return
-      if (shown.nextTryMs === undefined)
-        this.#world.logger.log(
-          'warn',
-          "could not copy a consumer group's offsets to Kafka, so Kafka's tools cannot show its lag",
-          {
-            groupId,
-            topic,
-            reason,
-          },
-        )
-      shown.nextTryMs = this.#world.clock.monotonicMs() + afterRefusalMs
+      const message =
+        "could not copy a consumer group's offsets to Kafka, so Kafka's tools cannot show its lag"
+      if (pending.nextTryMs === undefined) this.#world.logger.log('warn', message, { groupId, topic, reason })
+      pending.nextTryMs = this.#world.clock.monotonicMs() + afterRefusalMs
     }
   }
 }
 
-async function write(link: KafkaLink, { groupId, topic: name, offsets }: Shown): Promise<void> {
+async function write(link: KafkaLink, { groupId, topic: name, offsets }: GroupOffsets): Promise<void> {
   const all = [...offsets].map(([partitionIndex, offset = -1]) => ({
     partitionIndex,
     committedOffset: BigInt(offset),

@@ -6,10 +6,10 @@ import { kafkaError } from './kafka-errors.ts'
 import type { BrokerAddress, CheckedKafkaOptions } from './kafka-options.ts'
 import type { KafkaRequest } from './kafka-requests.ts'
 
-/** Beside the time that a broker may take on purpose. */
+/** Added to the time that a broker may wait on purpose. */
 const maxWaitMs = 1_000
 
-/** One connection to a broker, used until it breaks. A broker serves one request of a connection at a time. */
+/** One connection to a Kafka broker, used until it breaks. A broker serves one request of a connection at a time. */
 export class KafkaLink {
   readonly #world: World
   readonly #connection: Connection
@@ -21,7 +21,7 @@ export class KafkaLink {
     const { ssl, sasl, timeoutMs } = options
     this.#world = world
     const mechanism = sasl?.mechanism.toUpperCase() as SASLOptions['mechanism']
-    // Asked again when the broker ends a session (KIP-368).
+    // The client asks for the password again when the broker ends a session (KIP-368).
     const password = (): string => options.sasl?.password ?? ''
     this.#connection = new Connection('althing', {
       tls: ssl ?? undefined,
@@ -29,7 +29,7 @@ export class KafkaLink {
       connectTimeout: timeoutMs / 2,
       requestTimeout: timeoutMs / 2 + maxWaitMs,
     })
-    // The request in flight fails too.
+    // The request in flight fails too, and reports the error.
     this.#connection.on('error', () => {})
   }
 
@@ -47,7 +47,7 @@ export class KafkaLink {
     this.#offered = (await apiVersionsV1.api.async(this.#connection, '', '')).apiKeys
   }
 
-  /** A broker ignores a connection that is over its quota, and says for how long (KIP-219). */
+  /** Waits while the broker ignores this connection for being over its quota (KIP-219). */
   async unthrottled(): Promise<void> {
     const leftMs = this.#mutedUntilMs - this.#world.clock.monotonicMs()
     if (leftMs > 0) await pause(this.#world, leftMs, this.#closed.signal)
@@ -61,7 +61,7 @@ export class KafkaLink {
     return this.#send(request, fields).catch((error: unknown) => Promise.reject(kafkaError(error)))
   }
 
-  /** For answers whose parts fail one by one. The caller reads their error codes. */
+  /** For answers whose parts fail independently. The caller reads their error codes. */
   askEach<Fields extends unknown[], Answer>(
     request: KafkaRequest<Fields, Answer>,
     ...fields: NoInfer<Fields>

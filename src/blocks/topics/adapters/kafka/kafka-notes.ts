@@ -1,4 +1,5 @@
-// A note is the metadata of a group's committed offset. The offset is -1, which Kafka's tools do not count as lag.
+// Stores small notes about topics in Kafka, by which a store recognises its log (see `log-pairing.ts`). A note is the
+// metadata of a group's committed offset. The offset is -1, which Kafka's tools do not count as lag.
 import type { LogNotes } from '../../../../core/contracts/log.ts'
 import type { LogCalls } from '../server-log/log-calls.ts'
 import type { KafkaCluster } from './kafka-cluster.ts'

@@ -27,16 +27,16 @@ export interface CheckedKafkaOptions {
   readonly seeds: readonly BrokerAddress[]
   readonly ssl: Readonly<Record<string, unknown>> | null
   readonly sasl: { readonly mechanism: string; readonly username: string; readonly password: string } | null
-  /** Of new topics; -1: the brokers' default. */
+  /** The replication factor of new topics, or -1 for the brokers' default. */
   readonly replicas: number
   readonly timeoutMs: number
 }
 
-const form =
+const urlFormat =
   "'kafka://HOST:PORT,HOST:PORT' or 'kafkas://USER:PASSWORD@HOST:PORT?sasl=scram-sha-512&replicas=3'"
 const mechanisms = ['plain', 'scram-sha-256', 'scram-sha-512']
 
-/** Throws `invalid-argument`. */
+/** Parses the URL and validates the options. Throws `invalid-argument`. */
 export function checkKafkaOptions(options: KafkaLogOptions): CheckedKafkaOptions {
   const { url } = options
   const timeoutMs = checkTimeout(options)
@@ -68,18 +68,15 @@ export function checkKafkaOptions(options: KafkaLogOptions): CheckedKafkaOptions
   }
 }
 
-/** No mechanism is the default: `plain` shows the password to whoever answers. */
+/** There is no default mechanism, since `plain` shows the password to any server that answers. */
 function saslOf(
   mechanism: string | null,
   credentials: KafkaLogOptions['credentials'],
 ): CheckedKafkaOptions['sasl'] {
   if (mechanism === null && credentials === undefined) return null
+  const expected = `one of ${mechanisms.join(', ')} where a user is given`
   if (mechanism === null || !mechanisms.includes(mechanism))
-    throw invalidArgument(
-      '?sasl',
-      mechanism ?? 'absent',
-      `one of ${mechanisms.join(', ')} where a user is given`,
-    )
+    throw invalidArgument('?sasl', mechanism ?? 'absent', expected)
   if (credentials === undefined)
     throw invalidArgument('user', 'absent', `given with a password for ?sasl=${mechanism}`)
   return { mechanism, username: credentials.user, password: credentials.password }
@@ -94,5 +91,5 @@ function decoded(text: string, url: string): string {
 }
 
 function malformed(url: unknown): never {
-  throw invalidArgument('url', typeof url === 'string' ? withoutCredentials(url) : url, form)
+  throw invalidArgument('url', typeof url === 'string' ? withoutCredentials(url) : url, urlFormat)
 }

@@ -10,7 +10,7 @@ import { isBrokerError, kafkaCodes } from './kafka-errors.ts'
 import { requests } from './kafka-requests.ts'
 
 const maxRemembered = 10_000
-/** Kafka's sequences have 31 bits, and begin again at 0. */
+/** Kafka's sequence numbers have 31 bits, and wrap around to 0. */
 export const sequences = 2 ** 31
 
 /** The versions differ only in their answers. Topics that are stored in Zstandard need version 7. */
@@ -21,7 +21,8 @@ const produceRequest = [
   createAPI<[Writer], produceV7.ProduceResponse>(0, version, (body: Writer) => body, parse, false, false),
 )
 
-/** Sends one batch, and resolves with its offset. `acks: 'none'` waits as `'leader'` does: the next request may take another connection, and must not overtake it. */
+// Sends one batch, and resolves with its offset. `acks: 'none'` waits as `'leader'` does, since the next request may
+// take another connection and must not overtake this one.
 export async function produce(
   cluster: KafkaCluster,
   to: Partition,
@@ -31,7 +32,7 @@ export async function produce(
 ): Promise<number> {
   const body = Writer.create()
     .appendString(sender?.transactionalId, false)
-    // A sequence that the leader alone has seen would be missing on the next.
+    // A sequence number that only the leader has seen would be missing on the next leader.
     .appendInt16((request.acks ?? 'quorum') === 'quorum' || sender !== undefined ? -1 : 1)
     .appendInt32(Math.ceil(cluster.options.timeoutMs / 2))
     .appendInt32(1)
@@ -54,7 +55,8 @@ interface LastAppend {
   state: 'unsent' | 'doubtful' | 'stored'
 }
 
-/** Turns stamps into Kafka's producer ids and sequences, which may have no gaps. A repeated stamp is sent as it was, and the broker recognises it. */
+// Makes appends to Kafka idempotent. It maps our producers' stamps to Kafka's producer ids and sequences, which must
+// have no gaps. A repeated stamp is sent exactly as before, so the broker recognises it.
 export class KafkaProducers {
   readonly #cluster: KafkaCluster
   readonly #turns = new Turns()
@@ -92,30 +94,23 @@ export class KafkaProducers {
     } catch (cause) {
       if (state === 'unsent' && call.outcome === 'unknown') append.state = 'doubtful'
       if (!isBrokerError(cause, kafkaCodes.outOfOrderSequence, kafkaCodes.unknownProducer)) throw cause
-      // The broker has forgotten the producer. Under a new id it would not recognise what it has stored.
+      // The broker has forgotten the producer. Under a new id, it would not recognise a batch that it has stored.
       const retryable = state === 'unsent'
       if (retryable) this.#last.delete(key)
-      throw new AlthingError(
-        'unavailable',
-        "Kafka no longer recognizes this producer's ID, which it uses to detect duplicate messages",
-        {
-          cause,
-          retryable,
-        },
-      )
+      const message =
+        "Kafka no longer recognizes this producer's ID, which it uses to detect duplicate messages"
+      throw new AlthingError('unavailable', message, { cause, retryable })
     }
   }
 
   async #next(last: LastAppend | undefined, stamp: ProducerStamp, count: number): Promise<LastAppend> {
     if (last?.stamp.epoch === stamp.epoch && last.stamp.sequence === stamp.sequence) return last
     const common = { stamp: { ...stamp }, count, state: 'unsent' } as const
-    if (last?.state === 'stored')
-      return {
-        ...common,
-        identity: last.identity,
-        firstSequence: (last.firstSequence + last.count) % sequences,
-      }
-    // After an append of unknown outcome the next sequence is unknown too.
+    if (last?.state === 'stored') {
+      const firstSequence = (last.firstSequence + last.count) % sequences
+      return { ...common, identity: last.identity, firstSequence }
+    }
+    // After an append with an unknown outcome the next sequence is unknown too, so take a new id.
     const { producerId, producerEpoch } = await this.#cluster.atAny((link) =>
       link.ask(requests.initProducerId, null, 0),
     )

@@ -1,4 +1,4 @@
-// The requests that the engine sends, each in the versions that it can use, the preferred one first.
+// The Kafka requests that the adapter sends, each in the versions that it can use, the preferred one first.
 import * as kafka from '@platformatic/kafka'
 
 export type KafkaRequest<Fields extends unknown[], Answer> = readonly kafka.API<Fields, Answer>[]

@@ -1,3 +1,4 @@
+// Topics on Kafka. `KafkaTopics` makes one attempt at each call, and `ServerLog` adds validation and retries.
 import { asAlthingError, ifError, withOutcome } from '../../../../core/contracts/errors.ts'
 import type {
   AppendRequest,
@@ -38,7 +39,7 @@ export const kafkaCapabilities: LogCapabilities = {
   similarNames: false,
 }
 
-/** What `ListOffsets` takes in place of a time. */
+/** Special times for `ListOffsets`. */
 const earliest = -2
 const latest = -1
 
@@ -141,7 +142,7 @@ class KafkaTopics implements LogServer {
 
   offsetAt(of: Partition, timeMs: number): Promise<number> {
     return this.#cluster.atLeader(of, async (link) => {
-      // The end first: a record that comes between the two questions must not be passed over.
+      // Read the end first, so that a record which arrives between the two requests is not skipped.
       const end = await offsetOf(link, of, latest)
       const offset = await offsetOf(link, of, timeMs)
       return offset < 0 ? end : offset

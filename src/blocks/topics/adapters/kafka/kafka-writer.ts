@@ -1,3 +1,5 @@
+// A transactional Kafka producer, which commits records together with a consumer's offset. Its transactional id is
+// made of the group and the input partition, so opening a writer makes the brokers fence the previous one.
 import { grouped } from '../../../../core/base/grouped.ts'
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { LogCapabilities, NativeWriter, NewRecord, Partition } from '../../../../core/contracts/log.ts'
@@ -13,7 +15,7 @@ import type { KafkaLink } from './kafka-link.ts'
 import { produce, sequences } from './kafka-producers.ts'
 import { requests } from './kafka-requests.ts'
 
-/** A transaction is open only during `commit`. That of a dead writer holds readers up for so long, unless another writer takes over. */
+/** A transaction is open only during `commit`. A dead writer's blocks readers this long, unless another takes over. */
 const transactionTimeoutMs = 30_000
 
 type Appends = readonly (Partition & { readonly records: readonly NewRecord[] })[]
@@ -26,7 +28,6 @@ export interface WriterParts {
   readonly capabilities: LogCapabilities
 }
 
-/** One of Kafka's transactional producers. Its id is made of the group and the partition, so the brokers fence the writer before it. */
 export class KafkaWriter implements NativeWriter {
   committed?: number
   readonly #parts: WriterParts
@@ -34,10 +35,10 @@ export class KafkaWriter implements NativeWriter {
   readonly #ids: { readonly group: string; readonly transaction: string }
   readonly #sequences = new Map<string, number>()
   #identity: Required<ProducerIdentity>
-  /** A request was repeated, and its first copy may still arrive. Under the same epoch it could end the next transaction half way. */
+  /** True if a repeated request's first copy may still arrive. In the same epoch, it could end the next transaction. */
   #needsEpoch = false
-  /** Why it commits no more. */
-  #end: AlthingError | undefined
+  /** Set once the writer can no longer commit. */
+  #endError: AlthingError | undefined
   #isCommitting = false
   #aborting: Promise<void> | undefined
 
@@ -74,7 +75,7 @@ export class KafkaWriter implements NativeWriter {
       const steps = this.#steps(appends, next, progress)
       await calls.run('change', options, async (call) => {
         await this.#aborting
-        if (this.#end !== undefined) throw this.#end
+        if (this.#endError !== undefined) throw this.#endError
         for (const step of steps.slice(progress.steps)) {
           await step(call)
           progress.steps++
@@ -88,14 +89,14 @@ export class KafkaWriter implements NativeWriter {
   }
 
   async close(): Promise<void> {
-    this.#end = refusal('closed', 'the Kafka transaction writer has been closed')
+    this.#endError = refusal('closed', 'the Kafka transaction writer has been closed')
     await this.#aborting
   }
 
   async #takeOver(call: LogCall): Promise<void> {
     const { topic, partition } = this.#of
     await this.#parts.cluster.atLeader(this.#of, () => Promise.resolve())
-    // Answered only once the transaction of the writer before has ended.
+    // The broker answers only once the previous writer's transaction has ended.
     if (this.#identity.producerId < 0) await this.#newEpoch(requests.initProducerId, call)
     const groups = [{ groupId: this.#ids.group, topics: [{ name: topic, partitionIndexes: [partition] }] }]
     const offset = await this.#ask('group', undefined, (link) =>
@@ -117,7 +118,7 @@ export class KafkaWriter implements NativeWriter {
     this.#needsEpoch = false
   }
 
-  /** Each may be repeated until it has succeeded. `isSure`: no request may still be on its way. */
+  /** The steps of a commit. Each may be repeated until it succeeds. `isSure` means that no request is in transit. */
   #steps(appends: Appends, next: number, progress: { isSure: boolean; isEnding: boolean }): Step[] {
     const { cluster } = this.#parts
     const { topic, partition } = this.#of
@@ -165,7 +166,7 @@ export class KafkaWriter implements NativeWriter {
     })
   }
 
-  /** The partitions side by side, and the batches of each in their order. Removes those that are stored. Fails as the least certain of its requests. */
+  /** Appends to the partitions in parallel, and removes stored batches from `unsent`. Fails with the worst error. */
   async #appendAll(unsent: readonly Appends[number][][], call: LogCall): Promise<void> {
     const results = await Promise.allSettled(
       unsent.map(async (batches) => {
@@ -190,14 +191,10 @@ export class KafkaWriter implements NativeWriter {
     this.#sequences.set(keyOf(to), (firstSequence + to.records.length) % sequences)
   }
 
-  /** Aborts what was begun. A request that is still on its way could join the next transaction, so after one the writer is spent. */
+  /** Aborts the transaction. If a request may be in transit it could join the next one, so the writer is retired. */
   #failed(error: AlthingError, { isSure, isEnding }: { isSure: boolean; isEnding: boolean }): AlthingError {
     const isUnknown = isEnding && !isSure
-    if (error.code === 'stale-token' || !isSure)
-      this.#end ??= refusal(
-        'stale-token',
-        `this writer can no longer commit; open a new one: ${error.message}`,
-      )
+    if (error.code === 'stale-token' || !isSure) this.#retire(error)
     if (error.outcome === 'unknown' && !isUnknown && error.code !== 'stale-token')
       this.#aborting = this.#abort()
     return withOutcome(error, isUnknown ? 'unknown' : 'none')
@@ -208,11 +205,12 @@ export class KafkaWriter implements NativeWriter {
     try {
       await this.#parts.calls.run('change', {}, (call) => this.#endTransaction(false, call))
     } catch (error) {
-      this.#end ??= refusal(
-        'stale-token',
-        `this writer can no longer commit; open a new one: ${asAlthingError(error).message}`,
-      )
+      this.#retire(asAlthingError(error))
     }
+  }
+
+  #retire({ message }: AlthingError): void {
+    this.#endError ??= refusal('stale-token', `this writer can no longer commit; open a new one: ${message}`)
   }
 
   #endTransaction(isCommitted: boolean, call: LogCall): Promise<unknown> {
@@ -224,7 +222,7 @@ export class KafkaWriter implements NativeWriter {
     return [transactionalId, producerId, producerEpoch]
   }
 
-  /** `call`: of a request that changes something. */
+  /** Pass `call` for a request that changes something. */
   #ask<Answer>(
     kind: CoordinatorKind,
     call: LogCall | undefined,

@@ -1,18 +1,19 @@
+// How a topic's partition is stored in a JetStream stream. An append is one message, so it is stored whole or not at
+// all. JetStream numbers messages, not records, so an offset is the sum of the records in all earlier messages. To
+// keep that sum short, each message carries the latest position that its writer knew. Writers never wait for each
+// other.
 import { BinaryReader, BinaryWriter } from '../../../../core/contracts/binary.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type { AppendRequest } from '../../../../core/contracts/log.ts'
 import { writeBatch } from '../../model/batch.ts'
 import type { StoredMessage } from '../../../../engines/nats/nats-library.ts'
 
-/**
- * A partition after one message of its stream. An append is one message, so it is stored whole or not at all. JetStream numbers messages and not records: an offset is the sum
- * of the records in all messages before. To keep that sum short, each message carries the latest position that its writer knew. Writers never wait for each other.
- */
+// The state of a partition after one message of its stream.
 export interface Position {
   readonly sequence: number
   /** The offset of the next record. */
   readonly next: number
-  /** Of all batches ever. */
+  /** The size of all batches ever appended. */
   readonly bytes: number
   readonly start: number
 }
@@ -25,14 +26,14 @@ export interface BatchMessage {
   readonly timeMs: number
   readonly known: Position
   readonly count: number
-  /** The start is this offset or a later one from here on. */
+  /** From this message on, the partition starts at this offset or a later one. */
   readonly start: number
   readonly batch: Uint8Array
 }
 
 const format = 1
 
-/** The bytes to publish, and how many of them are the batch. */
+/** Returns the bytes to publish, and how many of them are the batch. */
 export function encodeMessage(
   known: Position,
   start: number,
@@ -79,10 +80,8 @@ export function afterMessage(before: Position, { count, batch, start }: BatchMes
   return after(before, count, batch.byteLength, start)
 }
 
-/**
- * The position before the first of consecutive messages, if a position that they carry touches them. Its `start` may be that of a later position among them, which changes
- * nothing for the position after the last.
- */
+// The position before the first of some consecutive messages, if one of them carries a position within or just before
+// them. Its `start` may be that of a later position, which makes no difference after the last message.
 export function positionBefore(run: readonly BatchMessage[]): Position | undefined {
   const first = (run[0] as BatchMessage).sequence
   const anchor = [origin, ...run.map((message) => message.known)].find(

@@ -19,10 +19,10 @@ import { PartitionStream, type View } from './partition-stream.ts'
 import { TopicStreams } from './topic-streams.ts'
 import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
-/** A writer that has paused for longer looks at the stream first, so that the position in its message is a recent one. */
+/** After a longer pause, a writer first reads the stream's state, so that its message carries a recent position. */
 const freshMs = 100
 
-/** The topics beside a store in NATS, over the store's connection. */
+/** The log of topics beside a store in NATS, with a JetStream stream for each partition. It shares the connection. */
 export function natsLog(nats: NatsAccess, timeoutMs: number, durability: LogCapabilities['durability']): Log {
   return new ServerLog(
     new LogCalls(nats.world, timeoutMs, natsError, nats.healthSlot),
@@ -30,15 +30,15 @@ export function natsLog(nats: NatsAccess, timeoutMs: number, durability: LogCapa
   )
 }
 
-interface Look extends View {
+interface Snapshot extends View {
   readonly stream: PartitionStream
-  readonly known: Known
+  readonly known: KnownPartition
   readonly info: StreamInfo
 }
 
-interface Known {
+interface KnownPartition {
   readonly stream: PartitionStream
-  /** A server that was away may have lost messages, and have others at their sequences. */
+  /** Fires at a reconnect. A server that was away may have lost messages, and have others at their sequences. */
   readonly lost: AbortSignal
   appendedMs: number
 }
@@ -49,7 +49,7 @@ class NatsTopics implements LogServer {
   readonly #streams: TopicStreams
   readonly #waiting: WaitingReads
   readonly #turns = new Turns()
-  readonly #partitions = new Map<string, Known>()
+  readonly #partitions = new Map<string, KnownPartition>()
   readonly #subscriptions = new Map<string, { unsubscribe(): void }>()
   #lost: AbortSignal | undefined
   #reconnectCount = 0
@@ -93,7 +93,7 @@ class NatsTopics implements LogServer {
     return this.#turns.take(key, call.signal, async () => {
       const known = this.#known(key)
       const isFresh = known !== undefined && world.clock.monotonicMs() - known.appendedMs < freshMs
-      const partition = isFresh ? known : (await this.#look(to)).known
+      const partition = isFresh ? known : (await this.#readState(to)).known
       partition.appendedMs = -Infinity
       const offset = await partition.stream.append(request, call)
       partition.appendedMs = world.clock.monotonicMs()
@@ -106,26 +106,24 @@ class NatsTopics implements LogServer {
     const { offset, bytesMax, waitMs } = request
     const key = keyOf(from)
     if (waitMs > 0 && !this.#subscriptions.has(key)) {
-      // The server has it before the look that follows on the same connection.
+      // The server gets this subscription before the read that follows on the same connection.
       const callback = (): void => this.#waiting.wake(key)
-      this.#subscriptions.set(
-        key,
-        this.#nats.connection.subscribe(this.#streams.noticesOf(from), { callback }),
-      )
+      const subscription = this.#nats.connection.subscribe(this.#streams.noticesOf(from), { callback })
+      this.#subscriptions.set(key, subscription)
     }
     return this.#waiting.read(key, request, signal, async () => {
-      const look = await this.#look(from)
-      const { start, next } = look.end
+      const snapshot = await this.#readState(from)
+      const { start, next } = snapshot.end
       if (offset < start) throw beforeStart(from, offset, start)
       if (offset > next) throw pastEnd(from, offset, next)
       return offset === next
         ? { records: [], next, highWatermark: next }
-        : await look.stream.read(look, offset, bytesMax)
+        : await snapshot.stream.read(snapshot, offset, bytesMax)
     })
   }
 
   async state(of: Partition): Promise<PartitionState> {
-    const { end, info } = await this.#look(of)
+    const { end, info } = await this.#readState(of)
     const leader = info.cluster?.leader
     return {
       start: end.start,
@@ -137,34 +135,31 @@ class NatsTopics implements LogServer {
   }
 
   async offsetAt(of: Partition, timeMs: number): Promise<number> {
-    const look = await this.#look(of)
-    const found = await look.stream.firstThat(look, ({ message }) => message.timeMs >= timeMs)
-    return Math.max(look.end.start, found?.before.next ?? look.end.next)
+    const snapshot = await this.#readState(of)
+    const found = await snapshot.stream.firstThat(snapshot, ({ message }) => message.timeMs >= timeMs)
+    return Math.max(snapshot.end.start, found?.before.next ?? snapshot.end.next)
   }
 
   async trim(of: Partition, offset: number, call: LogCall): Promise<void> {
-    const look = await this.#look(of)
-    if (offset > look.end.next) throw pastEnd(of, offset, look.end.next)
-    await look.stream.trim(look, offset, call)
+    const snapshot = await this.#readState(of)
+    if (offset > snapshot.end.next) throw pastEnd(of, offset, snapshot.end.next)
+    await snapshot.stream.trim(snapshot, offset, call)
   }
 
-  /** A stream's own `max_age` would delete its last message too, and with it the partition's offset. */
+  /** A stream's own `max_age` is not used, since it would delete the last message, and so the partition's offset. */
   async applyRetention({ name }: TopicSettings, call: LogCall): Promise<void> {
-    const {
-      partitions,
-      retentionMs = Infinity,
-      retentionBytes = Infinity,
-    } = await this.#streams.settings(name)
+    const settings = await this.#streams.settings(name)
+    const { partitions, retentionMs = Infinity, retentionBytes = Infinity } = settings
     const oldestMs = this.#nats.world.clock.wallMs() - retentionMs
     for (let partition = 0; partition < partitions; partition++) {
-      const look = await this.#look({ topic: name, partition })
-      const { end, stream } = look
-      const kept = await stream.firstThat(look, ({ before, message }) => {
+      const snapshot = await this.#readState({ topic: name, partition })
+      const { end, stream } = snapshot
+      const kept = await stream.firstThat(snapshot, ({ before, message }) => {
         const fits = end.bytes - before.bytes <= retentionBytes || before.next + message.count === end.next
         return fits && message.timeMs >= oldestMs
       })
       const offset = kept?.before.next ?? end.next
-      if (offset > end.start) await stream.trim(look, offset, call)
+      if (offset > end.start) await stream.trim(snapshot, offset, call)
     }
   }
 
@@ -173,7 +168,7 @@ class NatsTopics implements LogServer {
     return Promise.resolve()
   }
 
-  async #look(at: Partition): Promise<Look> {
+  async #readState(at: Partition): Promise<Snapshot> {
     const key = keyOf(at)
     const info = await this.#streams.info(at)
     if (info === undefined) {
@@ -193,7 +188,7 @@ class NatsTopics implements LogServer {
     return { ...(await stream.view(info.state.first_seq, info.state.last_seq)), stream, known, info }
   }
 
-  #known(key: string): Known | undefined {
+  #known(key: string): KnownPartition | undefined {
     const known = this.#partitions.get(key)
     return known?.lost.aborted === false ? known : undefined
   }

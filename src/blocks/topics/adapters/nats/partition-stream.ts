@@ -16,35 +16,35 @@ import { digestOf } from './topic-streams.ts'
 import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
 const publishMs = 2_000
-/** Messages that are asked for at once. */
+/** The most messages that are fetched at once. */
 const maxFetches = 32
 const maxBookmarks = 64
-/** Messages that one read takes. */
+/** The most messages that one read takes. */
 const maxReadMessages = 1_024
 
-/** A message and where it is. */
+/** A message, with the partition's position before it. */
 export interface Placed {
   readonly message: BatchMessage
   readonly before: Position
 }
 
-/** The stream as one look found it. */
+/** The state of the stream at one moment. */
 export interface View {
-  /** The sequence of its first message. */
+  /** The sequence of the stream's first message. */
   readonly first: number
   readonly end: Position
-  /** Where the look had to fetch it. */
+  /** The last message, if it had to be fetched to find `end`. */
   readonly last?: Placed
 }
 
-/** The stream of one partition, from its making to its removal; see `batch-message.ts`. */
+/** Reads and writes the JetStream stream of one partition of a topic. `batch-message.ts` explains the offsets. */
 export class PartitionStream {
   readonly subject: string
   readonly #nats: NatsAccess
   readonly #name: string
-  /** The latest that this client knows. */
+  /** The latest position that this client knows. */
   #end = origin
-  /** Where reads have ended, by their offsets: the next read of a reader needs no search. */
+  /** The positions at which reads have ended, by offset, so that a reader's next read needs no search. */
   readonly #bookmarks = new Map<number, Position>()
   readonly #probes = new Map<number, Promise<Placed>>()
 
@@ -54,13 +54,13 @@ export class PartitionStream {
     this.subject = subject
   }
 
-  /** `first` and `last`: the sequences that the server has just told. */
+  /** `first` and `last` are the sequences that the server has just reported. */
   async view(first: number, last: number): Promise<View> {
     if (last === this.#end.sequence) return { first, end: this.#end }
     if (last === 0) return { first, end: origin }
-    const placed = await this.#place(last)
+    const placed = await this.#locate(last)
     const end = afterMessage(placed.before, placed.message)
-    // Also where it is an earlier one: the server may have lost messages.
+    // Take it even if it is earlier, since the server may have lost messages.
     this.#end = end
     return { first, end, last: placed }
   }
@@ -78,12 +78,12 @@ export class PartitionStream {
       this.#end = after(known, records.length, batchBytes, start)
       return known.next
     }
-    const { before, message } = await this.#place(seq)
+    const { before, message } = await this.#locate(seq)
     if (seq > this.#end.sequence) this.#end = afterMessage(before, message)
     return before.next
   }
 
-  /** Of an offset from the start on, and before the end. */
+  /** `offset` must be at or after the start, and before the end. */
   async read(view: View, offset: number, maxBytes: number): Promise<ReadReply> {
     const records: LogRecord[] = []
     let [position, messages] = await this.#begin(view, offset)
@@ -104,19 +104,19 @@ export class PartitionStream {
         Math.ceil((bytesEnd - position.bytes) / usualBytes),
       )
       messages = (await this.#fetch(position.sequence + 1, count, view.last?.message)).map(
-        (each) => each ?? gone(),
+        (each) => each ?? throwDeleted(),
       )
     }
     this.#bookmark(position)
     return { records, next: position.next, highWatermark: view.end.next }
   }
 
-  /** The first message that passes the test, which all later ones pass too. */
+  /** Binary search for the first message that passes the test. All later ones must pass it too. */
   async firstThat(view: View, test: (placed: Placed) => boolean): Promise<Placed | undefined> {
     let found: Placed | undefined
     let low = Math.max(1, view.first)
     let high = view.end.sequence
-    // The first is the likeliest answer for retention, and for a reader from the start.
+    // Try the first message first: it is the likeliest answer for retention, and for a reader from the start.
     for (let probe = low; low <= high; probe = Math.floor((low + high) / 2)) {
       const placed = await this.#probe(probe)
       if (test(placed)) [found, high] = [placed, probe - 1]
@@ -125,7 +125,7 @@ export class PartitionStream {
     return found
   }
 
-  /** Tells the new start in a message, and then purges those before it. The position in that message touches what stays, so offsets can always be summed up. */
+  /** Appends the new start, and purges older messages. That message's position lets the rest's offsets be computed. */
   async trim(view: View, offset: number, call: LogCall): Promise<void> {
     if (offset <= view.end.start) return
     const kept = (await this.firstThat(view, holds(offset)))?.message.sequence ?? view.end.sequence + 1
@@ -138,20 +138,20 @@ export class PartitionStream {
     )
   }
 
-  /** The position from which a read goes on, and the message there if it is at hand. */
+  /** The position from which a read continues, and the message there if it has been fetched already. */
   async #begin(view: View, offset: number): Promise<[Position, BatchMessage[]]> {
     if (view.last !== undefined && view.last.before.next <= offset)
       return [view.last.before, [view.last.message]]
     const bookmark = this.#bookmarks.get(offset)
     if (bookmark !== undefined && bookmark.sequence >= view.first - 1) return [bookmark, []]
-    const { before, message } = (await this.firstThat(view, holds(offset))) ?? gone()
+    const { before, message } = (await this.firstThat(view, holds(offset))) ?? throwDeleted()
     return [before, [message]]
   }
 
   /** Concurrent searches mostly visit the same messages. */
   #probe(sequence: number): Promise<Placed> {
     const probe =
-      this.#probes.get(sequence) ?? this.#place(sequence).finally(() => this.#probes.delete(sequence))
+      this.#probes.get(sequence) ?? this.#locate(sequence).finally(() => this.#probes.delete(sequence))
     this.#probes.set(sequence, probe)
     return probe
   }
@@ -163,9 +163,9 @@ export class PartitionStream {
       this.#bookmarks.delete(this.#bookmarks.keys().next().value as number)
   }
 
-  /** Fetches the messages around one until a known position touches them: earlier ones, or later ones where those are purged. */
-  async #place(sequence: number): Promise<Placed> {
-    const message = (await this.#fetch(sequence, 1))[0] ?? gone()
+  /** Finds a message's position from its neighbours: earlier ones, or later ones if those are purged. */
+  async #locate(sequence: number): Promise<Placed> {
+    const message = (await this.#fetch(sequence, 1))[0] ?? throwDeleted()
     const run = [message]
     let hasEarlier = true
     for (let count = 1; ; count = Math.min(2 * count, maxFetches)) {
@@ -177,23 +177,23 @@ export class PartitionStream {
       const more = await this.#fetch(from, hasEarlier ? lowest - from : count)
       const missing: number = hasEarlier ? more.lastIndexOf(undefined) : more.indexOf(undefined)
       if (hasEarlier) run.unshift(...(more.slice(missing + 1) as BatchMessage[]))
-      else if (missing === 0) gone()
+      else if (missing === 0) throwDeleted()
       else run.push(...(more.slice(0, missing < 0 ? count : missing) as BatchMessage[]))
       hasEarlier &&= missing < 0
     }
   }
 
-  #fetch(from: number, length: number, atHand?: BatchMessage): Promise<(BatchMessage | undefined)[]> {
+  #fetch(from: number, length: number, known?: BatchMessage): Promise<(BatchMessage | undefined)[]> {
     const { manager } = this.#nats
     const fetchOne = async (seq: number): Promise<BatchMessage | undefined> => {
-      if (seq === atHand?.sequence) return atHand
+      if (seq === known?.sequence) return known
       const stored = await this.#nats
         .attempt(() => manager.streams.getMessage(this.#name, { seq }))
         .catch((error: unknown) =>
-          isAlthingError(error, 'not-found') ? gone() : Promise.reject(error as Error),
+          isAlthingError(error, 'not-found') ? throwDeleted() : Promise.reject(error as Error),
         )
       if (stored === null) return undefined
-      return stored.subject === this.subject ? decodeMessage(stored) : gone()
+      return stored.subject === this.subject ? decodeMessage(stored) : throwDeleted()
     }
     return Promise.all(Array.from({ length }, (_, index) => fetchOne(from + index)))
   }
@@ -204,7 +204,7 @@ function holds(offset: number): (placed: Placed) => boolean {
   return ({ before, message }) => before.next + message.count > offset
 }
 
-/** The next attempt finds the stream as it is now. */
-function gone(): never {
+/** The error is retryable, and the next attempt reads the stream's current state. */
+function throwDeleted(): never {
   throw new AlthingError('unavailable', "a message of the topic's stream was deleted while it was read")
 }

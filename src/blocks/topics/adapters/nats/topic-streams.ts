@@ -1,18 +1,17 @@
 import { createHash } from 'node:crypto'
-import { isAlthingError } from '../../../../core/contracts/errors.ts'
+import { ifError } from '../../../../core/contracts/errors.ts'
 import type { Partition, TopicSettings } from '../../../../core/contracts/log.ts'
 import type { LogCall } from '../server-log/log-calls.ts'
 import { noTopic, otherPartitions } from '../server-log/log-server.ts'
 import type { JetStreamManager, StreamInfo } from '../../../../engines/nats/nats-library.ts'
 import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
-/** For so long a stream knows the stamp of an append. */
+/** How long a stream remembers the stamp of an append, to drop duplicates. */
 const duplicateWindowNs = 120e9
 
-/**
- * A stream for each partition. That of partition 0 has the topic's settings as its description: it is made last and removed last, so a call that ends in its middle can be
- * repeated. Names hold a digest of the topic's: a stream is a folder, whose name may ignore case, and cannot have a dot.
- */
+// Creates and removes the JetStream streams of topics, one for each partition. That of partition 0 has the topic's
+// settings as its description. It is created last and removed last, so an interrupted call can be repeated. Names
+// hold a digest of the topic's name, since a stream is a folder, whose name may ignore case and cannot have a dot.
 export class TopicStreams {
   readonly #nats: NatsAccess
 
@@ -25,16 +24,14 @@ export class TopicStreams {
     return `ALTHING_${this.#nats.store}_TOPIC_${readable}_${digestOf(topic)}_${partition}`
   }
 
-  /** Where a client tells that it has appended. No stream keeps it. */
+  /** The subject on which clients announce their appends. No stream stores it. */
   noticesOf({ topic, partition }: Partition): string {
     return `althing.${this.#nats.store}.appended.${digestOf(topic)}.${partition}`
   }
 
   async info(of: Partition): Promise<StreamInfo | undefined> {
-    return await unless(
-      'not-found',
-      this.#nats.attempt(() => this.#nats.manager.streams.info(this.nameOf(of))),
-    )
+    const request = this.#nats.attempt(() => this.#nats.manager.streams.info(this.nameOf(of)))
+    return await request.catch(ifError('not-found'))
   }
 
   async settings(topic: string): Promise<TopicSettings> {
@@ -45,7 +42,9 @@ export class TopicStreams {
 
   async list(): Promise<readonly TopicSettings[]> {
     const { manager, store } = this.#nats
-    const firsts = await this.#nats.attempt(() => all(manager.streams.list(`althing.${store}.topics.*.0.*`)))
+    const firsts = await this.#nats.attempt(() =>
+      toArray(manager.streams.list(`althing.${store}.topics.*.0.*`)),
+    )
     return firsts.map(settingsOf)
   }
 
@@ -89,24 +88,22 @@ export class TopicStreams {
       num_replicas: replicas,
       duplicate_window: duplicateWindowNs,
     }
-    await unless(
-      'conflict',
-      this.#change(call, (streams) => streams.add(config)),
-    )
+    await this.#change(call, (streams) => streams.add(config)).catch(ifError('conflict'))
   }
 
   async #removeFrom(topic: string, lowest: number, call: LogCall): Promise<void> {
     const doomed = (await this.#partitionsOf(topic)).filter((partition) => partition >= lowest)
-    for (const partition of doomed.toSorted((a, b) => b - a))
-      await unless(
-        'not-found',
-        this.#change(call, (streams) => streams.delete(this.nameOf({ topic, partition }))),
-      )
+    for (const partition of doomed.toSorted((a, b) => b - a)) {
+      const name = this.nameOf({ topic, partition })
+      await this.#change(call, (streams) => streams.delete(name)).catch(ifError('not-found'))
+    }
   }
 
   async #partitionsOf(topic: string): Promise<readonly number[]> {
     const { manager } = this.#nats
-    const names = await this.#nats.attempt(() => all(manager.streams.names(`${this.#subjectsOf(topic)}.*.*`)))
+    const names = await this.#nats.attempt(() =>
+      toArray(manager.streams.names(`${this.#subjectsOf(topic)}.*.*`)),
+    )
     return names.map((name) => Number(name.slice(name.lastIndexOf('_') + 1)))
   }
 
@@ -127,16 +124,7 @@ function settingsOf({ config }: StreamInfo): TopicSettings {
   return JSON.parse(String(config['description'])) as TopicSettings
 }
 
-async function unless<T>(code: 'not-found' | 'conflict', request: Promise<T>): Promise<T | undefined> {
-  try {
-    return await request
-  } catch (error) {
-    if (isAlthingError(error, code)) return undefined
-    throw error
-  }
-}
-
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list = []
   for await (const item of items) list.push(item)
   return list

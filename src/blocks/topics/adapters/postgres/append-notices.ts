@@ -1,3 +1,8 @@
+// Wakes topic reads that wait for messages in PostgreSQL. `NOTIFY` holds a server-wide lock while its transaction
+// commits, so an append never sends one. Its client sends one afterwards, for all recent appends, in a transaction
+// that has nothing to sync. Each partition has a channel; appends of events notify a common one from SQL. One poll
+// for all waiting reads finds the rest: users' transactions, dead producers, and everything behind a connection
+// pooler.
 import { createHash } from 'node:crypto'
 import { detached } from '../../../../core/base/async-context.ts'
 import { textFromBytes } from '../../../../core/base/bytes.ts'
@@ -12,15 +17,9 @@ import { WaitingReads } from '../server-log/waiting-reads.ts'
 const notifyEveryMs = 20
 const pollMs = { min: 25, max: 250 }
 const probeEveryMs = 2_000
-/** A partition's channel is left when no read has waited there for so long. */
+/** A partition's channel is dropped once no read has waited there for this long. */
 const lingerMs = 2_000
 
-/**
- * Wakes reads that wait. `NOTIFY` holds a server-wide lock while its transaction commits, so an append never sends one.
- * Its client sends one afterwards, for all recent appends, in a transaction that has nothing to sync.
- * Each partition has a channel. Appends of events notify the common one from SQL.
- * One poll for all waiting reads finds the rest: users' transactions, dead producers, and everything behind a pooler.
- */
 export class AppendNotices {
   readonly #tables: BlockTables
   readonly #closing: AbortSignal
@@ -48,7 +47,7 @@ export class AppendNotices {
     })
   }
 
-  /** Wakes only this client's reads. It suffices where the commit has notified the other clients. */
+  /** Wakes only this client's reads. That is enough if the commit has notified the other clients. */
   wake(of: Partition): void {
     this.#reads.wake(keyOf(of))
   }
@@ -63,14 +62,14 @@ export class AppendNotices {
     from: Partition,
     request: Required<ReadRequest>,
     signal: AbortSignal,
-    look: () => Promise<ReadReply>,
+    readOnce: () => Promise<ReadReply>,
   ): Promise<ReadReply> {
     const probeAtMs = this.#tables.access.world.clock.monotonicMs() + probeEveryMs
     const { server } = this.#tables.access.connection.timeline
     const waiting = { ...from, offset: request.offset, server, probeAtMs }
     try {
       return await this.#reads.read(keyOf(from), request, signal, async () => {
-        const reply = await look()
+        const reply = await readOnce()
         if (request.waitMs === 0 || reply.next > request.offset || signal.aborted) return reply
         this.#waiting.add(waiting)
         this.#follow(keyOf(from))
@@ -134,7 +133,7 @@ from unnest($1::text[], $2::text[]) n(key, channel)`
     this.#isPolling = false
   }
 
-  /** Also wakes reads that an open transaction blocks. A probe finds them: the following offset exists, but cannot be read either. */
+  /** Also wakes reads that an open transaction blocks. For those, the next offset exists but is unreadable. */
   async #wakeDue(): Promise<boolean> {
     const nowMs = this.#tables.access.world.clock.monotonicMs()
     const reads = [...this.#waiting]
@@ -142,12 +141,14 @@ from unnest($1::text[], $2::text[]) n(key, channel)`
     this.#leaveUnused(nowMs - lingerMs)
     const probed = reads.filter(({ probeAtMs }) => probeAtMs <= nowMs)
     for (const read of probed) read.probeAtMs = nowMs + probeEveryMs
-    const asked = [...reads, ...probed.map((read) => ({ ...read, offset: read.offset + 1 }))]
-    const columns = (['topic', 'partition', 'offset'] as const).map((name) => asked.map((read) => read[name]))
+    const queries = [...reads, ...probed.map((read) => ({ ...read, offset: read.offset + 1 }))]
+    const columns = (['topic', 'partition', 'offset'] as const).map((name) =>
+      queries.map((read) => read[name]),
+    )
     const { poll, place } = this.#tables.access
     const polled = poll?.call(`${place.schema}.log_poll`, columns) ?? this.#tables.call('log_poll', columns)
-    // After a failure all reads look for themselves, and so report it.
-    const answered = new Set((await polled.catch(() => asked.keys())) as Iterable<number>)
+    // After a failure, wake all reads. Each then queries by itself, and so reports the error.
+    const answered = new Set((await polled.catch(() => queries.keys())) as Iterable<number>)
     // After a failover, a partition may have the same length and other messages.
     const { server } = this.#tables.access.connection.timeline
     const due = reads.filter((read, i) => answered.has(i) || read.server !== server)

@@ -14,7 +14,7 @@ const tombstoneMs = 86_400_000
 /** Bounds the memory of one pass. More keys take more passes. */
 const maxKeys = 500_000
 
-/** Compacts the partitions that need it, as Kafka's cleaner does. The client does the work, because the server cannot decode batches. */
+/** Compacts a topic's partitions that need it, like Kafka's cleaner. The client does it: SQL cannot decode batches. */
 export async function compactTopic(tables: BlockTables, topic: string, signal: AbortSignal): Promise<void> {
   for (let after = -1; ; ) {
     const [claim] = (await tables.run(tables.statement('log_claim', [topic, after]), signal)) as Claim[]
@@ -48,7 +48,8 @@ class Compaction {
         break
       }
       // Oldest first, so a tombstone never goes before the values that it deletes.
-      for await (const batches of this.#pages(start, end)) if (!(await this.#thin(batches, newest))) return
+      for await (const batches of this.#pages(start, end))
+        if (!(await this.#dropSuperseded(batches, newest))) return
       if (!(await this.#save(new Map(), end))) return
       clean = end
     } while (clean < stable)
@@ -71,7 +72,10 @@ class Compaction {
     }
   }
 
-  async #thin(batches: readonly StoredBatch[], newest: ReadonlyMap<string, number>): Promise<boolean> {
+  async #dropSuperseded(
+    batches: readonly StoredBatch[],
+    newest: ReadonlyMap<string, number>,
+  ): Promise<boolean> {
     const stays = ({ key, value, offset, timeMs }: LogRecord): boolean =>
       key === undefined ||
       (offset >= (newest.get(nameOf(key)) ?? 0) &&

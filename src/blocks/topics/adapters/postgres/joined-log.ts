@@ -14,7 +14,7 @@ interface SentStream {
 /** The largest `lock_timeout`. */
 const maxWaitMs = 2 ** 31 - 1
 
-/** `call` runs a function of `sql/joined-reads.ts` in the user's transaction. */
+/** Reads topics and event streams inside a user's SQL transaction. `call` runs a function of `sql/joined-reads.ts`. */
 export function joinedLog(call: (name: string, json: string) => Promise<unknown>): JoinedLog {
   const ask = <Reply>(name: string, request: object): Promise<Reply> =>
     call(`log_joined_${name}`, JSON.stringify(request)) as Promise<Reply>

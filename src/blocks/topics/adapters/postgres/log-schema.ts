@@ -34,7 +34,7 @@ const sequences = (schema: string) => [
   sequenceCatchUp(schema, 'log_staged', 'seq', 'busy'),
 ]
 
-/** Numbered apart from the store's migrations, so releases without topics still open the schema. */
+/** The migrations of topics' tables. They are numbered apart, so that releases without topics still open the schema. */
 export const logSchema: BlockSchema = {
   table: 'log_migrations',
   contents: 'topics',

@@ -22,10 +22,10 @@ interface SentEvents {
 }
 
 /** The SQLSTATEs of a missing schema and a missing function. */
-const notOurs: readonly unknown[] = ['3F000', '42883']
+const foreignDatabaseStates: readonly unknown[] = ['3F000', '42883']
 const settleMs = 1_000
 
-/** See `sql/staging.ts` and `sql/events.ts`. */
+/** Appends messages and events inside users' SQL transactions, and events in one commit. The SQL is in `sql/`. */
 export class PostgresSqlLog implements SqlLog {
   readonly #tables: BlockTables
   readonly #notices: AppendNotices
@@ -104,20 +104,18 @@ export class PostgresSqlLog implements SqlLog {
     const text = `select ${access.place.schema}.${name}($1::text, $2::text::jsonb)::text as reply`
     const reply: unknown = await query<{ reply: string }>(text, [identity, json]).then(
       ({ rows }) => JSON.parse(rows[0]?.reply as string),
-      (error: unknown) => (notOurs.includes(sqlFailureOf(error).state) ? 'foreign' : Promise.reject(error)),
+      (error: unknown) =>
+        foreignDatabaseStates.includes(sqlFailureOf(error).state) ? 'foreign' : Promise.reject(error),
     )
+    const expected = "open on the store's database"
     if (reply === 'foreign')
-      throw invalidArgument(
-        'transaction',
-        'a transaction on another database',
-        "open on the store's database",
-      )
+      throw invalidArgument('transaction', 'a transaction on another database', expected)
     if (reply === 'isolation')
       throw invalidArgument('transaction', 'a higher isolation level', 'read committed to append events')
     return reply
   }
 
-  /** Any read gives offsets to staged batches. This one keeps them from piling up in a partition without readers. */
+  /** Any read assigns offsets to staged batches. This one keeps them from piling up in a partition without readers. */
   async #settle(topic: string, partition: number): Promise<void> {
     const key = `${topic}:${partition}`
     if (this.#settling.has(key)) return
@@ -128,7 +126,7 @@ export class PostgresSqlLog implements SqlLog {
   }
 }
 
-/** The server may extend the value. So the batch travels in three pieces, without the value's length. */
+/** The server may extend the value, so the batch travels in three pieces, without the value's length. */
 function jsonOf({ keys, id, record, ...rest }: SqlEvents): string {
   const value = new Uint8Array()
   const frame = batchOf([{ ...record, value }])

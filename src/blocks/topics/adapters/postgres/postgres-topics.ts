@@ -36,7 +36,7 @@ interface PartitionRow extends Record<'start' | 'high' | 'bytes', number> {
   readonly open: Record<string, [transaction: number, offset: number]>
 }
 
-/** The log shares the store's connections, and closes with it. */
+/** The log of topics beside a store in PostgreSQL. It shares the store's connections, and closes with it. */
 export async function postgresLog(access: PostgresAccess): Promise<Log> {
   const tables = new BlockTables(access, logSchema)
   if (access.needsTables === true) await tables.create()
@@ -48,7 +48,7 @@ export async function postgresLog(access: PostgresAccess): Promise<Log> {
   access.closing.addEventListener('abort', () => void log.close(), { signal: server.closing })
   return Object.assign(log, {
     sql: new PostgresSqlLog(tables, server.notices, server.closing),
-    // Reads that end together would each take a connection.
+    // Spread the waits, since reads that end together would each take a connection.
     idleWaitMs: () => access.world.random.integer(server.lookEveryMs / 2, server.lookEveryMs),
   })
 }
@@ -61,7 +61,7 @@ class PostgresTopics implements LogServer {
   readonly #closing = sharedAbortController()
   readonly #tables: BlockTables
   readonly #purger: Purger
-  /** A log that is opened for one look, such as a scrape of metrics, would claim partitions and then leave them. */
+  /** Compaction starts late, since a log opened only for a scrape would claim partitions and then abandon them. */
   #compactsFromMs: number
 
   constructor(tables: BlockTables) {
@@ -138,7 +138,7 @@ class PostgresTopics implements LogServer {
 
   async endTransaction(of: Partition, marker: TransactionMarker, call: LogCall): Promise<void> {
     const values = [hexOf(marker.producer), marker.transaction, marker.outcome === 'abort']
-    await call.change(() => this.#on(of, 'log_mark', values, call))
+    await call.change(() => this.#callOnPartition(of, 'log_mark', values, call))
     this.notices.appended(of)
   }
 
@@ -163,12 +163,12 @@ class PostgresTopics implements LogServer {
   }
 
   offsetAt(of: Partition, timeMs: number): Promise<number> {
-    return this.#on(of, 'log_offset_at', [timeMs])
+    return this.#callOnPartition(of, 'log_offset_at', [timeMs])
   }
 
   async trim(of: Partition, offset: number, call: LogCall): Promise<void> {
     const step = async (): Promise<boolean> => {
-      const reply = await this.#on<boolean | number>(of, 'log_trim', [offset], call)
+      const reply = await this.#callOnPartition<boolean | number>(of, 'log_trim', [offset], call)
       if (typeof reply === 'number') throw pastEnd(of, offset, reply)
       return reply
     }
@@ -189,7 +189,12 @@ class PostgresTopics implements LogServer {
     this.#closing.abort()
   }
 
-  async #on<Reply>(of: Partition, name: string, values: readonly unknown[], call?: LogCall): Promise<Reply> {
+  async #callOnPartition<Reply>(
+    of: Partition,
+    name: string,
+    values: readonly unknown[],
+    call?: LogCall,
+  ): Promise<Reply> {
     const all = [of.topic, of.partition, ...values]
     const reply = (await this.#tables.exist()) ? await this.#tables.call(name, all, call?.signal) : null
     if (reply === null) throw noPartition(of)
@@ -197,7 +202,7 @@ class PostgresTopics implements LogServer {
   }
 }
 
-/** Any text fits any database encoding this way. */
+/** In hexadecimal, any text fits any database encoding. */
 function hexOf(text: string): string {
   return Buffer.from(text).toString('hex')
 }

@@ -1,3 +1,4 @@
+// Encodes, reads and decodes the batches of records that topics store in PostgreSQL.
 import { BinaryWriter } from '../../../../core/contracts/binary.ts'
 import type { LogRecord, NewRecord, Partition } from '../../../../core/contracts/log.ts'
 import type { BlockTables } from '../../../../engines/postgres/block-tables.ts'
@@ -50,11 +51,8 @@ export async function readPage(
   if (last === undefined) throw noPartition(from)
   if (offset < last.low) throw beforeStart(from, offset, last.low)
   if (offset > last.high) throw pastEnd(from, offset, last.high)
-  const batches = rows
-    .slice(0, -1)
-    .map(
-      ({ low, high, time_ms, data }) =>
-        ({ low, high, time_ms, data: Buffer.from(data as string, 'base64') }) as StoredBatch,
-    )
+  const batches = rows.slice(0, -1).map(({ low, high, time_ms, data }) => {
+    return { low, high, time_ms, data: Buffer.from(data as string, 'base64') } as StoredBatch
+  })
   return { batches, next: last.next_offset, highWatermark: last.high }
 }

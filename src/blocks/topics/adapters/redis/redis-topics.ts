@@ -34,7 +34,7 @@ import { Channels } from '../../../../engines/redis/channels.ts'
 import { topicScripts } from './topic-scripts.ts'
 import type { RedisTopicsOptions } from '../../../../engines/engine-adapters.ts'
 
-/** The topics beside a store in Redis. */
+/** The log of topics beside a store in Redis. */
 export function redisLog(options: RedisTopicsOptions): Log {
   const translate = (error: unknown): AlthingError =>
     withOutcome(redisError(error), hasDoneNothing(error) ? 'none' : 'unknown')
@@ -44,7 +44,7 @@ export function redisLog(options: RedisTopicsOptions): Log {
   )
 }
 
-/** Says what a script's refusal means, given its word and numbers. */
+/** Turns a script's refusal, given as a word and two numbers, into an error. */
 type Refusals = (word: string, first: number, second: number) => AlthingError
 
 /** A Redis stream for each partition; see `topic-scripts.ts`. */
@@ -103,17 +103,12 @@ class RedisTopics implements LogServer {
       ...[producer?.id ?? '', producer?.epoch ?? 0, producer?.sequence ?? 0],
       ...[original?.offset ?? '', original?.timeMs ?? 0],
     ]
-    const refusals: Refusals = (word, first, second) =>
-      word === 'conflict'
-        ? refusal(
-            'conflict',
-            `${nameOf(to)} is at offset ${first}, so a message cannot be restored at the earlier offset ${original?.offset}`,
-          )
-        : refusal(
-            'stale-token',
-            `the append is stale (out of order, or from a replaced producer): this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`,
-          )
-    return numberOf((await this.#at(to, topicScripts.append, args, refusals, call))[0])
+    const refusals: Refusals = (word, first, second) => {
+      const conflict = `${nameOf(to)} is at offset ${first}, so a message cannot be restored at the earlier offset ${original?.offset}`
+      const stale = `the append is stale (out of order, or from a replaced producer): this producer already wrote to ${nameOf(to)} with epoch ${first} and sequence ${second}`
+      return word === 'conflict' ? refusal('conflict', conflict) : refusal('stale-token', stale)
+    }
+    return numberOf((await this.#runScript(to, topicScripts.append, args, refusals, call))[0])
   }
 
   read(from: Partition, request: Required<ReadRequest>, { signal }: LogCall): Promise<ReadReply> {
@@ -122,7 +117,12 @@ class RedisTopics implements LogServer {
     const refusals: Refusals = (word, bound) =>
       (word === 'compacted' ? beforeStart : pastEnd)(from, offset, bound)
     return this.#waiting.read(channel, request, signal, async () => {
-      const [next, end, ...batches] = await this.#at(from, topicScripts.read, [offset, bytesMax], refusals)
+      const [next, end, ...batches] = await this.#runScript(
+        from,
+        topicScripts.read,
+        [offset, bytesMax],
+        refusals,
+      )
       if (waitMs > 0 && batches.length === 0 && !this.#subscribed.has(channel)) {
         this.#subscribed.add(channel)
         this.#channels.listen(channel, () => this.#waiting.wake(channel))
@@ -137,21 +137,21 @@ class RedisTopics implements LogServer {
   }
 
   async state(of: Partition): Promise<PartitionState> {
-    const [start, end, bytes] = await this.#at(of, topicScripts.state, [])
+    const [start, end, bytes] = await this.#runScript(of, topicScripts.state, [])
     return { start: numberOf(start), highWatermark: numberOf(end), bytes: numberOf(bytes), open: [] }
   }
 
   async offsetAt(of: Partition, timeMs: number): Promise<number> {
-    return numberOf((await this.#at(of, topicScripts.offsetAt, [timeMs]))[0])
+    return numberOf((await this.#runScript(of, topicScripts.offsetAt, [timeMs]))[0])
   }
 
   async trim(of: Partition, offset: number, call: LogCall): Promise<void> {
-    await this.#at(of, topicScripts.trim, [offset], (_, end) => pastEnd(of, offset, end), call)
+    await this.#runScript(of, topicScripts.trim, [offset], (_, end) => pastEnd(of, offset, end), call)
   }
 
   async applyRetention({ name, partitions }: TopicSettings, call: LogCall): Promise<void> {
     for (const each of partitionsOf(name, partitions))
-      await this.#at(each, topicScripts.retain, [], unexpected, call)
+      await this.#runScript(each, topicScripts.retain, [], unexpected, call)
   }
 
   close(): Promise<void> {
@@ -159,7 +159,7 @@ class RedisTopics implements LogServer {
     return this.#connection.close()
   }
 
-  #at(
+  #runScript(
     at: Partition,
     script: Script,
     args: readonly (RedisArgument | number)[],
@@ -174,7 +174,7 @@ class RedisTopics implements LogServer {
     return this.#run(script, this.#keysOf(at), all, refused, call)
   }
 
-  /** `call`: of a script that changes something. */
+  /** Pass `call` for a script that changes something. */
   async #run(
     script: Script,
     keys: readonly string[],
@@ -191,7 +191,7 @@ class RedisTopics implements LogServer {
     return await (call === undefined ? send() : call.change(send))
   }
 
-  /** Also the name of the channel on which its appends are told. A topic's name has no colon. */
+  /** Also the channel on which the partition's appends are announced. A topic's name has no colon. */
   #streamOf(of: Partition): string {
     return `${this.#topicsKey}:${keyOf(of)}`
   }

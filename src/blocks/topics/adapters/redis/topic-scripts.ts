@@ -1,14 +1,15 @@
-// The atomic commands of topics. Each answers with a list whose first item is 'ok' or a refusal, and has changed nothing if it refuses.
+// The Lua scripts of topics on Redis. Each returns a list whose first item is 'ok' or a refusal. A script that
+// refuses has changed nothing.
 import { script } from '../../../../engines/redis/script.ts'
 
-/** A partition forgets the stamp of a producer once so many others have appended since. */
+/** A partition forgets a producer's stamp once this many others have appended since. */
 export const maxProducers = 10_000
 
-/** With either line Redis refuses the script on a replica. With the first it also does when its memory is full, before anything is written. */
+/** Either line makes a replica refuse the script. With the first, a full server refuses it too, before any write. */
 const needsRoom = '#!lua\n'
 const whereFull = '#!lua flags=allow-oom\n'
 
-/** After a move, the key of the topics is a list that holds the forwarding note. */
+/** After a move, the key of the topics is a list that holds a forwarding note. */
 const lookUp = `
 local TOPICS, note = KEYS[1]
 local settings = redis.pcall('HGET', TOPICS, ARGV[1] or '')
@@ -19,16 +20,16 @@ end
 `
 const unlessSealed = "if note then return redis.error_reply('ALTHINGSEALED ' .. note) end"
 
-/**
- *     TOPICS   hash    name -> settings as JSON
- *     BATCHES  stream  an entry for each append. Its id is the offset after its last record; its fields are the first offset, the time, the bytes of all
- *                      batches before it, and the records
- *     STATE    hash    start, next offset, time of the last append, bytes of all batches ever
- *     STAMPS   hash    producer -> epoch, sequence and offset of its last append
- *     SEEN     zset    producers by that offset
- *
- * ARGV begins with the topic and the partition. Numbers are answered as text, since Lua's own forms lose digits.
- */
+// The start of every script on one partition. Its keys:
+//
+//     TOPICS   hash    name -> settings as JSON
+//     BATCHES  stream  an entry for each append. Its id is the offset after its last record; its fields are the first
+//                      offset, the time, the bytes of all batches before it, and the records
+//     STATE    hash    start, next offset, time of the last append, bytes of all batches ever
+//     STAMPS   hash    producer -> epoch, sequence and offset of its last append
+//     SEEN     zset    producers by that offset
+//
+// ARGV begins with the topic and the partition. Numbers are returned as text, since Lua's own formats lose digits.
 const partition = `${lookUp}
 local BATCHES, STATE, STAMPS, SEEN = KEYS[2], KEYS[3], KEYS[4], KEYS[5]
 local call = redis.call

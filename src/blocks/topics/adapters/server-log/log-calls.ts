@@ -9,12 +9,12 @@ import { callBackoff } from '../../../../engines/polling/calls.ts'
 import { translatedError } from '../../../../engines/translated-error.ts'
 import type { HealthSlot } from '../../../../core/contracts/store-health.ts'
 
-/** Says what an error of a client library means. Outcome `none` where the server surely did nothing. */
+/** Translates a client library's error. The outcome is `none` only if the server surely did nothing. */
 export type Translate = (error: unknown) => AlthingError
 
-/** One call of a log, through all its attempts. */
+/** One call to a topic server, across all its attempts. It tracks whether any of them may have changed something. */
 export class LogCall {
-  readonly #over = new AbortController()
+  readonly #abandoned = new AbortController()
   readonly #translate: Translate
   #changes = 0
 
@@ -24,7 +24,7 @@ export class LogCall {
 
   /** Fires when nobody waits for the answer any more. */
   get signal(): AbortSignal {
-    return this.#over.signal
+    return this.#abandoned.signal
   }
 
   get outcome(): Outcome {
@@ -32,10 +32,10 @@ export class LogCall {
   }
 
   abandon(): void {
-    this.#over.abort()
+    this.#abandoned.abort()
   }
 
-  /** Everything that may change the server is sent through this. It sends nothing once the caller has been told an outcome. */
+  /** Send every change through this. It sends nothing once the caller has been given an outcome. */
   async change<T>(send: () => Promise<T>): Promise<T> {
     if (this.signal.aborted) throw new AlthingError('aborted', 'the call was abandoned by its caller')
     this.#changes++
@@ -49,15 +49,15 @@ export class LogCall {
   }
 }
 
-/** `'change'` may be sent again although it may have been done; `'single change'` may not. */
+/** A `'change'` may be resent even if it may have been applied. A `'single change'` may not. */
 export type CallKind = 'read' | 'change' | 'single change'
 
-/** The calls of one log: their time limits, their retries, and their end when the log is closed. */
+/** Runs the calls of one log, with timeouts and retries, and ends them when the log is closed. */
 export class LogCalls {
   readonly world: World
-  /** Of a call that does not say how long it waits. */
+  /** The timeout of a call that sets none. */
   readonly timeoutMs: number
-  /** Attempts that have met an outage. */
+  /** How many attempts have met an outage. */
   outageCount = 0
   readonly #translate: Translate
   readonly #healthSlot: HealthSlot | undefined
@@ -73,7 +73,7 @@ export class LogCalls {
     this.#translate = translate
   }
 
-  /** Repeats `attempt` until it succeeds, fails for good, or its time is over. `waitMs` adds to that time. */
+  /** Repeats `attempt` until it succeeds, fails for good, or times out. `waitMs` extends the timeout. */
   async run<T>(
     kind: CallKind,
     options: CallOptions & { readonly waitMs?: number },
@@ -84,19 +84,19 @@ export class LogCalls {
     const closed = (): AlthingError =>
       new AlthingError('closed', 'the topic client has been closed', { outcome: outcome() })
     if (this.#isClosed) throw closed()
-    let last: AlthingError | undefined
+    let lastError: AlthingError | undefined
     const attempts = async (): Promise<T> => {
       for (let failures = 0; ; failures++) {
         try {
           return await attempt(call)
         } catch (cause) {
-          last = translatedError(cause, this.#translate)
+          lastError = translatedError(cause, this.#translate)
         }
-        if (last.retryable) this.outageCount++
-        const mayRepeat = last.retryable && (kind !== 'single change' || call.outcome === 'none')
+        if (lastError.retryable) this.outageCount++
+        const mayRepeat = lastError.retryable && (kind !== 'single change' || call.outcome === 'none')
         if (mayRepeat)
           await pause(this.world, backoffMs(this.world.random, callBackoff, failures), call.signal)
-        if (!mayRepeat || call.signal.aborted) throw withOutcome(last, call.outcome)
+        if (!mayRepeat || call.signal.aborted) throw withOutcome(lastError, call.outcome)
       }
     }
     const timeoutMs = (options.timeoutMs ?? this.timeoutMs) + (options.waitMs ?? 0)
@@ -107,7 +107,7 @@ export class LogCalls {
       health: options.waitMs ? undefined : this.#healthSlot?.health,
       isWrite: kind !== 'read',
       outcome,
-      lastError: () => last,
+      lastError: () => lastError,
       abandoned: () => call.abandon(),
     }
     let close = (): void => undefined

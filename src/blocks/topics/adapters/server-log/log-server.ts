@@ -13,19 +13,15 @@ import type {
 } from '../../../../core/contracts/log.ts'
 import type { LogCall } from './log-calls.ts'
 
-/**
- * An outside server that keeps topics. Each method is one attempt, with arguments that are checked already; `ServerLog` makes a `Log` of them.
- *
- *     ServerLog -- checks --> LogCalls: time limits, retries --> LogServer --> PostgreSQL, Redis, NATS, Kafka
- *         '------ RetentionUpkeep ----------^
- */
+// An external server that stores topics: PostgreSQL, Redis, NATS or Kafka. Each method is one attempt, with validated
+// arguments. `ServerLog` makes a `Log` of them, with `LogCalls` for timeouts and retries, and `RetentionUpkeep`.
 export interface LogServer {
-  /** Changes after a failover that may have failed no call. See `Log.continuity`. */
+  /** Changes after a failover, even if that failed no call. See `Log.continuity`. */
   continuity?(): string
   readonly capabilities: LogCapabilities
   readonly native?: NativeTransactions
   readonly shared?: SharedTopics
-  /** A read that waits looks again this often, since a notice of an append can be lost. Default: 1,000. */
+  /** A waiting read polls this often, since the notice of an append can be lost. Default: 1,000. */
   readonly lookEveryMs?: number
   create(topic: TopicSettings, call: LogCall): Promise<void>
   /** In any order. */
@@ -33,13 +29,13 @@ export interface LogServer {
   remove(topic: string, call: LogCall): Promise<void>
   /** Resolves with the offset of the first record. */
   append(to: Partition, request: AppendRequest, call: LogCall): Promise<number>
-  /** `waitMs` is at most `lookEveryMs`. After a wait it may answer without a second look. */
+  /** `waitMs` is at most `lookEveryMs`. After a wait, it may answer without reading again. */
   read(from: Partition, request: Required<ReadRequest>, call: LogCall): Promise<ReadReply>
   state(of: Partition): Promise<PartitionState>
   offsetAt(of: Partition, timeMs: number): Promise<number>
   trim(of: Partition, offset: number, call: LogCall): Promise<void>
   endTransaction?(of: Partition, marker: TransactionMarker, call: LogCall): Promise<void>
-  /** Where the server does not delete old records by itself. Goes by the settings that the server has now: others may have changed them. */
+  /** Only for servers that do not delete old records themselves. It uses the server's current settings of the topic. */
   applyRetention?(topic: TopicSettings, call: LogCall): Promise<void>
   close(): Promise<void>
 }

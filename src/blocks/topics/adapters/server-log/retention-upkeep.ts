@@ -18,13 +18,13 @@ function sweepBytes({ retentionBytes = Infinity, compact }: TopicSettings): numb
 
 interface Followed {
   settings: TopicSettings
-  /** Appended by this log since the last sweep. */
+  /** The bytes that this log has appended since the last sweep. */
   bytes: number
   /** Absent during a sweep. */
   timer?: Timer | undefined
 }
 
-/** Deletes old records where the server does not. Every open log does so for all topics, whether it uses them or not. */
+/** Deletes old records on servers that do not. Every open log does so for all topics, even those it does not use. */
 export class RetentionUpkeep {
   readonly #calls: LogCalls
   readonly #server: LogServer
@@ -103,13 +103,7 @@ export class RetentionUpkeep {
   #report(cause: unknown): void {
     const { code, message } = asAlthingError(cause)
     if (code === 'closed' || code === 'not-found') return
-    this.#calls.world.logger.log(
-      'warn',
-      'could not delete expired topic messages; trying again at the next interval',
-      {
-        code,
-        reason: message,
-      },
-    )
+    const text = 'could not delete expired topic messages; trying again at the next interval'
+    this.#calls.world.logger.log('warn', text, { code, reason: message })
   }
 }

@@ -26,10 +26,10 @@ import type { LogCalls } from './log-calls.ts'
 import type { LogServer } from './log-server.ts'
 import { RetentionUpkeep } from './retention-upkeep.ts'
 
-/** Behind an open transaction, a read ends after this long, so that the reader can check whether the writer has died. */
+/** A read behind an open transaction ends after this long, so that the reader can check whether the writer died. */
 const blockedWaitMs = 5_000
 
-/** {@link Log} on an outside server; see `log-server.ts`. */
+/** {@link Log} on an external server. It validates arguments, and retries the attempts of a `LogServer`. */
 export class ServerLog implements Log {
   readonly capabilities: LogCapabilities
   readonly native?: NativeTransactions
@@ -100,8 +100,8 @@ export class ServerLog implements Log {
     return await this.#calls.run('read', { ...options, waitMs }, async (call) => {
       for (;;) {
         const leftMs = Math.max(0, Math.ceil(endMs - clock.monotonicMs()))
-        const look = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }
-        const reply = await this.#server.read(from, look, call)
+        const attempt = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }
+        const reply = await this.#server.read(from, attempt, call)
         const isBlocked = reply.highWatermark > offset && waitMs - leftMs >= blockedWaitMs
         if (this.continuity() !== continuity) return reply
         if (reply.next > offset || isBlocked || leftMs === 0 || call.signal.aborted) return reply

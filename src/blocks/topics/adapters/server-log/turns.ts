@@ -2,12 +2,12 @@ import { refusal } from '../../../../core/contracts/errors.ts'
 
 const maxWaiting = 10_000
 
-/** Work with the same key is done one after the other. Beyond 10,000 that wait, more is refused with `overloaded`. */
+/** Runs appends with the same key one at a time. Beyond 10,000 waiting ones, it refuses more with `overloaded`. */
 export class Turns {
   readonly #last = new Map<string, Promise<unknown>>()
   #waiting = 0
 
-  /** `work` is left out when its signal has fired by its turn. */
+  /** `work` is skipped if its signal has fired by its turn. */
   async take<T>(key: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     if (this.#waiting >= maxWaiting)
       throw refusal(

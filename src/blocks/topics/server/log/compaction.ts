@@ -16,21 +16,22 @@ export interface CompactionOptions {
   readonly segmentBytes: number
 }
 
-/** A record without a value stays so long, so that readers that are behind learn of the deletion. */
+/** How long a tombstone is kept, so that lagging readers learn of the deletion. */
 export const tombstoneMs = 24 * 60 * 60_000
-/** Memory for the keys of one pass. Once it is used up, the pass ends with the segment that it is in. */
+/** The memory for the keys of one pass. Once it is used up, the pass ends after the current segment. */
 const maxKeysBytes = 32 * 1024 * 1024
 const keyOverheadBytes = 64
-/** So much is taken apart in one turn of the loop. */
+/** How many bytes are decoded in one turn of the event loop. */
 const stepBytes = 128 * 1024
 
 /**
- * Rewrites the sealed segments of one copy without the records that a newer one of their key has replaced, and merges small ones. Each copy does it by itself: offsets stay, so the
- * copies need not agree on when.
+ * Rewrites one replica's sealed segments without the records that a newer one with the same key has replaced, and
+ * merges
+ * small segments. Offsets do not change, so each replica compacts independently.
  */
 export class Compaction {
   readonly #options: CompactionOptions
-  /** Before this offset no key is there twice. */
+  /** No key appears twice before this offset. */
   #cleanEnd = 0
   readonly #turns = new InOrder()
 
@@ -38,15 +39,15 @@ export class Compaction {
     this.#options = options
   }
 
-  /** One pass, if a third or more of the sealed bytes are new since the last. Rejects with `no-space`, and as {@link Segments.step} does. */
+  /** Runs a pass if a third or more of the sealed bytes are new. Rejects with `no-space`, or as `Segments.step`. */
   run(wallMs: number): Promise<void> {
     return this.#turns.run(() => this.#pass(wallMs))
   }
 
-  /** Rewrites one sealed segment. `false`: it has been merged or removed meanwhile. Rejects as {@link Compaction.run} does. */
+  /** Filters one sealed segment. Returns false if it was merged or removed meanwhile. Rejects as {@link run} does. */
   thin(segment: Segment, isKept: (record: LogRecord) => boolean): Promise<boolean> {
-    const isThere = (): boolean => this.#options.segments.sealed.includes(segment)
-    return this.#turns.run(async () => isThere() && (await this.#rewrite([segment], isKept)))
+    const exists = (): boolean => this.#options.segments.sealed.includes(segment)
+    return this.#turns.run(async () => exists() && (await this.#rewrite([segment], isKept)))
   }
 
   async #pass(wallMs: number): Promise<void> {
@@ -60,7 +61,7 @@ export class Compaction {
       (offset >= (newest.get(byteStringFromBytes(key)) ?? 0) &&
         (value !== undefined || wallMs - timeMs < tombstoneMs))
     const cleaned = settled.filter((segment) => segment.end <= end)
-    // The oldest first: a deletion must not go before the value that it deletes.
+    // Oldest first, so that a tombstone is never dropped before the value that it deletes.
     for (const run of runsOf(cleaned, segmentBytes)) if (!(await this.#rewrite(run, isKept))) return
     this.#cleanEnd = end
   }
@@ -83,23 +84,23 @@ export class Compaction {
     return { newest, end }
   }
 
-  /** `false`: a trim has removed some of the segments meanwhile. */
+  /** Merges and filters adjacent segments. Returns false if a trim removed some of them meanwhile. */
   async #rewrite(run: readonly Segment[], isKept: (record: LogRecord) => boolean): Promise<boolean> {
     const { files, segments } = this.#options
     const { disk, latch } = files
     const merged = new Segment(files.directory, (run[0] as Segment).base)
     const { end } = run.at(-1) as Segment
     const path = `${merged.path}.tmp`
-    const onNew = <T>(work: () => Promise<T>): Promise<T> => segments.step(() => latch.guardNew(work))
-    const file: DiskFile = await onNew(() => disk.open(path, { create: true }))
+    const guarded = <T>(work: () => Promise<T>): Promise<T> => segments.step(() => latch.guardNew(work))
+    const file: DiskFile = await guarded(() => disk.open(path, { create: true }))
     try {
       for await (const frames of this.#framesOf(merged.base, end)) {
         const kept = frames.flatMap((frame) => this.#thinned(frame, isKept, frame.end === end))
         const position = merged.bytes
         for (const frame of kept) merged.add(frame)
-        await onNew(() => file.write(position, merged.chunksOf(kept, position)))
+        await guarded(() => file.write(position, merged.chunksOf(kept, position)))
       }
-      await onNew(() => file.writeDurably(merged.bytes, [merged.seal()]))
+      await guarded(() => file.writeDurably(merged.bytes, [merged.seal()]))
       merged.forgetIndex()
       await file.close()
       return await segments.replace(run, merged, path)
@@ -109,7 +110,7 @@ export class Compaction {
     }
   }
 
-  /** The last frame of a segment stays, even without records: it says where the segment ends. */
+  /** Filters a frame's records. A segment's last frame stays even if empty, because it marks the segment's end. */
   #thinned(frame: Frame, isKept: (record: LogRecord) => boolean, isLast: boolean): Frame[] {
     const records = this.#recordsOf(frame)
     const kept = records.filter(isKept)
@@ -141,7 +142,7 @@ function bytesOf(segments: readonly Segment[]): number {
   return segments.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** Neighbours that together are no larger than a segment. */
+/** Groups adjacent segments into runs of at most `maxBytes`. */
 function runsOf(segments: readonly Segment[], maxBytes: number): Segment[][] {
   const runs: Segment[][] = []
   for (const segment of segments) {

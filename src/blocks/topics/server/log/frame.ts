@@ -1,9 +1,9 @@
 /**
- * A batch with its place in the partition: the unit of segment files, of replies to readers, and of what a follower fetches.
+ * A batch with its position in the partition: the unit of segment files, replies to readers, and followers' fetches.
  *
- *     checksum of the rest (4)   bytes of the batch (4)   first offset (8)   offsets taken (4)   time (8)   batch
+ * checksum of the rest (4)   bytes of the batch (4)   first offset (8)   offsets taken (4)   time (8)   batch
  *
- * The checksum counts in a file only. It begins with a seed for the frame's place there, so a whole frame that a disk has written to the wrong place fails it.
+ * The checksum is used only in files. It is seeded with the frame's position, to detect a misdirected disk write.
  */
 import { crc32 } from 'node:zlib'
 import { asBuffer } from '../../../../core/base/bytes.ts'
@@ -12,7 +12,7 @@ import { AlthingError } from '../../../../core/contracts/errors.ts'
 import type { BatchPlace } from '../../model/batch.ts'
 
 export interface Frame extends BatchPlace {
-  /** The offset after it. Compaction does not change it. */
+  /** The offset after the frame. Compaction does not change it. */
   readonly end: number
   readonly head: Uint8Array
   readonly batch: Uint8Array
@@ -34,17 +34,17 @@ export function makeFrame(offset: number, end: number, timeMs: number, batch: Ui
   return { offset, end, timeMs, head, batch }
 }
 
-/** Bytes of the frame that begins at `at`, as its head says; only of a head where less than that is there. */
+/** The size of the frame at `at` according to its head, or the size of a head if even that is incomplete. */
 export function announcedBytes(bytes: Buffer, at: number): number {
   return at + headBytes > bytes.length ? headBytes : headBytes + bytes.readUInt32LE(at + 4)
 }
 
-/** Of a frame that is there whole. */
+/** Verifies the checksum of a frame that is entirely in `bytes`. */
 export function isIntact(bytes: Buffer, at: number, seed: number): boolean {
   return bytes.readUInt32LE(at) === crc32(bytes.subarray(at + 4, at + announcedBytes(bytes, at)), seed)
 }
 
-/** Of a frame that is there whole; its parts are views. */
+/** Parses a frame that is entirely in `bytes`. Its parts are views. */
 export function frameAt(bytes: Buffer, at: number): Frame {
   const offset = bytes.readDoubleLE(at + 8)
   return {
@@ -56,7 +56,7 @@ export function frameAt(bytes: Buffer, at: number): Frame {
   }
 }
 
-/** The frames of a message, which has a checksum of its own. Throws `corrupt`. */
+/** Parses the frames of a network message, which has its own checksum. Throws `corrupt`. */
 export function framesIn(message: Uint8Array): Frame[] {
   const bytes = asBuffer(message)
   const frames: Frame[] = []
@@ -68,7 +68,7 @@ export function framesIn(message: Uint8Array): Frame[] {
   return frames
 }
 
-/** The head of the frame as a file has it. */
+/** The frame's head with its checksum, as written to a file. */
 export function checkedHead({ head, batch }: Frame, seed: number): Uint8Array {
   const checked = Buffer.from(head)
   checked.writeUInt32LE(crc32(batch, crc32(head.subarray(4), seed)), 0)

@@ -8,12 +8,12 @@ import { Segments } from './segments.ts'
 const readBytes = 256 * 1024
 const segmentBytes = 32 * 1024 * 1024
 
-/** A copy of a partition at one moment, for a backup. Its open transactions stay open: the store of the same backup decides them. */
+/** A point-in-time view of a partition, for a backup. Open transactions stay open: the backed-up store decides them. */
 export interface FrozenPartition {
   readonly model: PartitionModel
-  /** Whole frames, as they are stored, up to the model's high watermark. A trim may take the oldest away meanwhile. */
+  /** The stored frames up to the model's high watermark. A trim may remove the oldest meanwhile. */
   readonly frames: AsyncIterable<Uint8Array>
-  /** Compaction waits for this: it would drop records for the sake of newer ones that the backup lacks. */
+  /** Lets compaction resume. It would otherwise drop records in favor of newer ones that the backup lacks. */
   release(): void
 }
 
@@ -54,14 +54,14 @@ async function* framesOf(
   }
 }
 
-/** Writes what a {@link FrozenPartition} gave into the folder of a new copy. */
+/** Writes the frames of a {@link FrozenPartition} into the directory of a new replica. */
 export class PartitionRestorer {
   readonly #model: PartitionModel
   readonly #segments: Segments
   #timeMs = 0
 
   static async open(files: GroupFiles, model: PartitionModel): Promise<PartitionRestorer> {
-    // A failed write fails the next call too.
+    // No `failed` handler is needed, because a failed write also fails the next call.
     return new PartitionRestorer(model, await Segments.open({ files, segmentBytes, failed: () => {} }, 0))
   }
 
@@ -78,11 +78,11 @@ export class PartitionRestorer {
     await this.#segments.step(async () => {})
   }
 
-  /** The records are durable when this resolves, with the snapshot that stands for them. */
+  /** Makes the records durable, and returns the snapshot that covers them. */
   async finish(): Promise<Uint8Array[]> {
     const { start, highWatermark: end } = this.#model
     this.#segments.dropBefore(start)
-    // A trim may have taken the last frame during the backup. One without records says where the partition ends.
+    // A trim may have removed the last frame during the backup. An empty frame marks where the partition ends.
     if (this.#segments.end < end)
       this.#segments.append(makeFrame(end - 1, end, this.#timeMs, thinnedBatch(end - 1, [], 'none')))
     await this.#segments.sync()

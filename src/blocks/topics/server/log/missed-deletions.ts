@@ -5,17 +5,18 @@ import { type Compaction, tombstoneMs } from './compaction.ts'
 import type { Frame } from './frame.ts'
 import type { Segments } from './segments.ts'
 
-/** The leader's frames from an offset on. */
+/** Fetches the leader's frames from an offset on. */
 export type FetchFrames = (offset: number) => Promise<readonly Frame[]>
 
 /**
- * For a follower of a compacted partition that was away for long. The leader may have dropped a deletion that the follower never got, and the follower would keep the deleted value
- * for ever. So it compares its old segments with the leader's, and keeps only the records that the leader has too.
+ * Repairs a follower of a compacted partition after a long absence. The leader may have dropped a tombstone that the
+ * follower never got, leaving it with the deleted value forever. So the follower compares its old segments with the
+ * leader's, and keeps only the records that the leader has too.
  */
 export class MissedDeletions {
   readonly #segments: Segments
   readonly #compaction: Compaction
-  /** The offsets that are still to be compared. A fetch that fails leaves them for the next. */
+  /** The range of offsets still to be compared. A failed fetch leaves it for the next one. */
   #from = 0
   #end = 0
 
@@ -24,7 +25,7 @@ export class MissedDeletions {
     this.#compaction = compaction
   }
 
-  /** Before a fetch. Half of a deletion's time is left for clocks that differ, and for the fetch. */
+  /** Call before a fetch. Only half of a tombstone's lifetime is trusted, to allow for clock skew and the fetch. */
   suspect(wallMs: number): void {
     const segments = this.#segments
     if (wallMs - (segments.timeMs ?? wallMs) < tombstoneMs / 2 || segments.end <= this.#end) return
@@ -32,8 +33,8 @@ export class MissedDeletions {
     this.#end = segments.end
   }
 
-  /** After the fetch: a deletion that the leader drops from now on is here. */
-  async makeGood(settings: TopicSettings | undefined, fetch: FetchFrames): Promise<void> {
+  /** Call after the fetch, when this follower has every tombstone that the leader could drop from now on. */
+  async repair(settings: TopicSettings | undefined, fetch: FetchFrames): Promise<void> {
     if (settings === undefined && this.#end > 0)
       throw refusal(
         'unavailable',

@@ -34,24 +34,25 @@ import type { PartitionOptions } from '../../../../cluster/storage/storage.ts'
 
 export interface PartitionHostOptions extends PartitionOptions {
   readonly world: World
-  /** The same for all partitions of a node. */
+  /** Shared by all partitions of a node. */
   readonly pacer: ReadPacer
-  /** The address of this node, for people. */
+  /** The address of this node, for display. */
   readonly address?: string
   settings(): TopicSettings | undefined
-  /** {@link PartitionHost.framesFrom} of the copy on another node. */
+  /** Calls {@link PartitionHost.framesFrom} on another node's replica. */
   fetch?(from: NodeId, offset: number): Promise<Uint8Array>
 }
 
-/** With more bytes than this not yet committed, an append that does not want to wait for a quorum waits all the same. */
+/** Above this many uncommitted bytes, even an append that did not ask for a quorum waits for one. */
 const maxHastyBytes = 4 * 1024 * 1024
 const fetchBytes = 1024 * 1024
-/** Records that do not shrink grow a little when they are compressed. */
+/** Incompressible records grow a little when they are compressed. */
 const maxCommandBytes = logLimits.maxBatchBytes + 4_096
 
 /**
- * One member's copy of a partition. The group replicates commands; applied batches go to {@link Segments}. A snapshot holds the model only, and stands for the batches before its
- * high watermark. So these are synced before a snapshot is saved, and fetched before one is taken from the leader.
+ * One node's replica of a partition. The group replicates commands, and applied batches go to {@link Segments}.
+ * A snapshot holds only the model, and relies on the batches before its high watermark. So those are synced before a
+ * snapshot is saved, and fetched before one from the leader is installed.
  */
 export class PartitionHost implements GroupCopy {
   readonly group: ReplicatedGroup
@@ -61,7 +62,7 @@ export class PartitionHost implements GroupCopy {
   readonly #readers: PartitionReaders
   readonly #upkeep: PartitionUpkeep
   readonly #missedDeletions: MissedDeletions
-  #noRoom: string | undefined
+  #noSpaceReason: string | undefined
   #uncommittedBytes = 0
   readonly #frozen = new Set<FrozenPartition>()
 
@@ -113,7 +114,7 @@ export class PartitionHost implements GroupCopy {
     this.#missedDeletions = new MissedDeletions(segments, this.#upkeep.compaction)
   }
 
-  /** Takes a command or a query of a client; the bytes are this copy's from now on. Only the leader serves: the others say `unavailable`. */
+  /** Serves a client's command or query, taking ownership of its bytes. A non-leader answers `unavailable`. */
   ask(request: Uint8Array, done: Callback<Uint8Array>): void {
     try {
       if (!this.group.isLeaderReady) throw this.#notLeading()
@@ -124,17 +125,17 @@ export class PartitionHost implements GroupCopy {
     }
   }
 
-  /** For a follower: frames as they are stored, those of open and aborted transactions too. */
+  /** Serves a follower the frames as they are stored, including those of open and aborted transactions. */
   async framesFrom(offset: number): Promise<Uint8Array> {
     const segments = this.#segments
     const frames = await segments.read(offset, fetchBytes)
-    // The base is asked last: what a trim took away during the read must not pass for a gap.
-    // A new leader serves too: it may need this follower to commit its first entry.
+    // The base is checked after the read, so that frames trimmed meanwhile are not mistaken for a gap.
+    // A new leader serves too, because it may need this follower to commit its first entry.
     if (this.group.role !== 'leader' || segments.base > this.model.start) throw this.#notLeading()
     return encodeFrames(segments.base, segments.end, frames)
   }
 
-  /** For a backup. Until it is released, this copy begins no compaction and no trim of its own. */
+  /** Freezes a view for a backup. Until it is released, this replica starts no compaction or retention trim. */
   freeze(): FrozenPartition {
     const frozen = freezePartition(this.model, this.#segments, () => this.#frozen.delete(frozen))
     this.#frozen.add(frozen)
@@ -142,7 +143,7 @@ export class PartitionHost implements GroupCopy {
   }
 
   refuseGrowth(reason: string | undefined): void {
-    this.#noRoom = reason
+    this.#noSpaceReason = reason
   }
 
   close(): void {
@@ -152,7 +153,7 @@ export class PartitionHost implements GroupCopy {
   }
 
   #propose(data: Uint8Array, done: Callback<Uint8Array>): void {
-    const command = this.#admitted(data)
+    const command = this.#admit(data)
     const isHasty = command.type === 'append' && command.isHasty && this.#uncommittedBytes < maxHastyBytes
     let isAnswered = false
     const { pacer } = this.#options
@@ -169,7 +170,7 @@ export class PartitionHost implements GroupCopy {
       else done(undefined, encodeOffset(reply?.offset))
     })
     if (!isHasty) return
-    // By then the group has taken it into its log, or has refused it.
+    // By the next tick, the group has added the command to its log, or has rejected it.
     this.#options.world.timers.immediate(() => {
       if (isAnswered) return
       isAnswered = true
@@ -177,8 +178,8 @@ export class PartitionHost implements GroupCopy {
     })
   }
 
-  /** Throws what keeps the command out of the log: once it is in, every copy and every reader must cope with it. */
-  #admitted(data: Uint8Array): LogCommand {
+  /** Validates and timestamps a command. Once it is in the log, every replica and reader must cope with it. */
+  #admit(data: Uint8Array): LogCommand {
     if (data.byteLength > maxCommandBytes)
       throw refusal(
         'too-large',
@@ -193,7 +194,7 @@ export class PartitionHost implements GroupCopy {
   }
 
   #checkAppend({ batch, count, producer, originalOffset }: AppendCommand): void {
-    if (this.#noRoom !== undefined) throw refusal('no-space', this.#noRoom)
+    if (this.#noSpaceReason !== undefined) throw refusal('no-space', this.#noSpaceReason)
     if (producer !== undefined) checkStamp(producer)
     wholeNumber('original.offset', originalOffset ?? 0, 0, 2 ** 52)
     const found = surveyBatch(batch)
@@ -221,13 +222,8 @@ export class PartitionHost implements GroupCopy {
 
   #state(): Uint8Array {
     const { start, highWatermark, open } = this.model
-    return encodeState({
-      start,
-      highWatermark,
-      open,
-      bytes: this.#segments.bytes,
-      leader: this.#options.address,
-    })
+    const { bytes } = this.#segments
+    return encodeState({ start, highWatermark, open, bytes, leader: this.#options.address })
   }
 
   async #offsetAt(timeMs: number): Promise<number> {
@@ -251,7 +247,7 @@ export class PartitionHost implements GroupCopy {
     yield* snapshot
   }
 
-  /** Gets all that the leader has now, which is at least what its snapshot stands for. */
+  /** Fetches all frames that the leader has now, which include those that its snapshot relies on. */
   async #fetch(from: NodeId): Promise<void> {
     const segments = this.#segments
     const { fetch, world, settings } = this.#options
@@ -262,13 +258,11 @@ export class PartitionHost implements GroupCopy {
       goal = Math.min(goal, end)
       if (base > segments.end) segments.dropBefore(base)
       for (const frame of frames) segments.append(frame)
-      // Waits for the disk, and ends the fetch when the copy is closed.
+      // Waits for the disk, and ends the fetch if the replica is closed.
       await segments.step(async () => {})
     }
-    await this.#missedDeletions.makeGood(
-      settings(),
-      async (offset) => decodeFrames(await fetch(from, offset)).frames,
-    )
+    const fetchFrames = async (offset: number) => decodeFrames(await fetch(from, offset)).frames
+    await this.#missedDeletions.repair(settings(), fetchFrames)
     await segments.sync()
   }
 

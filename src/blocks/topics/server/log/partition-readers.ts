@@ -22,15 +22,16 @@ interface Read extends Required<ReadRequest> {
   readonly done: Callback<Uint8Array>
 }
 
-/** A reader that waits is answered after so long at the latest. Then a node need not hear of one that has left. */
+/** The longest that a read waits, so that a node need not be told when a reader goes away. */
 export const maxReadWaitMs = 10_000
 /** Behind an open transaction, the reader must soon check whether its writer has died. */
 const maxBlockedWaitMs = 1_000
 const maxReads = 10_000
 
 /**
- * The reads of the copy that leads. Whatever a copy has applied is committed, so records are given out at once. Only "there is nothing" and "there is no such offset" wait until a
- * quorum has confirmed the leader.
+ * Serves the reads of a partition's leader. Whatever a replica has applied is committed, so records are returned at
+ * once.
+ * Only an empty reply or an out-of-range error waits until a quorum has confirmed the leader.
  */
 export class PartitionReaders {
   readonly #options: PartitionReadersOptions
@@ -49,14 +50,13 @@ export class PartitionReaders {
     else if (this.#hasRecords(read)) this.#serve(read)
     else if (read.waitMs === 0 || read.offset < model.start || read.offset > model.highWatermark)
       this.#serveConfirmed(read)
-    else
-      this.#wait(
-        read,
-        Math.min(read.waitMs, read.offset < model.highWatermark ? maxBlockedWaitMs : maxReadWaitMs),
-      )
+    else {
+      const isBlocked = read.offset < model.highWatermark
+      this.#wait(read, Math.min(read.waitMs, isBlocked ? maxBlockedWaitMs : maxReadWaitMs))
+    }
   }
 
-  /** Commands were applied. */
+  /** Serves the waiting reads that newly applied commands satisfy. */
   wake(): void {
     for (const [read, { timer }] of this.#waiting) {
       if (this.#hasRecords(read)) {
@@ -121,7 +121,7 @@ export class PartitionReaders {
       )
   }
 
-  /** By the model as it is now: a trim may have come while the file was read. */
+  /** Answers according to the model's current state, because a trim may have happened during the file read. */
   #answer({ offset, bytesMax, done }: Read, frames: readonly Frame[]): void {
     const { model } = this.#options
     const problem = this.#problemAt(offset)
@@ -135,7 +135,7 @@ export class PartitionReaders {
     let bytes = 0
     for (const frame of frames) {
       if (bytes > 0 && bytes + frameBytes(frame) > bytesMax) break
-      // Only a gap is between the two: there is nothing to read before the open transaction.
+      // Skip ahead over the gap, since there is nothing to read before the open transaction.
       if (frame.end > stable) next = Math.max(next, Math.min(stable, frame.offset))
       if (frame.end > stable) break
       next = frame.end
@@ -149,23 +149,17 @@ export class PartitionReaders {
   #problemAt(offset: number): AlthingError | undefined {
     const { model, segments, group } = this.#options
     const { start, highWatermark } = model
-    if (offset < start)
-      return refusal('compacted', `offset ${offset} has been deleted; the partition starts at ${start}`, {
-        start,
-      })
-    if (offset > highWatermark)
-      return refusal(
-        'future-revision',
-        `offset ${offset} is past the end of the partition, which is at offset ${highWatermark}`,
-        {
-          highWatermark,
-        },
-      )
+    if (offset < start) {
+      const message = `offset ${offset} has been deleted; the partition starts at ${start}`
+      return refusal('compacted', message, { start })
+    }
+    if (offset > highWatermark) {
+      const message = `offset ${offset} is past the end of the partition, which is at offset ${highWatermark}`
+      return refusal('future-revision', message, { highWatermark })
+    }
     if (offset >= segments.base) return undefined
-    // It has lost the lead meanwhile, and fetched a newer state; or it has lost files, and stops when its upkeep notices.
-    return (
-      group.failure ??
-      refusal('unavailable', `this node has no log segment of this partition that contains offset ${offset}`)
-    )
+    // This replica lost leadership and fetched a newer state, or it lost files and stops when its upkeep notices.
+    const message = `this node has no log segment of this partition that contains offset ${offset}`
+    return group.failure ?? refusal('unavailable', message)
   }
 }

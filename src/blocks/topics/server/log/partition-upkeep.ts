@@ -13,14 +13,14 @@ export interface PartitionUpkeepOptions extends CompactionOptions {
   readonly world: World
   readonly group: ReplicatedGroup
   readonly upkeepMs: number
-  /** `undefined`: this node has not heard of the topic yet. */
+  /** Returns `undefined` if this node has not heard of the topic yet. */
   settings(): TopicSettings | undefined
 }
 
-/** A compacted topic seals its open segment after so many rounds, however little is in it: only sealed ones are compacted. */
+/** A compacted topic seals its open segment after this many rounds, however small, so that it can be compacted. */
 const maxOpenRounds = 30
 
-/** What a copy of a partition does by itself from time to time: the leader trims by the topic's retention, and every copy compacts. */
+/** A replica's periodic work: the leader trims by the topic's retention, and every replica compacts. */
 export class PartitionUpkeep {
   readonly compaction: Compaction
   readonly #options: PartitionUpkeepOptions
@@ -36,15 +36,10 @@ export class PartitionUpkeep {
     this.#timer = every(forUpkeep(world).timers, upkeepMs, () =>
       this.#round().catch((error: unknown) => {
         if (this.#isClosed) return
-        if (!isAlthingError(error, 'no-space')) group.fail(error)
-        else
-          world.logger.log(
-            'warn',
-            'compaction of a topic partition was postponed, because the disk is full; free disk space',
-            {
-              reason: errorText(error),
-            },
-          )
+        if (!isAlthingError(error, 'no-space')) return group.fail(error)
+        const message =
+          'compaction of a topic partition was postponed, because the disk is full; free disk space'
+        world.logger.log('warn', message, { reason: errorText(error) })
       }),
     )
   }
@@ -81,7 +76,7 @@ export class PartitionUpkeep {
         : ((await segments.offsetAtTime(world.clock.wallMs() - retentionMs)) ?? highWatermark)
     const bySize = retentionBytes === undefined ? 0 : ((await segments.offsetOfLast(retentionBytes)) ?? 0)
     const offset = Math.min(highWatermark, Math.max(byTime, bySize))
-    // Refused or not: the next round finds what is left to do.
+    // The result is ignored, because the next round finds whatever is left to do.
     if (offset > model.start) group.propose(encodeTrim(offset), undefined, () => {})
   }
 }

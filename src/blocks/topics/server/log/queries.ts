@@ -1,4 +1,4 @@
-// What a partition is asked besides commands, and its answers, as bytes. The decoders throw `corrupt`.
+// The binary encoding of a partition's queries and replies. The decoders throw `corrupt`.
 import { bytesFromText, textFromBytes } from '../../../../core/base/bytes.ts'
 import { encode, record, uint, union, type ValueOf } from '../../../../core/contracts/binary-format.ts'
 import { BinaryReader, BinaryWriter } from '../../../../core/contracts/binary.ts'
@@ -6,7 +6,7 @@ import type { LogRecord, PartitionState, ReadReply } from '../../../../core/cont
 import { readBatch } from '../../model/batch.ts'
 import { type Frame, frameBytes, framesIn } from './frame.ts'
 
-/** Their first bytes are above those of commands. */
+/** A query's first byte is at least this, which is above those of commands. */
 const firstQuery = 16
 const queries = {
   read: record({ offset: uint, bytesMax: uint, waitMs: uint }),
@@ -24,7 +24,7 @@ export function decodeQuery(bytes: Uint8Array): Query {
   return queryFormat.read(new BinaryReader(bytes, 'a query of a partition'))
 }
 
-/** The answer to a command, and to `offsetAt`. Empty: not known yet. */
+/** The reply to a command or to `offsetAt`. It is empty if the offset is not known yet. */
 export function encodeOffset(offset: number | undefined): Uint8Array {
   return offset === undefined ? new Uint8Array(0) : encode(uint, offset, 8)
 }
@@ -41,7 +41,7 @@ export function decodeState(bytes: Uint8Array): PartitionState {
   return JSON.parse(textFromBytes(bytes)) as PartitionState
 }
 
-/** Frames as they are stored, after two offsets: for a reader `next` and the high watermark, for a follower the base and the end of the segments. */
+/** Encodes frames after two offsets: a reader gets `next` and the high watermark, a follower the base and end. */
 export function encodeFrames(low: number, high: number, frames: readonly Frame[]): Uint8Array {
   const writer = new BinaryWriter(frames.reduce((sum, frame) => sum + frameBytes(frame), 24))
   writer.uint(low)
@@ -58,7 +58,7 @@ export function decodeFrames(bytes: Uint8Array): { low: number; high: number; fr
   return { low: reader.uint(), high: reader.uint(), frames: framesIn(reader.rest()) }
 }
 
-/** Here, at the reader, batches become records. */
+/** Runs in the client, which unpacks the batches into records. */
 export function decodeReadReply(bytes: Uint8Array, from: number): ReadReply {
   const { low: next, high: highWatermark, frames } = decodeFrames(bytes)
   const records: LogRecord[] = []

@@ -1,31 +1,32 @@
 import { pause } from '../../../../core/contracts/waiting.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 
-/** While appends are under way all the time, a read is followed by a pause of so many times its length. */
+/** With appends constantly in flight, a read is followed by a pause of this many times its duration. */
 const pauseFactor = 15
-/** Far below the time after which a client gives a node up. */
+/** Far below the time after which a client gives up on a node. */
 const maxWaitMs = 500
-/** A shorter look may fall between two appends. */
-const minLookMs = 20
+/** A shorter sample may fall between two appends. */
+const minSampleMs = 20
 
 /**
- * Makes readers that are far behind give way to appends, in all partitions of a node. They read as fast as they can while the node has nothing to commit, and the more it has,
- * the longer they pause.
+ * Makes lagging readers give way to appends, across all partitions of a node. They read at full speed while the node
+ * has
+ * nothing to commit, and pause longer the busier it is.
  */
 export class ReadPacer {
   readonly #world: World
   #appends = 0
-  /** Time with an append under way since `#lookedMs`, but for the stretch that began at `#busySinceMs`. */
+  /** The time with an append in flight since `#sampledMs`, excluding the stretch that began at `#busySinceMs`. */
   #busyMs = 0
   #busySinceMs = 0
-  #lookedMs: number
+  #sampledMs: number
   #busyShare = 0
   #pauseMs = 0
   #nextMs = 0
 
   constructor(world: World) {
     this.#world = world
-    this.#lookedMs = world.clock.monotonicMs()
+    this.#sampledMs = world.clock.monotonicMs()
   }
 
   appendBegan(): void {
@@ -52,11 +53,11 @@ export class ReadPacer {
 
   #takeBusyShare(): number {
     const nowMs = this.#nowMs
-    if (nowMs - this.#lookedMs < minLookMs) return this.#busyShare
+    if (nowMs - this.#sampledMs < minSampleMs) return this.#busyShare
     const busyMs = this.#busyMs + (this.#appends > 0 ? nowMs - this.#busySinceMs : 0)
-    this.#busyShare = busyMs / (nowMs - this.#lookedMs)
+    this.#busyShare = busyMs / (nowMs - this.#sampledMs)
     this.#busyMs = 0
-    this.#busySinceMs = this.#lookedMs = nowMs
+    this.#busySinceMs = this.#sampledMs = nowMs
     return this.#busyShare
   }
 }

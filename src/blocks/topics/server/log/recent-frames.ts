@@ -4,10 +4,10 @@ import { type Frame, frameBytes } from './frame.ts'
 
 const maxBytes = 2 * 1024 * 1024
 const maxFrames = 1_024
-/** A smaller batch is copied, because it may keep 64 KiB of Node's shared pool or of the network alive. */
+/** A smaller batch is copied, because it may keep alive 64 KiB of Node's shared pool or of a network buffer. */
 const maxCopiedBytes = 16 * 1024
 
-/** The newest frames of a partition, for readers that keep up: they are served without a look at a file. */
+/** Caches the newest frames of a partition, so that readers who keep up are served without a file read. */
 export class RecentFrames {
   #frames: Frame[] = []
   #bytes = 0
@@ -21,7 +21,7 @@ export class RecentFrames {
       this.#bytes -= frameBytes(this.#frames.shift() as Frame)
   }
 
-  /** Those that end after `offset`; `undefined` where older ones might too. */
+  /** The frames that end after `offset`, or `undefined` if some of those may no longer be cached. */
   from(offset: number): Frame[] | undefined {
     const frames = this.#frames
     if (offset < (frames[0]?.offset ?? Number.POSITIVE_INFINITY)) return undefined

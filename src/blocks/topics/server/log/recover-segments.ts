@@ -6,8 +6,10 @@ import { Segment, segmentBase } from './segment.ts'
 const scanBytes = 1024 * 1024
 
 /**
- * The segments that hold the offsets before `durableEnd`, which the snapshot says are on the disk; the last one is open again. Everything behind may be torn, and is cut off: the
- * write-ahead log brings it back. Throws `corrupt`, and has then changed nothing.
+ * Recovers the segments with the offsets before `durableEnd`, which the snapshot says are on disk, and reopens the
+ * last.
+ * Anything later may be torn, so it is cut off, and replayed from the write-ahead log. On `corrupt`, nothing is
+ * changed.
  */
 export async function recoverSegments(files: GroupFiles, durableEnd: number): Promise<Segment[]> {
   const { disk, directory, latch } = files
@@ -32,7 +34,7 @@ export async function recoverSegments(files: GroupFiles, durableEnd: number): Pr
     const bases = new Set(kept.map(({ base }) => base))
     for (const base of found.filter((each) => !bases.has(each)))
       await disk.remove(new Segment(directory, base).path)
-    // Before the last one loses its trailer: no left-over file may come back behind it.
+    // Sync before the last segment loses its trailer, so that no removed file can reappear after it.
     if (found.length > 0) await disk.syncDirectory(directory)
     const last = kept.at(-1)
     if (last !== undefined) await withFile(disk, last, (file) => file.truncate(last.bytes))

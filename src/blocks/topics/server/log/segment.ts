@@ -1,8 +1,9 @@
-/**
- * One file of a partition, named after the offset that it begins at. A full one is sealed with its index and a trailer, and never changes again.
- *
- *     frames   index: offset, time and position of a frame every 16 KiB (8 each)   trailer: end, time, bytes of frames (8 each), two checksums (4 each)
- */
+// One file of a partition, named after its first offset. A full one is sealed with an index and a trailer, and then
+// never changes.
+//
+// frames
+// index     offset, time and position of a frame every 16 KiB (8 bytes each)
+// trailer   end, time and size of the frames (8 bytes each), two checksums (4 bytes each)
 import { crc32 } from 'node:zlib'
 import { asBuffer } from '../../../../core/base/bytes.ts'
 import { firstWhere } from '../../../../core/base/first-where.ts'
@@ -14,7 +15,7 @@ export const indexStrideBytes = 16 * 1024
 const trailerBytes = 32
 const namePattern = /^(\d{16})\.segment$/
 
-/** Where a frame is. */
+/** An entry of the index. */
 export interface Mark {
   readonly offset: number
   readonly timeMs: number
@@ -30,15 +31,15 @@ export function segmentBase(name: string): number | undefined {
 export class Segment {
   readonly base: number
   readonly path: string
-  /** Of its last frame. */
+  /** The offset after its last frame. */
   end: number
-  /** Of its last frame. */
+  /** The time of its last frame. */
   timeMs = 0
-  /** Of its frames. */
+  /** The total size of its frames. */
   bytes = 0
-  /** Three numbers for each mark. Of a sealed segment only while it is being read. */
+  /** Three numbers per mark. A sealed segment has its index in memory only while it is being read. */
   #index: number[] | Float64Array | undefined = []
-  /** Of its checksums: from the names of its group and its file, which stay when the node's folder moves. */
+  /** The checksums' seed, from the names of the group and the file, which survive a move of the data directory. */
   readonly #seed: number
 
   constructor(directory: string, base: number) {
@@ -48,7 +49,7 @@ export class Segment {
     this.#seed = crc32(this.path.split('/').slice(-2).join('/'))
   }
 
-  /** Takes note of a frame that follows the others. */
+  /** Accounts for a frame that is appended to the file. */
   add(frame: Frame): void {
     const index = this.#index as number[]
     if (index.length === 0 || this.bytes - (index.at(-1) as number) >= indexStrideBytes)
@@ -58,7 +59,7 @@ export class Segment {
     this.timeMs = frame.timeMs
   }
 
-  /** What to write at `position` for the frames. */
+  /** The bytes to write at `position` for the frames. */
   chunksOf(frames: readonly Frame[], position: number): Uint8Array[] {
     const chunks: Uint8Array[] = []
     let at = position
@@ -69,7 +70,7 @@ export class Segment {
     return chunks
   }
 
-  /** What seals it, written after its frames. */
+  /** Returns the index and trailer, to be written after the frames. */
   seal(): Uint8Array {
     const index = this.#index as number[]
     const bytes = Buffer.allocUnsafe(8 * index.length + trailerBytes)
@@ -80,19 +81,17 @@ export class Segment {
     return bytes
   }
 
-  /** Of a sealed segment. */
+  /** Frees the index. Only for a sealed segment. */
   forgetIndex(): void {
     this.#index = undefined
   }
 
-  /** Learns from the file of a sealed segment what it holds. Throws `corrupt`. */
+  /** Loads `end`, `timeMs` and `bytes` from a sealed file. Throws `corrupt`. */
   async readTrailer(file: DiskFile): Promise<void> {
     const at = Math.max(0, (await file.size()) - trailerBytes)
     const trailer = asBuffer(await file.read(at, trailerBytes))
-    if (
-      trailer.length < trailerBytes ||
-      trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28), this.#seed)
-    )
+    const isWhole = trailer.length >= trailerBytes
+    if (!isWhole || trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28), this.#seed))
       throw corruptFile(this.path, at, 'its trailer has a checksum mismatch')
     this.end = trailer.readDoubleLE(0)
     this.timeMs = trailer.readDoubleLE(8)
@@ -113,8 +112,8 @@ export class Segment {
   }
 
   /**
-   * Whole frames from `position` on: one at least, and about `wantedBytes`. They stop before a damaged one, unless that is the first: then it throws `corrupt`. Nothing is read
-   * beyond `limit`.
+   * Reads at least one whole frame from `position`, about `wantedBytes` in all, and nothing beyond `limit`.
+   * It stops before a damaged frame, or throws `corrupt` if that is the first.
    */
   async readFrames(file: DiskFile, position: number, wantedBytes: number, limit: number): Promise<Frame[]> {
     let bytes = asBuffer(await file.read(position, Math.min(wantedBytes, limit - position)))

@@ -14,27 +14,30 @@ export interface SegmentsOptions {
   readonly files: GroupFiles
   /** A segment of this size is sealed. */
   readonly segmentBytes: number
-  /** A write has failed, or a file is damaged. */
+  /** Called when a write fails, or a file is damaged. */
   failed(cause: unknown): void
 }
 
-/** Frames gather until they are worth a call of the system. */
+/** Frames are buffered until they are worth a system call. */
 const minWriteBytes = 256 * 1024
 
 /**
- * The committed batches of one copy of a partition, on its disk. They are written behind the write-ahead log, which keeps them safe until {@link Segments.sync}. All work on the
- * files is done one step after the other, so a read finds every frame that was appended before it, and no file goes while it is read.
+ * The committed batches of one replica of a partition, on disk. They are written after the write-ahead log, which
+ * keeps
+ * them safe until {@link Segments.sync}. File operations run one at a time, so a read finds every frame appended
+ * before
+ * it, and no file is removed while it is read.
  */
 export class Segments {
   readonly recent = new RecentFrames()
   readonly #options: SegmentsOptions
   readonly #all: Segment[]
-  /** The last one, unless that is sealed. */
+  /** The last segment, unless it is sealed. */
   #active: Segment | undefined
   #end: number
   #unwritten: Frame[] = []
   #unwrittenBytes = 0
-  /** The one that is written, and the sealed one that was read last. */
+  /** The open files: the one being written, and the sealed one that was read last. */
   readonly #open = new Map<Segment, DiskFile>()
   readonly #unsealed = new Set<Segment>()
   readonly #steps = new InOrder()
@@ -54,7 +57,7 @@ export class Segments {
     options.files.onClose(() => this.#close())
   }
 
-  /** Nothing before this offset is here. */
+  /** The lowest offset that is stored. */
   get base(): number {
     return this.#all[0]?.base ?? this.#end
   }
@@ -63,7 +66,7 @@ export class Segments {
     return this.#end
   }
 
-  /** Of the last frame. */
+  /** The time of the last frame. */
   get timeMs(): number | undefined {
     return this.#all.at(-1)?.timeMs
   }
@@ -80,12 +83,12 @@ export class Segments {
     return this.#active !== undefined
   }
 
-  /** More than a whole segment lies between the offset and the end. */
+  /** Whether more than a whole segment is between the offset and the end. */
   isFarBehind(offset: number): boolean {
     return offset < (this.#all.at(-3)?.end ?? 0)
   }
 
-  /** Passes over a frame that is here already: it was fetched from the leader, or outlived a restart. */
+  /** Ignores a frame that is already stored, because it was fetched from the leader or survived a restart. */
   append(frame: Frame): void {
     if (frame.end <= this.#end) return
     assert(frame.offset >= this.#end, 'frames do not overlap', { offset: frame.offset, end: this.#end })
@@ -99,7 +102,7 @@ export class Segments {
     else if (this.#unwrittenBytes >= minWriteBytes) this.write()
   }
 
-  /** Hands what has gathered to the system. */
+  /** Starts writing the buffered frames, without a sync. */
   write(): void {
     const segment = this.#active
     if (segment === undefined || this.#unwritten.length === 0) return
@@ -110,7 +113,7 @@ export class Segments {
     this.#inBackground(async () => (await this.#fileOf(segment)).write(position, chunks))
   }
 
-  /** The next frame begins a new segment. */
+  /** Seals the active segment. The next frame starts a new one. */
   seal(): void {
     const segment = this.#active
     if (segment === undefined) return
@@ -119,7 +122,7 @@ export class Segments {
     this.#inBackground(async () => {
       const file = await this.#fileOf(segment)
       await file.writeDurably(segment.bytes, [segment.seal()])
-      // A truncation at the start counts too.
+      // This also makes the truncation during recovery durable.
       await file.sync()
       this.#unsealed.delete(segment)
       await this.#release(segment)
@@ -137,23 +140,19 @@ export class Segments {
     })
   }
 
-  /** Frames that end after `offset`, of one segment: at least one if there is any, and about `maxBytes`. The first may begin before the offset. */
+  /** Reads about `maxBytes` of the frames that end after `offset`, from one segment: at least one, if any exists. */
   read(offset: number, maxBytes: number): Promise<Frame[]> {
-    return this.#find(
-      ({ end }) => end > offset,
-      (mark) => mark.offset > offset,
-      ({ end }) => end > offset,
-      maxBytes,
-    )
+    const endsAfter = ({ end }: { readonly end: number }): boolean => end > offset
+    return this.#find(endsAfter, (mark) => mark.offset > offset, endsAfter, maxBytes)
   }
 
-  /** Of the first frame of `timeMs` or later. */
+  /** The offset of the first frame at or after `timeMs`. */
   async offsetAtTime(timeMs: number): Promise<number | undefined> {
     const isLate = (each: { readonly timeMs: number }): boolean => each.timeMs >= timeMs
     return (await this.#find(isLate, isLate, isLate, 1))[0]?.offset
   }
 
-  /** Of a frame from which on there are `bytes`, or a little more. */
+  /** The offset of a frame from which on there are `bytes`, or a little more. */
   async offsetOfLast(bytes: number): Promise<number | undefined> {
     let excess = this.bytes - bytes
     if (excess <= 0) return undefined
@@ -162,19 +161,13 @@ export class Segments {
       excess -= segment.bytes
       if (excess >= 0) continue
       const isIn = (other: Segment): boolean => other.end > segment.base
-      return (
-        await this.#find(
-          isIn,
-          (mark) => mark.position > position,
-          () => true,
-          1,
-        )
-      )[0]?.offset
+      const isPast = (mark: Mark): boolean => mark.position > position
+      return (await this.#find(isIn, isPast, () => true, 1))[0]?.offset
     }
     return undefined
   }
 
-  /** Removes the segments that end by `offset`. Where that is past the end, the next frame follows there. */
+  /** Removes the segments that end at or before `offset`. If that is past the end, the next frame starts there. */
   dropBefore(offset: number): void {
     const count = firstWhere(this.#all.length, (i) => (this.#all[i] as Segment).end > offset)
     const gone = this.#all.splice(0, count)
@@ -188,7 +181,7 @@ export class Segments {
     if (gone.length > 0) this.#inBackground(() => this.#remove(gone))
   }
 
-  /** Puts the sealed file at `path`, which `merged` describes, in the place of neighbouring segments. `false`: one of them has gone meanwhile. */
+  /** Replaces adjacent segments with `merged`, whose sealed file is at `path`. Returns false if they are gone. */
   replace(old: readonly Segment[], merged: Segment, path: string): Promise<boolean> {
     const { disk, directory } = this.#options.files
     return this.step(async () => {
@@ -203,7 +196,7 @@ export class Segments {
     })
   }
 
-  /** Works on the files when it is its turn. A failure is the node's, unless it is `no-space`. */
+  /** Runs a file operation after the earlier ones. Any failure but `no-space` fails the node. */
   step<T>(work: () => Promise<T>): Promise<T> {
     const { files, failed } = this.#options
     return this.#steps.run(async () => {
@@ -221,7 +214,7 @@ export class Segments {
   }
 
   #inBackground(work: () => Promise<void>): void {
-    // `step` has told of the failure.
+    // `step` has already reported the failure.
     this.step(work).catch(() => undefined)
   }
 
@@ -232,14 +225,14 @@ export class Segments {
     return segment
   }
 
-  /** The three conditions are false up to some segment, mark and frame, and true from there on. */
+  /** Searches for frames. Each condition is false up to some segment, mark or frame, and true from there on. */
   #find(
     isIn: (segment: Segment) => boolean,
     isPast: (mark: Mark) => boolean,
     isWanted: (frame: Frame) => boolean,
     maxBytes: number,
   ): Promise<Frame[]> {
-    // Frames that are appended from now on may not be in their file when this has its turn.
+    // Frames appended from now on may not be in their file yet when this step runs.
     const active = this.#active
     const writtenBytes = active?.bytes ?? 0
     const writtenEnd = this.#end

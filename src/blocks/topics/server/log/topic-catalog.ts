@@ -3,19 +3,19 @@ import type { Partition, TopicSettings } from '../../../../core/contracts/log.ts
 import type { GroupId } from '../../../../cluster/replication/group-id.ts'
 import type { SystemChange, SystemEntry, SystemStore } from '../../../../cluster/node/system-store.ts'
 
-/** Kept as JSON under `\0topics/NAME` of group 1, and by the embedded engine in a store apart. */
+/** Stored as JSON under `\0topics/NAME` in group 1. The embedded engine keeps it in a separate store. */
 export interface TopicEntry {
   readonly settings: TopicSettings
-  /** Of its partitions, in their order. */
+  /** The replication group of each partition. */
   readonly groups: readonly GroupId[]
 }
 
 export const topicsPrefix = '\0topics/'
 
-/** The name of what the group of a partition holds. */
+/** The model name of a partition's replication group. */
 export const logModel = 'log'
 
-/** The topics that exist, as this node's copy of group 1 says, and the changes that make and remove them. */
+/** The list of topics, according to this node's replica of group 1, and the changes that create and remove them. */
 export class TopicCatalog {
   readonly #system: SystemStore
   #byName: ReadonlyMap<string, SystemEntry<TopicEntry>> | undefined
@@ -26,7 +26,7 @@ export class TopicCatalog {
     system.onChange(() => (this.#byName = this.#byGroup = undefined))
   }
 
-  /** In the order of their names. */
+  /** All topics, sorted by name. */
   get all(): TopicEntry[] {
     return [...this.#entries.values()].map(({ value }) => value)
   }
@@ -47,10 +47,8 @@ export class TopicCatalog {
     const { groups } = this.named(topic)
     const group = groups[partition]
     if (group !== undefined) return group
-    throw refusal(
-      'not-found',
-      `topic ${topic} has partitions 0 to ${groups.length - 1}, and no partition ${partition}`,
-    )
+    const message = `topic ${topic} has partitions 0 to ${groups.length - 1}, and no partition ${partition}`
+    throw refusal('not-found', message)
   }
 
   settingsOf(group: GroupId): TopicSettings | undefined {
@@ -58,7 +56,7 @@ export class TopicCatalog {
     return this.#byGroup.get(group)
   }
 
-  /** Gives a topic that exists these settings; `false` when another has changed it meanwhile. Rejects with `conflict`. */
+  /** Updates an existing topic's settings. Returns false if it changed meanwhile. Rejects with `conflict`. */
   async update(settings: TopicSettings): Promise<boolean> {
     const { settings: before, groups } = this.named(settings.name)
     if (before.partitions !== settings.partitions) throw otherPartitions(before, settings)
@@ -66,7 +64,7 @@ export class TopicCatalog {
     return await this.#system.change([this.change(settings.name, { settings, groups })])
   }
 
-  /** Holds only if the topic is still as this copy has it. Without an entry it removes the topic. */
+  /** A change that applies only if the topic is still as this replica has it. `undefined` removes the topic. */
   change(name: string, value: TopicEntry | undefined): SystemChange {
     return { key: topicsPrefix + name, value, modRevision: this.#entries.get(name)?.modRevision ?? 0 }
   }

@@ -3,7 +3,8 @@ import { lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import { maxOpenTransactions, maxProducers } from '../../../model/partition-model.ts'
 import { newestPartition } from './late-appends.ts'
 
-/** The rules are those of `model/partition-model.ts`. A function returns null for a missing partition, and `[code, message]` for a refusal. */
+// The SQL functions that create topics and append to them, by the rules of `model/partition-model.ts`. A function
+// returns null for a missing partition, and `[code, message]` for a refusal.
 export const appending = `
 -- Returns the number of partitions that the topic has.
 create function log_create(p_settings jsonb) returns int language plpgsql ${entrySettings} as $$

@@ -1,6 +1,7 @@
 import { commitDurably, entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
 
-/** Deletion takes many short steps, so producers never wait long. A step returns false while more remains. */
+// The SQL functions that trim, expire, compact and remove topics. They work in many short steps, so that producers
+// never wait long. A step returns false while more remains.
 export const deleting = `
 -- Deletes the oldest batches that are before an offset, before a time, or beyond a size. The caller holds the partition.
 create function log_cut(p log_partitions, p_offset bigint, p_time_ms bigint, p_bytes bigint) returns boolean language plpgsql as $$

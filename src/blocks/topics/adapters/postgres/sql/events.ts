@@ -2,10 +2,9 @@ import { commitDurably, nowMs } from '../../../../../engines/postgres/sql/block-
 import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { newestPartition } from './late-appends.ts'
 
-/**
- * The three steps of `events/streams.ts` in one commit. Heads and messages keep the same format as on other engines, with 16 links in a
- * block and 100 hashes of 4 characters. So both ways of appending work on one stream, and `migrate` needs no translation.
- */
+// The SQL functions that append to an event stream: the three steps of `events/streams.ts` in one commit. Heads and
+// messages have the same format as on other engines, with 16 links in a block and 100 hashes of 4 characters. So both
+// ways of appending work on one stream, and `migrate` needs no translation.
 export const events = (channel: string, marks: Marks): string => `
 ${head('log_head', (key) => `keys where key = ${key}`)}
 ${head('log_flushed_head', marks.keyRow)}
@@ -72,7 +71,7 @@ const frameMessage = `
     v_data := v_data || v_value || decode(e->>'trail', 'base64');
     v_length := length(v_data);`
 
-/** Returns the revision of each append, or 0 if it is declined. Rows are locked by their updates, which saves a statement for each. */
+/** Returns the revision of each append, or 0 if it is declined. Updates lock the rows, which saves a statement each. */
 const appendEvents = (channel: string, marks: Marks): string => `
 create function log_events(p_appends jsonb) returns jsonb language plpgsql
 set search_path from current set plan_cache_mode = force_generic_plan set enable_seqscan = off set jit = off as $$

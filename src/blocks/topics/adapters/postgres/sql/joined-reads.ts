@@ -8,7 +8,7 @@ const maxTurns = 32
 const entryAt = (field: string, marks: Marks): string =>
   `(select jsonb_build_object('value', encode(value, 'base64'), 'modRevision', mod_revision) from ${marks.keyRow(`decode(r->>'${field}', 'hex')`)})`
 
-/** What a call in a user's transaction needs before it stages its rows. See `JoinedLog`. */
+/** The SQL functions by which a call in a user's transaction reads, before it stages its rows. See `JoinedLog`. */
 export const joinedReads = (marks: Marks): string => `
 create function log_joined_topic(p_identity text, r jsonb) returns jsonb language plpgsql ${entrySettings} as $$
 begin

@@ -1,4 +1,5 @@
-// Appends and events share syncs, as the store's writes do. Readers of every release stop at a partition's flush mark.
+// The SQL that lets appends to topics share syncs, as the store's writes do. A "late" write releases its locks before
+// it is flushed. Readers of every release stop at the partition's flush mark, so they see only durable messages.
 import { ownTablesOnly } from '../../../../../engines/postgres/sql/commit-triggers.ts'
 import { asOwner, byIndexHere, isLate, lateWrite } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import { endLateWrite } from '../../../../../engines/postgres/sql/shared-syncs.ts'
@@ -8,10 +9,8 @@ import type { Marks } from '../../../../../engines/postgres/sql/without-marks.ts
 export const newestPartition = (condition: string): string =>
   `${condition} and log_partitions.high >= (select n.high from log_partitions n where ${condition} order by n.high desc limit 1)`
 
-/**
- * Each append rewrites the rows of its partition and producer, and a long snapshot keeps all their versions. With the offset
- * in their keys, a lookup skips the old ones. The locks of the topic and the partition keep the rows unique.
- */
+// Each append rewrites the rows of its partition and producer, and a long snapshot keeps all their versions. With the
+// offset in their keys, a lookup skips the old ones. The locks of the topic and the partition keep the rows unique.
 const newestRows = `
   lock table log_partitions, log_producers;
   alter table log_producers drop constraint if exists log_producers_part_fkey, drop constraint log_producers_pkey,

@@ -3,7 +3,7 @@ import { logRead, logRows } from '../../../../../engines/postgres/sql/sealing.ts
 import { usingMarks } from '../../../../../engines/postgres/sql/without-marks.ts'
 import { newestPartition } from './late-appends.ts'
 
-/** Reads lock nothing, unless they find staged batches. */
+/** The SQL functions that read topics. They lock nothing, unless they find batches staged by users' transactions. */
 export const reading = usingMarks`
 create function log_state(p_topic text, p_number bigint) returns log_partitions language plpgsql ${entrySettings} as $$
 declare

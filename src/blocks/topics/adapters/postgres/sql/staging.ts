@@ -10,7 +10,8 @@ export const raiseOvertaken = (
 ): string => `raise serialization_failure using hint = 'Retry the transaction.',
       message = format('an event stream of %s is no longer at version %s', ${append}->>'topic', ${append}->'expected');`
 
-/** These run in a user's transaction. They only insert rows of their own, so it locks nothing while it is open. A string is a refusal. */
+// The SQL functions that stage messages and events in a user's transaction. They only insert rows of their own, so
+// the transaction locks nothing while it is open. A string result is a refusal.
 export const staging = `
 -- It reads no partition: the transaction's snapshot may be older than the topic. See log_hold for the rest.
 create function log_stage(p_identity text, p_request jsonb) returns jsonb language plpgsql ${entrySettings} as $$

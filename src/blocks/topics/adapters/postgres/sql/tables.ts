@@ -1,5 +1,6 @@
 import { grantLikeKeys, oftenVacuumed } from '../../../../../engines/postgres/sql/block-terms.ts'
 
+/** The tables that hold topics in PostgreSQL. */
 export const tables = `
 create table log_topics (name text collate "C" primary key, settings jsonb not null);
 
