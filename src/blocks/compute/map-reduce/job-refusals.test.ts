@@ -3,7 +3,7 @@ import { failureOf, simulate } from '../../../core/block/test-bed.test-support.t
 import { ComputeService } from '../compute-service.ts'
 import { worldMachine } from '../workers/world-machine.ts'
 import { fileSplits } from './job-input.ts'
-import { serveChunks } from './shelf-link.ts'
+import { serveChunks } from './chunk-transport.ts'
 
 const invalid = (field: string) => ({ code: 'invalid-argument', message: expect.stringContaining(field) })
 

@@ -19,7 +19,7 @@ import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits }
 import { JobPresence, type PresenceParts } from './job-presence.ts'
 import { maxLosses, Part, unreachable } from './lineage.ts'
 import { merge } from './merge.ts'
-import { ShuffleStore } from './shelf.ts'
+import { ShuffleStore } from './shuffle-store.ts'
 import { bytesOf, reducePieces } from './skew.ts'
 import { type Split, type StepParams, type StepResult, type StepWork, withFormat } from './step.ts'
 

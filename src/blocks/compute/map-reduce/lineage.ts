@@ -1,6 +1,6 @@
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
-import { addressOption } from './shelf-link.ts'
+import { addressOption } from './chunk-transport.ts'
 import type { StepOutput, StepResult } from './step.ts'
 
 export const maxLosses = 10

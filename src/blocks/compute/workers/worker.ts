@@ -21,7 +21,7 @@ import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { keys, runKey } from '../compute-keys.ts'
-import { ShuffleStore } from '../map-reduce/shelf.ts'
+import { ShuffleStore } from '../map-reduce/shuffle-store.ts'
 import type { Labels, RunRecord, WorkerRecord } from '../records.ts'
 import { resourceNames } from '../resources.ts'
 import type { FitScore } from '../scheduling/fit-score.ts'

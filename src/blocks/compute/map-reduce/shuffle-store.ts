@@ -13,7 +13,7 @@ import { peerKeyOf } from '../../../core/peers/peer-key.ts'
 import { keys } from '../compute-keys.ts'
 import type { Machine, ShelfFile, TaskServices } from '../workers/machine.ts'
 import { OpenFiles } from './open-files.ts'
-import { addressOption, ChunkClient, serveChunks } from './shelf-link.ts'
+import { addressOption, ChunkClient, serveChunks } from './chunk-transport.ts'
 
 export interface ShuffleStoreOptions extends StoreParts {
   readonly machine: Pick<Machine, 'disk' | 'network'>

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Bed, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
-import { ChunkClient, serveChunks } from './shelf-link.ts'
+import { ChunkClient, serveChunks } from './chunk-transport.ts'
 
 const chunk = Uint8Array.of(1, 2, 3)
 
