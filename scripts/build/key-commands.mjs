@@ -48,7 +48,7 @@ export async function bundleCommand(whole) {
     // Loading msgpackr's native decoder takes longer than it can save in one request.
     resolve: { alias: { msgpackr: inTree('node_modules/msgpackr/index.js') } },
     plugins: [alone],
-    treeshake: { moduleSideEffects: false, manualPureFunctions: ['outside'] },
+    treeshake: { moduleSideEffects: false, manualPureFunctions: ['externalEngine'] },
     output: {
       file,
       format: 'cjs',
